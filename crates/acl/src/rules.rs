@@ -5,7 +5,7 @@ use super::selector::{KeyPattern, Scope, Selector};
 use super::user::{Password, User};
 use super::{AclContext, has_spaces};
 use std::collections::BTreeSet;
-use tanist_text::acl::CATEGORIES;
+use tanist_text::acl::{CATEGORIES, EMPTY_CATEGORIES};
 use thiserror::Error;
 
 /// Why a rule is invalid. Prints as Valkey's message, which tools compare.
@@ -224,7 +224,11 @@ impl Selector {
     /// Applies `+@category` or `-@category`; `name` starts with `@`.
     fn change_category(&mut self, on: bool, name: &[u8], context: AclContext<'_>) -> Result<(), RuleError> {
         let name = String::from_utf8_lossy(name).to_ascii_lowercase();
-        let category = CATEGORIES.into_iter().find(|c| name[1..] == **c).ok_or(RuleError::Unknown)?;
+        let category = CATEGORIES
+            .into_iter()
+            .chain(EMPTY_CATEGORIES)
+            .find(|c| name[1..] == **c)
+            .ok_or(RuleError::Unknown)?;
         for command in context.table.in_category(category) {
             self.change(command, on, context);
         }

@@ -38,6 +38,8 @@ pub struct Wait {
     /// Deadline after which the reply is a null array, from [`seconds`] or [`milliseconds`]; `None`
     /// for no timeout.
     pub until: Option<Mono>,
+    /// Also run the command again at this time.
+    pub retry_at: Option<Mono>,
     /// Also run the command again if one of the keys was deleted or has another type.
     pub wake_on_delete: bool,
 }

@@ -7,6 +7,7 @@
 //! - [`entry`]: builds table entries; [`command`]: what they describe; [`keys`]: finds the keys among the arguments.
 //! - `context`: what a handler can access; [`blocking`]: timeouts and waits; [`usage`]: access times and frequencies.
 //! - `prelude`: the names that files with handlers share; `lifetime`, `pop`: arguments that several families have.
+//! - [`optional`]: effects that older replicas skip.
 //! - [`values`]: encodes values for `DUMP`, snapshots and digests.
 
 #![forbid(unsafe_code)]
@@ -18,6 +19,7 @@ pub mod entry;
 pub mod error;
 pub mod expiry;
 pub mod keys;
+pub mod optional;
 pub mod usage;
 pub mod values;
 

@@ -86,15 +86,14 @@ pub(crate) struct Conditions {
 }
 
 impl Conditions {
-    /// Parses the arguments from 3 to before `end`.
+    /// Parses the options.
     ///
     /// # Errors
     /// If an option is unknown or two are incompatible.
     #[inline]
-    pub(crate) fn parse(args: Args<'_, '_>, end: usize) -> Result<Conditions, Error> {
+    pub(crate) fn parse<'b>(words: impl Iterator<Item = &'b [u8]>) -> Result<Conditions, Error> {
         let mut c = Conditions::default();
-        for i in 3..end {
-            let word = args.at(i);
+        for word in words {
             match () {
                 () if word.eq_ignore_ascii_case(b"NX") => c.absent = true,
                 () if word.eq_ignore_ascii_case(b"XX") => c.present = true,
@@ -110,6 +109,11 @@ impl Conditions {
             return Err(Error::fixed("ERR GT and LT options at the same time are not compatible"));
         }
         Ok(c)
+    }
+
+    /// Whether a word is one of the conditions.
+    pub(crate) fn is_option(word: &[u8]) -> bool {
+        Conditions::parse([word].into_iter()).is_ok()
     }
 
     /// Whether the expiry may change from `old` to `at`. No expiry counts as infinitely late.

@@ -2,14 +2,16 @@
 
 use tanist_config::ServerConfig;
 use tanist_config::choice::MaxmemoryPolicy;
-use tanist_keyspace::{Access, AccessOnWrite, Entry};
-use tanist_types::{Rng, UnixMs};
+use tanist_keyspace::{Access, AccessOnWrite, Entry, Keyspace};
+use tanist_types::{DbIndex, Rng, UnixMs};
 
 /// How accesses are recorded; updated on every timer tick.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Usage {
     access: Access,
     lfu: Option<Lfu>,
+    /// Only changes count as accesses (the `lrm` policies).
+    counts_only_changes: bool,
 }
 
 /// Parameters of the logarithmic LFU counter.
@@ -25,7 +27,13 @@ impl Usage {
         let lfu =
             matches!(config.maxmemory_policy, MaxmemoryPolicy::AllkeysLfu | MaxmemoryPolicy::VolatileLfu)
                 .then_some(Lfu { decay_minutes: config.lfu_decay_time, log_factor: config.lfu_log_factor });
-        Usage { access: if lfu.is_some() { Access::lfu_new(now) } else { Access::lru(now) }, lfu }
+        let counts_only_changes =
+            matches!(config.maxmemory_policy, MaxmemoryPolicy::AllkeysLrm | MaxmemoryPolicy::VolatileLrm);
+        Usage {
+            access: if lfu.is_some() { Access::lfu_new(now) } else { Access::lru(now) },
+            lfu,
+            counts_only_changes,
+        }
     }
 
     /// Returns the access data of new and overwritten entries.
@@ -43,10 +51,26 @@ impl Usage {
         entry.access().lfu_counter(now, self.lfu.map_or(0, |l| l.decay_minutes))
     }
 
+    /// Whether the time of an entry is that of its last change.
+    #[inline]
+    pub fn counts_only_changes(&self) -> bool {
+        self.counts_only_changes
+    }
+
+    /// Records a change of `key`, if only those count.
+    pub(crate) fn touch_changed(&self, data: &Keyspace, db: DbIndex, key: &[u8]) {
+        if self.counts_only_changes
+            && let Some(entry) = data.db(db).find(key, data.hash(key))
+        {
+            entry.set_access(self.access);
+        }
+    }
+
     /// Records an access to `entry`.
     #[inline]
     pub(crate) fn touch(&self, entry: Entry<'_>, now: UnixMs, rng: &mut Rng) {
         match self.lfu {
+            None if self.counts_only_changes => {}
             None => entry.set_access(self.access),
             Some(l) => entry.set_access(entry.access().lfu_used(now, l.decay_minutes, l.log_factor, rng)),
         }

@@ -57,6 +57,7 @@ choices! {
         VolatileLru = "volatile-lru", VolatileLfu = "volatile-lfu", VolatileRandom = "volatile-random",
         VolatileTtl = "volatile-ttl", AllkeysLru = "allkeys-lru", AllkeysLfu = "allkeys-lfu",
         AllkeysRandom = "allkeys-random", NoEviction = "noeviction",
+        VolatileLrm = "volatile-lrm", AllkeysLrm = "allkeys-lrm",
     }
     /// How the kernel's out-of-memory score of the process is adjusted.
     OomScoreAdj { No = "no", Yes = "yes", Relative = "relative", Absolute = "absolute" }

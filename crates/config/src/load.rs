@@ -265,7 +265,10 @@ impl Loaded {
                 let source_line = SourceLine::of(line);
                 self.config.lists.renames.push(Rename { old: old.clone(), new: new.clone(), source_line });
             }
-            (OtherDirective::Module, [_, ..]) => self.config.lists.modules.push(args),
+            (OtherDirective::Module, [path, ..]) => {
+                self.warnings.push(crate::repeated_directives::missing_module(path));
+                self.config.lists.modules.push(args);
+            }
             (OtherDirective::Obsolete, [_]) => {}
             (OtherDirective::RedisOnly, [_, ..]) => {
                 self.warnings.push(without_effect(&line.name));

@@ -107,13 +107,44 @@ const OBSOLETE: [&str; 5] = [
     "dynamic-hz",
 ];
 
-const REDIS_ONLY: [&str; 5] = [
+const REDIS_ONLY: [&str; 15] = [
     "aof-disable-auto-gc",
+    "aof-load-corrupt-tail-max-size",
+    "array-slice-size",
+    "array-sparse-kmax",
+    "array-sparse-kmin",
     "cluster-compatibility-sample-ratio",
+    "cluster-slot-migration-handoff-max-lag-bytes",
+    "cluster-slot-migration-write-pause-timeout",
+    "key-memory-histograms",
     "loadmodule-ex",
+    "lookahead",
+    "repl-rdb-channel",
     "replica-full-sync-buffer-limit",
     "sanitize-dump-payload",
+    "vset-force-single-threaded-execution",
 ];
+
+/// The modules that come with Redis 8 and Valkey: a part of the name of their file, and their commands.
+const MODULES: [(&str, &str); 5] = [
+    ("json", "the commands JSON.*"),
+    ("search", "the commands FT.*"),
+    ("timeseries", "the commands TS.*"),
+    ("bloom", "the commands BF.*, CF.*, CMS.*, TOPK.* and TDIGEST.*"),
+    ("vset", "VADD, VSIM and the other commands of vector sets"),
+];
+
+/// Returns the warning about a `loadmodule` line with this file.
+pub(crate) fn missing_module(path: &str) -> String {
+    let file = path.rsplit('/').next().unwrap_or(path).to_ascii_lowercase();
+    let commands = MODULES
+        .iter()
+        .find(|(part, _)| file.contains(part))
+        .map_or("the commands of that module", |(_, commands)| commands);
+    format!(
+        "'loadmodule' does not load {path}, because modules are not supported: {commands} will be missing"
+    )
+}
 
 /// Prefixes of the directives of modules included in Redis 8.
 const REDIS_ONLY_PREFIXES: [&str; 4] = ["bf-", "cf-", "search-", "ts-"];

@@ -133,12 +133,7 @@ impl ServerConfig {
     pub fn without_effect(&self) -> Vec<&'static str> {
         let default = ServerConfig::default();
         let has_no_effect = |d: &&Directive| !d.state.has_effect() && self.value(d) != default.value(d);
-        let mut names: Vec<&'static str> =
-            Directive::all().iter().filter(has_no_effect).map(|d| d.name).collect();
-        if !self.lists.modules.is_empty() {
-            names.push("loadmodule");
-        }
-        names
+        Directive::all().iter().filter(has_no_effect).map(|d| d.name).collect()
     }
 }
 

@@ -350,15 +350,23 @@ fn percentile(p: f64) -> String {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NotifyFlags(u32);
 
-/// Letters of the classes in the order of printing. `A` stands for the first ten; as in Redis, `n` is not
-/// printed with it.
-const EVENT_LETTERS: &[u8; 14] = b"g$lshzxetdnKEm";
+/// Letters of the classes in the order of printing. `A` stands for the first ten; as in Redis, `a` and `n` are
+/// not printed with it.
+const EVENT_LETTERS: &[u8; 21] = b"g$lshzxetdanocKEmSTIV";
+/// The last four: the channels that name the fields of hashes.
+const EVENT_FIELDS: u32 = 0b1111 << 17;
 const EVENT_ALL: u32 = 0b11_1111_1111;
 
 impl NotifyFlags {
-    /// Whether the class of this letter (one of ``g$lshzxetdnKEm``) is published.
+    /// Whether the class of this letter is published.
     pub fn has(self, letter: u8) -> bool {
         EVENT_LETTERS.iter().position(|&l| l == letter).is_some_and(|i| self.0 & (1 << i) != 0)
+    }
+
+    /// Whether a channel is on whose messages name the fields of hashes.
+    #[inline]
+    pub fn names_fields(self) -> bool {
+        self.0 & EVENT_FIELDS != 0
     }
 
     /// Whether no class is published.
@@ -387,13 +395,33 @@ impl Codec for Events {
 
     fn text(&self, value: &NotifyFlags) -> String {
         let all = value.0 & EVENT_ALL == EVENT_ALL;
-        let letters = if all { &EVENT_LETTERS[11..] } else { &EVENT_LETTERS[..] };
+        let letters = if all { &EVENT_LETTERS[12..] } else { &EVENT_LETTERS[..] };
         let flags = letters.iter().filter(|&&l| value.has(l)).map(|&l| char::from(l));
         all.then_some('A').into_iter().chain(flags).collect()
     }
 
     fn lines(&self, name: &str, value: &NotifyFlags) -> Vec<String> {
         vec![format!("{name} \"{}\"", self.text(value))]
+    }
+}
+
+/// `cluster-slot-stats-enabled`. Redis also takes a list of measures, which turns on all of ours.
+pub(crate) struct SlotStats;
+
+impl Codec for SlotStats {
+    type Value = bool;
+
+    fn parse(&self, args: &[&str], old: &bool, source: Source) -> Result<bool, InvalidValue> {
+        let is_measure =
+            |word: &str| ["cpu", "net", "mem"].iter().any(|measure| word.eq_ignore_ascii_case(measure));
+        match !args.is_empty() && args.iter().flat_map(|arg| arg.split(' ')).all(is_measure) {
+            true => Ok(true),
+            false => Bool.parse(args, old, source),
+        }
+    }
+
+    fn text(&self, value: &bool) -> String {
+        Bool.text(value)
     }
 }
 

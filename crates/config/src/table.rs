@@ -15,8 +15,8 @@ use crate::directive::{Directive, Mutability, Support, directives};
 use crate::special::{
     ActiveDefrag, Bind, BufferLimits, Events, NotifyFlags, OomValues, OutputLimits, PercentOrBytes,
     PercentOrMemory, Percentiles, PrimaryAddr, ReplicaOf, Save, SavePoint, ShutdownFlags, ShutdownOn,
-    announced_ip, append_dir, append_file, check_dir, check_file_name, check_host_name, check_node_name,
-    ipv4, ipv6, nodes_file, title_template,
+    SlotStats, announced_ip, append_dir, append_file, check_dir, check_file_name, check_host_name,
+    check_node_name, ipv4, ipv6, nodes_file, title_template,
 };
 
 const I32_MIN: i64 = i32::MIN as i64;
@@ -219,7 +219,7 @@ directives! {
     /// Whether to write and verify the checksum of snapshots.
     "rdbchecksum" [] rdbchecksum: bool = true, Bool, Startup, Active;
     /// Whether snapshots and `RESTORE` payloads of newer versions are read.
-    "rdb-version-check" [] rdb_version_check: RdbVersionCheck = RdbVersionCheck::Strict, Word::<RdbVersionCheck>::new(), Runtime, Active;
+    "rdb-version-check" [] rdb_version_check: RdbVersionCheck = RdbVersionCheck::Relaxed, Word::<RdbVersionCheck>::new(), Runtime, Active;
     "rdb-del-sync-files" [] rdb_del_sync_files: bool = false, Bool, Runtime, NoEffect;
     "rdb-save-incremental-fsync" [] rdb_save_incremental_fsync: bool = true, Bool, Runtime, NoEffect;
     /// Whether to reject writes after a failed snapshot.
@@ -387,7 +387,7 @@ directives! {
     /// Number of ended moves of slots that `CLUSTER GETSLOTMIGRATIONS` lists.
     "cluster-slot-migration-log-max-len" [] cluster_slot_migration_log_max_len: u64 = 1000, Int::new(0, i64::MAX), Runtime, Active;
     /// Whether `CLUSTER SLOT-STATS` counts the processor time and the traffic of each slot.
-    "cluster-slot-stats-enabled" [] cluster_slot_stats_enabled: bool = false, Bool, Runtime, Active;
+    "cluster-slot-stats-enabled" [] cluster_slot_stats_enabled: bool = false, SlotStats, Runtime, Active;
     "slot-migration-max-failover-repl-bytes" [] slot_migration_max_failover_repl_bytes: i64 = 0, MemoryOrNone, Runtime, NoEffect;
 
     // Data, expiry and memory
@@ -435,6 +435,10 @@ directives! {
     "set-max-intset-entries" [] set_max_intset_entries: u64 = 512, Int::new(0, i64::MAX), Runtime, Active;
     "set-max-listpack-entries" [] set_max_listpack_entries: u64 = 128, Int::new(0, i64::MAX), Runtime, Active;
     "set-max-listpack-value" [] set_max_listpack_value: u64 = 64, Int::new(0, i64::MAX), Runtime, Active;
+    /// Seconds for which a stream keeps the ids of idempotent producers, unless `XCFGSET` has changed that.
+    "stream-idmp-duration" [] stream_idmp_duration: u32 = 100, Int::new(1, 86400), Runtime, Active;
+    /// Number of those ids that a stream keeps for each producer, unless `XCFGSET` has changed that.
+    "stream-idmp-maxsize" [] stream_idmp_maxsize: u32 = 100, Int::new(1, 10000), Runtime, Active;
     "stream-node-max-bytes" [] stream_node_max_bytes: u64 = 4096, Memory::new(0, i64::MAX), Runtime, Active;
     "stream-node-max-entries" [] stream_node_max_entries: u64 = 100, Int::new(0, i64::MAX), Runtime, Active;
     "zset-max-listpack-entries" ["zset-max-ziplist-entries"] zset_max_listpack_entries: u64 = 128, Int::new(0, i64::MAX), Runtime, Active;
@@ -462,6 +466,10 @@ directives! {
     "lua-enable-insecure-api" ["lua-enable-deprecated-api"] lua_enable_insecure_api: bool = false, Bool, Runtime, NoEffectHidden;
     /// Published classes of keyspace events.
     "notify-keyspace-events" [] notify_keyspace_events: NotifyFlags = NotifyFlags::default(), Events, Runtime, Active;
+    /// Maximum number of arguments of a command in the slow log and the logs of large commands.
+    "slowlog-entry-max-argc" [] slowlog_entry_max_argc: u32 = 32, Int::new(2, I32_MAX), Runtime, Active;
+    /// Maximum number of bytes of each of those arguments.
+    "slowlog-entry-max-string-len" [] slowlog_entry_max_string_len: u32 = 128, Int::new(1, I32_MAX), Runtime, Active;
     /// Commands that take longer than this many microseconds are logged; -1 disables this.
     "slowlog-log-slower-than" ["commandlog-execution-slower-than"] slowlog_log_slower_than: i64 = 10000, Int::new(-1, i64::MAX), Runtime, Active;
     /// Maximum number of logged slow commands.

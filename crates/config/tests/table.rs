@@ -3,10 +3,13 @@
 use tanist_config::{Directive, Loaded, Mutability, ServerConfig, rewritten};
 
 /// Directives with a default of our own, and the reason.
-const OWN_DEFAULT: [(&str, &str); 1] = [("syslog-ident", "the program's own name")];
+const OWN_DEFAULT: [(&str, &str); 2] = [
+    ("rdb-version-check", "a snapshot with only known types can be read"),
+    ("syslog-ident", "the program's own name"),
+];
 
 /// Directives that Valkey does not have.
-const OWN: [&str; 12] = [
+const OWN: [&str; 16] = [
     "cluster-silent-after",
     "config-relative-paths",
     "lua-memory-limit",
@@ -19,6 +22,10 @@ const OWN: [&str; 12] = [
     "quorum-commit-witnesses",
     "repl-throttling-enabled",
     "replicate-users",
+    "slowlog-entry-max-argc",
+    "slowlog-entry-max-string-len",
+    "stream-idmp-duration",
+    "stream-idmp-maxsize",
 ];
 
 fn facts() -> Vec<(&'static str, &'static str, &'static str)> {
@@ -104,7 +111,7 @@ fn other_value(directive: &Directive, config: &ServerConfig) -> Vec<&'static str
         &["always"],
         &["local"],
     ];
-    let words: [&[&str]; 14] = [
+    let words: [&[&str]; 15] = [
         &["best-effort"],
         &["hostname"],
         &["iso8601"],
@@ -119,6 +126,7 @@ fn other_value(directive: &Directive, config: &ServerConfig) -> Vec<&'static str
         &["flush-before-load"],
         &["777"],
         &["some.host"],
+        &["strict"],
     ];
     let differs = |args: &&&[&str]| {
         let mut copy = config.clone();

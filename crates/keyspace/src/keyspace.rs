@@ -8,7 +8,7 @@ use crate::masks::Masks;
 use crate::snapshot::{self, Snapshot, SnapshotPart, SnapshotProgress};
 use crate::store::Store;
 use crate::write::{DbMut, Writer};
-use tanist_collections::{DeferredFree, EncodingPolicy, KeyHash, Seed};
+use tanist_collections::{DeferredFree, EncodingPolicy, KeyHash, Seed, StreamExtras};
 use tanist_types::{DbIndex, HashSlot, Rng, SlotSet, UnixMs};
 
 /// Memory that is no longer used. Drop it to free it, on any thread.
@@ -61,6 +61,7 @@ pub struct Keyspace {
     /// Keys created since the last [`Keyspace::take_created`]; `None` if they are not recorded.
     created: Option<CreatedKeys>,
     masks: Masks,
+    stream_extras: StreamExtras,
 }
 
 impl Keyspace {
@@ -90,6 +91,7 @@ impl Keyspace {
             deferred_free: Vec::new(),
             created: None,
             masks: Masks::default(),
+            stream_extras: StreamExtras::None,
         }
     }
 
@@ -256,6 +258,18 @@ impl Keyspace {
         self.snapshot.as_ref().map_or(0, Snapshot::bytes)
     }
 
+    /// Returns the most that a stream has needed of the snapshot format since all databases were last emptied. A snapshot
+    /// begins with its version, so it cannot wait until it has seen the streams.
+    #[must_use]
+    pub fn stream_extras(&self) -> StreamExtras {
+        self.stream_extras
+    }
+
+    /// Records that a stream has gained something for [`Keyspace::stream_extras`].
+    pub fn note_stream_extras(&mut self, extras: StreamExtras) {
+        self.stream_extras = self.stream_extras.max(extras);
+    }
+
     /// Swaps two databases (`SWAPDB`).
     pub fn swap(&mut self, a: DbIndex, b: DbIndex) {
         self.dbs.swap(a.index(), b.index());
@@ -271,6 +285,7 @@ impl Keyspace {
         assert!(self.hasher == other.hasher && self.dbs.len() == other.dbs.len() && other.snapshot.is_none());
         let garbage = self.flush_all();
         self.dbs = std::mem::take(&mut other.dbs);
+        self.stream_extras = other.stream_extras;
         garbage
     }
 
@@ -278,6 +293,7 @@ impl Keyspace {
     /// [`Keyspace::replace`].
     pub fn absorb(&mut self, mut other: Keyspace) {
         assert!(self.hasher == other.hasher && self.dbs.len() == other.dbs.len() && other.snapshot.is_none());
+        self.note_stream_extras(other.stream_extras);
         for index in (0..self.databases()).map(DbIndex) {
             for key in other.db(index).keys() {
                 let h = self.hash(&key);
@@ -321,6 +337,7 @@ impl Keyspace {
 
     /// Empties all databases.
     pub fn flush_all(&mut self) -> Garbage {
+        self.stream_extras = StreamExtras::None;
         let mut garbage = Garbage::default();
         for index in (0..self.databases()).map(DbIndex) {
             garbage.add(self.detach(index));

@@ -105,7 +105,9 @@ impl Ctx<'_> {
             changes: Changes::default(),
             events: node.clients.events,
             // Reads hardly ever change a key, so they skip the check.
-            has_observers: !self.command.flags.has(Flags::WRITE) || node.clients.observes_keys(),
+            has_observers: !self.command.flags.has(Flags::WRITE)
+                || node.clients.observes_keys()
+                || node.memory.usage.counts_only_changes(),
             env: &mut NodeEnvironment {
                 session: self.session,
                 outs: self.outs,

@@ -83,10 +83,11 @@ impl Environment for NodeEnvironment<'_> {
         self.clients.own_event(self.session, b'x', "expired", db, key);
     }
 
-    fn fields_expired(&mut self, db: DbIndex, key: &[u8], is_emptied: bool) {
-        self.clients.fields_expired(db, key, is_emptied, self.outs);
+    fn fields_expired(&mut self, db: DbIndex, key: &[u8], fields: &[&[u8]], is_emptied: bool) {
+        self.clients.fields_expired(db, key, fields, is_emptied, self.outs);
         self.mark_own_watch(db, key);
         self.clients.own_event(self.session, b'h', "hexpired", db, key);
+        self.clients.own_fields(self.session, "hexpired", db, key, fields);
         if is_emptied {
             self.clients.own_event(self.session, b'g', "del", db, key);
         }
@@ -99,6 +100,11 @@ impl Environment for NodeEnvironment<'_> {
     fn publish(&mut self, class: u8, event: &str, db: DbIndex, key: &[u8]) {
         self.clients.publish_event(class, event, db, key, self.outs);
         self.clients.own_event(self.session, class, event, db, key);
+    }
+
+    fn publish_fields(&mut self, event: &str, db: DbIndex, key: &[u8], fields: &[&[u8]]) {
+        self.clients.publish_fields(event, db, key, fields, self.outs);
+        self.clients.own_fields(self.session, event, db, key, fields);
     }
 
     fn add_effect(&mut self, db: DbIndex, args: &[&[u8]]) {

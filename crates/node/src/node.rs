@@ -223,7 +223,7 @@ impl Node {
                 self.bus_event(event, now, outs);
                 self.advance_moves(Work::Slice, now, outs);
             }
-            Input::Host(facts) => self.set_host_info(*facts),
+            Input::Host(facts) => self.set_host_info(*facts, now),
             Input::Reconfigured { result, .. } => self.reconfigured(result),
             Input::UsersRead { session, result } => self.users_read(session, result, outs),
             Input::UsersWritten { session, result } => self.users_written(session, result, outs),
@@ -286,6 +286,7 @@ impl Node {
             self.next_cron = now.mono + CRON;
             if !self.debug.cron_paused {
                 self.stats.sample(now.mono);
+                self.stats.key_sizes.slice(&self.data, now.mono);
                 self.close_idle(now, outs);
                 self.clients.enforce_client_memory(now.mono, &mut self.stats, outs);
                 self.clients.trim_table(0, self.config.tracking_table_max_keys, outs);
@@ -398,12 +399,15 @@ impl Node {
     }
 
     /// Stores new host information. The first one has the memory used without data.
-    fn set_host_info(&mut self, facts: HostInfo) {
+    fn set_host_info(&mut self, facts: HostInfo, now: Now) {
         self.host = facts;
         if self.memory.process.startup == 0 {
             self.memory.process.startup = self.host.allocator.allocated;
         }
-        self.memory.process.peak = self.memory.process.peak.max(self.memory_users().parts(None).used());
+        let used = self.memory_users().parts(None).used();
+        if used > self.memory.process.peak {
+            (self.memory.process.peak, self.memory.process.peak_time) = (used, now.wall().secs());
+        }
     }
 
     /// Ends `CLIENT PAUSE`.

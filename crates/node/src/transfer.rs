@@ -5,7 +5,7 @@
 use crate::command::Flags;
 use crate::keys;
 use crate::log::Log;
-use crate::log::apply::{Applier, BATCH, Kind, LIMITS};
+use crate::log::apply::{Applier, BATCH, Kind, LIMITS, optional_effect};
 use crate::log::effects::encode_select;
 use crate::table::CommandTable;
 use crate::values::commands::CommandEncoder;
@@ -51,6 +51,7 @@ fn bearing(table: &CommandTable, args: Args<'_, '_>, slots: &SlotSet) -> Bearing
     if Kind::of(args.at(0)) != Kind::Other {
         return Bearing::Outside;
     }
+    let args = optional_effect(table, args).unwrap_or(args);
     let Some(top) = table.find(args.at(0)).or_else(|| table.find_logged(args.at(0), true)) else {
         return Bearing::Unclear;
     };

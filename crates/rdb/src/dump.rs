@@ -7,7 +7,7 @@ use crate::RdbError;
 use crate::crc::Crc64;
 use crate::cursor::{Cursor, Stop};
 use crate::encoder::Encoder;
-use crate::parts::{Part, Parts, Step, resolve, unsupported};
+use crate::parts::{Part, Parts, Step, resolve};
 use crate::value::TypeCode;
 use crate::version::{NewerVersions, RdbVersion};
 use std::ops::Range;
@@ -36,6 +36,7 @@ pub(crate) fn finish(out: &mut Vec<u8>, begin: usize, version: RdbVersion) {
 #[derive(Debug)]
 pub struct Payload<'a> {
     kind: TypeCode,
+    version: RdbVersion,
     body: &'a [u8],
     /// Number of decoded bytes of `body`.
     start: usize,
@@ -44,22 +45,20 @@ pub struct Payload<'a> {
     scratch: (Vec<u8>, Vec<u8>),
 }
 
-/// Checks version and checksum. Returns the bytes before them.
-pub(crate) fn body(payload: &[u8], newer: NewerVersions) -> Result<&[u8], RdbError> {
+/// Checks version and checksum. Returns the bytes before them, and the version.
+pub(crate) fn body(payload: &[u8], newer: NewerVersions) -> Result<(&[u8], RdbVersion), RdbError> {
     let truncated = RdbError::Truncated(payload.len() as u64);
     let (body, footer) =
         payload.split_at_checked(payload.len().saturating_sub(FOOTER)).ok_or(truncated.clone())?;
     let [v0, v1, crc @ ..] = footer else { return Err(truncated) };
     let number = u16::from_le_bytes([*v0, *v1]);
-    if newer.version(number).is_none() {
-        return Err(RdbError::Version(number.to_string()));
-    }
+    let version = newer.version(number).ok_or_else(|| RdbError::Version(number.to_string()))?;
     let stored = crc.try_into().map(u64::from_le_bytes).map_err(|_| truncated.clone())?;
     let computed = Crc64::of(&payload[..payload.len() - 8]);
     if stored != 0 && stored != computed {
         return Err(RdbError::Checksum { stored, computed });
     }
-    Ok(body)
+    Ok((body, version))
 }
 
 impl<'a> Payload<'a> {
@@ -80,17 +79,23 @@ impl<'a> Payload<'a> {
         max_string: u64,
         newer: NewerVersions,
     ) -> Result<Payload<'a>, RdbError> {
-        let body = body(payload, newer)?;
+        let (body, version) = body(payload, newer)?;
         let truncated = RdbError::Truncated(payload.len() as u64);
         let kind = TypeCode(*body.first().ok_or(truncated)?);
-        let parts = Parts::of(kind).ok_or_else(|| unsupported(kind, 0))?;
-        Ok(Payload { kind, body, start: 1, max_string, parts, scratch: (Vec::new(), Vec::new()) })
+        let parts = Parts::of(kind, version, 0)?;
+        Ok(Payload { kind, version, body, start: 1, max_string, parts, scratch: (Vec::new(), Vec::new()) })
     }
 
     /// The value's type and encoding.
     #[must_use]
     pub fn kind(&self) -> TypeCode {
         self.kind
+    }
+
+    /// The version in its footer. Servers refuse a payload with a later one than their own.
+    #[must_use]
+    pub fn version(&self) -> RdbVersion {
+        self.version
     }
 
     /// Returns the next part, `None` at the end. A string has a single part.
@@ -181,8 +186,8 @@ mod tests {
         let module = [7, 0, 10, 0, 0, 0, 0, 0, 0, 0, 0, 0];
         let error = restore(&module).unwrap_err();
         assert_eq!(error.to_string(), "unsupported type module (code 7) at byte 0");
-        let newer = [0, 0, 13, 0, 0, 0, 0, 0, 0, 0, 0, 0];
-        assert_eq!(restore(&newer), Err(RdbError::Version("13".into())));
+        let newer = [0, 0, 15, 0, 0, 0, 0, 0, 0, 0, 0, 0];
+        assert_eq!(restore(&newer), Err(RdbError::Version("15".into())));
     }
 
     proptest! {

@@ -87,7 +87,11 @@ impl Dumps {
                     dump(kind, false, &mut payload, |out| out.raw(&self.window[from..to]));
                     return Ok(Some(Dumped::Key { name, payload, expiry }));
                 }
-                Item::Aux { .. } | Item::ResizeDb { .. } | Item::Part(_) | Item::End => {}
+                Item::Aux { .. }
+                | Item::Unsupported { .. }
+                | Item::ResizeDb { .. }
+                | Item::Part(_)
+                | Item::End => {}
             }
         }
         Ok(None)

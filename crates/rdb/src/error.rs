@@ -9,7 +9,7 @@ pub enum RdbError {
     #[error("not an RDB snapshot: it begins with {0:?}")]
     BadMagic(String),
     /// The version is not supported.
-    #[error("RDB version {0} is not supported (readable: REDIS 1 to 12 and VALKEY 80)")]
+    #[error("RDB version {0} is not supported (readable: REDIS 1 to 14 and VALKEY 80)")]
     Version(String),
     /// A type that is known but not supported.
     #[error("unsupported type {kind} (code {}) at byte {at}", kind.0)]
@@ -29,6 +29,9 @@ pub enum RdbError {
         /// Where its data starts.
         at: u64,
     },
+    /// Data that a module has attached to a key.
+    #[error("metadata of a module for a key at byte {0}: modules are not supported")]
+    KeyMetadata(u64),
     /// A code that no version assigns, or that belongs to an unsupported feature.
     #[error("unknown opcode or type {code} at byte {at}")]
     UnknownCode {

@@ -24,7 +24,7 @@ pub fn dump_functions(codes: &[&[u8]], compress: bool, out: &mut Vec<u8>) {
 /// # Errors
 /// If the version is unknown, the checksum is wrong, or the payload holds anything but libraries.
 pub fn restore_functions(payload: &[u8], max_string: u64) -> Result<Vec<Vec<u8>>, RdbError> {
-    let body = body(payload, crate::NewerVersions::Refused)?;
+    let (body, _) = body(payload, crate::NewerVersions::Refused)?;
     let truncated = || RdbError::Truncated(payload.len() as u64);
     let (mut codes, mut scratch) = (Vec::new(), Vec::new());
     let mut cur = Cursor::new(body, 0, max_string);

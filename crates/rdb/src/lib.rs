@@ -9,7 +9,7 @@
 //! - A reader that has failed stays failed and never resumes within an item.
 //! - Strings and numbers are encoded as Redis encodes them, so equal values have equal bytes.
 //!
-//! Source: snapshots of Redis 7.0 to 8.0 and Valkey 9.1; `rdb.h` names the opcodes.
+//! Source: snapshots of Redis 7.0 to 8.8 and Valkey 9.1; `rdb.h` names the opcodes.
 
 #![forbid(unsafe_code)]
 
@@ -23,11 +23,11 @@ mod functions;
 mod legacy;
 mod length;
 mod lzf;
-mod module;
 mod parts;
 mod reader;
 mod stream;
 mod string;
+mod unsupported;
 mod value;
 mod version;
 mod writer;
@@ -42,13 +42,14 @@ pub use legacy::{BadEncoding, Ziplist, Zipmap};
 pub use lzf::Compressor;
 pub use parts::Part;
 pub use reader::{Item, Limits, Reader};
-pub use stream::{StreamInfo, StreamPast};
+pub use stream::{ProducerCounts, ProducerLimits, StreamInfo, StreamPast};
 pub use value::{Attributes, Str, TypeCode};
 pub use version::{NewerVersions, RdbVersion};
 pub use writer::{Aux, Writer};
 
 /// Codes of everything that is not a value.
 mod opcode {
+    pub(crate) const KEY_METADATA: u8 = 0xf3;
     pub(crate) const SLOT_INFO: u8 = 0xf4;
     pub(crate) const FUNCTION2: u8 = 0xf5;
     pub(crate) const FUNCTION_PRE_GA: u8 = 0xf6;

@@ -1,10 +1,11 @@
 //! Decodes collections part by part, so that a serialized value is never in memory as a whole.
 
-use crate::RdbError;
 use crate::cursor::{Cursor, Stop};
-use crate::stream::{StreamInfo, StreamParts};
+use crate::stream::{ProducerCounts, ProducerLimits, StreamInfo, StreamParts};
 use crate::string::{self, Text};
+use crate::unsupported::{ModuleValue, array_length, skip_array_element, skip_module_value};
 use crate::value::{Str, TypeCode};
+use crate::{RdbError, RdbVersion};
 use std::ops::Range;
 use tanist_types::UnixMs;
 
@@ -34,6 +35,16 @@ pub enum Part<'a> {
     Consumer(Str<'a>, i64, i64),
     /// The id of an entry that is pending for the last consumer.
     ConsumerPending([u8; 16]),
+    /// The id of a pending entry of the last group that has no consumer, in the order of their release.
+    Released([u8; 16]),
+    /// How long a stream keeps the ids of idempotent producers; follows its groups.
+    ProducerLimits(ProducerLimits),
+    /// The name of a producer.
+    Producer(Str<'a>),
+    /// An idempotent id of the last producer, and the id of its entry.
+    Produced(Str<'a>, (u64, u64)),
+    /// The last part of a stream with producers.
+    ProducerCounts(ProducerCounts),
 }
 
 /// A part that refers to its bytes by position; see [`resolve`].
@@ -49,6 +60,11 @@ pub(crate) enum FoundPart {
     Pending([u8; 16], i64, u64),
     Consumer(Text, i64, i64),
     ConsumerPending([u8; 16]),
+    Released([u8; 16]),
+    ProducerLimits(ProducerLimits),
+    Producer(Text),
+    Produced(Text, (u64, u64)),
+    ProducerCounts(ProducerCounts),
 }
 
 /// Result of decoding one step of a value.
@@ -70,6 +86,10 @@ enum Layout {
     WithMinExpiry(Shape),
     /// Nodes, metadata and groups.
     Stream(StreamParts),
+    /// The elements of an array, which are skipped.
+    Array,
+    /// The values of a module up to their end mark, which are skipped.
+    Module,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -115,6 +135,8 @@ impl Layout {
             TypeCode::STREAM_LISTPACKS => Layout::Stream(StreamParts::of_version(1)),
             TypeCode::STREAM_LISTPACKS_2 => Layout::Stream(StreamParts::of_version(2)),
             TypeCode::STREAM_LISTPACKS_3 => Layout::Stream(StreamParts::of_version(3)),
+            TypeCode::STREAM_LISTPACKS_4 => Layout::Stream(StreamParts::of_version(4)),
+            TypeCode::STREAM_LISTPACKS_5 => Layout::Stream(StreamParts::of_version(5)),
             _ => return None,
         })
     }
@@ -136,10 +158,20 @@ pub(crate) struct Parts {
 }
 
 impl Parts {
-    /// Starts at the beginning of a value. Returns `None` if this type is not supported.
-    pub(crate) fn of(kind: TypeCode) -> Option<Parts> {
-        Layout::of(kind).map(|layout| Parts { layout, left: None, min_expiry: 0 })
+    /// Starts at the beginning of a value, whose type code is at the position `at`.
+    pub(crate) fn of(kind: TypeCode, version: RdbVersion, at: u64) -> Result<Parts, RdbError> {
+        let is_known = kind.name().is_some() && !(version.is_newer() && version.reuses(kind));
+        match Layout::of(kind) {
+            _ if !is_known => Err(RdbError::UnknownCode { code: kind.0, at }),
+            None => Err(RdbError::UnsupportedType { kind, at }),
+            Some(layout) => Ok(Parts { layout, left: None, min_expiry: 0 }),
+        }
     }
+
+    /// Skips an array.
+    pub(crate) const ARRAY: Parts = Parts { layout: Layout::Array, left: None, min_expiry: 0 };
+    /// Skips the values of a module.
+    pub(crate) const MODULE: Parts = Parts { layout: Layout::Module, left: None, min_expiry: 0 };
 
     /// Whether all parts have been read.
     pub(crate) fn is_complete(&self) -> bool {
@@ -159,7 +191,18 @@ impl Parts {
             return stream.step(cur, (first, second));
         }
         let (shape, left) = match (self.layout, self.left) {
-            (Layout::Stream(_), _) => return Ok(Step::End),
+            (Layout::Stream(_), _) | (Layout::Array | Layout::Module, Some(0)) => return Ok(Step::End),
+            (Layout::Array, left) => {
+                self.left = Some(match left {
+                    None => array_length(cur)?,
+                    Some(left) => skip_array_element(cur, first).map(|()| left - 1)?,
+                });
+                return Ok(Step::Nothing);
+            }
+            (Layout::Module, _) => {
+                self.left = (skip_module_value(cur, first)? == ModuleValue::End).then_some(0);
+                return Ok(Step::Nothing);
+            }
             (Layout::Whole(shape), left) => (shape, left.unwrap_or(1)),
             (Layout::Counted(shape) | Layout::WithMinExpiry(shape), Some(left)) => (shape, left),
             (Layout::Counted(_) | Layout::WithMinExpiry(_), None) => {
@@ -258,18 +301,15 @@ pub(crate) fn resolve<'a>(
         FoundPart::Pending(id, at, count) => Part::Pending(*id, *at, *count),
         FoundPart::Consumer(name, seen, active) => Part::Consumer(text(name, first), *seen, *active),
         FoundPart::ConsumerPending(id) => Part::ConsumerPending(*id),
+        FoundPart::Released(id) => Part::Released(*id),
+        FoundPart::ProducerLimits(limits) => Part::ProducerLimits(*limits),
+        FoundPart::Producer(name) => Part::Producer(text(name, first)),
+        FoundPart::Produced(name, id) => Part::Produced(text(name, first), *id),
+        FoundPart::ProducerCounts(counts) => Part::ProducerCounts(*counts),
         FoundPart::Pair(field, value) => Part::Pair(text(field, first), text(value, second)),
         FoundPart::Expiring(field, value, expiry) => {
             Part::Expiring(text(field, first), text(value, second), *expiry)
         }
         FoundPart::Scored(member, score) => Part::Scored(text(member, first), *score),
-    }
-}
-
-/// The error for a type that this build does not support.
-pub(crate) fn unsupported(kind: TypeCode, at: u64) -> RdbError {
-    match kind.name() {
-        Some(_) => RdbError::UnsupportedType { kind, at },
-        None => RdbError::UnknownCode { code: kind.0, at },
     }
 }

@@ -6,10 +6,10 @@
 use crate::RdbError;
 use crate::crc::Crc64;
 use crate::cursor::{Cursor, Stop};
-use crate::module;
 use crate::opcode;
-use crate::parts::{FoundPart, Part, Parts, Step, resolve, unsupported};
+use crate::parts::{FoundPart, Part, Parts, Step, resolve};
 use crate::string::{self, Text};
+use crate::unsupported::{module_name, module_with_data, rejected};
 use crate::value::{Attributes, Str, TypeCode};
 use crate::version::{NewerVersions, RdbVersion};
 use std::ops::Range;
@@ -34,7 +34,7 @@ impl Limits {
 
 impl Default for Limits {
     fn default() -> Self {
-        Limits { max_string: 512 << 20, databases: 16, checksum: true }
+        Limits { max_string: 512 << 20, databases: 16, ..Limits::ANY }
     }
 }
 
@@ -85,6 +85,13 @@ pub enum Item<'a> {
         /// Its logarithmic access counter (written under an LFU policy).
         freq: Option<u8>,
     },
+    /// An array or data of a module. It is skipped, and [`Item::Complete`] follows.
+    Unsupported {
+        /// The name of its type.
+        name: String,
+        /// Whether it is the value of a key, and not data of a module as a whole.
+        is_key: bool,
+    },
     /// A part of the value begun last.
     Part(Part<'a>),
     /// End of the value begun last.
@@ -114,6 +121,7 @@ enum Found {
     ResizeDb(u64, u64),
     Str(Text, Text, Attributes),
     Begin(Text, TypeCode, Parts, Attributes),
+    Unsupported(String, bool, Parts),
     Part(FoundPart),
     Complete,
     End,
@@ -134,6 +142,7 @@ pub struct Reader {
     crc: Crc64,
     version: Option<RdbVersion>,
     newer: NewerVersions,
+    skips_unsupported: bool,
     state: State,
     attributes: Attributes,
     key: Vec<u8>,
@@ -153,7 +162,8 @@ impl Reader {
             need: RdbVersion::MAGIC_LEN,
             crc: Crc64::new(),
             version: None,
-            newer: NewerVersions::Refused,
+            newer: NewerVersions::default(),
+            skips_unsupported: false,
             state: State::Magic,
             attributes: Attributes::default(),
             key: Vec::new(),
@@ -208,6 +218,11 @@ impl Reader {
     /// Sets what happens to a snapshot of a newer version.
     pub fn set_newer_versions(&mut self, newer: NewerVersions) {
         self.newer = newer;
+    }
+
+    /// Returns arrays and the data of modules as [`Item::Unsupported`] from now on, instead of failing.
+    pub fn skip_unsupported(&mut self) {
+        self.skips_unsupported = true;
     }
 
     /// The snapshot's version, once its first bytes have been read.
@@ -282,11 +297,18 @@ impl Reader {
             State::Item => {
                 let mut attributes = self.attributes;
                 let mut scratch = (&mut self.key, &mut self.value);
-                let found = parse_item(&mut cur, &mut attributes, &mut scratch, self.limits)?;
+                let version = self.version.unwrap_or(RdbVersion::V10);
+                let found = parse_item(
+                    &mut cur,
+                    &mut attributes,
+                    &mut scratch,
+                    self.limits,
+                    (version, self.skips_unsupported),
+                )?;
                 let used = cur.pos();
                 let is_attribute = matches!(found, Found::Nothing);
                 self.attributes = if is_attribute { attributes } else { Attributes::default() };
-                if let Found::Begin(_, _, parts, _) = &found {
+                if let Found::Begin(_, _, parts, _) | Found::Unsupported(_, _, parts) = &found {
                     self.state = State::Value(*parts);
                 }
                 if !matches!(found, Found::End) {
@@ -348,6 +370,7 @@ impl Reader {
             Found::Part(part) => {
                 Item::Part(resolve(&part, |range| self.at(range, begin), (&self.key, &self.value)))
             }
+            Found::Unsupported(name, is_key, _) => Item::Unsupported { name, is_key },
             Found::Complete => Item::Complete,
             Found::End | Found::Nothing => Item::End,
         }
@@ -383,6 +406,7 @@ fn parse_item(
     attributes: &mut Attributes,
     (key_scratch, value_scratch): &mut (&mut Vec<u8>, &mut Vec<u8>),
     limits: Limits,
+    (version, skips_unsupported): (RdbVersion, bool),
 ) -> Result<Found, Stop> {
     let at = cur.at();
     let code = cur.byte()?;
@@ -408,7 +432,16 @@ fn parse_item(
         }
         opcode::AUX => return Ok(Found::Aux(key(cur, key_scratch)?, string::get(cur, value_scratch)?)),
         opcode::FUNCTION2 => return Ok(Found::Function(string::get(cur, value_scratch)?)),
-        opcode::MODULE_AUX => module::skip_empty(cur, at)?,
+        opcode::MODULE_AUX => match module_with_data(cur, value_scratch)? {
+            Some(id) if skips_unsupported => {
+                return Ok(Found::Unsupported(module_name(id), false, Parts::MODULE));
+            }
+            Some(id) => return Err(rejected(id, at)),
+            None => {}
+        },
+        opcode::KEY_METADATA if version.has(TypeCode::STREAM_LISTPACKS_4) => {
+            return Err(RdbError::KeyMetadata(at).into());
+        }
         opcode::FUNCTION_PRE_GA => return Err(RdbError::UnknownCode { code, at }.into()),
         _ => {
             let kind = TypeCode(code);
@@ -417,9 +450,17 @@ fn parse_item(
             }
             if matches!(kind, TypeCode::MODULE | TypeCode::MODULE_2) {
                 key(cur, key_scratch)?;
-                return Err(module::rejected(cur.number()?, at));
+                let id = cur.number()?;
+                return match skips_unsupported && kind == TypeCode::MODULE_2 {
+                    true => Ok(Found::Unsupported(module_name(id), true, Parts::MODULE)),
+                    false => Err(rejected(id, at)),
+                };
             }
-            let parts = Parts::of(kind).ok_or_else(|| unsupported(kind, at))?;
+            if kind == TypeCode::ARRAY && skips_unsupported && version.has(kind) {
+                key(cur, key_scratch)?;
+                return Ok(Found::Unsupported(kind.to_string(), true, Parts::ARRAY));
+            }
+            let parts = Parts::of(kind, version, at)?;
             return Ok(Found::Begin(key(cur, key_scratch)?, kind, parts, *attributes));
         }
     }

@@ -4,7 +4,9 @@
 //! nodes │ (id │ listpack) ...
 //! entries │ last │ [first │ highest deleted │ added]                        (in brackets: since version 2)
 //! groups │ (name │ last │ [read] │ pending │ (id │ time │ count) ...
-//!           consumers │ (name │ seen │ [active] │ pending │ id ...) ...) ...   (active: since version 3)
+//!           consumers │ (name │ seen │ [active] │ pending │ id ...) ...        (active: since version 3)
+//!           [released │ id ...]) ...                                        (since version 5)
+//! [seconds │ size │ producers │ (name │ ids │ (id │ entry) ...) ... │ added │ duplicates]   (since version 4)
 //! ```
 //! Ids of pending entries have 16 bytes, others are two numbers. Times have 8 bytes.
 
@@ -34,14 +36,33 @@ pub struct StreamPast {
     pub added: u64,
 }
 
+/// How long a stream keeps the ids of its idempotent producers.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct ProducerLimits {
+    /// `IDMP-DURATION`
+    pub seconds: u64,
+    /// `IDMP-MAXSIZE`
+    pub ids: u64,
+}
+
+/// How many idempotent entries a stream has received.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct ProducerCounts {
+    /// Those that were added.
+    pub added: u64,
+    /// Those that were not, because their id was known.
+    pub duplicates: u64,
+}
+
 /// Position of the decoder within a stream.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct StreamParts {
     version: u8,
     next: Next,
-    /// Groups and consumers that follow the current one.
+    /// Groups, consumers and producers that follow the current one.
     groups: u64,
     consumers: u64,
+    producers: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -57,12 +78,19 @@ enum Next {
     Consumer,
     ConsumerPendingCount,
     ConsumerPending(u64),
+    ReleasedCount,
+    Released(u64),
+    ProducerLimits,
+    Producer,
+    ProducedCount,
+    Produced(u64),
+    ProducerCounts,
     End,
 }
 
 impl StreamParts {
     pub(crate) const fn of_version(version: u8) -> StreamParts {
-        StreamParts { version, next: Next::Begin, groups: 0, consumers: 0 }
+        StreamParts { version, next: Next::Begin, groups: 0, consumers: 0, producers: 0 }
     }
 
     pub(crate) fn is_complete(&self) -> bool {
@@ -71,11 +99,23 @@ impl StreamParts {
 
     /// What follows a consumer, or an empty list of consumers.
     fn after_consumer(&self) -> Next {
-        match (self.consumers, self.groups) {
-            (0, 0) => Next::End,
-            (0, _) => Next::Group,
+        match self.consumers {
+            0 if self.version >= 5 => Next::ReleasedCount,
+            0 => self.after_group(),
             _ => Next::Consumer,
         }
+    }
+
+    fn after_group(&self) -> Next {
+        match self.groups {
+            0 if self.version >= 4 => Next::ProducerLimits,
+            0 => Next::End,
+            _ => Next::Group,
+        }
+    }
+
+    fn after_producer(&self) -> Next {
+        if self.producers == 0 { Next::ProducerCounts } else { Next::Producer }
     }
 
     pub(crate) fn step(
@@ -106,7 +146,7 @@ impl StreamParts {
             }
             Next::Groups => {
                 self.groups = cur.number()?;
-                self.next = self.after_consumer();
+                self.next = self.after_group();
                 return Ok(Step::Nothing);
             }
             Next::Group => {
@@ -147,6 +187,43 @@ impl StreamParts {
                 let part = FoundPart::ConsumerPending(cur.array()?);
                 self.next = if left == 1 { self.after_consumer() } else { Next::ConsumerPending(left - 1) };
                 part
+            }
+            Next::ReleasedCount => {
+                let count = cur.number()?;
+                self.next = if count == 0 { self.after_group() } else { Next::Released(count) };
+                return Ok(Step::Nothing);
+            }
+            Next::Released(left) => {
+                let part = FoundPart::Released(cur.array()?);
+                self.next = if left == 1 { self.after_group() } else { Next::Released(left - 1) };
+                part
+            }
+            Next::ProducerLimits => {
+                let limits = ProducerLimits { seconds: cur.number()?, ids: cur.number()? };
+                self.producers = cur.number()?;
+                self.next = self.after_producer();
+                FoundPart::ProducerLimits(limits)
+            }
+            Next::Producer => {
+                let part = FoundPart::Producer(string::get(cur, first)?);
+                self.producers -= 1;
+                self.next = Next::ProducedCount;
+                part
+            }
+            Next::ProducedCount => {
+                let count = cur.number()?;
+                self.next = if count == 0 { self.after_producer() } else { Next::Produced(count) };
+                return Ok(Step::Nothing);
+            }
+            Next::Produced(left) => {
+                let part = FoundPart::Produced(string::get(cur, first)?, id(cur)?);
+                self.next = if left == 1 { self.after_producer() } else { Next::Produced(left - 1) };
+                part
+            }
+            Next::ProducerCounts => {
+                let counts = ProducerCounts { added: cur.number()?, duplicates: cur.number()? };
+                self.next = Next::End;
+                FoundPart::ProducerCounts(counts)
             }
             Next::End => return Ok(Step::End),
         };

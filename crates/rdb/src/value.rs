@@ -95,6 +95,12 @@ impl TypeCode {
     pub const HASH_METADATA: TypeCode = TypeCode(24);
     /// A hash as a listpack of fields, values and expiries (Redis 7.4 and 8).
     pub const HASH_LISTPACK_EX: TypeCode = TypeCode(25);
+    /// A stream with the ids of idempotent producers (Redis 8.6).
+    pub const STREAM_LISTPACKS_4: TypeCode = TypeCode(26);
+    /// A stream whose groups can have released entries (Redis 8.8).
+    pub const STREAM_LISTPACKS_5: TypeCode = TypeCode(27);
+    /// A sparse array (Redis 8.8).
+    pub const ARRAY: TypeCode = TypeCode(28);
 
     /// The oldest version that can hold the type.
     #[must_use]
@@ -103,6 +109,8 @@ impl TypeCode {
             20 | 21 => RdbVersion::V11,
             22 => RdbVersion::VALKEY80,
             23..=25 => RdbVersion::V12,
+            26 => RdbVersion::V13,
+            27 | 28 => RdbVersion::V14,
             _ => RdbVersion::V10,
         }
     }
@@ -136,6 +144,9 @@ impl TypeCode {
             23 => "hash (listpack, field expiry, pre-release)",
             24 => "hash (field expiry, metadata)",
             25 => "hash (listpack, field expiry)",
+            26 => "stream (listpacks 4)",
+            27 => "stream (listpacks 5)",
+            28 => "array",
             _ => return None,
         })
     }

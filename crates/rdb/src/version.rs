@@ -1,6 +1,6 @@
 //! Versions of the format, and the magic bytes at the start of a snapshot.
 
-use crate::RdbError;
+use crate::{RdbError, TypeCode};
 
 /// The version of a snapshot or payload.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -10,17 +10,17 @@ pub struct RdbVersion(u16);
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum NewerVersions {
     /// It is refused.
-    #[default]
     Refused,
-    /// It is read as the newest supported version. Unknown types are still errors.
+    /// It is read. Unknown types are still errors.
+    #[default]
     Read,
 }
 
 impl NewerVersions {
-    /// Returns the version as which data with this number is read.
+    /// Returns the version with this number, unless it is refused.
     pub(crate) fn version(self, number: u16) -> Option<RdbVersion> {
-        RdbVersion::from_number(number)
-            .or(RdbVersion::newest_before(number).filter(|_| self == NewerVersions::Read))
+        Some(RdbVersion(number))
+            .filter(|version| number > 0 && (self == NewerVersions::Read || !version.is_newer()))
     }
 }
 
@@ -31,8 +31,12 @@ impl RdbVersion {
     pub const V10: RdbVersion = RdbVersion(10);
     /// Redis 7.2 and Valkey 7.2 to 8.
     pub const V11: RdbVersion = RdbVersion(11);
-    /// Redis 8.0; the newest supported `REDIS` version.
+    /// Redis 7.4 to 8.4.
     pub const V12: RdbVersion = RdbVersion(12);
+    /// Redis 8.6.
+    pub const V13: RdbVersion = RdbVersion(13);
+    /// Redis 8.8; the newest supported `REDIS` version.
+    pub const V14: RdbVersion = RdbVersion(14);
     /// Valkey 9, which has its own magic.
     pub const VALKEY80: RdbVersion = RdbVersion(80);
 
@@ -47,21 +51,26 @@ impl RdbVersion {
         self.0 >= 5
     }
 
-    /// Returns version `number` if it is supported.
-    pub(crate) const fn from_number(number: u16) -> Option<RdbVersion> {
-        match number {
-            1..=12 | 80 => Some(RdbVersion(number)),
-            _ => None,
-        }
+    /// Whether it is later than the supported versions of its product.
+    #[must_use]
+    pub fn is_newer(self) -> bool {
+        self > RdbVersion::V14 && self != RdbVersion::VALKEY80
     }
 
-    /// Returns the newest supported version of the same product if `number` is a later one.
-    pub(crate) const fn newest_before(number: u16) -> Option<RdbVersion> {
-        match number {
-            13..=79 => Some(RdbVersion::V12),
-            81.. => Some(RdbVersion::VALKEY80),
-            _ => None,
-        }
+    /// Whether it is one of Valkey's own, which continue from version 11.
+    fn is_valkey(self) -> bool {
+        self >= RdbVersion::VALKEY80
+    }
+
+    /// Whether the servers that write this version can read a type.
+    #[must_use]
+    pub fn has(self, kind: TypeCode) -> bool {
+        kind.since() <= self && !self.reuses(kind)
+    }
+
+    /// Whether the code of a type belongs to the other product, so that it may have another meaning in this version.
+    pub(crate) fn reuses(self, kind: TypeCode) -> bool {
+        kind.since() > RdbVersion::V11 && kind.since().is_valkey() != self.is_valkey()
     }
 
     /// The first nine bytes of a snapshot of this version.
@@ -88,7 +97,7 @@ impl RdbVersion {
             return Err(RdbError::BadMagic(text()));
         }
         let number = digits.iter().fold(0u16, |n, d| n * 10 + u16::from(d - b'0'));
-        let version = newer.version(number).filter(|v| valkey == (*v == RdbVersion::VALKEY80));
+        let version = newer.version(number).filter(|v| valkey == v.is_valkey());
         version.ok_or_else(|| RdbError::Version(text()))
     }
 }
@@ -99,7 +108,7 @@ mod tests {
 
     #[test]
     fn magic_is_parsed_back() {
-        for v in [RdbVersion::V10, RdbVersion::V11, RdbVersion::V12, RdbVersion::VALKEY80] {
+        for v in [RdbVersion::V10, RdbVersion::V12, RdbVersion::V14, RdbVersion::VALKEY80] {
             assert_eq!(RdbVersion::parse(&v.magic(), NewerVersions::Refused), Ok(v));
         }
         assert_eq!(RdbVersion::V11.magic(), *b"REDIS0011");
@@ -108,7 +117,7 @@ mod tests {
 
     #[test]
     fn unsupported_versions_are_rejected() {
-        for bad in [b"REDIS0013", b"REDIS0000", b"REDIS0080", b"VALKEY011", b"REDIS9999", b"VALKEY999"] {
+        for bad in [b"REDIS0015", b"REDIS0000", b"REDIS0080", b"VALKEY011", b"REDIS9999", b"VALKEY999"] {
             assert!(
                 matches!(RdbVersion::parse(bad, NewerVersions::Refused), Err(RdbError::Version(_))),
                 "{bad:?}"

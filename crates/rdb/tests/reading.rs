@@ -40,6 +40,7 @@ fn own(item: Item<'_>) -> Owned {
         },
         Item::Begin { key, kind, expiry, .. } => Owned::Begin(text(key), kind, expiry.map(|at| at.0)),
         Item::Part(part) => Owned::Part(format!("{part:?}")),
+        Item::Unsupported { name, is_key } => Owned::Part(format!("{name} {is_key}")),
         Item::Complete => Owned::Complete,
         Item::End => Owned::End,
     }
@@ -193,7 +194,7 @@ fn errors_name_unsupported_codes_and_versions() {
     assert_eq!(error(b"\xf6"), "unknown opcode or type 246 at byte 9");
     assert_eq!(error(b"\x60"), "unknown opcode or type 96 at byte 9");
     assert_eq!(error(b"\xfe\x10"), "corrupt snapshot at byte 11: a database out of range");
-    assert_eq!(read(b"REDIS0013").unwrap_err(), RdbError::Version("REDIS0013".into()));
+    assert_eq!(read(b"REDIS0080").unwrap_err(), RdbError::Version("REDIS0080".into()));
     assert_eq!(read(b"+FULLRESYNC").unwrap_err(), RdbError::BadMagic("+FULLRESY".into()));
 }
 
@@ -263,7 +264,7 @@ fn module_data_is_rejected_with_the_module_name() {
         (auxiliary(b"\x02\x00\x02\x01\x00"), 9),
         (auxiliary(b"\x01\x07\x00"), 9),
         (auxiliary(b"\x03\x00\x00\x00\x00"), 9),
-        (auxiliary(b"\x04\x00"), 9),
+        (auxiliary(b"\x04\0\0\0\0\0\0\0\0\0"), 9),
         (auxiliary(b"\x05\x02ab\x00"), 9),
         (key, 11),
     ] {

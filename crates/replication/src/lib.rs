@@ -51,7 +51,9 @@ pub use recovery::{
     Answer, Awaited, Observed, PeerIx, Position, Question, Reason, Recovery, ReplicaReport, ReplicaRole,
     Verdict,
 };
-pub use replica_info::{BadReplconf, Replconf, ReplicaInfo, SnapshotFilter, TanistId};
+pub use replica_info::{
+    BadReplconf, Dialect, Replconf, ReplicaInfo, SnapshotFilter, SnapshotNeeds, TanistId,
+};
 pub use replica_link::{Fault, LinkId, LinkPhase, ReplicaLink};
 pub use replicas::{
     FullSyncReason, ReplicaAction, ReplicaLine, Replicas, ReplicasConfig, Served, SyncDecision, SyncRequest,

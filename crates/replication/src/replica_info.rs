@@ -17,6 +17,26 @@ pub enum SnapshotFilter {
     Nothing,
 }
 
+/// What the data has that the common versions of the snapshot format lack.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct SnapshotNeeds {
+    /// Hash fields that expire.
+    pub expiring_fields: bool,
+    /// Streams with idempotent producers or released entries.
+    pub stream_extras: bool,
+}
+
+/// The branch of the snapshot format that a replica gets.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Dialect {
+    /// The versions before Redis and Valkey have diverged.
+    Common,
+    /// That of Valkey 9, with expiring fields.
+    Valkey,
+    /// That of Redis, with expiring fields and all of each stream.
+    Redis,
+}
+
 /// Identity of a Tanist replica.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TanistId {
@@ -45,6 +65,8 @@ pub struct ReplicaInfo {
     pub tanist: bool,
     /// It can read lists of members that have witnesses.
     pub reads_witnesses: bool,
+    /// It is Redis 8 or later, or a Tanist node that reads the snapshots of Redis 8.8.
+    pub reads_redis_8: bool,
     /// Its version as major, minor, patch.
     pub version: Option<[u32; 3]>,
     /// It needs only a snapshot, no log.
@@ -87,7 +109,18 @@ pub(crate) fn replconf_commands(h: &Handshake) -> Vec<Vec<String>> {
     let commands = [
         Some(replconf!["listening-port", h.port]),
         h.announce_ip.as_ref().map(|ip| replconf!["ip-address", ip]),
-        Some(replconf!["capa", "eof", "capa", "psync2", "capa", "tanist", "capa", "witnesses"]),
+        Some(replconf![
+            "capa",
+            "eof",
+            "capa",
+            "psync2",
+            "capa",
+            "tanist",
+            "capa",
+            "witnesses",
+            "capa",
+            "rdb14"
+        ]),
         Some(replconf!["version", h.version]),
         Some(replconf!["tanist-id", h.group.as_deref().unwrap_or("-"), h.node, h.run, h.boot.0]),
         Some(replconf!["tanist-pos", h.epochs.0, h.epochs.1]),
@@ -155,6 +188,8 @@ impl ReplicaInfo {
             b"eof" => self.eof = true,
             b"psync2" => self.psync2 = true,
             b"tanist" => self.tanist = true,
+            // Redis sends no version, but has had this capability since 8.0.
+            b"rdb14" | b"rdb-channel-repl" => self.reads_redis_8 = true,
             b"witnesses" => self.reads_witnesses = true,
             _ => {}
         }
@@ -170,15 +205,24 @@ impl ReplicaInfo {
     /// Returns whether it can read RDB version 11 (`docs/internals/decisions`).
     #[must_use]
     pub fn reads_rdb_11(&self) -> bool {
-        self.tanist || self.version.is_some_and(|v| v >= [7, 2, 0])
+        self.tanist || self.reads_redis_8 || self.version.is_some_and(|v| v >= [7, 2, 0])
     }
 
-    /// Returns whether it gets expiring fields encoded as Valkey 9 does. Only Valkey from version 8 on and Tanist send
-    /// a version. Backup tools send none; they get the same encoding as snapshot files, so that their copy is complete.
+    /// Returns the format in which it gets the most of this data. Only Valkey from version 8 on and Tanist send a version.
+    /// Backup tools send none; they get the same encoding as snapshot files, so that their copy is complete.
     #[must_use]
-    pub fn reads_valkey_80(&self) -> bool {
+    pub fn dialect(&self, needs: SnapshotNeeds) -> Dialect {
         let is_backup = self.rdb_only && self.filter == SnapshotFilter::All;
-        self.tanist || is_backup || self.version.is_some_and(|v| v >= [9, 0, 0])
+        let reads_valkey = self.tanist || is_backup || self.version.is_some_and(|v| v >= [9, 0, 0]);
+        if needs.stream_extras && (self.reads_redis_8 || is_backup) {
+            Dialect::Redis
+        } else if needs.expiring_fields && reads_valkey {
+            Dialect::Valkey
+        } else if needs.expiring_fields && self.reads_redis_8 {
+            Dialect::Redis
+        } else {
+            Dialect::Common
+        }
     }
 }
 

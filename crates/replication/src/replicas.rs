@@ -7,7 +7,7 @@
 use crate::backlog::Backlog;
 use crate::lineage::{Lineage, Relation};
 use crate::pace::{MAX_LAG_OUT_OF_SYNC, Pace, Progress};
-use crate::replica_info::{ReplicaInfo, SnapshotFilter};
+use crate::replica_info::{Dialect, ReplicaInfo, SnapshotFilter, SnapshotNeeds};
 use crate::replica_link::{Fault, Framing, LinkId, LinkPhase, ReplicaLink, State};
 use crate::transfer::{MAX_BUFFERED, Spill, Transfer};
 use crate::wait_rule::Acked;
@@ -335,10 +335,10 @@ impl Replicas {
         self.snapshot_readers().all(ReplicaInfo::reads_rdb_11)
     }
 
-    /// Returns whether the next snapshot encodes expiring fields as Valkey 9 does.
+    /// Returns the format of the next snapshot.
     #[must_use]
-    pub fn snapshot_reads_valkey_80(&self) -> bool {
-        self.snapshot_readers().next().is_some_and(ReplicaInfo::reads_valkey_80)
+    pub fn snapshot_dialect(&self, needs: SnapshotNeeds) -> Dialect {
+        self.snapshot_readers().next().map_or(Dialect::Common, |info| info.dialect(needs))
     }
 
     fn snapshot_readers(&self) -> impl Iterator<Item = &ReplicaInfo> {
@@ -346,13 +346,12 @@ impl Replicas {
         waiting.map(|link| &link.info)
     }
 
-    /// Starts a snapshot at the log's end, for the waiting links that need the same parts and framing as the first one.
-    /// If there are expiring fields (`expiring`), the links must also need the same encoding of them. Returns the
-    /// parts, and the first bytes for each link.
+    /// Starts a snapshot at the log's end, for the waiting links that need the same parts, dialect and framing as the first
+    /// one. Returns the parts, and the first bytes for each link.
     pub fn begin_snapshot(
         &mut self,
         log: Served<'_>,
-        expiring: bool,
+        needs: SnapshotNeeds,
         rng: &mut Rng,
     ) -> (SnapshotFilter, Vec<(LinkId, Vec<u8>)>) {
         let Served { epoch, sender, node, lineage, backlog } = log;
@@ -363,12 +362,12 @@ impl Replicas {
         // Replicas that need the length first are sent nothing before the snapshot is complete, so they get a separate
         // one.
         let needs_length = first.is_some_and(|link| !link.info.eof);
-        let valkey_80 = first.is_some_and(|link| link.info.reads_valkey_80());
+        let dialect = self.snapshot_dialect(needs);
         for (&id, link) in &mut self.links {
             if !link.awaits_snapshot() || link.info.filter != filter || link.info.eof == needs_length {
                 continue;
             }
-            if expiring && link.info.reads_valkey_80() != valkey_80 {
+            if link.info.dialect(needs) != dialect {
                 continue;
             }
             let mut line = Vec::new();

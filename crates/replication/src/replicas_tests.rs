@@ -6,6 +6,7 @@ use crate::wire::parse_psync_reply;
 use tanist_resp::Args;
 use tanist_types::{ByteLen, ReplId};
 
+const EXPIRING: SnapshotNeeds = SnapshotNeeds { expiring_fields: true, stream_extras: false };
 const A: LinkId = LinkId(1);
 const B: LinkId = LinkId(2);
 
@@ -63,7 +64,7 @@ impl Fixture {
             lineage: &self.lineage,
             backlog: &self.backlog,
         };
-        self.replicas.begin_snapshot(log, true, &mut self.rng).1
+        self.replicas.begin_snapshot(log, EXPIRING, &mut self.rng).1
     }
 
     fn fill_output(&mut self, id: LinkId) -> Result<String, Fault> {
@@ -262,10 +263,29 @@ fn replicas_with_field_expiry_get_their_own_snapshot() {
     w.replconf(B, "REPLCONF capa eof");
     w.psync(B, PsyncRequest::Full, at(0));
     let started = |w: &mut Fixture| w.begin().iter().map(|(id, _)| *id).collect::<Vec<_>>();
-    assert!(w.replicas.snapshot_reads_valkey_80());
+    assert_eq!(w.replicas.snapshot_dialect(EXPIRING), Dialect::Valkey);
     assert_eq!(started(&mut w), [A]);
-    assert!(!w.replicas.snapshot_reads_valkey_80());
+    assert_eq!(w.replicas.snapshot_dialect(EXPIRING), Dialect::Common);
     assert_eq!(started(&mut w), [B]);
+}
+
+#[test]
+fn each_replica_gets_the_dialect_that_has_most_of_the_data() {
+    use Dialect::{Common, Redis, Valkey};
+    let all = [SnapshotNeeds::default(), EXPIRING, SnapshotNeeds { stream_extras: true, ..EXPIRING }];
+    for (options, expected) in [
+        ("capa eof", [Common, Common, Common]),
+        ("capa rdb-channel-repl", [Common, Redis, Redis]),
+        ("version 9.1.0", [Common, Valkey, Valkey]),
+        ("capa tanist", [Common, Valkey, Valkey]),
+        ("capa tanist capa rdb14", [Common, Valkey, Redis]),
+        ("rdb-only 1", [Common, Valkey, Redis]),
+    ] {
+        let mut w = Fixture::new();
+        w.replconf(A, &format!("REPLCONF {options}"));
+        w.psync(A, PsyncRequest::Full, at(0));
+        assert_eq!(all.map(|needs| w.replicas.snapshot_dialect(needs)), expected, "{options}");
+    }
 }
 
 #[test]

@@ -143,7 +143,9 @@ impl World {
 
     fn begin_snapshot(&mut self) {
         let p = &mut self.primary;
-        for (id, line) in p.replicas.begin_snapshot(World::served(&p.store), false, &mut self.rng).1 {
+        for (id, line) in
+            p.replicas.begin_snapshot(World::served(&p.store), Default::default(), &mut self.rng).1
+        {
             p.wires.iter_mut().filter(|w| w.link == Some(id)).for_each(|w| w.down.extend_from_slice(&line));
         }
         for piece in p.store.data.chunks(997) {

@@ -158,8 +158,8 @@ fn nodes_with_one_hash_seed_scan_alike() {
 #[test]
 fn relaxed_version_check_reads_newer_snapshots_and_payloads() {
     let dir = directory("version");
-    fs::write(dir.join("dump.rdb"), b"REDIS0013\xfe\0\0\x01k\x01v\xff\0\0\0\0\0\0\0\0").unwrap();
-    let server = start_in(dir, &[], "server", &["--rdb-version-check", "relaxed"]);
+    fs::write(dir.join("dump.rdb"), b"REDIS0015\xfe\0\0\x01k\x01v\xff\0\0\0\0\0\0\0\0").unwrap();
+    let server = start_in(dir, &[], "server", &[]);
     assert_eq!(server.call("GET k").unwrap(), "v");
 
     let options = ["--rdb-version-check", "relaxed", "--appendonly", "yes"];
@@ -175,7 +175,8 @@ fn relaxed_version_check_reads_newer_snapshots_and_payloads() {
     // The append-only file has that payload, and loads without the setting.
     let _ = server.connect().unwrap().call(&["SHUTDOWN"]);
     assert!(server.process.wait().unwrap().success());
-    let server = start_in(server.dir, &[], "server", &["--appendonly", "yes"]);
+    let server =
+        start_in(server.dir, &[], "server", &["--appendonly", "yes", "--rdb-version-check", "strict"]);
     assert_eq!(server.call("GET a").unwrap(), "w");
     assert!(restore(&server, b"b").contains("DUMP payload version"));
 }

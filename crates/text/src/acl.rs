@@ -24,3 +24,7 @@ pub const CATEGORIES: [&str; 21] = [
     "transaction",
     "scripting",
 ];
+
+/// The categories of the types and modules that only Redis 8 has. A rule may name them, but they have no commands.
+pub const EMPTY_CATEGORIES: [&str; 9] =
+    ["array", "bloom", "cms", "cuckoo", "json", "search", "tdigest", "timeseries", "topk"];

@@ -39,6 +39,8 @@ pub enum LongDouble {
 impl LongDouble {
     /// Zero.
     pub const ZERO: LongDouble = LongDouble::Finite { negative: false, mantissa: 0, exp: MIN_EXP };
+    /// The largest finite number.
+    pub const MAX: LongDouble = LongDouble::Finite { negative: false, mantissa: u64::MAX, exp: MAX_EXP };
 
     /// Parses all of `text` like C's `strtold`: decimal, hexadecimal or `inf`. Returns `None` for anything
     /// else, for NaN, and on overflow or underflow.
@@ -59,6 +61,28 @@ impl LongDouble {
             decimal => parse_decimal(decimal)?,
         };
         magnitude.is_finite().then_some(magnitude.with_sign(negative))
+    }
+
+    /// Returns the number with the other sign.
+    #[must_use]
+    pub const fn negated(self) -> LongDouble {
+        match self {
+            LongDouble::Finite { negative, mantissa, exp } => {
+                LongDouble::Finite { negative: !negative, mantissa, exp }
+            }
+            LongDouble::Infinite { negative } => LongDouble::Infinite { negative: !negative },
+        }
+    }
+
+    /// Compares it with zero.
+    #[must_use]
+    pub fn sign(self) -> std::cmp::Ordering {
+        match self {
+            LongDouble::Finite { mantissa: 0, .. } => std::cmp::Ordering::Equal,
+            LongDouble::Finite { negative, .. } | LongDouble::Infinite { negative } => {
+                (!negative).cmp(&negative)
+            }
+        }
     }
 
     /// Whether it is a number and not an infinity.

@@ -8,8 +8,8 @@ use super::survey::Survey;
 use super::warn;
 use crate::client::{Client, Fields, Lookup};
 
-/// The first version of Redis whose snapshots Tanist cannot load. Valkey reports 7.2, and sends a replica what it can read.
-const UNREADABLE_REDIS: (u32, u32) = (8, 6);
+/// The first version of Redis whose snapshots `rdb-version-check strict` refuses. Valkey reports 7.2, and sends a replica what it can read.
+const UNREADABLE_REDIS: (u32, u32) = (8, 9);
 
 /// Fails if the node would have to copy such a server. Warns of one that may become the primary later.
 pub(super) fn require_readable(node: &mut Client, plan: &Plan, survey: &mut Survey) -> Result<()> {
@@ -20,12 +20,10 @@ pub(super) fn require_readable(node: &mut Client, plan: &Plan, survey: &mut Surv
     for other in &mut survey.nodes {
         let info = other.client.info("server")?;
         let Some(version) = unreadable(&info) else { continue };
-        let fact = format!("{} is Redis {version}, whose snapshots Tanist cannot load", other.address);
+        let fact =
+            format!("{} is Redis {version}, whose snapshots rdb-version-check strict refuses", other.address);
         if source.as_ref() == Some(&other.address) {
-            let (major, minor) = UNREADABLE_REDIS;
-            bail!(
-                "{fact}, so the node on this host could not copy it. Only groups before Redis {major}.{minor} can be joined"
-            );
+            bail!("{fact}, so the node on this host could not copy it. Set that directive to relaxed");
         }
         warn(format_args!("{fact}. The node on this host cannot copy it if it becomes the primary"));
     }
@@ -73,15 +71,15 @@ mod tests {
             let mut own = server(format!("*2\r\n+rdb-version-check\r\n+{check}\r\n"));
             require_readable(&mut own, &plan, &mut scene.survey).is_ok()
         };
-        assert!(!passes(["8.6.0", "8.4.0"], "strict"));
-        assert!(passes(["8.4.0", "8.6.0"], "strict") && passes(["8.6.0", "8.6.0"], "relaxed"));
+        assert!(!passes(["8.10.0", "8.8.0"], "strict"));
+        assert!(passes(["8.8.0", "8.10.0"], "strict") && passes(["8.10.0", "8.10.0"], "relaxed"));
     }
 
     #[test]
     fn versions_are_compared_as_numbers() {
         let is_refused =
             |version: &str| unreadable(&[("redis_version".into(), version.into())].into()).is_some();
-        assert_eq!(["7.2.4", "7.10.0", "8.4.9", ""].map(is_refused), [false; 4]);
-        assert_eq!(["8.6.0", "8.10.1", "10.0.0"].map(is_refused), [true; 3]);
+        assert_eq!(["7.2.4", "7.10.0", "8.8.9", ""].map(is_refused), [false; 4]);
+        assert_eq!(["8.10.0", "8.10.1", "10.0.0"].map(is_refused), [true; 3]);
     }
 }

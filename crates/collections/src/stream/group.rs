@@ -1,8 +1,10 @@
 //! Consumer groups: how far a group has read, and its pending entries, which are delivered but not
 //! acknowledged.
 //!
-//! Invariant: a pending entry belongs to exactly one consumer of the group, whose own list contains it too.
+//! Invariant: a pending entry belongs to exactly one consumer of the group, whose own list contains it too, or it is
+//! released and belongs to none.
 
+use super::claims::{ByIdleTime, Released};
 use super::{StreamId, StreamMeta, StreamView};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeBounds;
@@ -18,6 +20,8 @@ pub struct Group {
     /// The consumers; `None` is a free slot.
     consumers: Vec<Option<Consumer>>,
     indexes: BTreeMap<Box<[u8]>, usize>,
+    released: Released,
+    by_idle_time: ByIdleTime,
 }
 
 /// A consumer of a group.
@@ -43,16 +47,21 @@ impl Consumer {
 /// The last delivery of a pending entry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Delivery {
-    /// Time in milliseconds since 1970.
+    /// Time in milliseconds since 1970; 0 for a released entry.
     pub at: u64,
     /// Number of deliveries.
     pub count: u64,
+    /// The index of the consumer, or [`NO_OWNER`].
     owner: usize,
 }
 
 /// Approximate memory of a pending entry in both lists, and of a consumer, in bytes.
 const PER_PENDING: usize = 96;
 const PER_CONSUMER: usize = 160;
+/// The same for an entry in the index by idle time.
+const PER_INDEXED: usize = 40;
+/// The owner of a released entry. An `Option` would make each pending entry a third larger.
+const NO_OWNER: usize = usize::MAX;
 
 impl Group {
     /// Makes a group that has read the entries up to `last`.
@@ -111,7 +120,7 @@ impl Group {
         let index = self.indexes.remove(name)?;
         let consumer = self.consumers[index].take()?;
         for id in &consumer.pending {
-            self.pending.remove(id);
+            self.pending.remove(id).into_iter().for_each(|old| self.by_idle_time.remove(old.at, *id));
         }
         Some(consumer.pending.len())
     }
@@ -122,12 +131,14 @@ impl Group {
         self.pending.len()
     }
 
-    /// Iterates over the pending entries in `range`, with their consumers.
+    /// Iterates over the pending entries in `range`, with the names of their consumers; that of a released entry is empty.
     pub fn pending(
         &self,
         range: impl RangeBounds<StreamId>,
-    ) -> impl DoubleEndedIterator<Item = (StreamId, Delivery, &Consumer)> {
-        self.pending.range(range).map(|(id, delivery)| (*id, *delivery, self.at(delivery.owner)))
+    ) -> impl DoubleEndedIterator<Item = (StreamId, Delivery, &[u8])> {
+        self.pending.range(range).map(|(id, delivery)| {
+            (*id, *delivery, delivery.owner().map_or(&[][..], |owner| &self.at(owner).name))
+        })
     }
 
     /// Returns the last delivery of a pending entry.
@@ -139,16 +150,62 @@ impl Group {
     /// Records the delivery of an entry to a consumer. If it was pending for another one, it is moved.
     pub fn deliver(&mut self, id: StreamId, index: usize, at: u64, count: u64) {
         if let Some(old) = self.pending.insert(id, Delivery { at, count, owner: index }) {
-            self.at_mut(old.owner).pending.remove(&id);
+            self.unlink(id, old);
         }
         self.at_mut(index).pending.insert(id);
+        self.by_idle_time.insert(at, id);
+    }
+
+    /// Makes an entry pending without a consumer, after the other released ones.
+    pub fn release(&mut self, id: StreamId, count: u64) {
+        if let Some(old) = self.pending.insert(id, Delivery { at: 0, count, owner: NO_OWNER }) {
+            self.unlink(id, old);
+        }
+        self.released.push(id);
+    }
+
+    /// Iterates over the released entries, in the order of their release.
+    pub fn released(&self) -> impl ExactSizeIterator<Item = StreamId> {
+        self.released.iter()
     }
 
     /// Removes a pending entry. Returns false if it was not pending.
     pub fn acknowledge(&mut self, id: StreamId) -> bool {
-        let Some(old) = self.pending.remove(&id) else { return false };
-        self.at_mut(old.owner).pending.remove(&id);
-        true
+        self.pending.remove(&id).map(|old| self.unlink(id, old)).is_some()
+    }
+
+    fn unlink(&mut self, id: StreamId, old: Delivery) {
+        let Some(owner) = old.owner() else { return self.released.remove(id) };
+        self.at_mut(owner).pending.remove(&id);
+        self.by_idle_time.remove(old.at, id);
+    }
+
+    /// Returns up to `max` pending entries that still exist, and are released or were delivered no later than `until`.
+    pub fn claimable(&mut self, stream: StreamView<'_>, until: Option<u64>, max: usize) -> Vec<StreamId> {
+        let mut ids: Vec<StreamId> =
+            self.released.iter().filter(|id| stream.contains(*id)).take(max).collect();
+        let delivered = self.pending.iter().filter(|(_, delivery)| delivery.owner().is_some());
+        let index = self
+            .by_idle_time
+            .0
+            .get_or_insert_with(|| delivered.map(|(id, delivery)| (delivery.at, *id)).collect());
+        let mut deleted = Vec::new();
+        for &(at, id) in index.iter().take_while(|(at, _)| Some(*at) <= until) {
+            match stream.contains(id) {
+                _ if ids.len() == max => break,
+                true => ids.push(id),
+                false => deleted.push((at, id)),
+            }
+        }
+        // They stay pending, but later calls need not pass them again.
+        deleted.iter().for_each(|key| _ = index.remove(key));
+        ids
+    }
+
+    /// Returns the earliest delivery time that [`Group::claimable`] has not returned or passed over.
+    #[must_use]
+    pub fn earliest_delivery(&self) -> Option<u64> {
+        self.by_idle_time.0.as_ref()?.first().map(|(at, _)| *at)
     }
 
     /// Records that the group has read the entry `id`, which follows `last`.
@@ -165,7 +222,10 @@ impl Group {
     }
 
     pub(super) fn allocated(&self) -> usize {
-        size_of::<Group>() + self.pending.len() * PER_PENDING + self.indexes.len() * PER_CONSUMER
+        size_of::<Group>()
+            + self.pending.len() * PER_PENDING
+            + self.indexes.len() * PER_CONSUMER
+            + self.by_idle_time.len() * PER_INDEXED
     }
 
     pub(super) fn effort(&self) -> usize {
@@ -174,9 +234,9 @@ impl Group {
 }
 
 impl Delivery {
-    /// Returns the index of the consumer that received the entry.
+    /// Returns the index of the consumer that received the entry; `None` if it has released it.
     #[must_use]
-    pub fn owner(&self) -> usize {
-        self.owner
+    pub fn owner(&self) -> Option<usize> {
+        Some(self.owner).filter(|owner| *owner != NO_OWNER)
     }
 }

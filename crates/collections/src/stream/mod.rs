@@ -3,9 +3,11 @@
 //! Entries are stored in nodes ([`node`]), listpacks with Redis' layout, so that snapshots contain them
 //! unchanged. A deleted entry is only marked; it is removed with its node.
 
+mod claims;
 mod group;
 mod id;
 mod node;
+mod producers;
 mod range;
 #[cfg(test)]
 mod tests;
@@ -22,6 +24,7 @@ use std::collections::{BTreeMap, VecDeque};
 pub use group::{Consumer, Delivery, Group};
 pub use id::StreamId;
 pub use node::{Fields, StreamEntry, node_entries};
+pub use producers::{IdWindow, Producers};
 pub use range::Range;
 pub use trim::{Limits, Trim};
 pub use view::StreamView;
@@ -42,6 +45,19 @@ struct Inner {
     /// Memory of the nodes in bytes.
     node_bytes: usize,
     meta: StreamMeta,
+    producers: Option<Box<Producers>>,
+}
+
+/// What a stream has beyond its entries and groups, in the order in which the snapshot format has gained it.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum StreamExtras {
+    /// Nothing.
+    #[default]
+    None,
+    /// Idempotent producers.
+    Producers,
+    /// Released entries, and perhaps producers.
+    Releases,
 }
 
 /// Counters and ids of a stream, as in `XINFO STREAM`.
@@ -116,6 +132,27 @@ impl Stream {
         &mut self.0.groups
     }
 
+    /// Returns its idempotent producers, if it has ever had one, or has its own window for them.
+    #[must_use]
+    pub fn producers(&self) -> Option<&Producers> {
+        self.0.producers.as_deref()
+    }
+
+    /// Returns its idempotent producers for changes. They get this window if they have none yet.
+    pub fn producers_mut(&mut self, window: IdWindow) -> &mut Producers {
+        self.0.producers.get_or_insert_with(|| Box::new(Producers::new(window)))
+    }
+
+    /// Returns what it needs of the snapshot format.
+    #[must_use]
+    pub fn extras(&self) -> StreamExtras {
+        match self.0.producers {
+            _ if self.0.groups.values().any(|group| group.released().len() > 0) => StreamExtras::Releases,
+            Some(_) => StreamExtras::Producers,
+            None => StreamExtras::None,
+        }
+    }
+
     /// Returns the entries and the consumer group with this name, to deliver entries to it; `None` if there
     /// is no such group.
     pub fn view_and_group(&mut self, name: &[u8]) -> Option<(StreamView<'_>, &mut Group)> {
@@ -142,7 +179,7 @@ impl Stream {
     }
 
     /// Returns a copy-on-write copy of the stream. Nodes are shared; a node is copied only when one of the
-    /// streams changes it. The consumer groups are copied.
+    /// streams changes it. The consumer groups and the producers are copied.
     #[must_use]
     pub fn freeze(&mut self) -> Stream {
         let inner = &mut *self.0;
@@ -156,7 +193,13 @@ impl Stream {
         };
         inner.nodes = std::mem::take(&mut inner.nodes).into_iter().map(share).collect();
         let (groups, node_bytes, meta) = (inner.groups.clone(), inner.node_bytes, inner.meta);
-        Stream(Box::new(Inner { nodes: frozen, groups, node_bytes, meta }))
+        Stream(Box::new(Inner {
+            nodes: frozen,
+            groups,
+            node_bytes,
+            meta,
+            producers: inner.producers.clone(),
+        }))
     }
 
     /// Memory of a copy from [`Stream::freeze`] in bytes, without the shared nodes.
@@ -327,10 +370,16 @@ impl Collection for Stream {
 
     fn allocated(&self) -> usize {
         let groups: usize = self.0.groups.values().map(Group::allocated).sum();
-        size_of::<Inner>() + self.0.node_bytes + self.0.nodes.capacity() * size_of::<Node>() + groups
+        size_of::<Inner>()
+            + self.0.node_bytes
+            + self.0.nodes.capacity() * size_of::<Node>()
+            + groups
+            + self.producers().map_or(0, Producers::allocated)
     }
 
     fn free_effort(&self) -> usize {
-        self.0.nodes.len() + 2 * self.0.groups.values().map(Group::effort).sum::<usize>()
+        self.0.nodes.len()
+            + 2 * self.0.groups.values().map(Group::effort).sum::<usize>()
+            + self.producers().map_or(0, Producers::effort)
     }
 }

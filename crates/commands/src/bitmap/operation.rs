@@ -12,7 +12,16 @@ pub(super) const COMMANDS: &[TableEntry] =
         .args(&[
             Arg::one_of(
                 "operation",
-                &[Arg::word("AND"), Arg::word("OR"), Arg::word("XOR"), Arg::word("NOT")],
+                &[
+                    Arg::word("AND"),
+                    Arg::word("OR"),
+                    Arg::word("XOR"),
+                    Arg::word("NOT"),
+                    Arg::word("DIFF").since("8.2.0"),
+                    Arg::word("DIFF1").since("8.2.0"),
+                    Arg::word("ANDOR").since("8.2.0"),
+                    Arg::word("ONE").since("8.2.0"),
+                ],
             ),
             Arg::key("destkey", 0),
             Arg::key("key", 1).multiple(),
@@ -24,67 +33,92 @@ enum Operation {
     Or,
     Xor,
     Not,
+    /// The bits of the first string that no other one has.
+    Diff,
+    /// The bits of the other strings that the first one lacks.
+    Diff1,
+    /// The bits of the first string that another one has.
+    AndOr,
+    /// The bits that exactly one string has.
+    One,
 }
 
-/// `BITOP <AND | OR | XOR | NOT> destkey key [key ...]`
+/// `BITOP <AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey key [key ...]`
 fn bitop(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let word = args.at(1);
-    let operation = match word {
-        _ if word.eq_ignore_ascii_case(b"AND") => Operation::And,
-        _ if word.eq_ignore_ascii_case(b"OR") => Operation::Or,
-        _ if word.eq_ignore_ascii_case(b"XOR") => Operation::Xor,
-        _ if word.eq_ignore_ascii_case(b"NOT") => Operation::Not,
-        _ => return Err(Error::SYNTAX),
-    };
-    if operation == Operation::Not && args.len() != 4 {
+    use Operation::{And, AndOr, Diff, Diff1, Not, One, Or, Xor};
+    let names = [
+        ("AND", And),
+        ("OR", Or),
+        ("XOR", Xor),
+        ("NOT", Not),
+        ("DIFF", Diff),
+        ("DIFF1", Diff1),
+        ("ANDOR", AndOr),
+        ("ONE", One),
+    ];
+    let operation = keyword(args.at(1), names)?;
+    if operation == Not && args.len() != 4 {
         return Err(Error::fixed("ERR BITOP NOT must be called with a single source key."));
+    } else if matches!(operation, Diff | Diff1 | AndOr) && args.len() < 5 {
+        let name = String::from_utf8_lossy(args.at(1)).to_ascii_uppercase();
+        return Err(Error::new(format!("ERR BITOP {name} must be called with at least two source keys.")));
     }
-    let mut result: Vec<u8> = Vec::new();
+    // `others` has the bits of the strings after the first one, and for `ONE` those that more than one string has.
+    let (mut result, mut others) = (Vec::new(), Vec::new());
     for at in 3..args.len() {
         let hash = ctx.hash(args, at);
         ctx.read(args.at(at), hash, |found, _| {
             let mut digits = itoa::Buffer::new();
             let text = found.map(str_of).transpose()?;
             let text = text.map_or(&[][..], |text| text.as_bytes(&mut digits));
-            if at == 3 {
-                result.extend_from_slice(text);
-            } else {
-                combine(operation, &mut result, text);
+            match operation {
+                _ if at == 3 => result.extend_from_slice(text),
+                And => combine(&mut result, text, |a, b| a & b),
+                Or | Not => combine(&mut result, text, |a, b| a | b),
+                Xor => combine(&mut result, text, |a, b| a ^ b),
+                Diff | Diff1 | AndOr => combine(&mut others, text, |a, b| a | b),
+                One => {
+                    others.resize(result.len(), 0);
+                    others
+                        .iter_mut()
+                        .zip(result.iter().zip(text))
+                        .for_each(|(repeated, (a, b))| *repeated |= a & b);
+                    combine(&mut result, text, |a, b| a | b);
+                }
             }
             Ok::<(), Error>(())
         })?;
     }
-    if operation == Operation::Not {
-        result.iter_mut().for_each(|byte| *byte = !*byte);
+    match operation {
+        And | Or | Xor => {}
+        Not => result.iter_mut().for_each(|byte| *byte = !*byte),
+        Diff | One => combine(&mut result, &others, |a, b| a & !b),
+        Diff1 => combine(&mut result, &others, |a, b| !a & b),
+        AndOr => combine(&mut result, &others, |a, b| a & b),
     }
     let (key, hash) = (args.at(2), ctx.hash(args, 2));
     if !result.is_empty() {
         ctx.expire_if_due(key, hash);
-        ctx.db_mut().set(key, hash, StrValue::Raw(&result), Expiry::Clear);
+        ctx.replace(key, |ctx| ctx.db_mut().set(key, hash, StrValue::Raw(&result), Expiry::Clear));
         ctx.changed(key);
         ctx.event(b'$', "set", key);
     } else if ctx.remove(key, hash) {
         ctx.event(b'g', "del", key);
+    }
+    // Older replicas do not have these.
+    if matches!(operation, Diff | Diff1 | AndOr | One) && ctx.changes.count > 0 {
+        if result.is_empty() { ctx.effect(&[b"DEL", key]) } else { ctx.effect(&[b"SET", key, &result]) }
     }
     ctx.reply().int(result.len() as i64);
     Ok(())
 }
 
 /// Combines `result` with another string; the shorter one is padded with zeros.
-fn combine(operation: Operation, result: &mut Vec<u8>, text: &[u8]) {
+fn combine(result: &mut Vec<u8>, text: &[u8], operation: impl Fn(u8, u8) -> u8) {
     if result.len() < text.len() {
         result.resize(text.len(), 0);
     }
     let (both, beyond) = result.split_at_mut(text.len());
-    for (byte, other) in both.iter_mut().zip(text) {
-        match operation {
-            Operation::And => *byte &= other,
-            Operation::Or => *byte |= other,
-            Operation::Xor => *byte ^= other,
-            Operation::Not => {}
-        }
-    }
-    if operation == Operation::And {
-        beyond.fill(0);
-    }
+    both.iter_mut().zip(text).for_each(|(byte, other)| *byte = operation(*byte, *other));
+    beyond.iter_mut().for_each(|byte| *byte = operation(*byte, 0));
 }

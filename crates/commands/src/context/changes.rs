@@ -1,6 +1,7 @@
 //! Reports the changes of a command: to the replication log, to clients that observe the keys, and as keyspace events.
 
 use super::Ctx;
+use crate::values::type_name;
 use tanist_types::DbIndex;
 
 ///  The changes of one command. If it has any and is not rewritten, it is logged as it was received.
@@ -11,6 +12,11 @@ pub struct Changes {
     /// The command has added its effects itself.
     pub is_rewritten: bool,
 }
+
+/// The type of a value that a command is about to replace; `None` if there is none, or no event would report it.
+#[derive(Clone, Copy, Debug)]
+#[must_use]
+pub(crate) struct Replaced(Option<&'static str>);
 
 impl Ctx<'_> {
     /// Reports a change of `key` in the selected database: the command will be logged.
@@ -36,6 +42,7 @@ impl Ctx<'_> {
     #[inline]
     pub(crate) fn notify_change(&mut self, db: DbIndex, key: &[u8]) {
         if self.has_observers {
+            self.usage.touch_changed(self.data, db, key);
             self.env.key_changed(db, key);
         }
     }
@@ -51,6 +58,54 @@ impl Ctx<'_> {
     #[inline]
     pub(crate) fn event(&mut self, class: u8, event: &str, key: &[u8]) {
         self.event_in(self.caller.db, class, event, key);
+    }
+
+    /// Publishes an event of a hash. `fields` is only read if a channel names the fields.
+    #[inline]
+    pub(crate) fn hash_event<'f>(
+        &mut self,
+        event: &str,
+        key: &[u8],
+        fields: impl IntoIterator<Item = &'f [u8]>,
+    ) {
+        if self.notifies(b'h') && !self.data.masks().hides(key) {
+            self.event(b'h', event, key);
+            if self.events.names_fields() {
+                self.env.publish_fields(event, self.caller.db, key, &Vec::from_iter(fields));
+            }
+        }
+    }
+
+    /// Whether the events `overwritten` or `type_changed` are published.
+    #[inline]
+    fn notifies_overwrites(&self) -> bool {
+        self.notifies(b'o') || self.notifies(b'c')
+    }
+
+    /// Looks up a value before it is replaced as a whole, for [`Ctx::report_replaced`].
+    #[inline]
+    pub(crate) fn replaced(&self, db: DbIndex, key: &[u8]) -> Replaced {
+        let find = || self.data.db(db).find_live(key, self.data.hash(key), self.expiry_now());
+        Replaced(self.notifies_overwrites().then(find).flatten().map(|entry| type_name(entry.value())))
+    }
+
+    /// Publishes that a key has a new value instead of `old`.
+    #[inline]
+    pub(crate) fn report_replaced(&mut self, db: DbIndex, key: &[u8], Replaced(old): Replaced) {
+        if old.is_some() {
+            self.event_in(db, b'o', "overwritten", key);
+            if self.replaced(db, key).0.is_some_and(|new| Some(new) != old) {
+                self.event_in(db, b'c', "type_changed", key);
+            }
+        }
+    }
+
+    /// Calls `store`, which replaces any value of `key`, and publishes that.
+    #[inline]
+    pub(crate) fn replace<R>(&mut self, key: &[u8], store: impl FnOnce(&mut Self) -> R) {
+        let old = self.replaced(self.caller.db, key);
+        store(self);
+        self.report_replaced(self.caller.db, key, old);
     }
 
     /// Publishes `del` if a collection was deleted because its last element was removed.

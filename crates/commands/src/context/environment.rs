@@ -37,13 +37,16 @@ pub trait Environment {
     fn key_expired(&mut self, db: DbIndex, key: &[u8]);
 
     /// [`Environment::key_expired`] for fields of a hash; `is_emptied`: they were its last ones.
-    fn fields_expired(&mut self, db: DbIndex, key: &[u8], is_emptied: bool);
+    fn fields_expired(&mut self, db: DbIndex, key: &[u8], fields: &[&[u8]], is_emptied: bool);
 
     /// Runs the commands of the clients that are blocked on `key` again, although its value is unchanged for `WATCH`.
     fn wake_blocked(&mut self, db: DbIndex, key: &[u8]);
 
     /// Publishes a keyspace event. `class` is its letter in `notify-keyspace-events`.
     fn publish(&mut self, class: u8, event: &str, db: DbIndex, key: &[u8]);
+
+    /// Publishes an event of a hash on the channels that name its fields.
+    fn publish_fields(&mut self, event: &str, db: DbIndex, key: &[u8], fields: &[&[u8]]);
 
     /// Adds an effect to the entry of the replication log that is being built.
     fn add_effect(&mut self, db: DbIndex, args: &[&[u8]]);

@@ -72,7 +72,8 @@ impl Ctx<'_> {
         let db = self.caller.db;
         let Some(is_emptied) = remove_fields(self.data, db, key, expired) else { return };
         self.stats.expired_fields += expired.len() as u64;
-        self.env.add_removal(db, &fields_effect(key, expired));
-        self.env.fields_expired(db, key, is_emptied);
+        let effect = fields_effect(key, expired);
+        self.env.add_removal(db, &effect);
+        self.env.fields_expired(db, key, &effect[2..], is_emptied);
     }
 }

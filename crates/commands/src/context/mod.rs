@@ -49,7 +49,7 @@ pub struct Ctx<'a> {
     pub changes: Changes,
     /// Classes of keyspace events that are published.
     pub events: NotifyFlags,
-    /// `false` if [`Environment::key_changed`] has nothing to do for any key.
+    /// `false` if neither [`Environment::key_changed`] nor the eviction policy has anything to do for a changed key.
     pub has_observers: bool,
     /// The rest of the node.
     pub env: &'a mut dyn Environment,

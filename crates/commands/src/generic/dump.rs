@@ -1,10 +1,13 @@
 //! `DUMP` and `RESTORE`: serialized values.
 
 use crate::expiry::expiry_verb;
+use crate::optional::MAX_ELEMENTS;
 use crate::prelude::*;
 use crate::values::{self, Builder};
+use std::collections::BTreeMap;
+use tanist_keyspace::collections::StreamExtras;
 use tanist_keyspace::{Access, Object, StrValue};
-use tanist_rdb::{Part, Payload, RdbError, Str};
+use tanist_rdb::{Part, Payload, RdbError, RdbVersion, Str, TypeCode};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("dump", 2, Family::Generic, dump, &[READONLY])
@@ -119,7 +122,7 @@ fn restore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         return Err(Error::new("BUSYKEY Target key name already exists."));
     }
     let until = deadline(ctx, args.at(2), options.absolute)?;
-    let value = if ctx.env.skips_checksums() {
+    let (value, is_portable) = if ctx.env.skips_checksums() {
         read_payload(&without_checksum(payload), ctx)?
     } else if payload.ends_with(NO_CHECKSUM) {
         // Snapshots may omit the checksum, payloads may not.
@@ -136,6 +139,10 @@ fn restore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         }
     } else {
         let expiry = until.map_or(Expiry::Clear, Expiry::At);
+        let old = ctx.replaced(ctx.db_index(), key);
+        if let Restored::Object(Object::Stream(stream)) = &value {
+            ctx.data.note_stream_extras(stream.extras());
+        }
         if exists {
             // Keyspace events must report a new key.
             ctx.db_mut().remove(key, hash);
@@ -147,7 +154,12 @@ fn restore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         set_access(ctx, key, hash, &options);
         ctx.changed(key);
         ctx.event(b'g', "restore", key);
-        log_restore(ctx, args, until);
+        ctx.report_replaced(ctx.db_index(), key, old);
+        if is_portable || ctx.caller.is_primary {
+            log_restore(ctx, args, until, payload);
+        } else {
+            log_for_older_replicas(ctx, args, hash, until);
+        }
     }
     ctx.reply().ok();
     Ok(())
@@ -180,7 +192,8 @@ fn without_checksum(payload: &[u8]) -> Vec<u8> {
     [&payload[..rest], NO_CHECKSUM].concat()
 }
 
-fn read_payload(payload: &[u8], ctx: &Ctx<'_>) -> Result<Restored, Error> {
+/// Returns the value, and whether both Redis and Valkey can read the payload.
+fn read_payload(payload: &[u8], ctx: &Ctx<'_>) -> Result<(Restored, bool), Error> {
     const BAD_DATA: Error = Error::fixed("ERR Bad data format");
     let (max_len, policy) = (ctx.max_string_len(), ctx.data.policy());
     // A logged payload was accepted when it first ran, whatever the setting is here and now.
@@ -191,6 +204,9 @@ fn read_payload(payload: &[u8], ctx: &Ctx<'_>) -> Result<Restored, Error> {
     let mut payload = Payload::open_with(payload, max_len, newer).map_err(|e| match e {
         RdbError::Version(_) | RdbError::Checksum { .. } => BAD_PAYLOAD,
         RdbError::Truncated(len) if len < 10 => BAD_PAYLOAD,
+        RdbError::UnsupportedType { kind: kind @ (TypeCode::ARRAY | TypeCode::MODULE_2), .. } => {
+            Error::new(format!("ERR Bad data format: the type {kind} is not supported"))
+        }
         _ => BAD_DATA,
     })?;
     let mut builder = Builder::new(payload.kind());
@@ -203,11 +219,12 @@ fn read_payload(payload: &[u8], ctx: &Ctx<'_>) -> Result<Restored, Error> {
             (None, _) => return Err(BAD_DATA),
         }
     }
-    match (builder, text) {
+    let value = match (builder, text) {
         (Some(builder), _) => builder.finish().ok().flatten().map(Restored::Object).ok_or(BAD_DATA),
         (None, Some(text)) => Ok(Restored::Str(text)),
         (None, None) => Err(BAD_DATA),
-    }
+    };
+    Ok((value?, payload.version() <= RdbVersion::V11))
 }
 
 /// Sets the access time or frequency from the options.
@@ -226,14 +243,48 @@ fn set_access(ctx: &mut Ctx<'_>, key: &[u8], hash: KeyHash, options: &Options) {
     }
 }
 
-/// Logs the command with an absolute expiry time.
-fn log_restore(ctx: &mut Ctx<'_>, args: Args<'_, '_>, until: Option<UnixMs>) {
-    let Some(at) = until else { return };
+/// Logs the command with this payload and an absolute expiry time.
+fn log_restore(ctx: &mut Ctx<'_>, args: Args<'_, '_>, until: Option<UnixMs>, payload: &[u8]) {
+    if until.is_none() && std::ptr::eq(payload, args.at(3)) {
+        return;
+    }
     let mut digits = itoa::Buffer::new();
     let mut words: Vec<&[u8]> = args.iter().collect();
-    words[2] = digits.format(at.0).as_bytes();
-    if !words[4..].iter().any(|w| w.eq_ignore_ascii_case(b"ABSTTL")) {
+    (words[2], words[3]) = (digits.format(until.map_or(0, |at| at.0)).as_bytes(), payload);
+    if until.is_some() && !words[4..].iter().any(|w| w.eq_ignore_ascii_case(b"ABSTTL")) {
         words.push(b"ABSTTL");
     }
     ctx.effect(&words);
+}
+
+/// Logs the restored value in an encoding that all replicas read, and then what that lacks.
+fn log_for_older_replicas(ctx: &mut Ctx<'_>, args: Args<'_, '_>, hash: KeyHash, until: Option<UnixMs>) {
+    let (key, compress) = (args.at(1), ctx.config.rdbcompression);
+    let Some(value) = ctx.db().find(key, hash).map(|entry| entry.value()) else { return };
+    let (mut common, mut whole, mut expiring) =
+        (Vec::new(), Vec::new(), BTreeMap::<UnixMs, Vec<Vec<u8>>>::new());
+    values::dump_for(value, RdbVersion::V11, compress, &mut common);
+    match value {
+        ValueRef::Stream(stream) if stream.extras() != StreamExtras::None => {
+            values::dump(value, compress, &mut whole)
+        }
+        ValueRef::Hash(hash) if hash.expiring() > 0 => hash.for_each(&mut |pair| {
+            if let Some(at) = pair.expiry {
+                expiring.entry(at).or_default().push(pair.field.as_bytes(&mut itoa::Buffer::new()).to_vec());
+            }
+        }),
+        _ => {}
+    }
+    log_restore(ctx, args, until, &common);
+    if !whole.is_empty() {
+        let at = until.map_or(0, |at| at.0).to_string();
+        ctx.optional_effect(&[b"RESTORE", key, at.as_bytes(), &whole, b"REPLACE", b"ABSTTL"]);
+    }
+    for (at, fields) in
+        expiring.iter().flat_map(|(at, all)| all.chunks(MAX_ELEMENTS).map(move |some| (at, some)))
+    {
+        let (at, count) = (at.0.to_string(), fields.len().to_string());
+        let head = [b"HPEXPIREAT", key, at.as_bytes(), b"FIELDS", count.as_bytes()];
+        ctx.optional_effect(&Vec::from_iter(head.into_iter().chain(fields.iter().map(Vec::as_slice))));
+    }
 }

@@ -80,7 +80,7 @@ fn pexpireat(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 fn set(ctx: &mut Ctx<'_>, args: Args<'_, '_>, unit: Unit) -> Outcome {
-    let conditions = Conditions::parse(args, args.len())?;
+    let conditions = Conditions::parse(args.skip(3).iter())?;
     let at = unit.parse(ctx, args.at(2), i64::MIN)?;
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
     let (expired, mut changes) = (ctx.is_already_expired(at), false);

@@ -67,12 +67,14 @@ fn source<'b>(ctx: &mut Ctx<'_>, args: Args<'_, 'b>) -> Result<(&'b [u8], KeyHas
 }
 
 fn rename_key(ctx: &mut Ctx<'_>, from: (&[u8], KeyHash), to: (&[u8], KeyHash)) {
+    let old = ctx.replaced(ctx.db_index(), to.0);
     ctx.db_mut().rename(from.0, from.1, to.0, to.1);
     // Counts as one change, although two keys are affected.
     ctx.notify_change(ctx.db_index(), from.0);
     ctx.changed(to.0);
     ctx.event(b'g', "rename_from", from.0);
     ctx.event(b'g', "rename_to", to.0);
+    ctx.report_replaced(ctx.db_index(), to.0, old);
 }
 
 /// Parses a database index.
@@ -119,10 +121,11 @@ fn copy(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let exists = ctx.read(from, from_hash, |found, _| found.is_some());
     let copies = exists && (!exists_in(ctx, to_db, to, to_hash) || replace);
     if copies {
-        let from_db = ctx.db_index();
+        let (from_db, old) = (ctx.db_index(), ctx.replaced(to_db, to));
         ctx.data.copy_key((from_db, from, from_hash), (to_db, to, to_hash));
         ctx.changed_in(to_db, to);
         ctx.event_in(to_db, b'g', "copy_to", to);
+        ctx.report_replaced(to_db, to, old);
     }
     ctx.reply().int(copies.into());
     Ok(())

@@ -88,9 +88,10 @@ const SET: i64 = 1;
 const REMOVED: i64 = 2;
 
 fn expire(ctx: &mut Ctx<'_>, args: Args<'_, '_>, unit: Unit) -> Outcome {
-    let end = find_fields(args, 3)?;
-    let conditions = Conditions::parse(args, end)?;
-    let fields = Fields::at(args, end, 1, Fields::MISMATCH)?;
+    let start = find_fields(args, 3)?;
+    let end = Fields::end(args, start, 1, Conditions::is_option);
+    let conditions = Conditions::parse((3..start).chain(end..args.len()).map(|i| args.at(i)))?;
+    let fields = Fields::at(args, start..end, 1, Fields::MISMATCH)?;
     let at = unit.parse(ctx, args.at(2), 0)?;
     let (key, hash, now) = (args.at(1), ctx.hash(args, 1), ctx.expiry_now());
     let already_expired = ctx.is_already_expired(at);
@@ -122,7 +123,7 @@ fn expire(ctx: &mut Ctx<'_>, args: Args<'_, '_>, unit: Unit) -> Outcome {
         report_already_expired(ctx, key, &changed, emptied);
         return Ok(());
     }
-    ctx.event(b'h', "hexpire", key);
+    ctx.hash_event("hexpire", key, changed.iter().copied());
     log_expiry(ctx, key, at, &changed);
     Ok(())
 }
@@ -141,7 +142,7 @@ fn fields_with_code<'b>(
 /// Counts and logs fields that were deleted because the given expiry had passed, and publishes the events.
 pub(super) fn report_already_expired(ctx: &mut Ctx<'_>, key: &[u8], removed: &[&[u8]], emptied: bool) {
     ctx.stats.expired_fields += removed.len() as u64;
-    ctx.event(b'h', "hexpired", key);
+    ctx.hash_event("hexpired", key, removed.iter().copied());
     ctx.report_emptied(key, emptied);
     log_fields(ctx, &[b"HDEL", key], removed);
 }
@@ -175,7 +176,7 @@ fn hpersist(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 pub(super) fn report_persisted(ctx: &mut Ctx<'_>, key: &[u8], changed: &[&[u8]]) {
     if !changed.is_empty() {
         ctx.changed_by(key, changed.len());
-        ctx.event(b'h', "hpersist", key);
+        ctx.hash_event("hpersist", key, changed.iter().copied());
         log_counted(ctx, &[b"HPERSIST", key], changed.len(), changed);
     }
 }

@@ -66,7 +66,7 @@ fn hincrby(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         new = old.checked_add(n).ok_or(Error::OVERFLOW)?;
         Ok(new.to_string())
     })?;
-    report(ctx, args.at(1), &sum, "hincrby");
+    report(ctx, args, &sum, "hincrby");
     if sum.previous == Previous::Expired || sum.expiry.is_some() {
         log_set(ctx, args, &text, sum.expiry);
     }
@@ -88,15 +88,18 @@ fn hincrbyfloat(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         let new = old.ok_or(Error::fixed("ERR hash value is not a float"))? + n;
         if new.is_finite() { Ok(new.to_string()) } else { Err(Error::NAN_OR_INFINITY) }
     })?;
-    report(ctx, args.at(1), &sum, "hincrbyfloat");
+    report(ctx, args, &sum, "hincrbyfloat");
     // Logged as a value: on another machine the sum could be rounded differently.
     log_set(ctx, args, &text, sum.expiry);
     ctx.reply().bulk(text.as_bytes());
     Ok(())
 }
 
-fn report(ctx: &mut Ctx<'_>, key: &[u8], sum: &Sum, event: &str) {
+fn report(ctx: &mut Ctx<'_>, args: Args<'_, '_>, sum: &Sum, event: &str) {
+    let (key, field) = (args.at(1), args.at(2));
     ctx.changed(key);
-    report_expired(ctx, key, usize::from(sum.previous == Previous::Expired));
-    ctx.event(b'h', event, key);
+    if sum.previous == Previous::Expired {
+        report_expired(ctx, key, &[field]);
+    }
+    ctx.hash_event(event, key, [field]);
 }

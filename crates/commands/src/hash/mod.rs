@@ -23,10 +23,10 @@ const FIELD: Arg = Arg::string("field");
 const PER_FIELD: &str = "O(N) for N fields in the command";
 
 /// Counts expired fields that were deleted or overwritten, and publishes their event.
-fn report_expired(ctx: &mut Ctx<'_>, key: &[u8], count: usize) {
-    if count > 0 {
-        ctx.stats.expired_fields += count as u64;
-        ctx.event(b'h', "hexpired", key);
+fn report_expired(ctx: &mut Ctx<'_>, key: &[u8], expired: &[&[u8]]) {
+    if !expired.is_empty() {
+        ctx.stats.expired_fields += expired.len() as u64;
+        ctx.hash_event("hexpired", key, expired.iter().copied());
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::lifetime::{Lifetime, Unit};
 use crate::prelude::*;
+use std::ops::Range;
 
 const WRONG_COUNT: Error =
     Error::fixed("ERR numfields should be greater than 0 and match the provided number of fields");
@@ -16,19 +17,31 @@ pub(super) struct Fields {
 }
 
 impl Fields {
-    /// Parses `FIELDS numfields ...` at argument `at`, where each field takes `width` arguments. Nothing may
-    /// follow.
+    /// Parses `FIELDS numfields ...` in this range of arguments, where each field takes `width` of them.
     ///
     /// # Errors
     /// If the number is invalid; `mismatch` if it is not the number of fields.
-    pub(super) fn at(args: Args<'_, '_>, at: usize, width: usize, mismatch: Error) -> Result<Fields, Error> {
-        let count = args.get(at + 1).ok_or(WRONG_COUNT).and_then(parse_int)?;
-        let first = at + 2;
-        let remaining = args.len() - first;
+    pub(super) fn at(
+        args: Args<'_, '_>,
+        list: Range<usize>,
+        width: usize,
+        mismatch: Error,
+    ) -> Result<Fields, Error> {
+        let count = args.get(list.start + 1).ok_or(WRONG_COUNT).and_then(parse_int)?;
+        let first = list.start + 2;
+        let remaining = list.end - first;
         match usize::try_from(count) {
             Ok(count @ 1..) if count.checked_mul(width) == Some(remaining) => Ok(Fields { first, count }),
             _ => Err(mismatch),
         }
+    }
+
+    /// Returns the index after the list of fields at argument `at` if an option follows it, as Redis allows. Otherwise
+    /// returns the number of arguments.
+    pub(super) fn end(args: Args<'_, '_>, at: usize, width: usize, is_option: fn(&[u8]) -> bool) -> usize {
+        let count = args.get(at + 1).and_then(parse_size).and_then(|count| count.checked_mul(width));
+        let end = count.and_then(|count| count.checked_add(at + 2));
+        end.filter(|end| args.get(*end).is_some_and(is_option)).unwrap_or(args.len())
     }
 
     /// Parses the list of fields of a command without other options.
@@ -39,7 +52,7 @@ impl Fields {
         if !args.at(2).eq_ignore_ascii_case(b"FIELDS") {
             return Err(Error::SYNTAX);
         }
-        Fields::at(args, 2, 1, mismatch)
+        Fields::at(args, 2..args.len(), 1, mismatch)
     }
 
     /// Error of `HPERSIST` and `HGETDEL` for a wrong number.
@@ -47,6 +60,11 @@ impl Fields {
 
     pub(super) fn of<'a, 'b>(self, args: Args<'a, 'b>) -> impl Iterator<Item = &'b [u8]> + use<'a, 'b> {
         (self.first..self.first + self.count).map(move |i| args.at(i))
+    }
+
+    /// Returns the fields and values of `HSETEX`.
+    pub(super) fn pairs<'a, 'b>(self, args: Args<'a, 'b>) -> impl Iterator<Item = &'b [u8]> + use<'a, 'b> {
+        Fields { count: 2 * self.count, ..self }.of(args)
     }
 }
 
@@ -74,16 +92,25 @@ impl<'b> Options<'b> {
     /// A syntax error for unknown, incomplete or incompatible options; an error if the number of fields is
     /// wrong.
     pub(super) fn parse(args: Args<'_, 'b>, sets: bool) -> Result<Options<'b>, Error> {
-        let end = find_fields(args, 2)?;
+        let (start, width) = (find_fields(args, 2)?, if sets { 2 } else { 1 });
+        let end = Fields::end(args, start, width, Options::is_option);
         let fields = Fields { first: 0, count: 0 };
         let mut o = Options { fields, lifetime: Lifetime::Default, key_exists: None, fields_exist: None };
-        let mut i = 2;
-        while i < end {
-            let next = args.get(i + 1).filter(|_| i + 1 < end);
-            i += o.parse_option(args.at(i), next, sets).ok_or(Error::SYNTAX)?;
+        for (mut i, end) in [(2, start), (end, args.len())] {
+            while i < end {
+                let next = args.get(i + 1).filter(|_| i + 1 < end);
+                i += o.parse_option(args.at(i), next, sets).ok_or(Error::SYNTAX)?;
+            }
         }
-        o.fields = Fields::at(args, end, if sets { 2 } else { 1 }, WRONG_COUNT)?;
+        o.fields = Fields::at(args, start..end, width, WRONG_COUNT)?;
         Ok(o)
+    }
+
+    fn is_option(word: &[u8]) -> bool {
+        let is_flag = ["NX", "XX", "FNX", "FXX", "KEEPTTL", "PERSIST"]
+            .iter()
+            .any(|flag| word.eq_ignore_ascii_case(flag.as_bytes()));
+        is_flag || Unit::of_option(word).is_some()
     }
 
     /// Parses an option and, if it needs one, its argument. Returns how many arguments were used; `None` if

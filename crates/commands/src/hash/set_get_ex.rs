@@ -45,7 +45,7 @@ fn hsetex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (key, hash, now) = (args.at(1), ctx.hash(args, 1), ctx.expiry_now());
     let found = ctx.lookup(key, hash).map(typed::<Hash>).transpose()?;
     let key_exists = found.is_some();
-    let mut names = (fields.first..args.len()).step_by(2).map(|i| args.at(i));
+    let mut names = fields.pairs(args).step_by(2);
     let fields_match = options.fields_exist.is_none_or(|must_exist| {
         names.all(|name| found.is_some_and(|hash| hash.get(name, now).is_some()) == must_exist)
     });
@@ -69,15 +69,16 @@ fn hsetex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 fn set(ctx: &mut Ctx<'_>, args: Args<'_, '_>, options: &Options<'_>, until: Option<UnixMs>) -> Outcome {
     let (key, hash, now) = (args.at(1), ctx.hash(args, 1), ctx.expiry_now());
     let (first, count) = (options.fields.first, options.fields.count);
+    let pairs: Vec<&[u8]> = options.fields.pairs(args).collect();
     let expiry = match (until, options.lifetime) {
         (Some(at), _) => FieldExpiry::At(at),
         (None, Lifetime::Keep) => FieldExpiry::Keep,
         _ => FieldExpiry::Clear,
     };
     let edited = ctx.edit(key, hash, Missing::Create, |hash: &mut Hash, policy| {
-        hash.maybe_convert(count, args.skip(first).iter(), policy);
+        hash.maybe_convert(count, pairs.iter().copied(), policy);
         let mut expired: Vec<&[u8]> = Vec::new();
-        for i in (first..args.len()).step_by(2) {
+        for i in (first..first + 2 * count).step_by(2) {
             if hash.set(args.at(i), args.at(i + 1), expiry, now, policy) == Previous::Expired {
                 expired.push(args.at(i));
             }
@@ -86,12 +87,11 @@ fn set(ctx: &mut Ctx<'_>, args: Args<'_, '_>, options: &Options<'_>, until: Opti
     })?;
     let expired = edited.map_or(Vec::new(), |edited| edited.result);
     ctx.changed_by(key, count);
-    report_expired(ctx, key, expired.len());
-    ctx.event(b'h', "hset", key);
+    report_expired(ctx, key, &expired);
+    ctx.hash_event("hset", key, pairs.iter().copied().step_by(2));
     if until.is_some() {
-        ctx.event(b'h', "hexpire", key);
+        ctx.hash_event("hexpire", key, pairs.iter().copied().step_by(2));
     }
-    let pairs: Vec<&[u8]> = args.skip(first).iter().collect();
     let mut digits = itoa::Buffer::new();
     match expiry {
         FieldExpiry::Clear => log_fields(ctx, &[b"HSET", key], &pairs),
@@ -114,7 +114,7 @@ fn set(ctx: &mut Ctx<'_>, args: Args<'_, '_>, options: &Options<'_>, until: Opti
 fn set_already_expired(ctx: &mut Ctx<'_>, args: Args<'_, '_>, fields: Fields, key_exists: bool) -> Outcome {
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
     let edited = ctx.edit(key, hash, Missing::Leave, |hash: &mut Hash, _| {
-        let names = (fields.first..args.len()).step_by(2).map(|i| args.at(i));
+        let names = fields.pairs(args).step_by(2);
         names.filter(|name| hash.remove(name, IGNORE_EXPIRY)).collect::<Vec<&[u8]>>()
     })?;
     let (removed, emptied) = edited.map_or((Vec::new(), true), |edited| (edited.result, edited.emptied));
@@ -123,10 +123,10 @@ fn set_already_expired(ctx: &mut Ctx<'_>, args: Args<'_, '_>, fields: Fields, ke
     if !key_exists {
         ctx.event(b'n', "new", key);
     }
-    ctx.event(b'h', "hset", key);
-    ctx.event(b'h', "hexpire", key);
+    ctx.hash_event("hset", key, fields.pairs(args).step_by(2));
+    ctx.hash_event("hexpire", key, fields.pairs(args).step_by(2));
     if removed.is_empty() {
-        ctx.event(b'h', "hexpired", key);
+        ctx.hash_event("hexpired", key, fields.pairs(args).step_by(2));
         ctx.report_emptied(key, emptied);
     } else {
         ctx.changed_by(key, removed.len());
@@ -185,7 +185,7 @@ fn hgetex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         None => report_persisted(ctx, key, &changed),
         Some(at) => {
             ctx.changed_by(key, changed.len());
-            ctx.event(b'h', "hexpire", key);
+            ctx.hash_event("hexpire", key, changed.iter().copied());
             log_expiry(ctx, key, at, &changed);
         }
     }
@@ -235,7 +235,7 @@ fn hgetdel(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.lookup(key, hash).map(typed::<Hash>).transpose()?;
     let (removed, emptied) = get_and_delete(ctx, args, fields, now)?;
     if !removed.is_empty() {
-        report_removed(ctx, key, removed.len(), emptied);
+        report_removed(ctx, key, removed.len(), &removed, emptied);
         // Older replicas do not have `HGETDEL`.
         log_fields(ctx, &[b"HDEL", key], &removed);
     }

@@ -50,21 +50,21 @@ fn set_pairs(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Result<usize, crate::Erro
     }
     let (key, hash, now) = (args.at(1), ctx.hash(args, 1), ctx.expiry_now());
     let pairs = args.len() / 2 - 1;
-    let (mut new, mut expired) = (0, 0);
+    let (mut new, mut expired) = (0, Vec::new());
     ctx.edit(key, hash, Missing::Create, |hash: &mut Hash, policy| {
         hash.maybe_convert(pairs, args.skip(2).iter(), policy);
         for i in (2..args.len()).step_by(2) {
             match hash.set(args.at(i), args.at(i + 1), FieldExpiry::Clear, now, policy) {
                 Previous::Absent => new += 1,
-                Previous::Expired => expired += 1,
+                Previous::Expired => expired.push(args.at(i)),
                 Previous::Live => {}
             }
         }
     })?;
     ctx.changed_by(key, pairs);
-    report_expired(ctx, key, expired);
-    ctx.event(b'h', "hset", key);
-    Ok(new + expired)
+    report_expired(ctx, key, &expired);
+    ctx.hash_event("hset", key, args.skip(2).iter().step_by(2));
+    Ok(new + expired.len())
 }
 
 /// `HSETNX key field value`
@@ -78,11 +78,11 @@ fn hsetnx(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if let Some(previous) = previous {
         ctx.changed(key);
         if previous == Previous::Expired {
-            report_expired(ctx, key, 1);
+            report_expired(ctx, key, &[field]);
             // On a replica the expired field still exists.
             ctx.effect(&[b"HSET", key, field, value]);
         }
-        ctx.event(b'h', "hset", key);
+        ctx.hash_event("hset", key, [field]);
     }
     ctx.reply().int(previous.is_some().into());
     Ok(())
@@ -91,11 +91,13 @@ fn hsetnx(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 /// `HDEL key field [field ...]`
 fn hdel(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (key, hash, now) = (args.at(1), ctx.hash(args, 1), ctx.expiry_now());
+    let mut names = ctx.events.names_fields().then(Vec::new);
     let edited = ctx.edit(key, hash, Missing::Leave, |hash: &mut Hash, _| {
         let (mut removed, mut hidden) = (0, false);
         for name in args.skip(2).iter() {
             if hash.remove(name, now) {
                 removed += 1;
+                names.iter_mut().for_each(|names| names.push(name));
             } else {
                 hidden |= hash.get(name, IGNORE_EXPIRY).is_some();
             }
@@ -107,7 +109,7 @@ fn hdel(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     })?;
     let ((removed, missing), emptied) =
         edited.map_or(((0, None), false), |edited| (edited.result, edited.emptied));
-    report_removed(ctx, key, removed, emptied);
+    report_removed(ctx, key, removed, &names.unwrap_or_default(), emptied);
     if let Some(missing) = missing.filter(|_| removed > 0) {
         log_fields(ctx, &[b"HDEL", key], &missing);
     }
@@ -115,11 +117,11 @@ fn hdel(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     Ok(())
 }
 
-/// Marks `key` as changed if fields were `removed`, and publishes the events.
-pub(super) fn report_removed(ctx: &mut Ctx<'_>, key: &[u8], removed: usize, emptied: bool) {
+/// Marks `key` as changed if fields were `removed`, and publishes the events. Only those need their `names`.
+pub(super) fn report_removed(ctx: &mut Ctx<'_>, key: &[u8], removed: usize, names: &[&[u8]], emptied: bool) {
     if removed > 0 {
         ctx.changed_by(key, removed);
-        ctx.event(b'h', "hdel", key);
+        ctx.hash_event("hdel", key, names.iter().copied());
         ctx.report_emptied(key, emptied);
     }
 }

@@ -143,5 +143,9 @@ fn wait<'k>(
     keys: impl Iterator<Item = &'k [u8]>,
     until: Option<Mono>,
 ) {
-    ctx.block(args, keys, Wait { value_type: WaitedType::List, until, wake_on_delete: false });
+    ctx.block(
+        args,
+        keys,
+        Wait { value_type: WaitedType::List, until, retry_at: None, wake_on_delete: false },
+    );
 }

@@ -216,7 +216,7 @@ fn store(ctx: &mut Ctx<'_>, args: Args<'_, '_>, operation: Operation, event: &st
     let (key, hash, len) = (args.at(1), ctx.hash(args, 1), set.len());
     if len > 0 {
         ctx.expire_if_due(key, hash);
-        ctx.db_mut().set_object(key, hash, set, Expiry::Clear);
+        ctx.replace(key, |ctx| ctx.db_mut().set_object(key, hash, set, Expiry::Clear));
         ctx.changed(key);
         ctx.event(b's', event, key);
     } else if ctx.remove(key, hash) {

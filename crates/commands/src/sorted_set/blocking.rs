@@ -81,5 +81,9 @@ fn bzmpop(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 fn wait(ctx: &mut Ctx<'_>, args: Args<'_, '_>, keys: Range<usize>, until: Option<Mono>) {
     let keys = keys.map(|at| args.at(at));
-    ctx.block(args, keys, Wait { value_type: WaitedType::SortedSet, until, wake_on_delete: false });
+    ctx.block(
+        args,
+        keys,
+        Wait { value_type: WaitedType::SortedSet, until, retry_at: None, wake_on_delete: false },
+    );
 }

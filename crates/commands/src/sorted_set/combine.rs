@@ -46,8 +46,11 @@ pub(super) const COMMANDS: &[TableEntry] = &[
 ];
 
 const WEIGHTS: Arg = Arg::integer("weight").option("WEIGHTS").multiple();
-const AGGREGATE: Arg =
-    Arg::one_of("aggregate", &[Arg::word("SUM"), Arg::word("MIN"), Arg::word("MAX")]).option("AGGREGATE");
+const AGGREGATE: Arg = Arg::one_of(
+    "aggregate",
+    &[Arg::word("SUM"), Arg::word("MIN"), Arg::word("MAX"), Arg::word("COUNT").since("8.8.0")],
+)
+.option("AGGREGATE");
 const DIFF_COMPLEXITY: &str =
     "O(F * K + M log M) for K sets, the first of which has F members, and a result of M members";
 const INTER_COMPLEXITY: &str = "O(S * K + M log M) for K sets, the smallest of which has S members, and a result of M \
@@ -71,15 +74,32 @@ fn store_result(ctx: &mut Ctx<'_>, args: Args<'_, '_>, operation: Operation, eve
     let query = Query::parse(ctx, args, 2, operation, true)?;
     let result = query.combine(ctx, args, operation);
     store(ctx, args.at(1), result, event);
+    if ctx.changes.count > 0 && query.has_count {
+        log_members(ctx, args.at(1));
+    }
     Ok(())
 }
 
-/// `ZUNION numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM | MIN | MAX] [WITHSCORES]`
+/// Logs the commands that give `key` its present members.
+fn log_members(ctx: &mut Ctx<'_>, key: &[u8]) {
+    const MEMBERS_PER_COMMAND: usize = 1000;
+    let mut words = Vec::new();
+    input(ctx, key).walk(&mut |member, score| {
+        words.extend([tanist_resp::double::format(score).as_bytes().to_vec(), member.to_vec()]);
+        true
+    });
+    ctx.effect(&[b"DEL", key]);
+    for some in words.chunks(2 * MEMBERS_PER_COMMAND) {
+        ctx.effect(&Vec::from_iter([b"ZADD", key].into_iter().chain(some.iter().map(Vec::as_slice))));
+    }
+}
+
+/// `ZUNION numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM | MIN | MAX | COUNT] [WITHSCORES]`
 fn zunion(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     reply_result(ctx, args, Operation::Union)
 }
 
-/// `ZINTER numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM | MIN | MAX] [WITHSCORES]`
+/// `ZINTER numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM | MIN | MAX | COUNT] [WITHSCORES]`
 fn zinter(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     reply_result(ctx, args, Operation::Intersection)
 }
@@ -89,12 +109,12 @@ fn zdiff(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     reply_result(ctx, args, Operation::Difference)
 }
 
-/// `ZUNIONSTORE destination numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM | MIN | MAX]`
+/// `ZUNIONSTORE destination numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM | MIN | MAX | COUNT]`
 fn zunionstore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     store_result(ctx, args, Operation::Union, "zunionstore")
 }
 
-/// `ZINTERSTORE destination numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM | MIN | MAX]`
+/// `ZINTERSTORE destination numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM | MIN | MAX | COUNT]`
 fn zinterstore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     store_result(ctx, args, Operation::Intersection, "zinterstore")
 }

@@ -62,7 +62,7 @@ pub(crate) fn store(ctx: &mut Ctx<'_>, key: &[u8], set: SortedSet, event: &'stat
     let len = set.len();
     if len > 0 {
         ctx.expire_if_due(key, hash);
-        ctx.db_mut().set_object(key, hash, set, Expiry::Clear);
+        ctx.replace(key, |ctx| ctx.db_mut().set_object(key, hash, set, Expiry::Clear));
         ctx.changed(key);
         ctx.event(b'z', event, key);
     } else if ctx.remove(key, hash) {

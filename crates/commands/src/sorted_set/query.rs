@@ -18,12 +18,14 @@ enum Aggregate {
     Sum,
     Min,
     Max,
+    /// The sum of the weights of the sets that have the member.
+    Count,
 }
 
 impl Aggregate {
     fn combine_scores(self, a: f64, b: f64) -> f64 {
         match self {
-            Aggregate::Sum => {
+            Aggregate::Sum | Aggregate::Count => {
                 let sum = a + b;
                 // The sum of both infinities is 0, as in Redis.
                 if sum.is_nan() { 0.0 } else { sum }
@@ -86,6 +88,8 @@ pub(super) struct Query {
     weights: Vec<f64>,
     aggregate: Aggregate,
     pub(super) scores: bool,
+    /// One of its options is `AGGREGATE COUNT`, which older replicas do not have.
+    pub(super) has_count: bool,
 }
 
 /// Turns -0.0 into 0.0, because not all encodings preserve the sign.
@@ -106,7 +110,7 @@ impl Query {
         let first = at + 1;
         check_types(ctx, args, first..first + keys)?;
         let mut weights = vec![1.0; keys];
-        let (mut aggregate, mut scores) = (Aggregate::Sum, false);
+        let (mut aggregate, mut scores, mut has_count) = (Aggregate::Sum, false, false);
         let mut i = first + keys;
         while let Some(word) = args.get(i) {
             let is = |name: &[u8]| word.eq_ignore_ascii_case(name);
@@ -123,8 +127,10 @@ impl Query {
                     _ if kind.eq_ignore_ascii_case(b"SUM") => Aggregate::Sum,
                     _ if kind.eq_ignore_ascii_case(b"MIN") => Aggregate::Min,
                     _ if kind.eq_ignore_ascii_case(b"MAX") => Aggregate::Max,
+                    _ if kind.eq_ignore_ascii_case(b"COUNT") => Aggregate::Count,
                     _ => return Err(Error::SYNTAX),
                 };
+                has_count |= aggregate == Aggregate::Count;
                 i += 2;
             } else if !stores && is(b"WITHSCORES") {
                 scores = true;
@@ -133,7 +139,7 @@ impl Query {
                 return Err(Error::SYNTAX);
             }
         }
-        Ok(Query { keys: first..first + keys, weights, aggregate, scores })
+        Ok(Query { keys: first..first + keys, weights, aggregate, scores, has_count })
     }
 
     pub(super) fn combine(&self, ctx: &Ctx<'_>, args: Args<'_, '_>, operation: Operation) -> SortedSet {
@@ -142,8 +148,10 @@ impl Query {
         let mut inputs: Vec<(Input<'_>, f64)> = inputs.zip(self.weights.iter().copied()).collect();
         let mut result = SortedSet::default();
         let aggregate = self.aggregate;
+        let product =
+            |score: f64, weight: f64| if aggregate == Aggregate::Count { weight } else { score * weight };
         let weighted = |score: f64, weight: f64| {
-            let product = score * weight;
+            let product = product(score, weight);
             if product.is_nan() { 0.0 } else { product }
         };
         // Smallest set first, as in Redis: rounding and infinities make sums depend on the order.
@@ -169,7 +177,7 @@ impl Query {
                         for (other, weight) in others {
                             let Some(score) = other.score(member) else { return true };
                             // As in Redis, infinity times zero stays NaN here.
-                            combined = aggregate.combine_scores(combined, score * weight);
+                            combined = aggregate.combine_scores(combined, product(score, *weight));
                         }
                         result.set(member, unsigned_zero(combined), policy);
                         true

@@ -1,10 +1,11 @@
 //! `XADD` and `XSETID`.
 
 use super::id::{parse_new, parse_strict};
+use super::idempotence::{IDENTITY, Identity};
 use super::remove::Trimming;
-use super::{IdText, TRIM, reply_id};
+use super::{IdText, REFERENCES, TRIM, millis, reply_id};
 use crate::prelude::*;
-use tanist_keyspace::collections::{AddError, NewId, Stream, StreamId};
+use tanist_keyspace::collections::{AddError, NewId, Stream, StreamId, StreamMeta};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("xadd", -5, Family::Stream, xadd, &[WRITE, DENYOOM, FAST])
@@ -14,6 +15,8 @@ pub(super) const COMMANDS: &[TableEntry] = &[
         .args(&[
             KEY,
             Arg::flag("NOMKSTREAM").since("6.2.0"),
+            REFERENCES.since("8.2.0"),
+            IDENTITY,
             TRIM.optional(),
             Arg::one_of("id-selector", &[Arg::word("*").named("auto-id"), Arg::string("id")]),
             FIELD_VALUES,
@@ -46,9 +49,10 @@ fn add_error(why: AddError) -> Error {
     })
 }
 
-/// `XADD key [NOMKSTREAM] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]`
+/// `XADD key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [IDMPAUTO producer | IDMP producer id]
+/// [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]`
 fn xadd(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let (trimming, at) = Trimming::parse(ctx, args, true)?;
+    let (mut trimming, at) = Trimming::parse(ctx, args, true)?;
     let new = match args.get(at) {
         Some(b"*") => NewId::Now(u64::try_from(ctx.wall().0).unwrap_or(0)),
         Some(text) => match parse_new(text)? {
@@ -68,8 +72,22 @@ fn xadd(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
     let missing = if trimming.no_stream { Missing::Leave } else { Missing::Create };
     let pairs = (0..(args.len() - first) / 2).map(|n| (args.at(first + 2 * n), args.at(first + 2 * n + 1)));
+    if let Some(identity) = &mut trimming.identity {
+        identity.complete(pairs.clone());
+        if reply_to_repetition(ctx, args, identity, new)? {
+            return Ok(());
+        }
+    }
+    let is_extended = trimming.identity.is_some() || trimming.references.is_some();
+    let (config, now, mut extension) = (ctx.config, millis(ctx), None);
     let edited = ctx.edit::<Stream, _>(key, hash, missing, |stream, policy| {
         let id = stream.add(new, pairs, policy)?;
+        if is_extended {
+            let new_window =
+                trimming.identity.as_ref().and_then(|identity| identity.record(stream, id, config, now));
+            extension = Some((new_window, trimming.remove_from(stream)));
+            return Ok((id, 0, stream.meta()));
+        }
         let trimmed = trimming.strategy.map_or(0, |trim| stream.trim(trim, trimming.limits));
         Ok((id, trimmed, stream.meta()))
     })?;
@@ -93,7 +111,14 @@ fn xadd(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         ctx.event(b't', "xtrim", key);
     }
     let approximate = trimming.limits.whole_nodes;
-    if approximate || !matches!(new, NewId::Given(_)) {
+    if let Some((new_window, removal)) = extension {
+        // Older replicas do not have these options.
+        ctx.effect(&Vec::from_iter(
+            [b"XADD", key, IdText::new(id).as_bytes()].into_iter().chain(args.skip(first).iter()),
+        ));
+        trimming.identity.iter().for_each(|identity| identity.log(ctx, key, id, new_window));
+        removal.report(ctx, key, "xtrim");
+    } else if approximate || !matches!(new, NewId::Given(_)) {
         let text = IdText::new(id);
         let mut words: Vec<&[u8]> = Vec::with_capacity(args.len());
         words.extend([args.at(0), key]);
@@ -111,6 +136,36 @@ fn xadd(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     }
     reply_id(&mut ctx.reply(), id);
     Ok(())
+}
+
+/// Replies with the id of the earlier entry if a producer repeats one. Returns whether it does.
+fn reply_to_repetition(
+    ctx: &mut Ctx<'_>,
+    args: Args<'_, '_>,
+    identity: &Identity<'_>,
+    new: NewId,
+) -> Result<bool, Error> {
+    let (is_generated, replays) = (matches!(new, NewId::Now(_)), ctx.caller.replays());
+    if !is_generated && replays {
+        return Ok(false);
+    } else if !is_generated {
+        return Err(Error::fixed("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs"));
+    }
+    let (hash, now) = (ctx.hash(args, 1), millis(ctx));
+    let edited = ctx.edit::<Stream, _>(args.at(1), hash, Missing::Leave, |stream, _| {
+        let window = stream.producers()?.window();
+        let producers = stream.producers_mut(window);
+        let earlier = producers.find(identity.producer, &identity.id, now)?;
+        producers.duplicates = StreamMeta::next_count(producers.duplicates);
+        Some(earlier)
+    })?;
+    match edited.and_then(|edited| edited.result) {
+        Some(earlier) => reply_id(&mut ctx.reply(), earlier),
+        // Redis logs only a repetition without its id, and the record may have expired here since.
+        None if replays => ctx.reply().null(),
+        None => return Ok(false),
+    }
+    Ok(true)
 }
 
 /// `XSETID key last-id [ENTRIESADDED n] [MAXDELETEDID id]`

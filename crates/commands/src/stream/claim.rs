@@ -101,7 +101,11 @@ impl ClaimRule {
 
     fn idle(&self, delivery: Delivery) -> i64 {
         // Without a minimum, delivery times in the future are accepted too.
-        if self.min_idle == 0 { 0 } else { self.now.wrapping_sub(delivery.at) as i64 }
+        match delivery.owner() {
+            None => i64::MAX,
+            Some(_) if self.min_idle == 0 => 0,
+            Some(_) => self.now.wrapping_sub(delivery.at) as i64,
+        }
     }
 }
 
@@ -109,6 +113,8 @@ impl ClaimRule {
 #[derive(Default)]
 struct Claimed {
     claims: Vec<Claim>,
+    /// Released entries that were deleted from the stream, and are no longer pending.
+    dropped: Vec<StreamId>,
     /// The new owner was created.
     new_consumer: bool,
     /// The group's last delivered id has changed.
@@ -130,8 +136,11 @@ fn consumer(group: &mut Group, name: &[u8], now: u64, changes: &mut Claimed) -> 
 /// Removes a deleted entry from the pending list.
 fn remove_deleted(group: &mut Group, id: StreamId, changes: &mut Claimed) -> bool {
     let Some(delivery) = group.delivery(id) else { return false };
-    let owner = group.at(delivery.owner()).name.clone();
     group.acknowledge(id);
+    let Some(owner) = delivery.owner().map(|owner| group.at(owner).name.clone()) else {
+        changes.dropped.push(id);
+        return true;
+    };
     changes.claims.push(Claim {
         id,
         owner: Some(owner),
@@ -157,11 +166,13 @@ fn report(ctx: &mut Ctx<'_>, args: Args<'_, '_>, changes: &Claimed) {
         }
     }
     log_claims(ctx, (key, group, consumer), &changes.claims);
+    super::references::log_ids(ctx, &[b"XACK", key, group], &changes.dropped);
     if changes.last_changed && changes.claims.is_empty() {
         log_group(ctx, key, group, (changes.last, changes.read));
     }
-    ctx.changes.count +=
-        changes.claims.len() as u64 + u64::from(changes.new_consumer) + u64::from(changes.last_changed);
+    ctx.changes.count += (changes.claims.len() + changes.dropped.len()) as u64
+        + u64::from(changes.new_consumer)
+        + u64::from(changes.last_changed);
     ctx.no_effect();
 }
 

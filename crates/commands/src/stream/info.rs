@@ -3,7 +3,7 @@
 use super::{GROUP, group_missing, millis, reply_entry, reply_id, subcommand_error};
 use crate::prelude::*;
 use crate::reply_help;
-use tanist_keyspace::collections::{Group, Stream};
+use tanist_keyspace::collections::{Group, Producers, Stream};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::container("xinfo", Family::Stream, "Describes streams, consumer groups and consumers."),
@@ -52,11 +52,18 @@ fn xinfo_help(ctx: &mut Ctx<'_>, _: Args<'_, '_>) -> Outcome {
 
 /// `XINFO STREAM key [FULL [COUNT count]]`
 fn xinfo_stream(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let now = millis(ctx);
     ctx.view::<Stream, _>(args, 2, |stream, reply| {
         let stream = stream.ok_or(Error::NO_SUCH_KEY)?;
         let full = options(args)?;
-        reply.map(if full.is_some() { 9 } else { 10 });
+        // Clients of Valkey may not expect these fields, so only a stream with producers has them.
+        let of_producers = stream.producers().map(|producers| producer_fields(producers, now));
+        reply.map(if full.is_some() { 9 } else { 10 } + of_producers.iter().flatten().count());
         reply_stream_fields(reply, stream);
+        for (name, number) in of_producers.into_iter().flatten() {
+            reply.bulk_str(name);
+            reply.int(number as i64);
+        }
         match full {
             Some(count) => {
                 reply.bulk_str("entries");
@@ -96,6 +103,18 @@ fn options(args: Args<'_, '_>) -> Result<Option<u64>, Error> {
         }
         _ => Err(subcommand_error(args, "XINFO")),
     }
+}
+
+fn producer_fields(producers: &Producers, now: u64) -> [(&'static str, u64); 6] {
+    let (window, (names, ids)) = (producers.window(), producers.tracked(now));
+    [
+        ("idmp-duration", window.seconds.into()),
+        ("idmp-maxsize", window.ids.into()),
+        ("pids-tracked", names as u64),
+        ("iids-tracked", ids as u64),
+        ("iids-added", producers.added),
+        ("iids-duplicates", producers.duplicates),
+    ]
 }
 
 fn reply_stream_fields(reply: &mut Reply<'_>, stream: &Stream) {
@@ -162,18 +181,23 @@ fn close(open: &mut Vec<usize>, to: Option<usize>, mut depth: usize, count: &mut
 
 fn describe_group(reply: &mut Reply<'_>, stream: &Stream, name: &[u8], group: &Group, count: u64) {
     let max = if count == 0 { usize::MAX } else { count as usize };
-    reply.map(7);
+    let released = group.released().len();
+    reply.map(7 + usize::from(released > 0));
     reply.bulk_str("name");
     reply.bulk(name);
     describe_progress(reply, stream, group);
     reply.bulk_str("pel-count");
     reply.int(group.pending_len() as i64);
+    if released > 0 {
+        reply.bulk_str("nacked-count");
+        reply.int(released as i64);
+    }
     reply.bulk_str("pending");
     reply.array(group.pending_len().min(max));
     for (id, delivery, consumer) in group.pending(..).take(max) {
         reply.array(4);
         reply_id(reply, id);
-        reply.bulk(&consumer.name);
+        reply.bulk(consumer);
         reply.int(delivery.at as i64);
         reply.int(delivery.count as i64);
     }

@@ -6,11 +6,14 @@ mod claim_options;
 mod effects;
 mod group;
 mod id;
+mod idempotence;
 mod info;
 mod pending;
 mod read;
 mod read_group;
 mod read_options;
+mod references;
+mod release;
 mod remove;
 
 use crate::prelude::*;
@@ -21,10 +24,13 @@ pub(crate) const FILES: &[&[TableEntry]] = &[
     add::COMMANDS,
     claim::COMMANDS,
     group::COMMANDS,
+    idempotence::COMMANDS,
     info::COMMANDS,
     pending::COMMANDS,
     read::COMMANDS,
     read_group::COMMANDS,
+    references::COMMANDS,
+    release::COMMANDS,
     remove::COMMANDS,
 ];
 
@@ -38,6 +44,9 @@ const TRIM: Arg = Arg::block(
         Arg::integer("count").option("LIMIT").since("6.2.0"),
     ],
 );
+const REFERENCES: Arg =
+    Arg::one_of("condition", &[Arg::word("KEEPREF"), Arg::word("DELREF"), Arg::word("ACKED")]).optional();
+const IDS: Arg = Arg::block("ids", &[Arg::integer("numids"), Arg::string("id").multiple()]).after("IDS");
 const GROUP: Arg = Arg::string("group");
 const CONSUMER: Arg = Arg::string("consumer");
 const STREAMS: Arg = Arg::block("streams", &[KEY.multiple(), Arg::string("id").multiple()]).after("STREAMS");
@@ -80,6 +89,10 @@ fn reply_id(reply: &mut Reply<'_>, id: StreamId) {
 
 fn reply_entry(reply: &mut Reply<'_>, entry: &StreamEntry<'_>) {
     reply.array(2);
+    reply_id_and_fields(reply, entry);
+}
+
+fn reply_id_and_fields(reply: &mut Reply<'_>, entry: &StreamEntry<'_>) {
     reply_id(reply, entry.id);
     let fields = entry.fields();
     reply.array(2 * fields.len());

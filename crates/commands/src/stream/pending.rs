@@ -117,12 +117,13 @@ fn reply_entries(reply: &mut Reply<'_>, group: &Group, filter: &Filter<'_>, now:
         if count as u64 == filter.count {
             return false;
         }
-        if filter.min_idle == 0 || idle >= filter.min_idle {
+        let is_released = delivery.owner().is_none();
+        if filter.min_idle == 0 || idle >= filter.min_idle || is_released {
             count += 1;
             reply.array(4);
             reply_id(reply, id);
             reply.bulk(name);
-            reply.int(idle.max(0));
+            reply.int(if is_released { -1 } else { idle.max(0) });
             reply.int(delivery.count as i64);
         }
         true
@@ -136,9 +137,7 @@ fn reply_entries(reply: &mut Reply<'_>, group: &Group, filter: &Filter<'_>, now:
             let _ = entries.all(&mut write_entry);
         }
         None => {
-            let mut entries =
-                group.pending(range).map(|(id, delivery, consumer)| (id, delivery, &*consumer.name));
-            let _ = entries.all(&mut write_entry);
+            let _ = group.pending(range).all(&mut write_entry);
         }
     }
     reply.finish_array(mark, count);

@@ -111,7 +111,7 @@ fn xread(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let mut reply = ctx.reply();
     if replied == 0 {
         reply.truncate(begin);
-        request.wait(ctx, args, &after);
+        request.wait(ctx, args, &after, None);
         return Ok(());
     }
     match reply.proto() {

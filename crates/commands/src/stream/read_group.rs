@@ -5,9 +5,11 @@ use super::id::parse_strict;
 use super::read_options::Request;
 use super::{
     BLOCK, CONSUMER, GROUP, STREAMS, group_missing_at, keys_after_streams, millis, reply_entry, reply_id,
+    reply_id_and_fields,
 };
 use crate::prelude::*;
-use tanist_keyspace::collections::{Group, Stream, StreamId, StreamMeta, StreamView};
+use std::time::Duration;
+use tanist_keyspace::collections::{Group, Stream, StreamEntry, StreamId, StreamMeta, StreamView};
 
 pub(super) const COMMANDS: &[TableEntry] =
     &[TableEntry::new("xreadgroup", -7, Family::Stream, xreadgroup, &[WRITE, BLOCKING, MOVABLE_KEYS])
@@ -21,9 +23,15 @@ pub(super) const COMMANDS: &[TableEntry] =
             Arg::block("group-block", &[GROUP, CONSUMER]).after("GROUP"),
             COUNT,
             BLOCK,
+            Arg::integer("min-idle-time").option("CLAIM").since("8.4.0"),
             Arg::flag("NOACK"),
             STREAMS,
         ])];
+
+/// Minimum time in milliseconds after which a blocked `CLAIM` checks for entries that were delivered to other consumers.
+const MIN_CLAIM_POLL: u64 = 100;
+/// Maximum time in milliseconds until it runs again, which keeps that time within the range of the clock.
+const MAX_CLAIM_POLL: u64 = 3_600_000;
 
 /// What to read from a stream.
 #[derive(Clone, Copy)]
@@ -44,9 +52,12 @@ struct Delivered {
     claims: Vec<Claim>,
     last: StreamId,
     read: Option<u64>,
+    /// With `CLAIM`, the earliest delivery time of the entries that stay pending.
+    earliest: Option<u64>,
 }
 
-/// `XREADGROUP GROUP group consumer [COUNT count] [BLOCK ms] [NOACK] STREAMS key [key ...] id [id ...]`
+/// `XREADGROUP GROUP group consumer [COUNT count] [BLOCK ms] [CLAIM min-idle-time] [NOACK] STREAMS key [key ...]
+/// id [id ...]`
 fn xreadgroup(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let request = Request::parse(ctx, args, true)?;
     let Some(group_at) = request.group else { return Err(Error::SYNTAX) };
@@ -57,7 +68,7 @@ fn xreadgroup(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     }
     let begin = ctx.reply().position();
     let mark = ctx.reply().deferred();
-    let (now, mut served) = (millis(ctx), 0);
+    let (now, mut served, mut earliest) = (millis(ctx), 0, None);
     for (at, source) in request.keys.clone().zip(sources) {
         let (key, hash) = (args.at(at), ctx.data.hash(args.at(at)));
         let edited = ctx.edit_replying::<Stream, _>(key, hash, Missing::Leave, |stream, _, reply| {
@@ -71,6 +82,7 @@ fn xreadgroup(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         if let Some(edited) = edited {
             ctx.count_hit();
             report(ctx, (key, group, consumer), &edited.result);
+            earliest = earliest.into_iter().chain(edited.result.earliest).min();
             served += usize::from(edited.result.served);
         }
     }
@@ -79,7 +91,12 @@ fn xreadgroup(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let mut reply = ctx.reply();
     if served == 0 {
         reply.truncate(begin);
-        request.wait(ctx, args, &[]);
+        let retry_at = request.min_idle.map(|min_idle| {
+            let until_idle = earliest.map(|at: u64| at.saturating_add(min_idle).saturating_sub(now));
+            let pause = until_idle.unwrap_or(u64::MAX).min(min_idle.max(MIN_CLAIM_POLL));
+            ctx.now.mono + Duration::from_millis(pause.clamp(1, MAX_CLAIM_POLL))
+        });
+        request.wait(ctx, args, &[], retry_at);
         return Ok(());
     }
     match reply.proto() {
@@ -131,7 +148,12 @@ fn deliver(
         group.add_consumer(consumer, now)
     });
     group.at_mut(consumer_index).seen = now;
-    if matches!(source, Source::New) && stream.last_live() <= group.last {
+    let max = if request.count == 0 { usize::MAX } else { request.count as usize };
+    let min_idle = request.min_idle.filter(|_| matches!(source, Source::New));
+    let claimed =
+        min_idle.map_or_else(Vec::new, |min_idle| group.claimable(stream, now.checked_sub(min_idle), max));
+    if matches!(source, Source::New) && claimed.is_empty() && stream.last_live() <= group.last {
+        delivered.earliest = group.earliest_delivery();
         return;
     }
     delivered.served = true;
@@ -140,15 +162,26 @@ fn deliver(
     }
     reply.bulk(key);
     let mark = reply.deferred();
-    let max = if request.count == 0 { usize::MAX } else { request.count as usize };
-    let mut count = 0;
+    let mut count = claimed.len();
+    for id in claimed {
+        let (Some(entry), Some(before)) = (stream.range(id, id).next(), group.delivery(id)) else { continue };
+        reply_with_history(reply, &entry, [now.saturating_sub(before.at), before.count]);
+        let count = StreamMeta::next_count(before.count);
+        group.deliver(id, consumer_index, now, count);
+        group.at_mut(consumer_index).active = Some(now);
+        delivered.claims.push(Claim { id, owner: None, at: now, count, last: group.last });
+    }
     match source {
         Source::New => {
-            let Some(first) = group.last.next() else { return };
-            for entry in stream.range(first, StreamId::MAX).take(max) {
+            let new = group.last.next().into_iter().flat_map(|first| stream.range(first, StreamId::MAX));
+            for entry in new.take(max - count) {
                 group.advance(stream, entry.id);
                 delivered.last_changed = true;
-                reply_entry(reply, &entry);
+                if min_idle.is_some() {
+                    reply_with_history(reply, &entry, [0, 0])
+                } else {
+                    reply_entry(reply, &entry)
+                }
                 count += 1;
                 if !request.no_ack {
                     group.deliver(entry.id, consumer_index, now, 1);
@@ -174,6 +207,13 @@ fn deliver(
         }
     }
     reply.finish_array(mark, count);
+}
+
+/// Writes an entry for `CLAIM`: with its idle time in milliseconds, and the number of its earlier deliveries.
+fn reply_with_history(reply: &mut Reply<'_>, entry: &StreamEntry<'_>, history: [u64; 2]) {
+    reply.array(4);
+    reply_id_and_fields(reply, entry);
+    history.into_iter().for_each(|number| reply.int(number as i64));
 }
 
 /// Delivers a pending entry again.

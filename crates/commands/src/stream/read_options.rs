@@ -12,6 +12,8 @@ pub(super) struct Request {
     pub(super) count: u64,
     /// `NOACK`: entries do not become pending.
     pub(super) no_ack: bool,
+    /// `CLAIM`: pending entries are delivered too if they have been idle for this many milliseconds.
+    pub(super) min_idle: Option<u64>,
     /// Argument index of the group; the consumer follows.
     pub(super) group: Option<usize>,
     /// Argument indexes of the keys; as many ids follow.
@@ -23,7 +25,7 @@ pub(super) struct Request {
 impl Request {
     /// Parses the arguments of `XREADGROUP` if `grouped`, else of `XREAD`.
     pub(super) fn parse(ctx: &Ctx<'_>, args: Args<'_, '_>, grouped: bool) -> Result<Request, Error> {
-        let mut r = Request { count: 0, no_ack: false, group: None, keys: 0..0, block: None };
+        let mut r = Request { count: 0, no_ack: false, min_idle: None, group: None, keys: 0..0, block: None };
         let mut i = 1;
         while let Some(word) = args.get(i) {
             let is = |name: &[u8]| word.eq_ignore_ascii_case(name);
@@ -47,6 +49,16 @@ impl Request {
                     check_grouped("GROUP", grouped)?;
                     i += 2;
                 }
+                () if is(b"CLAIM") && more > 0 => {
+                    check_grouped("CLAIM", grouped)?;
+                    let time = parse_int(args.at(i + 1))
+                        .map_err(|_| Error::fixed("ERR min-idle-time is not an integer or out of range"))?;
+                    r.min_idle = Some(
+                        time.try_into()
+                            .map_err(|_| Error::fixed("ERR min-idle-time must be a positive integer"))?,
+                    );
+                    i += 1;
+                }
                 () if is(b"NOACK") => {
                     r.no_ack = true;
                     check_grouped("NOACK", grouped)?;
@@ -65,8 +77,14 @@ impl Request {
     }
 
     /// Called if there are no entries: blocks the client or replies with null. `after` are the ids that
-    /// replace `$`.
-    pub(super) fn wait(&self, ctx: &mut Ctx<'_>, args: Args<'_, '_>, after: &[StreamId]) {
+    /// replace `$`, and `retry_at` is when a pending entry can be claimed.
+    pub(super) fn wait(
+        &self,
+        ctx: &mut Ctx<'_>,
+        args: Args<'_, '_>,
+        after: &[StreamId],
+        retry_at: Option<Mono>,
+    ) {
         let Some(until) = self.block else {
             ctx.reply().null_array();
             return;
@@ -78,7 +96,8 @@ impl Request {
                 *word = text.as_bytes();
             }
         }
-        let wait = Wait { value_type: WaitedType::Stream, until, wake_on_delete: self.group.is_some() };
+        let wait =
+            Wait { value_type: WaitedType::Stream, until, retry_at, wake_on_delete: self.group.is_some() };
         ctx.block(Args::from_slices(&words), self.keys.clone().map(|at| args.at(at)), wait);
     }
 }
@@ -127,7 +146,7 @@ pub(super) fn read_streams(args: Args<'_, '_>) -> Range<usize> {
         let is = |name: &[u8]| word.eq_ignore_ascii_case(name);
         i += if is(b"GROUP") {
             3
-        } else if is(b"BLOCK") || is(b"COUNT") {
+        } else if is(b"BLOCK") || is(b"COUNT") || is(b"CLAIM") {
             2
         } else if is(b"STREAMS") {
             let rest = args.len() - i - 1;

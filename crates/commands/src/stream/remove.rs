@@ -1,7 +1,9 @@
 //! `XDEL`, `XTRIM`, and the trimming of `XADD`.
 
-use super::TRIM;
 use super::id::parse_strict;
+use super::idempotence::Identity;
+use super::references::{References, Removal};
+use super::{REFERENCES, TRIM};
 use crate::prelude::*;
 use tanist_keyspace::collections::{Stream, StreamId, StreamMeta, Trim, TrimLimits};
 
@@ -13,7 +15,7 @@ pub(super) const COMMANDS: &[TableEntry] = &[
             "O(M) for M removed entries; whole nodes are dropped at once",
         )
         .tips(NONDETERMINISTIC)
-        .args(&[KEY, TRIM])
+        .args(&[KEY, TRIM, REFERENCES.since("8.2.0")])
         .history(&[("6.2.0", "Takes `MINID` and `LIMIT`.")]),
     TableEntry::new("xdel", -3, Family::Stream, xdel, &[WRITE, FAST])
         .keys(&[KeySpec::DELETE])
@@ -31,8 +33,11 @@ const DEFAULT_LIMIT_NODES: u64 = 100;
 /// Default `LIMIT` in entries, if nodes are not limited by entries.
 const DEFAULT_LIMIT: u64 = 10_000;
 
-/// Trimming options of `XTRIM` and `XADD`.
-pub(super) struct Trimming {
+/// The options of `XTRIM` and `XADD`.
+pub(super) struct Trimming<'b> {
+    pub(super) references: Option<References>,
+    /// `IDMP` or `IDMPAUTO`
+    pub(super) identity: Option<Identity<'b>>,
     pub(super) strategy: Option<Trim>,
     pub(super) limits: TrimLimits,
     /// `NOMKSTREAM`
@@ -42,13 +47,25 @@ pub(super) struct Trimming {
     from_primary: bool,
 }
 
-impl Trimming {
+impl<'b> Trimming<'b> {
     /// Parses the options from argument 2. Returns the index after them: that of the id in `XADD`. Call
     /// [`Trimming::check`] afterwards.
-    pub(super) fn parse(ctx: &Ctx<'_>, args: Args<'_, '_>, add: bool) -> Result<(Trimming, usize), Error> {
+    pub(super) fn parse(
+        ctx: &Ctx<'_>,
+        args: Args<'_, 'b>,
+        add: bool,
+    ) -> Result<(Trimming<'b>, usize), Error> {
         let limits = TrimLimits { whole_nodes: false, entries: 0 };
         let from_primary = ctx.caller.replays();
-        let mut o = Trimming { strategy: None, limits, no_stream: false, limit: None, from_primary };
+        let mut o = Trimming {
+            references: None,
+            identity: None,
+            strategy: None,
+            limits,
+            no_stream: false,
+            limit: None,
+            from_primary,
+        };
         let mut i = 2;
         while let Some(word) = args.get(i) {
             let is = |name: &[u8]| word.eq_ignore_ascii_case(name);
@@ -61,7 +78,18 @@ impl Trimming {
                     i += 1;
                 }
                 () if add && is(b"NOMKSTREAM") => o.no_stream = true,
-                () if add => break,
+                // An id ends the options of nearly all calls.
+                () if add && word.first().is_none_or(|first| !first.is_ascii_alphabetic()) => break,
+                () if o.references.is_none() && References::of_option(word).is_some() => {
+                    o.references = References::of_option(word)
+                }
+                () if add => {
+                    let Some((identity, last)) = Identity::parse(args, i)? else { break };
+                    if o.identity.replace(identity).is_some() {
+                        return Err(Error::fixed("ERR syntax error, IDMP/IDMPAUTO specified multiple times"));
+                    }
+                    i = last;
+                }
                 () => return Err(Error::SYNTAX),
             }
             i += 1;
@@ -110,6 +138,13 @@ impl Trimming {
         Ok(())
     }
 
+    /// Trims with regard to the consumer groups.
+    pub(super) fn remove_from(&self, stream: &mut Stream) -> Removal {
+        let references = self.references.unwrap_or(References::Keep);
+        self.strategy
+            .map_or_else(Removal::default, |trim| Removal::by_trimming(stream, trim, self.limits, references))
+    }
+
     /// Returns the strategy and an exact threshold, so that replicas trim the same entries.
     pub(super) fn threshold(&self, meta: StreamMeta) -> Option<(&'static [u8], Vec<u8>)> {
         let first = if meta.len == 0 { StreamId::MAX } else { meta.first };
@@ -127,7 +162,7 @@ impl Trimming {
     }
 }
 
-/// `XTRIM key <MAXLEN | MINID> [= | ~] threshold [LIMIT count]`
+/// `XTRIM key <MAXLEN | MINID> [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]`
 fn xtrim(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (trimming, _) = Trimming::parse(ctx, args, false)?;
     let Some(trim) = trimming.strategy else {
@@ -136,6 +171,14 @@ fn xtrim(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     };
     trimming.check()?;
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
+    if trimming.references.is_some() {
+        let edited =
+            ctx.edit::<Stream, _>(key, hash, Missing::Leave, |stream, _| trimming.remove_from(stream))?;
+        let removal = edited.map_or_else(Removal::default, |edited| edited.result);
+        removal.report(ctx, key, "xtrim");
+        ctx.reply().int(removal.entries() as i64);
+        return Ok(());
+    }
     let edited = ctx.edit::<Stream, _>(key, hash, Missing::Leave, |stream, _| {
         (stream.trim(trim, trimming.limits), stream.meta())
     })?;

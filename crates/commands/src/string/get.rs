@@ -52,7 +52,7 @@ fn strlen(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 fn getset(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (key, value, hash) = (args.at(1), args.at(2), ctx.hash(args, 1));
     ctx.read(key, hash, reply_found)?;
-    ctx.db_mut().set(key, hash, StrValue::Bytes(value), Expiry::Clear);
+    ctx.replace(key, |ctx| ctx.db_mut().set(key, hash, StrValue::Bytes(value), Expiry::Clear));
     ctx.changed(key);
     ctx.event(b'$', "set", key);
     ctx.effect(&[b"SET", key, value]);

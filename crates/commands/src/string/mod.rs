@@ -1,7 +1,9 @@
 //! String commands.
 
+mod comparison;
 mod get;
 mod incr;
+mod increx;
 mod lcs;
 mod multi;
 mod options;
@@ -11,8 +13,16 @@ mod set;
 use crate::prelude::*;
 use tanist_keyspace::{StrRef, StrValue};
 
-pub(crate) const FILES: &[&[TableEntry]] =
-    &[get::COMMANDS, incr::COMMANDS, lcs::COMMANDS, multi::COMMANDS, range::COMMANDS, set::COMMANDS];
+pub(crate) const FILES: &[&[TableEntry]] = &[
+    comparison::COMMANDS,
+    get::COMMANDS,
+    incr::COMMANDS,
+    increx::COMMANDS,
+    lcs::COMMANDS,
+    multi::COMMANDS,
+    range::COMMANDS,
+    set::COMMANDS,
+];
 
 /// Returns the string of an entry.
 ///
@@ -55,10 +65,18 @@ fn put(ctx: &mut Ctx<'_>, key: &[u8], hash: KeyHash, value: &[u8], expiry: Expir
 /// are published or its expiry would be kept.
 #[inline]
 fn overwrite(ctx: &mut Ctx<'_>, key: &[u8], hash: KeyHash, value: &[u8], expiry: Expiry) {
+    if expiry == Expiry::Keep || !ctx.events.is_empty() {
+        return overwrite_after_lookup(ctx, key, hash, value, expiry);
+    }
+    ctx.db_mut().set(key, hash, StrValue::Bytes(value), expiry);
+}
+
+#[inline(never)]
+fn overwrite_after_lookup(ctx: &mut Ctx<'_>, key: &[u8], hash: KeyHash, value: &[u8], expiry: Expiry) {
     if expiry == Expiry::Keep || ctx.notifies(b'x') {
         ctx.expire_if_due(key, hash);
     }
-    ctx.db_mut().set(key, hash, StrValue::Bytes(value), expiry);
+    ctx.replace(key, |ctx| ctx.db_mut().set(key, hash, StrValue::Bytes(value), expiry));
 }
 
 /// Marks `key` as changed and publishes the events of a `SET`.
@@ -68,6 +86,17 @@ fn report_set(ctx: &mut Ctx<'_>, key: &[u8], expiry: Expiry) {
     ctx.event(b'$', "set", key);
     if let Expiry::At(_) = expiry {
         ctx.event(b'g', "expire", key);
+    }
+}
+
+/// Logs a `SET` without a condition, which all replicas have.
+fn log_value(ctx: &mut Ctx<'_>, key: &[u8], value: &[u8], expiry: Expiry) {
+    match expiry {
+        Expiry::At(at) => {
+            ctx.effect(&[b"SET", key, value, b"PXAT", itoa::Buffer::new().format(at.0).as_bytes()])
+        }
+        Expiry::Keep => ctx.effect(&[b"SET", key, value, b"KEEPTTL"]),
+        Expiry::Clear => ctx.effect(&[b"SET", key, value]),
     }
 }
 

@@ -114,13 +114,6 @@ fn put_pairs(ctx: &mut Ctx<'_>, args: Args<'_, '_>, from: usize, end: usize, exp
 /// Logs `MSETEX` as one `SET` for each pair, because older replicas do not have it.
 fn log_pairs(ctx: &mut Ctx<'_>, args: Args<'_, '_>, end: usize, expiry: Expiry) {
     for i in (2..end).step_by(2) {
-        let (key, value) = (args.at(i), args.at(i + 1));
-        match expiry {
-            Expiry::At(UnixMs(at)) => {
-                ctx.effect(&[b"SET", key, value, b"PXAT", itoa::Buffer::new().format(at).as_bytes()]);
-            }
-            Expiry::Keep => ctx.effect(&[b"SET", key, value, b"KEEPTTL"]),
-            Expiry::Clear => ctx.effect(&[b"SET", key, value]),
-        }
+        super::log_value(ctx, args.at(i), args.at(i + 1), expiry);
     }
 }

@@ -1,5 +1,6 @@
 //! Options of `SET`, `GETEX` and `MSETEX`: condition, `GET` and expiry.
 
+use super::comparison::Comparison;
 use crate::lifetime::{Lifetime, Unit};
 use crate::prelude::*;
 
@@ -18,8 +19,8 @@ pub(super) enum Condition<'b> {
     Absent,
     /// `XX`: the key exists.
     Present,
-    /// `IFEQ`: the current value equals this string.
-    Equals(&'b [u8]),
+    /// `IFEQ`, `IFNE`, `IFDEQ` or `IFDNE` with its argument.
+    Value(Comparison, &'b [u8]),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -83,9 +84,9 @@ impl<'b> Options<'b> {
 
     /// Parses an option with an argument.
     fn valued(&mut self, word: &[u8], value: &'b [u8], syntax: Syntax) -> bool {
-        if word.eq_ignore_ascii_case(b"IFEQ") {
+        if let Some(comparison) = Comparison::of_option(word) {
             let fits = syntax == Syntax::Set && self.condition.is_none();
-            self.condition = Some(Condition::Equals(value));
+            self.condition = Some(Condition::Value(comparison, value));
             return fits;
         }
         Unit::of_option(word).is_some_and(|unit| self.lifetime.replace(Lifetime::Until(unit, value)))

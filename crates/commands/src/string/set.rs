@@ -1,7 +1,8 @@
 //! `SET`, `SETEX`, `PSETEX`, `SETNX`, `DELIFEQ`.
 
+use super::comparison::{Comparison, IFDEQ, IFDNE, IFNE};
 use super::options::{Condition, Options, Syntax};
-use super::{overwrite, put, reply_found, report_set, str_of};
+use super::{log_value, overwrite, put, reply_found, report_set, str_of};
 use crate::lifetime::Unit;
 use crate::prelude::*;
 use std::ops::Range;
@@ -22,6 +23,9 @@ pub(super) const COMMANDS: &[TableEntry] = &[
                     Arg::word("NX").since("2.6.12"),
                     Arg::word("XX").since("2.6.12"),
                     Arg::string("comparison-value").after("IFEQ").since("8.1.0"),
+                    IFNE.since("8.4.0"),
+                    IFDEQ.since("8.4.0"),
+                    IFDNE.since("8.4.0"),
                 ],
             )
             .optional(),
@@ -66,7 +70,8 @@ pub(super) const COMMANDS: &[TableEntry] = &[
         .args(&[KEY, Arg::string("value")]),
 ];
 
-/// `SET key value [NX | XX | IFEQ value] [GET] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL]`
+/// `SET key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET]
+/// [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL]`
 fn set(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let hash = ctx.hash(args, 1);
     if args.len() > 3 {
@@ -78,10 +83,10 @@ fn set(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     Ok(())
 }
 
-/// With `GET` or `IFEQ`, `SET` also reads its key.
+/// With `GET` or a comparison, `SET` also reads its key.
 fn key_of_set(args: Args<'_, '_>) -> (Range<usize>, &'static KeySpec) {
     let reads =
-        args.iter().skip(3).any(|a| a.eq_ignore_ascii_case(b"get") || a.eq_ignore_ascii_case(b"ifeq"));
+        args.iter().skip(3).any(|a| a.eq_ignore_ascii_case(b"get") || Comparison::of_option(a).is_some());
     (1..2, if reads { &KeySpec::READ_UPDATE } else { &KeySpec::OVERWRITE })
 }
 
@@ -96,6 +101,7 @@ fn set_with_options(ctx: &mut Ctx<'_>, args: Args<'_, '_>, hash: KeyHash) -> Out
     let expiry = options.expiry(until);
     let mut checked = Ok((true, false));
     if options.condition.is_some() || already_expired {
+        let old = ctx.replaced(ctx.db_index(), key);
         ctx.update(key, hash, |found| {
             checked =
                 condition_met(options.condition, found).map(|condition_met| (condition_met, found.is_some()));
@@ -104,6 +110,9 @@ fn set_with_options(ctx: &mut Ctx<'_>, args: Args<'_, '_>, hash: KeyHash) -> Out
                 _ => Change::Leave,
             }
         });
+        if matches!(checked, Ok((true, _))) && !already_expired {
+            ctx.report_replaced(ctx.db_index(), key, old);
+        }
     } else {
         overwrite(ctx, key, hash, value, expiry);
     }
@@ -133,29 +142,16 @@ fn condition_met(condition: Option<Condition<'_>>, found: Option<Entry<'_>>) -> 
         (None, _) => true,
         (Some(Condition::Absent), found) => found.is_none(),
         (Some(Condition::Present), found) => found.is_some(),
-        (Some(Condition::Equals(_)), None) => false,
-        (Some(Condition::Equals(expected)), Some(entry)) => {
-            str_of(entry)?.as_bytes(&mut itoa::Buffer::new()) == expected
-        }
+        (Some(Condition::Value(comparison, argument)), found) => comparison.holds(found, argument)?,
     })
 }
 
 /// Logs a `SET` with options. `NX`, `XX` and `KEEPTTL` can be logged unchanged.
 fn log_set(ctx: &mut Ctx<'_>, key: &[u8], value: &[u8], options: &Options<'_>, until: Option<UnixMs>) {
-    if let Some(at) = until {
-        return log_set_until(ctx, key, value, at);
+    // Older replicas do not have the comparisons, and none needs `GET`.
+    if until.is_some() || options.get || matches!(options.condition, Some(Condition::Value(..))) {
+        log_value(ctx, key, value, options.expiry(until));
     }
-    // Older replicas do not have `IFEQ`, and none needs `GET`.
-    if options.get || matches!(options.condition, Some(Condition::Equals(_))) {
-        match options.expiry(None) {
-            Expiry::Keep => ctx.effect(&[b"SET", key, value, b"KEEPTTL"]),
-            _ => ctx.effect(&[b"SET", key, value]),
-        }
-    }
-}
-
-fn log_set_until(ctx: &mut Ctx<'_>, key: &[u8], value: &[u8], at: UnixMs) {
-    ctx.effect(&[b"SET", key, value, b"PXAT", itoa::Buffer::new().format(at.0).as_bytes()]);
 }
 
 /// `SETEX key seconds value`
@@ -172,7 +168,7 @@ fn set_for(ctx: &mut Ctx<'_>, args: Args<'_, '_>, unit: Unit) -> Outcome {
     let at = unit.parse(ctx, args.at(2), 1)?;
     let (key, value, hash) = (args.at(1), args.at(3), ctx.hash(args, 1));
     put(ctx, key, hash, value, Expiry::At(at));
-    log_set_until(ctx, key, value, at);
+    log_value(ctx, key, value, Expiry::At(at));
     ctx.reply().ok();
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! Encodes entries as the commands that create them, for an append-only file without a snapshot
 //! (`aof-use-rdb-preamble no`).
 //!
-//! All commands are supported by Redis 8 and Valkey 9. Consumer groups are part of a `RESTORE` payload, because no
+//! All commands are supported by Redis 8 and Valkey 9. Consumer groups and producers are part of a `RESTORE` payload, because no
 //! command can set when a consumer was last active, or add a pending entry that was deleted from the stream.
 
 use super::stream;
@@ -190,9 +190,9 @@ impl CommandEncoder {
         pending.args.shrink_to(2 * MAX_COMMAND);
     }
 
-    /// Creates the stream, if it has consumer groups or no entries.
+    /// Creates the stream, if it has consumer groups, producers or no entries.
     fn put_groups(&self, stream: &Stream, out: &mut Vec<u8>) {
-        if stream.groups().is_empty() && !stream.is_empty() {
+        if stream.groups().is_empty() && stream.producers().is_none() && !stream.is_empty() {
             return;
         }
         let mut payload = Vec::new();

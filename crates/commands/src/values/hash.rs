@@ -1,7 +1,7 @@
 //! Encodes and decodes hashes in snapshots and `DUMP` payloads, and computes their digests.
 //!
-//! Expiry times of fields are only written for readers that support Valkey's format. Other replicas do not
-//! need them: expired fields are removed through the log.
+//! Expiry times of fields are only written for readers that support the format of Valkey 9 or that of Redis 7.4. From
+//! other replicas, expired fields are removed through the log.
 
 use super::{Malformed, UNEXPECTED, pack, str_of};
 use crate::values::digest::Digest;
@@ -9,6 +9,9 @@ use tanist_keyspace::collections::{FieldExpiry, Hash, HashForm, IGNORE_EXPIRY, P
 use tanist_keyspace::{Collection, EncodingPolicy};
 use tanist_rdb::{Encoder, Part, RdbVersion, Str, TypeCode, Ziplist, Zipmap};
 use tanist_types::UnixMs;
+
+/// The latest expiry of a field that Redis accepts, in the year 4199.
+const MAX_REDIS_EXPIRY: i64 = (1 << 46) - 1;
 
 pub(super) fn kind(hash: &Hash, version: RdbVersion) -> TypeCode {
     match hash.form() {
@@ -19,10 +22,17 @@ pub(super) fn kind(hash: &Hash, version: RdbVersion) -> TypeCode {
 
 /// [`kind`] of a hash table. `expiring`: whether any field has an expiry.
 pub(super) fn table_kind(expiring: bool, version: RdbVersion) -> TypeCode {
-    if expiring && version == TypeCode::HASH_EXPIRING.since() {
-        TypeCode::HASH_EXPIRING
-    } else {
-        TypeCode::HASH
+    let with_expiry = [TypeCode::HASH_EXPIRING, TypeCode::HASH_METADATA]
+        .into_iter()
+        .find(|kind| expiring && version.has(*kind));
+    with_expiry.unwrap_or(TypeCode::HASH)
+}
+
+/// Encodes what precedes the number of fields.
+pub(super) fn put_head(kind: TypeCode, to: &mut Encoder<'_>) {
+    if kind == TypeCode::HASH_METADATA {
+        // The times count from here. A hash that is encoded in pieces does not have its earliest one at hand.
+        to.raw(&0i64.to_le_bytes());
     }
 }
 
@@ -30,12 +40,16 @@ pub(super) fn encode(hash: &Hash, kind: TypeCode, to: &mut Encoder<'_>) {
     if let (TypeCode::HASH_LISTPACK, HashForm::Pack(pack)) = (kind, hash.form()) {
         return to.bytes(pack.as_bytes());
     }
+    put_head(kind, to);
     to.number(hash.len() as u64);
     hash.for_each(&mut |pair| put(pair, kind, to));
 }
 
 /// Encodes a field of a hash table.
 pub(super) fn put(pair: Pair<'_>, kind: TypeCode, to: &mut Encoder<'_>) {
+    if kind == TypeCode::HASH_METADATA {
+        to.number(pair.expiry.map_or(0, |at| at.0.clamp(1, MAX_REDIS_EXPIRY).unsigned_abs() + 1));
+    }
     to.string(str_of(pair.field));
     to.string(str_of(pair.value));
     if kind == TypeCode::HASH_EXPIRING {

@@ -15,8 +15,8 @@ use crate::values::digest::Digest;
 use std::fmt;
 use tanist_config::ServerConfig;
 use tanist_config::choice::RdbVersionCheck;
-use tanist_keyspace::collections::{Hash, List, Listpack, Set, SortedSet, Stream, Value};
-use tanist_keyspace::{EncodingPolicy, Object, StrRef, ValueRef};
+use tanist_keyspace::collections::{Hash, List, Listpack, Set, SortedSet, Stream, StreamExtras, Value};
+use tanist_keyspace::{EncodingPolicy, Keyspace, Object, StrRef, ValueRef};
 use tanist_rdb::{Encoder, NewerVersions, Part, RdbVersion, Str, TypeCode};
 
 /// Returns the name of a value's type for `TYPE`.
@@ -58,9 +58,32 @@ pub fn encode(value: ValueRef<'_>, kind: TypeCode, to: &mut Encoder<'_>) {
 
 /// Appends the `DUMP` payload of a value, compressed if `compress` is set (`rdbcompression`).
 pub fn dump(value: ValueRef<'_>, compress: bool, out: &mut Vec<u8>) {
-    // The payload contains the minimum version that can read it.
-    let kind = kind(value, RdbVersion::VALKEY80);
+    let newest = if matches!(value, ValueRef::Stream(_)) { RdbVersion::V14 } else { RdbVersion::VALKEY80 };
+    dump_for(value, newest, compress, out);
+}
+
+/// Like [`dump`], without what this version lacks. The payload gets the minimum version that can read it.
+pub(crate) fn dump_for(value: ValueRef<'_>, version: RdbVersion, compress: bool, out: &mut Vec<u8>) {
+    let kind = kind(value, version);
     tanist_rdb::dump(kind, compress, out, |to| encode(value, kind, to));
+}
+
+/// Returns the oldest version of Redis' format that has expiring fields, and streams with these extras.
+pub fn redis_version(extras: StreamExtras) -> RdbVersion {
+    match extras {
+        StreamExtras::None => RdbVersion::V12,
+        StreamExtras::Producers => RdbVersion::V13,
+        StreamExtras::Releases => RdbVersion::V14,
+    }
+}
+
+/// Returns the version that has all of this data, and that as many servers as possible can read.
+pub fn version_for_files(data: &Keyspace) -> RdbVersion {
+    match data.stream_extras() {
+        StreamExtras::None if data.has_expiring_fields() => RdbVersion::VALKEY80,
+        StreamExtras::None => RdbVersion::V11,
+        extras => redis_version(extras),
+    }
 }
 
 /// Returns what `rdb-version-check` sets for snapshots and payloads.
@@ -147,9 +170,11 @@ impl Builder {
             TypeCode::ZSET | TypeCode::ZSET_2 | TypeCode::ZSET_ZIPLIST | TypeCode::ZSET_LISTPACK => {
                 Object::SortedSet(SortedSet::default())
             }
-            TypeCode::STREAM_LISTPACKS | TypeCode::STREAM_LISTPACKS_2 | TypeCode::STREAM_LISTPACKS_3 => {
-                Object::Stream(Stream::default())
-            }
+            TypeCode::STREAM_LISTPACKS
+            | TypeCode::STREAM_LISTPACKS_2
+            | TypeCode::STREAM_LISTPACKS_3
+            | TypeCode::STREAM_LISTPACKS_4
+            | TypeCode::STREAM_LISTPACKS_5 => Object::Stream(Stream::default()),
             _ => return None,
         };
         let stream = matches!(object, Object::Stream(_)).then(Box::default);

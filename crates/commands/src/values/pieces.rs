@@ -18,7 +18,8 @@ pub fn kind(info: CollectionInfo<'_>, version: RdbVersion) -> TypeCode {
 }
 
 /// Encodes the header: the number of pieces.
-pub fn begin(info: CollectionInfo<'_>, to: &mut Encoder<'_>) {
+pub fn begin(info: CollectionInfo<'_>, kind: TypeCode, to: &mut Encoder<'_>) {
+    hash::put_head(kind, to);
     to.number(match info {
         CollectionInfo::Set(pieces)
         | CollectionInfo::Hash { fields: pieces, .. }

@@ -3,17 +3,25 @@
 use super::{Malformed, UNEXPECTED, pack};
 use crate::values::digest::Digest;
 use std::collections::BTreeMap;
-use tanist_keyspace::collections::{Collection, Group, Listpack, Stream, StreamId, StreamMeta};
+use tanist_keyspace::collections::{
+    Collection, Consumer, Group, IdWindow, Listpack, Producers, Stream, StreamExtras, StreamId, StreamMeta,
+};
 use tanist_rdb::{Encoder, Part, RdbVersion, Str, StreamInfo, TypeCode};
 
-/// Uses version 2 of the format, which older servers can read, unless a consumer's last activity differs from
-/// its last attempt.
+/// Returns the oldest encoding that has all of the stream, or else the newest one of this version.
 pub(super) fn kind(stream: &Stream, version: RdbVersion) -> TypeCode {
     let mut consumers = stream.groups().values().flat_map(Group::consumers);
-    if version >= RdbVersion::V11 && consumers.any(|consumer| consumer.active != Some(consumer.seen)) {
-        TypeCode::STREAM_LISTPACKS_3
-    } else {
-        TypeCode::STREAM_LISTPACKS_2
+    match stream.extras() {
+        StreamExtras::Releases if version.has(TypeCode::STREAM_LISTPACKS_5) => TypeCode::STREAM_LISTPACKS_5,
+        _ if stream.producers().is_some() && version.has(TypeCode::STREAM_LISTPACKS_4) => {
+            TypeCode::STREAM_LISTPACKS_4
+        }
+        _ if version >= RdbVersion::V11
+            && consumers.any(|consumer| consumer.active != Some(consumer.seen)) =>
+        {
+            TypeCode::STREAM_LISTPACKS_3
+        }
+        _ => TypeCode::STREAM_LISTPACKS_2,
     }
 }
 
@@ -25,10 +33,10 @@ pub(super) fn encode(stream: &Stream, kind: TypeCode, to: &mut Encoder<'_>) {
     put_rest(stream, kind, to);
 }
 
-/// Appends the `DUMP` payload of an empty stream with the groups of `stream`. If `stream` is empty too, the payload has
+/// Appends the `DUMP` payload of an empty stream with the groups and producers of `stream`. If `stream` is empty too, the payload has
 /// its ids and counters; otherwise entries with any id can be added.
 pub(super) fn dump_without_entries(stream: &Stream, out: &mut Vec<u8>) {
-    let kind = kind(stream, RdbVersion::V11);
+    let kind = kind(stream, RdbVersion::V14);
     let meta = if stream.is_empty() { stream.meta() } else { StreamMeta::default() };
     tanist_rdb::dump(kind, false, out, |to| {
         to.number(0);
@@ -62,6 +70,26 @@ fn put_groups(stream: &Stream, kind: TypeCode, to: &mut Encoder<'_>) {
         to.bytes(name);
         encode_group(group, kind, to);
     }
+    if kind.since() >= RdbVersion::V13 {
+        put_producers(stream.producers().unwrap_or(&Producers::new(IdWindow::DEFAULT)), to);
+    }
+}
+
+fn put_producers(producers: &Producers, to: &mut Encoder<'_>) {
+    let IdWindow { seconds, ids } = producers.window();
+    [seconds.into(), ids.into(), producers.iter().len() as u64]
+        .into_iter()
+        .for_each(|number| to.number(number));
+    for (name, ids) in producers.iter() {
+        to.bytes(name);
+        to.number(ids.len() as u64);
+        for (id, entry) in ids {
+            to.bytes(id);
+            put_id(entry, to);
+        }
+    }
+    to.number(producers.added);
+    to.number(producers.duplicates);
 }
 
 fn put_id(id: StreamId, to: &mut Encoder<'_>) {
@@ -78,17 +106,24 @@ fn encode_group(group: &Group, kind: TypeCode, to: &mut Encoder<'_>) {
         to.raw(&delivery.at.to_le_bytes());
         to.number(delivery.count);
     }
-    to.number(group.consumers().len() as u64);
-    for consumer in group.consumers() {
+    // In the older encodings each pending entry has a consumer, so the released ones go to one with an empty name.
+    let has_releases = kind == TypeCode::STREAM_LISTPACKS_5;
+    let orphans: Vec<StreamId> = group.released().filter(|_| !has_releases).collect();
+    let added = (!orphans.is_empty() && group.consumer_index(b"").is_none()).then(Consumer::default);
+    to.number((group.consumers().len() + added.iter().len()) as u64);
+    for consumer in added.iter().chain(group.consumers()) {
         to.bytes(&consumer.name);
         to.raw(&consumer.seen.to_le_bytes());
-        if kind == TypeCode::STREAM_LISTPACKS_3 {
+        if kind != TypeCode::STREAM_LISTPACKS_2 {
             to.raw(&consumer.active.unwrap_or(u64::MAX).to_le_bytes());
         }
-        to.number(consumer.pending().len() as u64);
-        for id in consumer.pending() {
-            to.raw(&id.to_bytes());
-        }
+        let adopted = if consumer.name.is_empty() { &orphans[..] } else { &[] };
+        to.number((consumer.pending().len() + adopted.len()) as u64);
+        consumer.pending().iter().chain(adopted).for_each(|id| to.raw(&id.to_bytes()));
+    }
+    if has_releases {
+        to.number(group.released().len() as u64);
+        group.released().for_each(|id| to.raw(&id.to_bytes()));
     }
 }
 
@@ -102,6 +137,9 @@ pub(super) struct StreamBuilder {
     group: Option<GroupBuilder>,
     /// Index of the consumer being decoded.
     consumer: Option<usize>,
+    producers: Option<Producers>,
+    /// Name of the producer being decoded.
+    producer: Vec<u8>,
 }
 
 /// A consumer group being decoded.
@@ -162,8 +200,37 @@ impl StreamBuilder {
                 builder.group.deliver(id, index, at, count);
                 Ok(())
             }
-            _ => Err(UNEXPECTED),
+            Part::Released(id) => {
+                let (builder, id) = (self.group.as_mut().ok_or(BAD_GROUP)?, StreamId::from_bytes(id));
+                let (_, count) = builder.unassigned.remove(&id).ok_or(BAD_GROUP)?;
+                builder.group.release(id, count);
+                Ok(())
+            }
+            part => self.push_producers(part),
         }
+    }
+
+    fn push_producers(&mut self, part: Part<'_>) -> Result<(), Malformed> {
+        match (part, &mut self.producers) {
+            (Part::ProducerLimits(limits), None) => {
+                let within =
+                    |value: u64, max| u32::try_from(value).ok().filter(|value| (1..=max).contains(value));
+                let window =
+                    within(limits.seconds, IdWindow::MAX.seconds).zip(within(limits.ids, IdWindow::MAX.ids));
+                let (seconds, ids) = window.ok_or(Malformed("invalid limits of idempotent ids"))?;
+                self.producers = Some(Producers::new(IdWindow { seconds, ids }));
+            }
+            (Part::Producer(name), Some(_)) => self.producer = name.to_vec(),
+            (Part::Produced(id, (ms, seq)), Some(producers)) => {
+                producers.record(&self.producer, &id.to_vec(), StreamId { ms, seq }, 0);
+            }
+            (Part::ProducerCounts(counts), Some(producers)) => {
+                [producers.added, producers.duplicates] =
+                    [counts.added, counts.duplicates].map(|count| count.min(StreamMeta::MAX_COUNTER));
+            }
+            _ => return Err(UNEXPECTED),
+        }
+        Ok(())
     }
 
     fn set_info(&mut self, info: StreamInfo) -> Result<(), Malformed> {
@@ -193,6 +260,12 @@ impl StreamBuilder {
 
     pub(super) fn finish(mut self) -> Result<Stream, Malformed> {
         self.end_group()?;
+        // Redis writes this part for every stream.
+        if let Some(producers) =
+            self.producers.filter(|producers| *producers != Producers::new(IdWindow::DEFAULT))
+        {
+            *self.stream.producers_mut(IdWindow::DEFAULT) = producers;
+        }
         Ok(self.stream)
     }
 }

@@ -1,8 +1,9 @@
 //! Collects the table entries from the files with handlers, for a new node. A new file of the node is added here.
 
 use super::{
-    acl, client, cluster, command_info, config, connection, database, debug, docs, info, latency, memory,
-    migrate, monitor, persistence, pubsub, replication, script, server, shutdown, slowlog, transactions,
+    acl, client, cluster, command_info, config, connection, database, debug, docs, hot_keys, info, latency,
+    memory, migrate, monitor, persistence, pubsub, replication, script, server, shutdown, slowlog,
+    transactions,
 };
 use crate::command::Command;
 use crate::context::{Handler, TableEntry};
@@ -43,7 +44,14 @@ const SECTIONS: &[&[&[TableEntry]]] = &[
         server::COMMANDS,
         shutdown::COMMANDS,
     ],
-    &[info::COMMANDS, latency::COMMANDS, memory::COMMANDS, monitor::COMMANDS, slowlog::COMMANDS],
+    &[
+        hot_keys::COMMANDS,
+        info::COMMANDS,
+        latency::COMMANDS,
+        memory::COMMANDS,
+        monitor::COMMANDS,
+        slowlog::COMMANDS,
+    ],
 ];
 
 /// A command with its handler; a container has none.

@@ -11,6 +11,7 @@ pub(crate) mod connection;
 mod database;
 mod debug;
 mod docs;
+mod hot_keys;
 mod info;
 mod latency;
 mod memory;

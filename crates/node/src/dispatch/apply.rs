@@ -6,7 +6,7 @@ use super::{Prepared, Run, WINDOW};
 use crate::command::Command;
 use crate::error::Error;
 use crate::input::Stopped;
-use crate::log::apply::{Applier, ApplyError, BATCH, Kind, LIMITS, Transaction};
+use crate::log::apply::{Applier, ApplyError, BATCH, Kind, LIMITS, Transaction, optional_effect};
 use crate::log::failure::Failure;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
@@ -150,6 +150,8 @@ impl Node {
             }
             return Ok(());
         }
+        let (args, prepared) = optional_effect(&self.table, args)
+            .map_or((args, prepared), |inner| (inner, self.prepare_one(inner)));
         let (index, command) = match self.resolve_logged(args, prepared) {
             Ok(found) => found,
             Err(failure) => return self.handle_failure(applier, &failure, run.outs),

@@ -152,6 +152,7 @@ impl Node {
 
     /// Ends the waits whose timeout has passed.
     pub(crate) fn blocking_tick(&mut self, now: Now, outs: &mut Outputs) {
+        self.clients.blocking.signal_retries(now.mono);
         while let Some(id) = self.clients.blocking.next_timeout(now.mono) {
             self.unblock(id, None, now, outs);
         }

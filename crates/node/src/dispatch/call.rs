@@ -136,19 +136,49 @@ impl Node {
         let stats = &mut self.stats.commands[index.slot()];
         stats.calls += 1;
         stats.time += cost;
-        if self.config.cluster_slot_stats_enabled {
+        if self.config.cluster_slot_stats_enabled || self.stats.hot_keys.is_some() {
             let load = SlotLoad { cpu: cost, bytes_in: sizes.0 as u64, bytes_out: sizes.1 as u64 };
-            self.count_slot_load(session, command, args, load);
+            self.count_load(run.now, session, command, args, load);
         }
     }
 
-    /// Adds the cost of a client's command to its slot. That of a script includes its commands.
+    /// Adds the cost of a client's command to its slot and its keys. That of a script includes its commands.
     #[inline(never)]
-    fn count_slot_load(&mut self, session: &Session, command: &Command, args: Args<'_, '_>, load: SlotLoad) {
-        if let Some(cluster) = self.cluster.as_mut().filter(|_| !session.in_script && !session.is_primary())
-            && let Ok(Some(slot)) = super::common_slot(command, args, None)
+    fn count_load(
+        &mut self,
+        now: Now,
+        session: &Session,
+        command: &Command,
+        args: Args<'_, '_>,
+        load: SlotLoad,
+    ) {
+        if session.in_script || session.is_primary() {
+            return;
+        }
+        let slot = self.cluster.as_ref().and_then(|_| super::common_slot(command, args, None).ok().flatten());
+        if let Some((cluster, slot)) =
+            self.cluster.as_mut().filter(|_| self.config.cluster_slot_stats_enabled).zip(slot)
         {
             cluster.slot_loads.add(slot, load);
+        }
+        // The commands of a transaction have been counted.
+        let Some(hot) = self.stats.hot_keys.as_mut().filter(|_| command.full_name != "exec") else { return };
+        if !hot.continues(now.mono, self.host.cpu) {
+            return;
+        }
+        hot.all.add(load);
+        let mut keys = Vec::new();
+        let is_selected =
+            hot.request.slots.as_ref().is_none_or(|slots| slot.is_some_and(|slot| slots.contains(slot)));
+        if is_selected {
+            hot.selected.add(load);
+        }
+        if is_selected
+            && self.rng.chance(1, hot.request.sample_ratio)
+            && crate::keys::visit(command, args, &mut |key| keys.push(args.at(key.index))).is_some()
+            && !keys.is_empty()
+        {
+            hot.add_sample(&keys, load);
         }
     }
 

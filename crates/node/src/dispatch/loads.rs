@@ -63,6 +63,8 @@ impl Node {
     /// If the file is incomplete.
     pub fn load_end(&mut self, now: Now, outs: &mut Outputs) -> Result<u64, LoadError> {
         let Some(loader) = self.loading.take() else { return Ok(0) };
+        let loaded = loader.finish()?;
+        loaded.warn_of_version(outs);
         let Loaded {
             data,
             log,
@@ -76,7 +78,7 @@ impl Node {
             empty,
             checksum,
             ..
-        } = loader.finish()?;
+        } = loaded;
         if empty > 0 {
             let text = format!("Skipped {empty} keys of the snapshot that have no elements");
             outs.push(Output::Log(LogLevel::Warning, text));
@@ -135,6 +137,7 @@ impl Node {
         now: Now,
         outs: &mut Outputs,
     ) -> Result<(), FileError> {
+        base.iter().for_each(|base| base.warn_of_version(outs));
         if let Some(base) = base {
             self.replace_libraries(&base.functions, outs)
                 .map_err(|why| FileError::Snapshot(LoadError::Functions(why)))?;

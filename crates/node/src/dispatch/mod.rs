@@ -83,6 +83,7 @@ impl Node {
         session.last_active = now.mono;
         self.stats.batches += 1;
         if from == 0 {
+            self.stats.batched_commands += batch.len() as u64;
             session.bytes_in += batch.consumed() as u64;
             session.query_buffer = buf.len();
             self.clients.buffers.recent.record_usage(now.mono, buf.len(), 0);

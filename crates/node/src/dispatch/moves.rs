@@ -86,6 +86,8 @@ impl Node {
     pub(super) fn apply_ledger_entry(&mut self, argument: &[u8], now: Now, outs: &mut Outputs) {
         if self.cluster.as_mut().is_some_and(|cluster| cluster.core.apply_ledger_entry(argument, now)) {
             self.stats.dirty_since_save += 1;
+            // HO8: the source waits for this file too, whatever `appendfsync` is.
+            self.log.file.sync_at_next_tick();
             self.mask_slots(outs);
         }
     }
@@ -192,6 +194,10 @@ impl Store for NodeStore<'_> {
             (node.saving.reloading.is_some(), "it is reloading its data"),
             (node.log.write_failure(&node.config).is_some(), "it cannot write its append-only file"),
             (
+                node.log.file.stage != Stage::Off && node.log.file.durable().is_none(),
+                "its append-only file is not complete yet",
+            ),
+            (
                 node.log.has_members() && !node.commit.quorum.is_reached(),
                 "it does not reach a majority of its members",
             ),
@@ -212,8 +218,6 @@ impl Store for NodeStore<'_> {
             || is_large;
         if self.lacks_second_member || node.copies().is_only_copy() {
             Some("its replica is not in sync".to_owned())
-        } else if node.log.file.stage != Stage::Off && node.log.file.durable().is_none() {
-            Some("its append-only file is not complete yet".to_owned())
         } else if cannot_evict && node.memory_users().exceed_limit() {
             Some("it has reached its maxmemory".to_owned())
         } else {
@@ -233,15 +237,21 @@ impl Store for NodeStore<'_> {
 
     fn progress(&self) -> Progress {
         let (node, end) = (&*self.node, self.node.log.end());
-        let replicas = node
-            .repl
-            .replicas
-            .links
-            .online()
-            .filter_map(|(_, link)| Some((link.info.id.as_ref()?.node, link.acked().received)));
+        let acks = || {
+            let links = node.repl.replicas.links.online();
+            links.filter_map(|(_, link)| Some((link.info.id.as_ref()?.node, link.acked())))
+        };
+        let stored = acks()
+            .map(|(_, acked)| acked.fsynced.filter(|end| *end > LogPos::ZERO).unwrap_or(acked.received));
         let durable =
             if node.log.file.stage == Stage::Off { end } else { node.log.file.durable().unwrap_or_default() };
-        Progress { end, committed: node.copies().committed(), durable, replicas: replicas.collect() }
+        Progress {
+            end,
+            committed: node.copies().committed(),
+            durable,
+            durable_on_replicas: stored.fold(end, LogPos::min),
+            replicas: acks().map(|(id, acked)| (id, acked.received)).collect(),
+        }
     }
 
     fn request_acks(&mut self) {
@@ -251,6 +261,8 @@ impl Store for NodeStore<'_> {
     fn request_sync(&mut self) {
         let node = &mut *self.node;
         node.log.sync_file(&node.config, &node.saving, self.now, self.outs);
+        // The file may accept no request right now.
+        node.log.file.sync_at_next_tick();
         if node.log.file.stage == Stage::Off {
             node.saving.request(&node.config, self.now.mono);
         }

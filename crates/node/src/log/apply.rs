@@ -9,6 +9,7 @@ use crate::clients::acl::{DEFAULT, User};
 use crate::clients::session::{Session, SessionId};
 use crate::input::Peer;
 use crate::output::{LogLevel, Outputs};
+use crate::table::CommandTable;
 use std::sync::Arc;
 use tanist_replication::{AckRequest, Marker};
 use tanist_resp::{Args, Limits};
@@ -190,6 +191,13 @@ impl Log {
     pub(crate) fn selected_db(&self) -> DbIndex {
         self.selected.unwrap_or(DbIndex(0))
     }
+}
+
+/// Returns the command in an optional effect if this node has it, so that it runs without Lua.
+#[inline]
+pub(crate) fn optional_effect<'a, 'b>(table: &CommandTable, logged: Args<'a, 'b>) -> Option<Args<'a, 'b>> {
+    tanist_commands::optional::command_in(logged)
+        .filter(|inner| table.find(inner.at(0)).or_else(|| table.find_logged(inner.at(0), false)).is_some())
 }
 
 /// Kind of a logged command, by its original name, which `rename-command` does not change.

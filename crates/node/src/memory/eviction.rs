@@ -53,10 +53,10 @@ enum Criterion {
 fn policy(config: &ServerConfig) -> Option<(Scope, Criterion)> {
     Some(match config.maxmemory_policy {
         MaxmemoryPolicy::NoEviction => return None,
-        MaxmemoryPolicy::AllkeysLru => (Scope::All, Criterion::Lru),
+        MaxmemoryPolicy::AllkeysLru | MaxmemoryPolicy::AllkeysLrm => (Scope::All, Criterion::Lru),
         MaxmemoryPolicy::AllkeysLfu => (Scope::All, Criterion::Lfu),
         MaxmemoryPolicy::AllkeysRandom => (Scope::All, Criterion::Random),
-        MaxmemoryPolicy::VolatileLru => (Scope::Volatile, Criterion::Lru),
+        MaxmemoryPolicy::VolatileLru | MaxmemoryPolicy::VolatileLrm => (Scope::Volatile, Criterion::Lru),
         MaxmemoryPolicy::VolatileLfu => (Scope::Volatile, Criterion::Lfu),
         MaxmemoryPolicy::VolatileRandom => (Scope::Volatile, Criterion::Random),
         MaxmemoryPolicy::VolatileTtl => (Scope::Volatile, Criterion::Ttl),

@@ -131,6 +131,7 @@ impl ExpireCycle {
         for key in &self.expired {
             let hash = remover.data.hash(key);
             remover.expire(db, key, hash);
+            remover.stats.activity.expired_keys += 1;
             // Each removal is a separate log entry, not part of a transaction.
             remover.log.commit_effects();
         }

@@ -101,8 +101,10 @@ impl FieldCycle {
             && let Some(is_emptied) = remove_fields(remover.data, hash.db, &hash.key, &self.expired)
         {
             remover.stats.keys.expired_fields += self.expired.len() as u64;
-            remover.clients.fields_expired(hash.db, &hash.key, is_emptied, remover.outs);
-            remover.log.add_removal(hash.db, &fields_effect(&hash.key, &self.expired));
+            remover.stats.activity.expired_fields += self.expired.len() as u64;
+            let effect = fields_effect(&hash.key, &self.expired);
+            remover.clients.fields_expired(hash.db, &hash.key, &effect[2..], is_emptied, remover.outs);
+            remover.log.add_removal(hash.db, &effect);
             remover.log.commit_effects();
         }
         (examined, self.expired.len())

@@ -61,4 +61,6 @@ pub(crate) struct ProcessMemory {
     /// Used before there was data or a client.
     pub(crate) startup: u64,
     pub(crate) peak: u64,
+    /// When that was measured, in Unix seconds.
+    pub(crate) peak_time: i64,
 }

@@ -12,10 +12,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_keyspace::Keyspace;
+use tanist_keyspace::collections::StreamExtras;
 use tanist_rdb::RdbVersion;
 use tanist_replication::{
-    Ack, AckRequest, Fault, LinkId, ReplicaAction, Replicas, ReplicasConfig, Served, SnapshotFilter, Spill,
-    WaitingLimit,
+    Ack, AckRequest, Dialect, Fault, LinkId, ReplicaAction, Replicas, ReplicasConfig, Served, SnapshotFilter,
+    SnapshotNeeds, Spill, WaitingLimit,
 };
 use tanist_types::{DbIndex, LogPos, Mono, Now, Rng};
 
@@ -247,16 +248,19 @@ impl Downstream {
     ) {
         let SnapshotSource { data, functions, users, ledger, stored_use, rng } = from;
         let replicas = &self.links;
-        let expiring = data.has_expiring_fields();
-        let version = if expiring && replicas.snapshot_reads_valkey_80() {
-            RdbVersion::VALKEY80
-        } else if replicas.snapshot_reads_11() {
-            RdbVersion::V11
-        } else {
-            RdbVersion::V10
+        let extras = data.stream_extras();
+        let needs = SnapshotNeeds {
+            expiring_fields: data.has_expiring_fields(),
+            stream_extras: extras != StreamExtras::None,
+        };
+        let version = match replicas.snapshot_dialect(needs) {
+            Dialect::Redis => crate::values::redis_version(extras),
+            Dialect::Valkey => RdbVersion::VALKEY80,
+            Dialect::Common if replicas.snapshot_reads_11() => RdbVersion::V11,
+            Dialect::Common => RdbVersion::V10,
         };
         let stream_db = log.selected.unwrap_or(DbIndex(0));
-        let (filter, first_bytes) = self.links.begin_snapshot(served, expiring, rng);
+        let (filter, first_bytes) = self.links.begin_snapshot(served, needs, rng);
         for (link, bytes) in first_bytes {
             outs.send(SessionId(link.0), bytes);
         }

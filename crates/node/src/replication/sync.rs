@@ -268,6 +268,7 @@ impl Upstream {
             outs.push(Output::SpillEnd { file: file.number });
         }
         let loaded = loader.finish().map_err(|e| LinkFault::Snapshot(e.to_string()))?;
+        loaded.warn_of_version(outs);
         let lineage: Option<Lineage> = loaded.lineage.as_ref().and_then(|text| text.parse().ok());
         // Snapshots of other servers have no epochs: their data belongs to epoch zero.
         let lineage = lineage

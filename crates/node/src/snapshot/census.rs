@@ -17,6 +17,8 @@ pub struct Census {
     pub databases: BTreeMap<DbIndex, DatabaseCensus>,
     /// Number of keys without elements, which are skipped.
     pub empty: u64,
+    /// Number of keys of each type that cannot be loaded. A check fails if there are any.
+    pub unsupported: BTreeMap<String, u64>,
     /// Number of function libraries.
     pub libraries: usize,
     /// Replication id and log position, if it has them.

@@ -13,7 +13,6 @@ use crate::stats::Stats;
 use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_keyspace::Keyspace;
-use tanist_rdb::RdbVersion;
 use tanist_replication::PersistId;
 use tanist_types::{Mono, Now, UnixMs};
 
@@ -73,6 +72,8 @@ pub(crate) struct Saving {
     /// The same time on the monotonic clock, which save points use: the wall clock may be set back.
     last_save_mono: Mono,
     pub(crate) last_ok: bool,
+    /// Number of failures since the last successful save.
+    pub(crate) failures: u64,
     pub(crate) last_duration: Option<Duration>,
     last_try: Mono,
     pub(crate) saves: u64,
@@ -137,6 +138,7 @@ impl Saving {
             last_save: now.wall(),
             last_save_mono: now.mono,
             last_ok: true,
+            failures: 0,
             last_duration: None,
             last_try: Mono::ZERO,
             saves: 0,
@@ -205,8 +207,7 @@ impl Saving {
             Format::Commands { timestamp: config.aof_timestamp_enabled }
         } else {
             Format::Rdb(RdbFormat {
-                // Only Valkey's format has expiring fields; without any, more servers can read the other one.
-                version: if data.has_expiring_fields() { RdbVersion::VALKEY80 } else { RdbVersion::V11 },
+                version: crate::values::version_for_files(data),
                 compress: config.rdbcompression,
                 checksum: config.rdbchecksum,
                 stored_use: StoredUse::new(config),
@@ -358,7 +359,7 @@ impl Saving {
     pub(crate) fn succeed(&mut self, stats: &mut Stats, now: Now, outs: &mut Outputs) -> Option<Saved> {
         let run = self.running.take()?;
         if run.kind != SaveKind::Rewrite {
-            self.last_ok = true;
+            (self.last_ok, self.failures) = (true, 0);
             self.note_saved(now);
             self.last_duration = Some(now.mono.since(run.began));
             self.saves += 1;
@@ -384,7 +385,7 @@ impl Saving {
         if run.kind == SaveKind::Rewrite {
             outs.log(LogLevel::Warning, format!("The AOF rewrite failed: {why}"));
         } else {
-            self.last_ok = false;
+            (self.last_ok, self.failures) = (false, self.failures + 1);
             self.last_duration = Some(now.mono.since(run.began));
             outs.log(LogLevel::Warning, format!("Saving the snapshot failed: {why}"));
         }
@@ -397,9 +398,9 @@ impl Saving {
         self.stale_write_results += u32::from(self.running.as_ref().is_some_and(|r| r.writing));
         outs.push(Output::SaveCancel);
         // A requested cancellation is not a failure.
-        let ok = self.last_ok;
+        let status = (self.last_ok, self.failures);
         let kind = self.fail(data, "cancelled", now, outs);
-        self.last_ok = ok;
+        (self.last_ok, self.failures) = status;
         kind
     }
 

@@ -1,12 +1,14 @@
 //! Loads a snapshot into a new keyspace, while the old data remains in use.
 
 use super::Census;
+use crate::output::{LogLevel, Outputs};
 use crate::values::{Builder, Malformed};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 use tanist_commands::usage::Usage;
 use tanist_config::ServerConfig;
-use tanist_keyspace::{Access, DuplicateKey, Keyspace, NewKeys, NewValue, StrValue};
+use tanist_keyspace::{Access, DuplicateKey, Keyspace, NewKeys, NewValue, Object, StrValue};
 use tanist_rdb::{Item, Limits, RdbError, RdbVersion, Reader, Str};
 use tanist_types::{DbIndex, LogPos, ReplId, UnixMs};
 
@@ -24,6 +26,8 @@ pub enum LoadError {
     Duplicate(String),
     /// The value at this key is malformed.
     Malformed(String, Malformed),
+    /// It has data of these types, with this many keys.
+    Unsupported(BTreeMap<String, u64>),
     /// Its function libraries cannot be loaded, for this reason.
     Functions(String),
 }
@@ -32,6 +36,14 @@ impl fmt::Display for LoadError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             LoadError::Rdb(e) => e.fmt(f),
+            LoadError::Unsupported(types) => {
+                let all: Vec<String> = types.iter().map(|(name, keys)| format!("{name} {keys}")).collect();
+                write!(
+                    f,
+                    "arrays, vector sets and the data of modules are not supported; keys by type: {}",
+                    all.join(", ")
+                )
+            }
             LoadError::Functions(why) => write!(f, "the snapshot's functions cannot be loaded: {why}"),
             LoadError::Duplicate(key) => write!(f, "the snapshot contains the key '{key}' twice"),
             LoadError::Malformed(key, why) => write!(f, "the value at the key '{key}' is malformed: {why}"),
@@ -76,11 +88,23 @@ pub(crate) struct Loaded {
     pub(crate) empty: u64,
     /// The checksum at its end; `None` if it was written without one.
     pub(crate) checksum: Option<u64>,
+    version: Option<RdbVersion>,
     /// The keys by type, if the snapshot is only checked.
     pub(crate) census: Option<Box<Census>>,
 }
 
 impl Loaded {
+    /// Warns if the snapshot has a later version than those that were tested.
+    pub(crate) fn warn_of_version(&self, outs: &mut Outputs) {
+        if let Some(version) = self.version.filter(|version| version.is_newer()) {
+            let text = format!(
+                "The snapshot has the unknown version {}. It was loaded, because all its types are known.",
+                version.number()
+            );
+            outs.log(LogLevel::Warning, text);
+        }
+    }
+
     /// Counts an expired key and returns whether to skip it. With a log position in the snapshot it is kept: replicas
     /// that continue from there have it too, and only a logged `DEL` removes it there.
     fn skips_expired(&mut self, expired: bool, log: Option<ReplId>) -> bool {
@@ -245,6 +269,7 @@ impl Loader {
                 expired: 0,
                 empty: 0,
                 checksum: None,
+                version: None,
                 census: None,
             },
         }
@@ -259,6 +284,7 @@ impl Loader {
     /// Only adds the keys to a census.
     pub(crate) fn counting(mut self, census: Census) -> Loader {
         self.loaded.census = Some(Box::new(census));
+        self.reader.skip_unsupported();
         self.checking_only()
     }
 
@@ -337,6 +363,11 @@ impl Loader {
                         self.loaded.skips_expired(self.expires && is_expired(expiry, now), self.repl_id);
                     self.building = Some(Building { key: key.to_vec(), builder, attributes, skipped });
                 }
+                Item::Unsupported { name, is_key } => {
+                    self.loaded.census.iter_mut().for_each(|census| {
+                        *census.unsupported.entry(name.clone()).or_default() += u64::from(is_key)
+                    });
+                }
                 Item::Part(part) => {
                     if let Some(building) = &mut self.building {
                         let policy = self.loaded.data.policy();
@@ -354,6 +385,9 @@ impl Loader {
                     };
                     if skipped {
                         continue;
+                    }
+                    if let Object::Stream(stream) = &object {
+                        self.loaded.data.note_stream_extras(stream.extras());
                     }
                     self.loaded.add(&mut self.new_keys, self.keep, (self.db, &key), object, attributes)?;
                 }
@@ -386,6 +420,10 @@ impl Loader {
     /// If the snapshot is not complete.
     pub(crate) fn finish(mut self) -> Result<Loaded, LoadError> {
         self.reader.finish()?;
+        if let Some(census) = self.loaded.census.take_if(|census| !census.unsupported.is_empty()) {
+            return Err(LoadError::Unsupported(census.unsupported));
+        }
+        self.loaded.version = self.reader.version();
         self.loaded.data.end_reserve();
         self.loaded.log = self.repl_id.zip(self.repl_offset);
         self.loaded.checksum = checksum(&self.tail);

@@ -72,7 +72,7 @@ impl RdbEncoder {
             SnapshotPart::Begin(head) => {
                 self.kind = pieces::kind(head.outline, version);
                 let attributes = self.stored_use.attributes(head.expiry, head.access, now);
-                pieces::begin(head.outline, &mut writer.begin(head.key, self.kind, attributes));
+                pieces::begin(head.outline, self.kind, &mut writer.begin(head.key, self.kind, attributes));
             }
             SnapshotPart::Piece(piece) => pieces::put(piece, self.kind, &mut writer.resume_value()),
             SnapshotPart::End(outline) => pieces::end(outline, self.kind, &mut writer.resume_value()),

@@ -18,7 +18,10 @@ pub(crate) enum StoredUse {
 impl StoredUse {
     pub(crate) fn new(config: &ServerConfig) -> StoredUse {
         match config.maxmemory_policy {
-            MaxmemoryPolicy::AllkeysLru | MaxmemoryPolicy::VolatileLru => StoredUse::Idle,
+            MaxmemoryPolicy::AllkeysLru
+            | MaxmemoryPolicy::VolatileLru
+            | MaxmemoryPolicy::AllkeysLrm
+            | MaxmemoryPolicy::VolatileLrm => StoredUse::Idle,
             MaxmemoryPolicy::AllkeysLfu | MaxmemoryPolicy::VolatileLfu => {
                 StoredUse::Frequency { decay_minutes: config.lfu_decay_time }
             }

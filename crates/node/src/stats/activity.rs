@@ -15,6 +15,11 @@ pub(crate) struct Activity {
     pub(crate) command_time: Duration,
     /// Time spent removing expired keys and fields in the background.
     pub(crate) expiry_time: Duration,
+    /// Numbers of keys and of fields that were removed in that time.
+    pub(crate) expired_keys: u64,
+    pub(crate) expired_fields: u64,
+    /// Number of cycles that ran commands.
+    pub(crate) command_cycles: u64,
     pub(crate) max_time: Duration,
     /// Maximum number of commands in a cycle.
     pub(crate) max_commands: u64,
@@ -33,6 +38,7 @@ impl Activity {
         self.time += time;
         if commands > 0 {
             self.command_time += time;
+            self.command_cycles += 1;
         }
         self.max_time = self.max_time.max(time);
         self.max_commands = self.max_commands.max(commands);

@@ -7,10 +7,6 @@ use tanist_config::{Directive, ServerConfig};
 use tanist_resp::Args;
 use tanist_types::UnixMs;
 
-/// Maximum number of arguments stored per entry.
-const MAX_ARGS: usize = 32;
-/// Maximum number of bytes stored per argument.
-const MAX_ARG_BYTES: usize = 128;
 const REDACTED: &[u8] = b"(redacted)";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -94,7 +90,7 @@ impl Ring {
     /// Logs a command and trims the log to `max_len` entries; zero disables the log.
     pub(crate) fn add(
         &mut self,
-        max_len: u64,
+        (max_len, config): (u64, &ServerConfig),
         at: UnixMs,
         measure: u64,
         client: Caller<'_>,
@@ -108,7 +104,7 @@ impl Ring {
             id: self.next_id,
             at,
             measure,
-            args: stored_args(command, args),
+            args: stored_args(config, command, args),
             addr: client.addr.into(),
             client: client.name.into(),
         };
@@ -119,22 +115,25 @@ impl Ring {
 }
 
 /// Returns the arguments to store: secrets redacted, long arguments and long lists truncated.
-fn stored_args(command: &Command, args: Args<'_, '_>) -> Vec<Vec<u8>> {
-    let too_many = args.len() > MAX_ARGS;
-    let whole = if too_many { MAX_ARGS - 1 } else { args.len() };
-    let mut stored: Vec<Vec<u8>> = (0..whole).map(|i| truncated(shown(command, args, i))).collect();
+fn stored_args(config: &ServerConfig, command: &Command, args: Args<'_, '_>) -> Vec<Vec<u8>> {
+    let (max_args, max_bytes) =
+        (config.slowlog_entry_max_argc as usize, config.slowlog_entry_max_string_len as usize);
+    let too_many = args.len() > max_args;
+    let whole = if too_many { max_args - 1 } else { args.len() };
+    let mut stored: Vec<Vec<u8>> =
+        (0..whole).map(|i| truncated(shown(command, args, i), max_bytes)).collect();
     if too_many {
         stored.push(format!("... ({} more arguments)", args.len() - whole).into_bytes());
     }
     stored
 }
 
-fn truncated(arg: &[u8]) -> Vec<u8> {
-    if arg.len() <= MAX_ARG_BYTES {
+fn truncated(arg: &[u8], max_bytes: usize) -> Vec<u8> {
+    if arg.len() <= max_bytes {
         return arg.to_vec();
     }
-    let mut out = arg[..MAX_ARG_BYTES].to_vec();
-    out.extend_from_slice(format!("... ({} more bytes)", arg.len() - MAX_ARG_BYTES).as_bytes());
+    let mut out = arg[..max_bytes].to_vec();
+    out.extend_from_slice(format!("... ({} more bytes)", arg.len() - max_bytes).as_bytes());
     out
 }
 
@@ -144,6 +143,7 @@ pub(crate) fn shown<'b>(command: &Command, args: Args<'_, 'b>, i: usize) -> &'b 
         "auth" => i > 0,
         "acl|setuser" | "acl|getuser" | "acl|deluser" => i > 1,
         "hello" => (1..=2).any(|back| i > back && args.at(i - back).eq_ignore_ascii_case(b"auth")),
+        "tanist|login" => i > 3,
         "migrate" => is_password_of_migrate(args, i),
         "config|set" => i > 2 && i % 2 == 1 && is_sensitive(args.at(i - 1)),
         _ => false,

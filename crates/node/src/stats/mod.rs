@@ -4,6 +4,8 @@ mod activity;
 pub(crate) mod command_log;
 mod errors;
 pub(crate) mod histogram;
+pub(crate) mod hot_keys;
+pub(crate) mod key_sizes;
 pub(crate) mod latency;
 pub(crate) mod observe;
 mod rates;
@@ -13,8 +15,10 @@ use activity::Activity;
 use command_log::CommandLogs;
 use errors::ErrorCounts;
 use histogram::Histogram;
+use hot_keys::HotKeys;
+use key_sizes::KeySizes;
 use latency::LatencyMonitor;
-use observe::Thresholds;
+use observe::{SlowCommands, Thresholds};
 use rates::{Counters, Rates};
 
 use crate::table::CommandIndex;
@@ -97,6 +101,12 @@ pub(crate) struct Stats {
     pub(crate) lazyfreed_objects: u64,
     /// Number of batches read from connections (`total_reads_processed`).
     pub(crate) batches: u64,
+    /// Number of commands in those batches.
+    pub(crate) batched_commands: u64,
+    pub(crate) slow: SlowCommands,
+    /// The running or last session of `HOTKEYS`.
+    pub(crate) hot_keys: Option<Box<HotKeys>>,
+    pub(crate) key_sizes: KeySizes,
     pub(crate) activity: Activity,
     pub(crate) rates: Rates,
     pub(crate) thresholds: Thresholds,
@@ -176,6 +186,8 @@ impl Stats {
             untracked: self.untracked,
             command_logs: std::mem::take(&mut self.command_logs),
             latency: std::mem::take(&mut self.latency),
+            hot_keys: self.hot_keys.take(),
+            key_sizes: std::mem::take(&mut self.key_sizes),
             stalled: self.stalled,
             fast_cost: self.fast_cost,
             activity: self.activity.after_reset(),

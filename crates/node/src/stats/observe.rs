@@ -26,6 +26,14 @@ pub(crate) struct Thresholds {
     pub(crate) time_all: bool,
 }
 
+/// The commands that were slow enough for the slow log.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct SlowCommands {
+    pub(crate) count: u64,
+    pub(crate) total: Duration,
+    pub(crate) max: Duration,
+}
+
 impl Thresholds {
     pub(crate) fn of(config: &ServerConfig) -> Thresholds {
         // -1 disables the log. Sizes equal to the configured value are logged; nothing has size zero.
@@ -58,8 +66,20 @@ impl Stats {
         let micros = cost.as_micros() as u64;
         let slow = u64::try_from(config.slowlog_log_slower_than).is_ok_and(|limit| micros >= limit);
         if slow && !command.flags.has(Flags::SKIP_SLOWLOG) {
+            self.slow = SlowCommands {
+                count: self.slow.count + 1,
+                total: self.slow.total + cost,
+                max: self.slow.max.max(cost),
+            };
             let max_len = config.slowlog_max_len;
-            self.command_logs.ring(LogKind::Slow).add(max_len, now.wall(), micros, client, command, args);
+            self.command_logs.ring(LogKind::Slow).add(
+                (max_len, config),
+                now.wall(),
+                micros,
+                client,
+                command,
+                args,
+            );
         }
     }
 
@@ -88,7 +108,14 @@ impl Stats {
         ];
         for (kind, size, limit, max_len) in logs {
             if size > limit {
-                self.command_logs.ring(kind).add(max_len, now.wall(), size as u64, client, command, args);
+                self.command_logs.ring(kind).add(
+                    (max_len, config),
+                    now.wall(),
+                    size as u64,
+                    client,
+                    command,
+                    args,
+                );
             }
         }
     }

@@ -385,3 +385,17 @@ fn expired_key_is_deleted_and_wakes_no_client() {
     assert!(w.sent().is_empty());
     assert_eq!(w.recorded(), ["SWAPDB 0 1", "SELECT 0", "UNLINK k"]);
 }
+
+#[test]
+fn blocked_reader_claims_an_entry_once_it_is_idle_or_released() {
+    let (mut w, [a, b]) = World::new().with_clients();
+    w.run_all(b, &["XADD s 1-1 f v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g first STREAMS s >"]);
+    w.wait(a, "XREADGROUP GROUP g second BLOCK 0 CLAIM 1000 STREAMS s >");
+    w.advance_ms(900);
+    assert!(w.sent().is_empty());
+    w.advance_ms(100);
+    assert_eq!(w.sent(), [(a, "[[s [[1-1 [f v] :1000 :1]]]]".into())]);
+    w.wait(a, "XREADGROUP GROUP g third BLOCK 0 CLAIM 1000 STREAMS s >");
+    w.run(b, "XNACK s g FAIL IDS 1 1-1");
+    assert!(matches!(&w.sent()[..], [(_, reply)] if reply.contains("1-1")));
+}

@@ -59,6 +59,14 @@ fn lru_keeps_recently_used_keys() {
 }
 
 #[test]
+fn lrm_keeps_recently_changed_keys_and_ignores_reads() {
+    let used = |i: usize| vec![if i % 2 == 1 { format!("SETRANGE k{i} 0 y") } else { format!("GET k{i}") }];
+    let remaining = fill("allkeys-lrm", used);
+    assert!(odd_indexes().iter().all(|i| remaining.contains(i)), "{remaining:?}");
+    assert!(remaining.len() < FIT);
+}
+
+#[test]
 fn lfu_keeps_frequently_used_keys() {
     let used = |i: usize| vec![format!("GET k{i}"); if i % 2 == 1 { 200 } else { 0 }];
     let remaining = fill("allkeys-lfu", used);
@@ -68,7 +76,7 @@ fn lfu_keeps_frequently_used_keys() {
 
 #[test]
 fn volatile_policies_keep_keys_without_ttl() {
-    for policy in ["volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"] {
+    for policy in ["volatile-lru", "volatile-lrm", "volatile-lfu", "volatile-random", "volatile-ttl"] {
         let remaining =
             fill(policy, |i| if i % 2 == 0 { vec![format!("EXPIRE k{i} {}", 1000 + i)] } else { vec![] });
         assert!(odd_indexes().iter().all(|i| remaining.contains(i)), "{policy}: {remaining:?}");

@@ -26,6 +26,7 @@ mod full_sync;
 mod gate;
 mod geo;
 mod hashes;
+mod hot_keys;
 mod importing;
 mod info;
 mod key_permissions;

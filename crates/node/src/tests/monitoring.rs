@@ -285,7 +285,7 @@ fn info_returns_requested_sections_in_order() {
     ];
     assert_eq!(titles(&mut w, ""), default);
     assert_eq!(titles(&mut w, " default"), default);
-    assert_eq!(titles(&mut w, " everything").len(), 16);
+    assert_eq!(titles(&mut w, " everything").len(), 19);
     assert_eq!(titles(&mut w, " all"), titles(&mut w, " everything nothing"));
     assert_eq!(titles(&mut w, " KEYSPACE server keyspace"), ["Server", "Keyspace"]);
     assert_eq!(titles(&mut w, " default debug tls").len(), default.len() + 2);

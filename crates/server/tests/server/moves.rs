@@ -46,6 +46,10 @@ fn keys_of_all_kinds_arrive_unchanged_and_survive_a_restart_of_all_nodes() {
         "XADD {b}stream 2-1 f w",
         "XGROUP CREATE {b}stream group 0",
         "XREADGROUP GROUP group reader COUNT 1 STREAMS {b}stream >",
+        "XADD {b}orders IDMP shop order-1 * f v",
+        "XGROUP CREATE {b}orders group 0",
+        "XADD {b}orders 9000000000000-1 f w",
+        "XNACK {b}orders group FAIL IDS 1 9000000000000-1 FORCE",
         "COPY {b}set {b}other DB 2",
     ];
     let reads = [
@@ -55,6 +59,8 @@ fn keys_of_all_kinds_arrive_unchanged_and_survive_a_restart_of_all_nodes() {
         "SMEMBERS {b}set",
         "ZRANGE {b}sorted 0 -1 WITHSCORES",
         "XINFO STREAM {b}stream FULL",
+        "XADD {b}orders IDMP shop order-1 * f v",
+        "XPENDING {b}orders group",
         "HLEN {b}large",
         "LRANGE {b}long 0 -1",
         "SELECT 2",
@@ -127,6 +133,25 @@ fn target_without_quorum_commit_imports_only_with_all_its_replicas() {
     let job = cluster.move_slot(0, 1);
     assert!(job.contains("does not reply. Restart it"), "{job}");
     assert_eq!(cluster.call(0, "INCR {b}n"), "2");
+}
+
+#[test]
+fn source_without_quorum_commit_exports_only_with_all_its_replicas() {
+    let mut cluster = Cluster::start("");
+    cluster.kill(3);
+    cluster.await_reply(0, "CLUSTER NODES", "disconnected");
+    let job = cluster.move_slot(0, 1);
+    assert!(job.contains("the source has stopped it: its replica"), "{job}");
+    assert_eq!(cluster.call(0, "INCR {b}n"), "2");
+}
+
+#[test]
+fn move_ends_only_when_the_files_of_the_replicas_have_the_keys() {
+    let cluster = Cluster::start("--appendonly yes --appendfsync no");
+    let mut client = cluster.connect(1);
+    client.command("SET {c}earlier 1");
+    assert!(cluster.move_slot(0, 1).contains("state success"));
+    assert_eq!(client.command("WAITAOF 1 1 1"), "1 1");
 }
 
 #[test]

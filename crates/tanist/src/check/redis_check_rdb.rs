@@ -186,7 +186,8 @@ impl Counts {
                 self.expired += u64::from(expiry.is_some_and(|expiry| expiry < now));
             }
             Item::Function(_) => self.functions += 1,
-            Item::ResizeDb { .. } | Item::Part(_) | Item::Complete | Item::End => {}
+            Item::ResizeDb { .. } | Item::Unsupported { .. } | Item::Part(_) | Item::Complete | Item::End => {
+            }
         }
         None
     }

@@ -72,6 +72,9 @@ pub(super) fn snapshot(path: &Path) -> Result<Vec<String>> {
 pub(super) fn contents(census: &Census) -> Vec<String> {
     let version = census.version.map_or(0, |version| version.number());
     let mut out = vec![format!("snapshot, of RDB version {version}, complete")];
+    if census.version.is_some_and(|version| version.is_newer()) {
+        out.push("warning: this version is unknown, but all types in the file are known".to_owned());
+    }
     for (db, keys) in &census.databases {
         out.push(format!(
             "db {}: {} keys, {} with an expiry ({})",

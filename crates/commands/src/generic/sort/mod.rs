@@ -153,7 +153,7 @@ fn store(
         if logs_result {
             log_list(ctx, key, &list);
         }
-        ctx.db_mut().set_object(key, hash, list, Expiry::Clear);
+        ctx.replace(key, |ctx| ctx.db_mut().set_object(key, hash, list, Expiry::Clear));
         ctx.changed(key);
         ctx.event(b'l', "sortstore", key);
     } else if ctx.remove(key, hash) {

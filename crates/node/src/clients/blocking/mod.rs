@@ -59,6 +59,8 @@ pub(crate) struct Blocking {
     queues: Queues,
     waiters: HashMap<SessionId, Waiter>,
     deadlines: BTreeSet<(Mono, SessionId)>,
+    /// The times at which commands run again although no key has changed.
+    retries: BTreeSet<(Mono, SessionId)>,
     /// Changed keys, in order of the changes.
     ready: VecDeque<QueueId>,
     /// Changed keys whose clients could not be served yet because writes were held.
@@ -90,7 +92,7 @@ impl Blocking {
 
     /// Earliest deadline of all blocked sessions.
     pub(crate) fn deadline(&self) -> Option<Mono> {
-        self.deadlines.first().map(|(at, _)| *at)
+        self.deadlines.first().into_iter().chain(self.retries.first()).map(|(at, _)| *at).min()
     }
 
     /// Marks a changed or deleted key as ready.
@@ -131,6 +133,12 @@ impl Blocking {
         keys: impl IntoIterator<Item = &'k [u8]>,
         wait: Wait,
     ) -> Option<Mono> {
+        let earlier = self
+            .waiters
+            .get_mut(&id)
+            .and_then(|waiter| std::mem::replace(&mut waiter.wait.retry_at, wait.retry_at));
+        earlier.into_iter().for_each(|at| _ = self.retries.remove(&(at, id)));
+        self.retries.extend(wait.retry_at.map(|at| (at, id)));
         if let Some(waiter) = self.waiters.get(&id) {
             return waiter.wait.until;
         }
@@ -165,6 +173,7 @@ impl Blocking {
         if let Some(at) = waiter.wait.until {
             self.deadlines.remove(&(at, id));
         }
+        waiter.wait.retry_at.into_iter().for_each(|at| _ = self.retries.remove(&(at, id)));
         true
     }
 }

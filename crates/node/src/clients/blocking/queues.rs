@@ -209,6 +209,11 @@ impl Queues {
         Some(self.entries.get(id.0)?.session)
     }
 
+    /// Returns the queue that an entry is in.
+    pub(super) fn queue_of(&self, id: EntryId) -> Option<QueueId> {
+        Some(self.entries.get(id.0)?.queue)
+    }
+
     /// Returns the key of a queue.
     pub(super) fn key(&self, id: QueueId) -> Option<(DbIndex, &[u8])> {
         let queue = self.queues.get(id.0)?;

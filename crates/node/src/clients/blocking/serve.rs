@@ -56,6 +56,17 @@ impl Blocking {
         self.deferred.push(turn.queue);
     }
 
+    /// Marks a key of each command as ready whose time to run again has come.
+    pub(crate) fn signal_retries(&mut self, now: Mono) {
+        while let Some((_, id)) = self.retries.first().filter(|(at, _)| *at <= now).copied() {
+            self.retries.pop_first();
+            let entry = self.waiters.get(&id).and_then(|waiter| waiter.entries.first());
+            if let Some(queue) = entry.and_then(|entry| self.queues.queue_of(*entry)) {
+                self.make_ready(queue);
+            }
+        }
+    }
+
     /// Removes the next deadline that has passed, and returns its session.
     pub(crate) fn next_timeout(&mut self, now: Mono) -> Option<SessionId> {
         self.deadlines.first().filter(|(at, _)| *at <= now)?;

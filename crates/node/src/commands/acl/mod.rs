@@ -7,7 +7,7 @@ pub(super) mod users;
 use crate::clients::acl::sentence;
 use crate::commands::prelude::*;
 use tanist_acl::random_password;
-use tanist_text::acl::CATEGORIES;
+use tanist_text::acl::{CATEGORIES, EMPTY_CATEGORIES};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::container("acl", Family::Server, "Manages users and their permissions.").since("6.0.0"),
@@ -50,7 +50,7 @@ fn cat(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         return Ok(());
     };
     let category = String::from_utf8_lossy(category).to_ascii_lowercase();
-    if !CATEGORIES.contains(&category.as_str()) {
+    if !CATEGORIES.iter().chain(&EMPTY_CATEGORIES).any(|name| *name == category) {
         return Err(Error::new(format!("ERR Unknown category '{}'", quoted(args.at(2)))));
     }
     let commands: Vec<&str> =

@@ -38,7 +38,7 @@ fn enabled(node: &Node) -> Result<&ClusterState, Error> {
 const DISABLED: Error = Error::fixed("ERR This instance has cluster support disabled");
 const INVALID_SLOT: Error = Error::fixed("ERR Invalid or out of range slot");
 
-fn parse_slot(text: &[u8]) -> Result<HashSlot, Error> {
+pub(super) fn parse_slot(text: &[u8]) -> Result<HashSlot, Error> {
     parse_int(text).ok().and_then(|number| HashSlot::new(number.try_into().ok()?)).ok_or(INVALID_SLOT)
 }
 

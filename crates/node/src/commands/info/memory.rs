@@ -88,6 +88,11 @@ pub(super) fn memory(from: &Source<'_>, f: &mut Fields) {
     with_human(f, "used_memory_rss", host.rss);
     with_human(f, "used_memory_peak", m.peak);
     f.put("used_memory_peak_perc", format!("{:.2}%", m.peak_percent()));
+    let process = &node.memory.process;
+    f.put(
+        "used_memory_peak_time",
+        if m.used > process.peak { from.now.wall().secs() } else { process.peak_time },
+    );
     f.put("used_memory_overhead", m.overhead);
     f.put("used_memory_startup", m.startup);
     f.put("used_memory_dataset", m.dataset);
@@ -118,6 +123,14 @@ pub(super) fn memory(from: &Source<'_>, f: &mut Fields) {
     f.put("mem_clients_slaves", m.replicas);
     f.put("mem_clients_normal", m.clients);
     f.zeros(&["mem_cluster_links", "mem_cluster_slot_import", "mem_cluster_slot_export", "mem_aof_buffer"]);
+    f.put("mem_clients_normal_unshared", m.clients);
+    f.zeros(&[
+        "mem_clients_normal_shared",
+        "mem_replica_full_sync_buffer",
+        "mem_cluster_slot_migration_output_buffer",
+        "mem_cluster_slot_migration_input_buffer",
+        "mem_cluster_slot_migration_input_buffer_peak",
+    ]);
     f.put("mem_allocator", &a.name);
     f.zeros(&["mem_overhead_db_hashtable_rehashing", "active_defrag_running", "lazyfree_pending_objects"]);
     f.put("lazyfreed_objects", node.stats.lazyfreed_objects);

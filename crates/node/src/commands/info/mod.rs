@@ -1,7 +1,7 @@
 //! `INFO`: state and statistics of the server, in sections of `name:value` lines.
 //!
 //! Names and order are an interface: tools find fields by name, some by the first match in the text. They
-//! are those of Valkey 9.1. `redis_version` is the Redis version we are compatible with; our own fields begin
+//! are those of Valkey 9.1, with the additions of Redis 8.8. `redis_version` is the Redis version we are compatible with; our own fields begin
 //! with `tanist_`. Fields of features that we lack have the value that an idle Valkey reports.
 
 mod commands;
@@ -55,15 +55,17 @@ struct Section {
     write: fn(&Source<'_>, &mut Fields),
 }
 
-const SECTIONS: [Section; 17] = [
+const SECTIONS: [Section; 20] = [
     section("server", "Server", ByDefault, server::server),
     section("tls", "TLS", InAll, server::tls),
     section("clients", "Clients", ByDefault, server::clients),
     section("memory", "Memory", ByDefault, memory::memory),
     section("persistence", "Persistence", ByDefault, persistence::persistence),
+    section("threads", "Threads", InAll, server::threads),
     section("stats", "Stats", ByDefault, stats::stats),
     section("replication", "Replication", ByDefault, replication::replication),
     section("cpu", "CPU", ByDefault, server::cpu),
+    section("hotkeys", "Hotkeys", InAll, stats::hot_keys),
     section("modules", "Modules", ByDefault, |_, _| {}),
     section("commandstats", "Commandstats", InAll, commands::commandstats),
     section("errorstats", "Errorstats", ByDefault, commands::errorstats),
@@ -71,6 +73,8 @@ const SECTIONS: [Section; 17] = [
     section("cluster", "Cluster", ByDefault, server::cluster),
     section("clusterinfo", "Cluster Info", InAll, server::cluster_state),
     section("scriptingengines", "Scripting Engines", InAll, server::scripting),
+    // Scripts that take the keyspace for the last section of `INFO ALL` keep working.
+    section("keysizes", "Keysizes", InAll, stats::key_sizes),
     section("keyspace", "Keyspace", ByDefault, stats::keyspace),
     section("debug", "Debug", Never, server::debug),
 ];
@@ -114,6 +118,9 @@ impl Fields {
 fn info(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let requested: Vec<String> =
         args.iter().skip(1).map(|a| String::from_utf8_lossy(a).to_ascii_lowercase()).collect();
+    if requested.iter().any(|name| matches!(name.as_str(), "keysizes" | "all" | "everything")) {
+        ctx.node.stats.key_sizes.request(&ctx.node.data, ctx.now.mono);
+    }
     let from = Source { node: ctx.node, now: ctx.now, session: Some(ctx.session) };
     let text = sections(&from, &requested);
     ctx.reply().verbatim(*b"txt", text.as_bytes());

@@ -31,6 +31,7 @@ pub(super) fn persistence(from: &Source<'_>, f: &mut Fields) {
     f.put("rdb_last_bgsave_time_sec", saving.last_duration.map_or(-1, |d| d.as_secs() as i64));
     f.put("rdb_current_bgsave_time_sec", began.map_or(-1, |at| from.now.mono.since(at).as_secs() as i64));
     f.put("rdb_saves", saving.saves);
+    f.put("rdb_saves_consecutive_failures", saving.failures);
     f.put("rdb_last_cow_size", 0);
     f.put("rdb_last_load_keys_expired", node.stats.load_expired_keys);
     f.put("rdb_last_load_keys_loaded", node.stats.loaded_keys);

@@ -19,6 +19,7 @@ pub(super) fn server(from: &Source<'_>, f: &mut Fields) {
     f.put("arch_bits", usize::BITS);
     f.put("monotonic_clock", "POSIX clock_gettime");
     f.put("multiplexing_api", &host.multiplexing);
+    f.put("atomicvar_api", "rust-builtin");
     f.put("gcc_version", "0.0.0");
     f.put("process_id", node.identity.pid);
     f.put("process_supervised", if host.supervised.is_empty() { "no" } else { &host.supervised });
@@ -56,11 +57,16 @@ pub(super) fn tls(from: &Source<'_>, f: &mut Fields) {
     }
 }
 
+/// A client counts as active for this long after a command.
+const ACTIVE_TIME: Duration = Duration::from_millis(512);
+
 pub(super) fn clients(from: &Source<'_>, f: &mut Fields) {
     let node = from.node;
     // In one pass: there can be thousands of clients, which are rarely in the cache.
     let (mut replicas, mut blocked, mut subscribed, mut watching, mut with_timeout) = (0, 0, 0, 0, 0);
+    let mut active = 0;
     for session in node.clients.sessions.others().chain(from.session) {
+        active += usize::from(from.now.mono.since(session.last_active) <= ACTIVE_TIME);
         replicas += usize::from(session.kind == crate::SessionKind::Replica);
         blocked += usize::from(session.is_blocked());
         subscribed += usize::from(session.is_subscribed());
@@ -77,6 +83,7 @@ pub(super) fn clients(from: &Source<'_>, f: &mut Fields) {
     f.put("tracking_clients", node.clients.tracking.clients);
     f.put("pubsub_clients", subscribed);
     f.put("watching_clients", watching);
+    f.put("active_clients", active);
     f.put("clients_in_timeout_table", with_timeout);
     f.put("total_watched_keys", node.clients.watchers.len());
     let (keys, keys_for_gone) = node.clients.blocking.keys();
@@ -91,6 +98,12 @@ pub(super) fn clients(from: &Source<'_>, f: &mut Fields) {
     f.put("paused_actions", actions);
     let left = node.clients.pause.map_or(Duration::ZERO, |p| p.until.since(from.now.mono));
     f.put("paused_timeout_milliseconds", left.as_millis());
+}
+
+/// The node does not record which thread has read a batch, so one line has the sums of all.
+pub(super) fn threads(from: &Source<'_>, f: &mut Fields) {
+    let (clients, batches) = (from.node.clients.sessions.len(), from.node.stats.batches);
+    f.put("io_thread_0", format!("clients={clients},reads={batches},writes={batches}"));
 }
 
 pub(super) fn cpu(from: &Source<'_>, f: &mut Fields) {

@@ -1,6 +1,7 @@
-//! Sections `stats` and `keyspace`.
+//! Sections `stats`, `hotkeys`, `keysizes` and `keyspace`.
 
 use super::{Fields, Source};
+use crate::stats::key_sizes::KINDS;
 use tanist_types::DbIndex;
 
 pub(super) fn stats(from: &Source<'_>, f: &mut Fields) {
@@ -84,6 +85,42 @@ pub(super) fn stats(from: &Source<'_>, f: &mut Fields) {
     f.put("acl_access_denied_channel", s.denied.channel);
     f.put("acl_access_denied_tls_cert", s.denied.certificate);
     f.put("acl_access_denied_db", s.denied.database);
+    // Only Redis has these.
+    f.put("expired_keys_active", s.activity.expired_keys);
+    f.put("expired_subkeys", s.keys.expired_fields);
+    f.put("expired_subkeys_active", s.activity.expired_fields);
+    f.put("eventloop_cycles_with_clients_processing", s.activity.command_cycles);
+    f.put("total_client_processing_events", s.batches);
+    f.put("avg_pipeline_length_sum", s.batched_commands);
+    f.put("avg_pipeline_length_cnt", s.batches);
+    f.put("avg_pipeline_length", format!("{:.2}", s.batched_commands as f64 / s.batches.max(1) as f64));
+    f.put("slowlog_commands_count", s.slow.count);
+    f.put("slowlog_commands_time_ms_max", format!("{:.2}", s.slow.max.as_secs_f64() * 1000.0));
+    f.put("slowlog_commands_time_ms_sum", format!("{:.2}", s.slow.total.as_secs_f64() * 1000.0));
+}
+
+pub(super) fn hot_keys(from: &Source<'_>, f: &mut Fields) {
+    if let Some(session) = &from.node.stats.hot_keys {
+        let is_over = session
+            .request
+            .duration
+            .is_some_and(|duration| from.now.mono.since(session.start.0.mono) >= duration);
+        f.flag("hotkeys-tracking-active", session.end.is_none() && !is_over);
+        f.put("hotkeys-cmd-cpu-time", 0);
+    }
+}
+
+pub(super) fn key_sizes(from: &Source<'_>, f: &mut Fields) {
+    let bucket = |(size, count): (&u64, &u64)| {
+        let unit = size.checked_ilog2().unwrap_or(0) / 10;
+        format!("{}{}={count}", size >> (10 * unit), ["", "K", "M", "G", "T", "P", "E"][unit as usize])
+    };
+    for ((db, kind), histogram) in &from.node.stats.key_sizes.counted {
+        f.put(
+            &format!("db{}_distrib_{}", db.0, KINDS[*kind]),
+            histogram.iter().map(bucket).collect::<Vec<_>>().join(","),
+        );
+    }
 }
 
 pub(super) fn keyspace(from: &Source<'_>, f: &mut Fields) {
@@ -94,10 +131,10 @@ pub(super) fn keyspace(from: &Source<'_>, f: &mut Fields) {
             continue;
         }
         let line = format!(
-            "keys={keys},expires={},avg_ttl={},keys_with_volatile_items={}",
+            "keys={keys},expires={},avg_ttl={},keys_with_volatile_items={hashes},subexpiry={hashes}",
             db.expires_len().min(keys),
             db.avg_ttl_ms(),
-            db.expiring_fields_len()
+            hashes = db.expiring_fields_len()
         );
         f.put(&format!("db{index}"), line);
     }

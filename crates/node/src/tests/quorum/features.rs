@@ -193,3 +193,23 @@ fn end_of_quorum_commit_acknowledges_only_committed_writes() {
     assert_eq!((operator.received(&mut c), writer.received(&mut c)), (vec!["OK".to_owned()], Vec::new()));
     assert!(c.members[0].world.node.clients.sessions.get(writer.0).is_none());
 }
+
+#[test]
+fn repeated_xadd_waits_for_the_first_one_and_finds_it_after_a_failover() {
+    const ADD: &str = "XADD s IDMP producer order-1 * f v";
+    let mut c = leased_group();
+    let client = Client::new(&mut c, &[]);
+    stall(&mut c);
+    assert_eq!(c.run(0, ADD), "(none)");
+    let id = client.send_held(&mut c, ADD);
+    freeze(&mut c, &[1, 2], false);
+    c.run_until_idle();
+    freeze(&mut c, &[0], true);
+    c.advance_ms(2_000);
+    for i in [1, 2] {
+        c.run(i, &format!("TANIST FENCE g 4 {} 0", leader("1")));
+    }
+    let promote = promote_line(&mut c, 1, 4);
+    assert_eq!((c.run(1, &promote), c.run(2, "TANIST FOLLOW g 4 h 7001 -")), ("OK".into(), "OK".into()));
+    assert_eq!((c.run(1, ADD), c.run(1, "XLEN s")), (id, ":1".into()));
+}

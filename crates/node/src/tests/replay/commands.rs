@@ -40,6 +40,12 @@ pub(super) const TEMPLATES: &str = "\
     XGROUP CREATECONSUMER %x g %v|XGROUP DELCONSUMER %x g %v|XREADGROUP GROUP g %v COUNT 2 STREAMS %x >|\
     XREADGROUP GROUP g %v NOACK STREAMS %x >|XREADGROUP GROUP g %v STREAMS %x 0|XACK %x g %id|\
     XCLAIM %x g %v %ms %id %id|XCLAIM %x g %v 0 %id FORCE IDLE %ms LASTID %id|XAUTOCLAIM %x g %v %ms 0 COUNT 2|\
+    DELEX %s IFEQ %v|DELEX %k|DELEX %s IFNE %v|SET %s %v IFNE %v PX %ms|INCREX %s BYINT %n UBOUND 3 SATURATE PX %ms ENX|\
+    INCREX %s BYFLOAT 0.1 PERSIST|BITOP DIFF %s %s %s|BITOP ONE %s %s %s|ZUNIONSTORE %z 2 %z %e AGGREGATE COUNT|\
+    HPEXPIRE %h %ms FIELDS 1 %v NX|XADD %x IDMP p %v * a %v|XADD %x IDMPAUTO p * a %v|XCFGSET %x IDMP-MAXSIZE %n|\
+    XIDMPRECORD %x p %v %id|XADD %x ACKED MAXLEN 2 * a %v|XTRIM %x MAXLEN 1 DELREF|XDELEX %x ACKED IDS 2 %id %id|\
+    XDELEX %x DELREF IDS 1 %id|XACKDEL %x g IDS 2 %id %id|XNACK %x g FAIL IDS 2 %id %id|XNACK %x g SILENT IDS 1 %id FORCE|\
+    XREADGROUP GROUP g %v CLAIM %ms COUNT 2 STREAMS %x >|\
     EVAL redis.call('set',KEYS[1],redis.call('time')[2]..math.random()..redis.call('pttl',KEYS[2])) 2 %s %k|\
     EVAL redis.call('rpush',KEYS[1],redis.call('spop',KEYS[2]),redis.call('randomkey'))redis.call('incr',KEYS[1]) 2 %l %e|\
     EVAL redis.call('rpush',KEYS[1],'x',unpack(redis.call('hkeys',KEYS[2]))) 2 %l %h|\
