@@ -32,6 +32,9 @@ const FUZZ_SEED: &str = "1";
 /// Seconds and seed of the random calls.
 const ROBUSTNESS: (u32, u32) = (24, 1);
 
+/// The first port of the run of `interop` beside the one with the default ports.
+const SECOND_INTEROP_PORT: &str = "24000";
+
 /// The commit from which a rolling upgrade must work.
 const RELEASED: &str = "3cfcae86251792bf489609afee6c06b8d8ff85da";
 
@@ -122,8 +125,23 @@ fn test_real_processes() -> Result<()> {
     // After the tests under faults, because it also checks the options of their program.
     step("commands of the manual", Command::new(root().join("tests/manual/run.py")).arg(&tanist))?;
     crate::robustness(ROBUSTNESS.0, ROBUSTNESS.1)?;
-    crate::interop()?;
+    std::thread::scope(|scope| {
+        let redis_8 = scope.spawn(|| test_beside_redis_8(&tanist));
+        crate::interop(&[])?;
+        redis_8.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })?;
     crate::tcl_suite(&["--jobs".into(), "4".into(), "--retry".into()])
+}
+
+/// Runs the tests with the server of Redis 8.8 that `REDIS_8` names.
+fn test_beside_redis_8(tanist: &Path) -> Result<()> {
+    let Ok(redis) = std::env::var("REDIS_8") else {
+        println!("REDIS_8 is not set, so the tests with Redis 8.8 are skipped.");
+        return Ok(());
+    };
+    let mut compare = Command::new(root().join("tests/compat/redis_8.py"));
+    step("redis 8.8", compare.arg(tanist).args([&redis, "--older", "/usr/bin/redis-server"]))?;
+    crate::interop(&["--peer", &redis, "--port", SECOND_INTEROP_PORT].map(String::from))
 }
 
 /// Fails unless the clone has the commit from which the upgrade is tested.

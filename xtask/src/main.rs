@@ -71,7 +71,11 @@ enum Task {
         rest: Vec<String>,
     },
     /// Test replication and failover together with the installed redis-server
-    Interop,
+    Interop {
+        /// Options of the program `interop`, such as `--peer PROGRAM`
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        rest: Vec<String>,
+    },
     /// Send random calls generated from `COMMAND DOCS`: no crash, lost reply or memory leak, and the same
     /// data on a replica
     Robustness {
@@ -125,7 +129,7 @@ fn run(task: Task) -> Result<()> {
             let tanist = release_binary()?;
             step("drill", Command::new(tanist).arg("drill").args(rest))
         }
-        Task::Interop => interop(),
+        Task::Interop { rest } => interop(&rest),
         Task::Robustness { seconds, seed } => robustness(seconds, seed),
         Task::TclSuite { rest } => tcl_suite(&rest),
         Task::Fuzz { seconds, seed } => ci::fuzz(seconds, seed),
@@ -152,8 +156,8 @@ fn release_server() -> Result<PathBuf> {
     Ok(server)
 }
 
-pub(crate) fn interop() -> Result<()> {
-    step("interop", test_program("interop")?.env("TANIST_SERVER", release_server()?))
+pub(crate) fn interop(rest: &[String]) -> Result<()> {
+    step("interop", test_program("interop")?.args(rest).env("TANIST_SERVER", release_server()?))
 }
 
 /// Builds a program of the directory `tests`, and returns the command that runs it.

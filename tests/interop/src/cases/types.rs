@@ -287,7 +287,10 @@ pub(crate) fn expiring_fields(primary: &Kind, replica: &Kind) -> Result<()> {
     replica.follow(&primary)?;
     let is_valkey = |server: &Server| anyhow::Ok(server.request("INFO server")?.contains("valkey_version:9"));
     let is_ours = |server: &Server| anyhow::Ok(server.request("INFO server")?.contains("tanist_version:"));
-    if is_valkey(&replica)? || is_ours(&replica)? {
+    if is_valkey(&replica)?
+        || is_ours(&replica)?
+        || replica.request("INFO server")?.contains("redis_version:8")
+    {
         let left: i64 =
             replica.request("HTTL h FIELDS 1 later")?.trim_matches(['[', ']', ':']).parse().unwrap_or(-9);
         ensure!((900..=1000).contains(&left), "the replica's field has {left} seconds left");

@@ -1,0 +1,299 @@
+#!/usr/bin/env python3
+"""Tests Tanist beside Redis 8.8: replies, events, replication and files in both directions, and the replacement of a group.
+
+Usage: redis_8.py PROGRAM REDIS [--older SERVER] [--seed N] [--commands N] [CASE]...
+
+PROGRAM is `tanist`, and REDIS the server of Redis 8.8 with its stock files in `../etc`. SERVER is an earlier Redis, which must
+be able to follow. Needs root: the test has a network of its own.
+"""
+
+import argparse
+import itertools
+import os
+import pathlib
+import random
+import shutil
+import threading
+
+from lab.cluster import isolate, run
+from lab.processes import Machine, Member, wait
+from lab.resp import Link, arrived, info_fields, readable, value
+from redis_8_commands import LATER, assert_equal, commands, contents, without_idle_times
+
+TIMEOUT = 60
+
+
+class Lab:
+    def __init__(self, machine, options):
+        self.machine, self.options = machine, options
+        self.tanist, self.redis, self.older = [options.program, "server"], [options.redis], [options.older]
+
+    def start(self, command, *lines, **options):
+        member = Member(self.machine, command, 'save ""', "repl-diskless-sync-delay 0", *lines, **options)
+        member.await_start()
+        return member
+
+    def replica(self, command, primary):
+        member = self.start(command, f"replicaof 127.0.0.1 {primary.port}")
+        catch_up(member, primary)
+        return member
+
+
+def info(member, section):
+    return info_fields(member.call("INFO", section))
+
+
+def catch_up(replica, primary):
+    wait("the link", lambda: info(replica, "replication").get("master_link_status") == "up", TIMEOUT)
+    end = int(info(primary, "replication")["master_repl_offset"])
+    wait("the replica", lambda: int(info(replica, "replication")["master_repl_offset"]) >= end, TIMEOUT, 0.01)
+
+
+def same_replies_and_events(lab):
+    pair = [lab.start(command, "notify-keyspace-events Kg$shzxocSTIV") for command in (lab.tanist, lab.redis)]
+    links, listeners = ([member.connect() for member in pair] for _ in range(2))
+    for listener in listeners:
+        listener.ask("PSUBSCRIBE", "*")
+    for number, words in enumerate(itertools.islice(commands(random.Random(lab.options.seed)), lab.options.commands)):
+        ours, theirs = (without_idle_times(words, readable(link.call(*words))) for link in links)
+        assert ours == theirs, f"{words}: {ours} instead of {theirs}"
+        ours, theirs = ([value(event)[2:] for event in arrived(link, [own], [0], 0)[0]] for link, own in zip(links, listeners))
+        assert ours == theirs, f"events of {words}: {ours} instead of {theirs}"
+        if number % 20 == 0:
+            assert_equal(f"after {words}", *map(contents, links))
+
+
+def write(lab, primary, seed):
+    """Sends random commands, and leaves something of each kind."""
+    link = primary.connect()
+    # Redis does not replicate all that this option removes, so its replicas differ.
+    is_safe = lambda words: primary.command == lab.tanist or (words[0], "DELREF" in words) != ("XDELEX", True)
+    link.ask("FLUSHALL")
+    for words in filter(is_safe, itertools.islice(commands(random.Random(seed)), lab.options.commands)):
+        link.ask(*words)
+    for line in [
+        f"HSETEX hash FIELDS 2 a 1 b 2 EXAT {LATER}", "HSET hash c 3", "XADD log IDMP p 1 * f v", "XADD log IDMPAUTO q * a b c d",
+        "XGROUP CREATE log g 0", "XREADGROUP GROUP g c STREAMS log >", "XADD ids IDMP p 1 MAXLEN 0 * f v",
+    ]:
+        assert not str(readable(link.call(*line.split()))).startswith("-"), line
+    assert link.call("XNACK", "log", "g", "FAIL", "IDS", 1, link.call("XRANGE", "log", "-", "+")[1][0]) == b"1"
+    return link
+
+
+def assert_knows_repetitions(what, member):
+    for line in ["XADD log IDMP p 1 * f v", "XADD log IDMPAUTO q * c d a b", "XADD ids IDMP p 1 * f v"]:
+        assert not member.call(*line.split()).startswith("-")
+    assert [member.call("XLEN", key) for key in ("log", "ids")] == ["2", "0"], what
+
+
+def replicas_have_the_same_data(lab):
+    for seed, (own, other) in enumerate([(lab.tanist, lab.redis), (lab.redis, lab.tanist)], lab.options.seed):
+        primary = lab.start(own)
+        kinds = [other, *[lab.tanist, lab.older] * (own == lab.tanist)]
+        replicas = [lab.replica(command, primary) for command in kinds]
+        link = write(lab, primary, seed)
+        link.ask("RESTORE", "copy", 0, link.call("DUMP", "log"))
+        link.ask("RESTORE", "fields", 0, link.call("DUMP", "hash"))
+        replicas += [lab.replica(command, primary) for command in kinds]
+        for number, replica in enumerate(replicas):
+            catch_up(replica, primary)
+            what, is_whole = f"replica {number} of {own[0]}", replica.command != lab.older
+            found, expected = contents(replica.connect(), is_whole), contents(link, is_whole)
+            # An earlier Redis lacks the commands for expiring fields.
+            for key in [] if is_whole else ["h0", "h1", "hash"]:
+                found[key] = expected[key] = None
+            assert_equal(what, found, expected)
+            assert info(replica, "stats")["sync_full"] == "0" and info(primary, "stats")["sync_full"] == str(len(replicas)), what
+            if is_whole:
+                replica.call("REPLICAOF", "NO", "ONE")
+                assert_knows_repetitions(what, replica)
+
+
+def files_and_payloads_are_read(lab):
+    for own, other in [(lab.redis, lab.tanist), (lab.tanist, lab.redis), (lab.tanist, lab.tanist)]:
+        source = lab.start(own, "appendonly yes")
+        link = write(lab, source, lab.options.seed)
+        expected, copies = contents(link), {}
+
+        def with_files(source=source, other=other):
+            directory = pathlib.Path(shutil.copytree(source.directory, lab.machine.directory / f"copy-{lab.machine.free_port()}"))
+            return lab.start(other, f"dir {directory}", "appendonly yes")
+
+        link.ask("WAITAOF", 1, 0, 0)
+        copies["the log"] = with_files()
+        link.ask("BGREWRITEAOF")
+        wait("the rewrite", lambda source=source: info(source, "persistence")["aof_rewrite_in_progress"] == "0", TIMEOUT)
+        copies["the base file"] = with_files()
+        link.ask("SAVE")
+        copies["the snapshot"] = lab.start(other, snapshot=source.directory / "dump.rdb")
+        if other == lab.tanist:
+            copies["MIGRATE"] = lab.start(other)
+            assert link.call("MIGRATE", "127.0.0.1", copies["MIGRATE"].port, "", 0, 9000, "COPY", "KEYS", *expected) == b"OK"
+            for key, (expiry, _) in expected.items():
+                # The time arrives as a duration.
+                expiry == "-1" or copies["MIGRATE"].call("PEXPIREAT", key, expiry)
+        for name, copy in copies.items():
+            assert_equal(f"{name} of {own[0]}", contents(copy.connect()), expected)
+            assert_knows_repetitions(name, copy)
+
+
+def unsupported_data_is_named_and_counted(lab):
+    redis = lab.start(lab.redis)
+    for line in ["ARSET a 5 x 12 1.5", "ARINSERT b y", "VADD v VALUES 2 1 2 e", "SET s 1", "SAVE"]:
+        redis.call(*line.split())
+    assert "keys by type: array 2, vectorset 1" in run(lab.options.program, "check", redis.directory / "dump.rdb", status=1)
+    assert "array is not supported" in lab.start(lab.tanist).call("RESTORE", "a", 0, redis.connect().call("DUMP", "a"))
+    for kept, removed in [("array", ["v"]), ("vectorset", ["a", "b"])]:
+        redis = lab.start(lab.redis, snapshot=redis.directory / "dump.rdb")
+        redis.call("VADD", "v", "VALUES", 2, 1, 2, "e")
+        redis.call("DEL", *removed)
+        redis.call("SAVE")
+        node = Member(lab.machine, lab.tanist, snapshot=redis.directory / "dump.rdb")
+        assert node.process.wait(TIMEOUT) == 1 and kept in node.log(), node.log()
+
+
+def stock_configuration_starts(lab):
+    stock = pathlib.Path(lab.options.redis).parent.parent / "etc/redis.conf"
+    lines = [line for line in stock.read_text().splitlines() if not line.startswith(("port", "bind", "dir", "pidfile", "logfile"))]
+    extra = ["loadmodule /lib/rejson.so", "user app on nopass +@all -@json -@array", "maxmemory-policy allkeys-lrm"]
+    node, redis = lab.start(lab.tanist, *lines, *extra), lab.start(lab.redis)
+    assert "JSON.* will be missing" in node.log()
+    settings = redis.call("CONFIG", "GET", "*")
+    own = {"port", "bind", "dir", "replicaof", "slaveof"}
+    lab.start(lab.tanist, *(f'{name} "{text}"' for name, text in zip(settings[::2], settings[1::2]) if text and name not in own))
+    for member in (node, redis):
+        member.call("SET", "a", "hello")
+    missing = {name for name in info(redis, "all").keys() - info(node, "all").keys() if not name.startswith(("cmdstat", "latency_"))}
+    assert missing <= {"module"}, missing
+
+
+class Writer(threading.Thread):
+    """Finds the primary through the sentinels, and repeats each command until it is acknowledged."""
+
+    def __init__(self, sentinels):
+        super().__init__(daemon=True)
+        self.sentinels, self.link, self.done, self.stops = sentinels, None, 0, False
+
+    def call(self, *words):
+        for sentinel in itertools.cycle(self.sentinels):
+            try:
+                self.link = self.link or Link(int(sentinel.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "g")[1]))
+                reply = readable(self.link.call(*words))
+                if not str(reply).startswith(("-READONLY", "-LOADING", "-MASTERDOWN")):
+                    assert not str(reply).startswith("-") or reply == "-1", f"{words}: {reply}"
+                    return reply
+            except (OSError, EOFError, IndexError, ValueError):
+                pass
+            self.link = None
+            threading.Event().wait(0.02)
+
+    def run(self):
+        self.call("XGROUP", "CREATE", "jobs", "g", 0, "MKSTREAM")
+        while not self.stops:
+            number = self.done + 1
+            self.call("XADD", "log", "IDMP", "writer", number, "*", "n", number)
+            self.call("INCREX", "count", "UBOUND", number, "SATURATE")
+            self.call("SET", f"key:{number}", number, "IFNE", number)
+            self.call("DELEX", f"key:{number - 5}", "IFEQ", number - 5)
+            self.call("HSETEX", "fields", "FIELDS", 1, number, "v", "EXAT", LATER)
+            job = self.call("XADD", "jobs", "IDMPAUTO", "writer", "*", "n", number)
+            self.call("XREADGROUP", "GROUP", "g", "c", "COUNT", 2, "CLAIM", 9999999, "STREAMS", "jobs", ">")
+            self.call(*(["XNACK", "jobs", "g", "FAIL"] if number % 3 == 0 else ["XACKDEL", "jobs", "g", "ACKED"]), "IDS", 1, job)
+            self.done = number
+            threading.Event().wait(0.01)
+
+    def await_progress(self):
+        goal = self.done + 5
+        wait("writes", lambda: self.done >= goal or not self.is_alive(), TIMEOUT)
+        assert self.is_alive()
+
+
+def group_is_replaced_and_restored_under_load(lab):
+    nodes = [lab.start(lab.redis)]
+    nodes += [lab.replica(lab.redis, nodes[0]) for _ in range(2)]
+    watch = [f"sentinel monitor g 127.0.0.1 {nodes[0].port} 2", "sentinel down-after-milliseconds g 20000"]
+    sentinel_of_redis = [lab.options.redis.replace("-server", "-sentinel")]
+    sentinels = [Member(lab.machine, sentinel_of_redis, *watch) for _ in nodes]
+    wait("the sentinels", lambda: all("slaves=2,sentinels=3" in info(one, "sentinel").get("master0", "") for one in sentinels), TIMEOUT)
+    writer = Writer(sentinels)
+    writer.start()
+
+    def primary():
+        [found] = [node for node in nodes if info(node, "replication")["role"] == "master"]
+        return found
+
+    def await_health():
+        writer.await_progress()
+        run(lab.options.program, "status", "--sentinel", f"127.0.0.1:{sentinels[1].port}", "--wait", TIMEOUT)
+
+    def replace_node(index, command, leader):
+        nodes[index].call("SHUTDOWN", "NOSAVE")
+        nodes[index].process.wait(TIMEOUT)
+        nodes[index] = lab.start(command, f"replicaof 127.0.0.1 {leader.port}", port=nodes[index].port)
+        catch_up(nodes[index], leader)
+
+    def replace_sentinel(index, command):
+        sentinels[index].kill()
+        sentinels[index].command = command
+        sentinels[index].start()
+        sentinels[index].await_start()
+
+    def replace_nodes(command, then):
+        last = nodes.index(primary())
+        for index in [*({0, 1, 2} - {last}), last]:
+            if index == last:
+                run(lab.options.program, "failover", "--sentinel", f"127.0.0.1:{sentinels[1].port}")
+                await_health()
+            replace_node(index, command, primary())
+            then(index)
+            await_health()
+
+    replace_nodes(lab.tanist, lambda index: replace_sentinel(index, [lab.options.program, "sentinel"]))
+    replace_nodes(lab.redis, lambda _: None)
+    for index, sentinel in enumerate(sentinels):
+        lines = (sentinel.directory / "member.conf").read_text().splitlines()
+        kept = ("port", "bind", "sentinel monitor", "sentinel myid", "sentinel down-after", "sentinel config-epoch", "sentinel current-epoch")
+        sentinel.kill()
+        (sentinel.directory / "member.conf").write_text("".join(f"{line}\n" for line in lines if line.startswith(kept)))
+        replace_sentinel(index, sentinel_of_redis)
+        writer.await_progress()
+    writer.stops = True
+    writer.join()
+    expected, numbers = contents(primary().connect()), [str(number) for number in range(1, writer.done + 1)]
+    assert [fields[1] for _, fields in expected["log"][1][0]["entries"]] == numbers, "each entry must be there once"
+    assert expected["count"][1] == numbers[-1] and {key for key in expected if ":" in key} == {f"key:{number}" for number in numbers[-5:]}
+    assert expected["fields"][1] == (sorted(numbers), ["v"] * len(numbers), [str(LATER * 1000)] * len(numbers))
+    for node in set(nodes) - {primary()}:
+        catch_up(node, primary())
+        assert_equal("a replica", contents(node.connect()), expected)
+
+
+CASES = [
+    same_replies_and_events,
+    replicas_have_the_same_data,
+    files_and_payloads_are_read,
+    unsupported_data_is_named_and_counted,
+    stock_configuration_starts,
+    group_is_replaced_and_restored_under_load,
+]
+
+
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("program", type=os.path.abspath)
+    parser.add_argument("redis", type=os.path.abspath)
+    parser.add_argument("--older", default=shutil.which("redis-server"))
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--commands", type=int, default=3000)
+    parser.add_argument("cases", nargs="*")
+    options = parser.parse_intermixed_args()
+    isolate()
+    del os.environ["REDISCLI_AUTH"]
+    for case in CASES:
+        if not options.cases or any(word in case.__name__ for word in options.cases):
+            with Machine() as machine:
+                case(Lab(machine, options))
+            print(f"ok: {case.__name__.replace('_', ' ')}", flush=True)
+
+
+main()
