@@ -56,6 +56,8 @@ pub struct ReplicaLink {
     pub info: ReplicaInfo,
     /// The address its connection comes from.
     pub peer_ip: String,
+    /// Whether its last acknowledgement had the position of an append-only file.
+    pub has_file: bool,
     /// When its handshake began.
     pub connected_at: Mono,
     pub(crate) state: State,
@@ -120,6 +122,7 @@ impl ReplicaLink {
         ReplicaLink {
             info: ReplicaInfo::default(),
             peer_ip,
+            has_file: false,
             connected_at: now,
             state: State::Handshake,
             acked: Acked { last_seen: now, ..Acked::default() },
@@ -207,6 +210,7 @@ impl ReplicaLink {
 
     /// Handles an acknowledgement.
     pub(crate) fn ack(&mut self, ack: Ack, end: LogPos, now: Mono) -> Result<(), Fault> {
+        self.has_file = ack.fsynced.is_some();
         match self.state {
             State::Online { cursor } => {
                 if ack.applied > cursor {

@@ -9,7 +9,16 @@ use super::{MAX_NOTICES, REMINDER, Store};
 use crate::bus::Level;
 use crate::claims::{Claims, Generation};
 use crate::cluster::Cluster;
-use tanist_types::{NodeId, Now};
+use tanist_types::{LogPos, NodeId, Now};
+
+/// A [`Notice::Owned`] that waits until the target has stored the keys.
+#[derive(Debug)]
+pub(super) struct Confirmation {
+    to: NodeId,
+    notice: Notice,
+    /// The end of the log that must be durable first.
+    end: LogPos,
+}
 
 impl Cluster {
     pub(super) fn handle_notices(&mut self, store: &mut dyn Store, now: Now) {
@@ -89,8 +98,9 @@ impl Cluster {
             self.write_ledger(store, now, |_| ());
         }
         let confirmation = &mut self.moves.term.confirmation;
-        if confirmation.as_ref().is_none_or(|(_, notice, _)| *notice != Notice::Owned(handover.id)) {
-            *confirmation = Some((from, Notice::Owned(handover.id), store.progress().end));
+        let notice = Notice::Owned(handover.id);
+        if confirmation.as_ref().is_none_or(|waiting| waiting.notice != notice) {
+            *confirmation = Some(Confirmation { to: from, notice, end: store.progress().end });
             store.request_sync();
         }
     }
@@ -108,8 +118,7 @@ impl Cluster {
     /// HO7: the target serves the slots at once. Every successor will do so too, because the release is committed.
     fn gain(&mut self, handover: Handover, store: &mut dyn Store, now: Now) {
         let term = &mut self.moves.term;
-        (term.unclaimed, term.wait) =
-            (Some((handover.slots.clone(), tanist_types::LogPos(u64::MAX))), Wait::begin(now));
+        (term.unclaimed, term.wait) = (Some((handover.slots.clone(), LogPos(u64::MAX))), Wait::begin(now));
         self.write_ledger(store, now, |ledger| (ledger.import, ledger.gained) = (None, handover.claims()));
         store.request_sync();
         let term = &mut self.moves.term;
@@ -216,11 +225,9 @@ impl Cluster {
             for (to, notice) in std::mem::take(&mut self.moves.term.denials) {
                 self.send_notice(to, notice);
             }
-            let is_stored = self.moves.term.unclaimed.is_none()
-                && self.has_published_claims()
-                && Some(progress.durable) >= self.moves.term.confirmation.as_ref().map(|(.., end)| *end)
-                && (store.has_quorum_commit() || Some(progress.durable_on_replicas) >= written);
-            if let Some((to, notice, _)) = self.moves.term.confirmation.take_if(|_| is_stored) {
+            let is_claimed = self.moves.term.unclaimed.is_none() && self.has_published_claims();
+            let is_stored = |waiting: &mut Confirmation| is_claimed && progress.durable >= waiting.end;
+            if let Some(Confirmation { to, notice, .. }) = self.moves.term.confirmation.take_if(is_stored) {
                 self.send_notice(to, notice);
             }
         } else if self.ledger().released.is_some() {

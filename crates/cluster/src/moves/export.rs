@@ -119,9 +119,7 @@ impl Cluster {
     pub(super) fn advance_export(&mut self, store: &mut dyn Store, work: Work, now: Now) {
         let Some(mut export) = self.moves.term.export.take() else { return self.begin_export(store, now) };
         match self.continue_export(&mut export, store, work, now) {
-            Ok(())
-                if export.stage == Stage::Ready && store.may_write() && self.has_committed_ledger(store) =>
-            {
+            Ok(()) if export.stage == Stage::Ready && store.may_write() && self.has_stored_ledger(store) => {
                 self.release(*export, store, now)
             }
             Ok(()) => self.moves.term.export = Some(export),
@@ -286,14 +284,14 @@ impl Cluster {
         }
         if let Stage::CatchingUp(until) = export.stage
             && until + (PATIENCE - CATCH_UP) <= now.mono
-            && !self.has_committed_ledger(store)
+            && !self.has_stored_ledger(store)
         {
             return Err(UNCONFIRMED.to_owned());
         }
         if let (Stage::CatchingUp(until), Some(unread)) = (export.stage, unread)
             && (export.sent - export.applied + unread as u64 <= CHUNK as u64 || until <= now.mono)
             && store.may_write()
-            && self.has_committed_ledger(store)
+            && self.has_stored_ledger(store)
         {
             (export.stage, export.held_since, export.deadline) =
                 (Stage::Draining, now.mono, now.mono + HOLD_TIMEOUT);

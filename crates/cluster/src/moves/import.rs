@@ -138,7 +138,7 @@ impl Cluster {
             .for_each(|job| job.contact_at = now.mono);
         match self.continue_import(&mut import, store, now) {
             // The source closes the connection. From here on, only its decision ends the import (HO4).
-            Ok(()) if import.stage == Stage::Complete && self.has_committed_ledger(store) => {
+            Ok(()) if import.stage == Stage::Complete && self.has_stored_copy(store) => {
                 self.send_transfer(import.link, Transfer::Ready);
             }
             Ok(()) => self.moves.term.import = Some(import),
@@ -280,6 +280,10 @@ impl Cluster {
         }
         self.report_applied(import, store);
         Ok(())
+    }
+
+    fn has_stored_copy(&self, store: &dyn Store) -> bool {
+        self.has_stored_ledger(store) && self.have_replicas_synced(store)
     }
 
     fn apply_copy(&mut self, import: &mut Import, store: &mut dyn Store, now: Now) -> Result<(), String> {

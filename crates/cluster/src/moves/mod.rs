@@ -35,6 +35,7 @@ use crate::bus::{Action, LinkId};
 use crate::claims::Claims;
 use crate::cluster::Cluster;
 use crate::message::Message;
+use decision::Confirmation;
 use export::Export;
 use import::{Import, Offered};
 use jobs::Jobs;
@@ -90,8 +91,7 @@ struct Term {
     inbox: VecDeque<(NodeId, Notice)>,
     /// The replies that are true only when the log is committed up to `written`.
     denials: Vec<(NodeId, Notice)>,
-    /// The primary that waits for [`Notice::Owned`], that notice, and the end of the log that must be durable first.
-    confirmation: Option<(NodeId, Notice, LogPos)>,
+    confirmation: Option<Confirmation>,
     next_reminder: Mono,
     wait: Wait,
     purge: Purge,
@@ -177,7 +177,7 @@ impl Cluster {
         entry.gone.raise(&std::mem::take(&mut term.unlogged));
         term.written = entry.encode().map(|text| store.append(&text));
         term.asked.clear();
-        if entry.released.is_some() && store.has_file() {
+        if store.has_file() {
             store.request_sync();
         }
         (term.next_reminder, term.purge) = (Mono::ZERO, Purge::default());
@@ -378,6 +378,19 @@ impl Cluster {
     /// Whether the ledger is committed in the epoch of this node.
     fn has_committed_ledger(&self, store: &dyn Store) -> bool {
         self.moves.term.written.is_some_and(|written| self.committed(store, &store.progress()) >= written)
+    }
+
+    /// Whether the ledger is committed, and in this node's append-only file. A disk that fails or hangs then stops a hand-over
+    /// while it can still be aborted.
+    fn has_stored_ledger(&self, store: &dyn Store) -> bool {
+        self.has_committed_ledger(store) && Some(store.progress().durable) >= self.moves.term.written
+    }
+
+    /// HO4: whether the files of the replicas have the ledger. Without quorum commit, one of them can be elected with its file.
+    fn have_replicas_synced(&self, store: &dyn Store) -> bool {
+        let (mates, written) = (self.mates().ids, self.moves.term.written);
+        let has_synced = |(id, synced): &(NodeId, LogPos)| Some(*synced) >= written || !mates.contains(id);
+        store.has_quorum_commit() || store.progress().files.iter().all(has_synced)
     }
 
     /// Returns why this node cannot begin or continue a hand-over.

@@ -20,10 +20,10 @@ pub struct Progress {
     pub committed: LogPos,
     /// The end of what the append-only file has synced; without that file, the end of the log.
     pub durable: LogPos,
-    /// The same for the replica that has the least; one without that file counts with what it has received.
-    pub durable_on_replicas: LogPos,
     /// The replicas that receive the log, by their ids in the group, and what each has acknowledged.
     pub replicas: Vec<(NodeId, LogPos)>,
+    /// The same for what those with an append-only file have synced.
+    pub files: Vec<(NodeId, LogPos)>,
 }
 
 /// The keys and the log of this node.

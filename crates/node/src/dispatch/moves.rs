@@ -86,8 +86,8 @@ impl Node {
     pub(super) fn apply_ledger_entry(&mut self, argument: &[u8], now: Now, outs: &mut Outputs) {
         if self.cluster.as_mut().is_some_and(|cluster| cluster.core.apply_ledger_entry(argument, now)) {
             self.stats.dirty_since_save += 1;
-            // HO8: the source waits for this file too, whatever `appendfsync` is.
-            self.log.file.sync_at_next_tick();
+            // HO4: the hand-over waits for this file too, whatever `appendfsync` is.
+            self.log.file.want_sync();
             self.mask_slots(outs);
         }
     }
@@ -237,21 +237,17 @@ impl Store for NodeStore<'_> {
 
     fn progress(&self) -> Progress {
         let (node, end) = (&*self.node, self.node.log.end());
-        let acks = || {
-            let links = node.repl.replicas.links.online();
-            links.filter_map(|(_, link)| Some((link.info.id.as_ref()?.node, link.acked())))
+        let links = || {
+            let online = node.repl.replicas.links.online();
+            online.filter_map(|(_, link)| Some((link.info.id.as_ref()?.node, link)))
         };
-        let stored = acks()
-            .map(|(_, acked)| acked.fsynced.filter(|end| *end > LogPos::ZERO).unwrap_or(acked.received));
+        let replicas = links().map(|(id, link)| (id, link.acked().received)).collect();
+        let files = links()
+            .filter_map(|(id, link)| Some((id, link.acked().fsynced.filter(|_| link.has_file)?)))
+            .collect();
         let durable =
             if node.log.file.stage == Stage::Off { end } else { node.log.file.durable().unwrap_or_default() };
-        Progress {
-            end,
-            committed: node.copies().committed(),
-            durable,
-            durable_on_replicas: stored.fold(end, LogPos::min),
-            replicas: acks().map(|(id, acked)| (id, acked.received)).collect(),
-        }
+        Progress { end, committed: node.copies().committed(), durable, replicas, files }
     }
 
     fn request_acks(&mut self) {
@@ -260,9 +256,8 @@ impl Store for NodeStore<'_> {
 
     fn request_sync(&mut self) {
         let node = &mut *self.node;
-        node.log.sync_file(&node.config, &node.saving, self.now, self.outs);
-        // The file may accept no request right now.
-        node.log.file.sync_at_next_tick();
+        node.log.file.want_sync();
+        node.log.sync_if_due(&node.config, &node.saving, self.now, self.outs);
         if node.log.file.stage == Stage::Off {
             node.saving.request(&node.config, self.now.mono);
         }

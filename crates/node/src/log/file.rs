@@ -87,7 +87,7 @@ pub(crate) struct AppendOnlyFile {
     requested: u64,
     /// When the last request was made.
     requested_at: Mono,
-    /// Whether the next tick is to sync the file.
+    /// Whether a hand-over of slots waits for a sync that has not begun.
     is_sync_due: bool,
     /// Where the file begins or continues after a failure: the next entry must be preceded by the database.
     begins: Option<Point>,
@@ -195,7 +195,7 @@ impl AppendOnlyFile {
         self.place.hides_data() && self.stage != Stage::Off
     }
     /// Has the file synced soon, together with the entries that are just being applied.
-    pub(crate) fn sync_at_next_tick(&mut self) {
+    pub(crate) fn want_sync(&mut self) {
         self.is_sync_due = true;
     }
 
@@ -396,6 +396,21 @@ impl Log {
         }
     }
 
+    /// Begins the sync that `want_sync` has asked for, if the file can take it now.
+    #[inline]
+    pub(crate) fn sync_if_due(
+        &mut self,
+        config: &ServerConfig,
+        saving: &Saving,
+        now: Now,
+        outs: &mut Outputs,
+    ) {
+        if self.file.is_sync_due && self.file.accepts_tasks() {
+            self.file.is_sync_due = false;
+            self.sync_file(config, saving, now, outs);
+        }
+    }
+
     /// Periodic work: the sync of each second, and repeating what failed.
     pub(crate) fn file_tick(&mut self, config: &ServerConfig, saving: &Saving, now: Now, outs: &mut Outputs) {
         self.file.writes.tick(now.mono);
@@ -407,9 +422,7 @@ impl Log {
         if file.failure.as_ref().and_then(|failure| failure.retry).is_some_and(|retry| retry <= now.mono) {
             self.recover_file(config, saving, now, outs);
         }
-        if self.file.accepts_tasks() && std::mem::take(&mut self.file.is_sync_due) {
-            self.sync_file(config, saving, now, outs);
-        }
+        self.sync_if_due(config, saving, now, outs);
         let file = &self.file;
         let is_due = now.mono.since(file.requested_at) >= SYNC_PERIOD && !file.is_syncing();
         let is_behind = file.confirmed.position < file.sent.position

@@ -155,6 +155,14 @@ fn move_ends_only_when_the_files_of_the_replicas_have_the_keys() {
 }
 
 #[test]
+fn move_does_not_wait_for_a_file_that_was_turned_off() {
+    let cluster = Cluster::start("--appendonly yes");
+    assert_eq!(cluster.call_all(1, &["SET {c}earlier 1", "WAITAOF 1 1 60000"]), "1 1");
+    assert_eq!(cluster.call(4, "CONFIG SET appendonly no"), "OK");
+    assert!(cluster.move_slot(0, 1).contains("state success"));
+}
+
+#[test]
 fn move_ends_if_the_source_or_the_target_cannot_write() {
     let cluster = Cluster::start("");
     for (from, slot, to) in [(0, 0, 1), (1, 5461, 2)] {

@@ -50,6 +50,7 @@ impl Node {
             self.repl.replicas.send_to_all(&mut self.log, &mut self.stats, now, outs);
         }
         self.log.write_file(&self.config, &self.saving, now, outs);
+        self.log.sync_if_due(&self.config, &self.saving, now, outs);
     }
 
     /// Runs after every step of replication: applies grants, sends new log entries, writes the state file and publishes
