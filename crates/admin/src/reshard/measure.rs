@@ -85,7 +85,8 @@ fn read(cluster: &Cluster, map: &Map, metric: &str, options: &[&str]) -> Result<
 impl Measured {
     /// Returns the fraction of `whole` that `part` is.
     pub(super) fn share(&self, part: &SlotSet, whole: &SlotSet) -> f64 {
-        let sum = |slots: &SlotSet| slots.iter().map(|slot| self.values[slot.index()]).sum::<u64>() as f64;
+        let sum =
+            |slots: &SlotSet| slots.iter().map(|slot| self.values[slot.index()] + 1).sum::<u64>() as f64;
         sum(part) / sum(whole).max(1.0)
     }
 

@@ -256,6 +256,13 @@ impl Planner<'_> {
                 model.address
             );
         }
+        // As a witness, it could not vote for the other shards.
+        let (own, usual) = (node.setting("tls-replication")?, other.setting("tls-replication")?);
+        ensure!(
+            own == usual || own.is_empty() || usual.is_empty(),
+            "{address} needs tls-replication {usual}, like {}",
+            model.address
+        );
         require_files((address, &mut node), (&model.address, &mut other))?;
         warnings.extend(differences((address, &mut node), (&model.address, &mut other))?);
         Ok(())
@@ -399,7 +406,9 @@ impl Planner<'_> {
             shards.iter().map(|shard| Holder { slots: shard.slots.clone(), leaves: leaves(shard) }).collect();
         let shifts = moves.then(|| balance(&holders, &measured.weights(), self.balancing.tolerance));
         let shifts = shifts.unwrap_or_default();
-        plan.warnings.extend(self.check_targets(&shards, &shifts, &measured)?);
+        let lacks_sizes = !shifts.is_empty() && self.balancing.by != Measure::Memory;
+        let sizes = lacks_sizes.then(|| Measure::Memory.take(self.cluster, &self.survey.map).ok()).flatten();
+        plan.warnings.extend(self.check_targets(&shards, &shifts, sizes.as_ref().unwrap_or(&measured))?);
         for Shift { from, to, slots } in shifts {
             (shards[from].slots, shards[to].slots) =
                 (shards[from].slots.without(&slots), shards[to].slots.union(&slots));
