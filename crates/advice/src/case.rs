@@ -76,9 +76,14 @@ impl<'a> Case<'a> {
         self.deployment.sentinels.iter().filter(|sentinel| sentinel.member.is_up())
     }
 
-    /// Returns the number of sentinels that a failover needs. Any of them can lead it.
-    pub(crate) fn needed_votes(&self) -> usize {
-        let quorum = self.sentinels().map(|sentinel| sentinel.watch.quorum).min().unwrap_or(1);
+    /// Returns the number of sentinels that a failover needs. Any of them that `may_lead` can begin it.
+    pub(crate) fn needed_votes(&self, may_lead: impl Fn(&Sentinel) -> bool) -> usize {
+        let quorum = self
+            .sentinels()
+            .filter(|sentinel| may_lead(sentinel))
+            .map(|sentinel| sentinel.watch.quorum)
+            .min()
+            .unwrap_or(1);
         let listed = self.sentinels().map(|sentinel| 1 + sentinel.saved_peers).max().unwrap_or(0);
         quorum.max(tanist_topology::majority(self.deployment.sentinels.len().max(listed)))
     }
@@ -97,7 +102,9 @@ impl<'a> Case<'a> {
         node.is_primary
             && !self.deployment.is_cluster
             && !is_assigned
-            && file.is_some_and(|file| file.config.replicaof.is_some())
+            && file.map_or(node.state.is_none() && node.config.replicaof.is_some(), |file| {
+                file.config.replicaof.is_some()
+            })
     }
 
     /// Whether the nodes are in three or more of the places that a fault hits, with about as many in each.

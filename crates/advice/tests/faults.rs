@@ -1,7 +1,7 @@
 //! The predictions agree with the guarantees in the manual, and files are read as their servers read them.
 
 use proptest::prelude::*;
-use tanist_advice::deployment::{Fields, Lapse, MemberFile, NodeHost, NodeState, Program};
+use tanist_advice::deployment::{Fields, Lapse, MemberFile, NodeHost, NodeState, Program, read_node_file};
 use tanist_advice::{Capacity, Deployment, Fault, Input, Report, Requirements, examine};
 use tanist_topology::Topology;
 
@@ -211,9 +211,45 @@ fn running_node_is_judged_by_what_its_next_start_would_load() {
     for field in ["cmdstat_config|set", "cmdstat_config|resetstat"] {
         assert_eq!(loss(always, &[(field, "calls=1")], saved.clone()), "writes without limit");
     }
+    let elsewhere = [("cmdstat_config|set", "calls=1"), ("tanist_files_reconfigured", "0")];
+    assert_eq!(loss(always, &elsewhere, saved.clone()), "nothing");
+    let with_file = |text: &str| {
+        let (file, has_unknown_directive) =
+            read_node_file("f", text.as_bytes(), &mut |_| Ok(Vec::new())).unwrap();
+        NodeHost { file: Some(file), has_unknown_directive, ..saved.clone() }
+    };
+    for (lines, host) in [
+        (always, NodeHost { lacks_append_only_file: true, ..saved.clone() }),
+        (always, with_file("appenddirname other")),
+        (always, with_file("maxmemroy 1gb")),
+        ("+save 1 1", with_file("appendonly yes")),
+    ] {
+        assert_eq!(loss(lines, &[], host), "writes without limit");
+    }
     assert_eq!(loss(always, &[], NodeHost { has_read_only_dir: true, ..saved.clone() }), "all data");
     assert_eq!(loss("+save 1 1", &[("rdb_current_bgsave_time_sec", "8")], saved), "17 s of writes");
     assert_eq!(loss("+save 1 1", &[("db0", "keys=5")], NodeHost::default()), "writes without limit");
+}
+
+#[test]
+fn replica_needs_the_password_and_the_permission_of_its_user() {
+    for (user, login, expected) in [
+        ("user repl on >secret +psync +replconf", "masteruser repl; masterauth secret", "1 s of writes"),
+        ("user repl on >secret +psync +replconf", "masteruser repl; masterauth other", "all data"),
+        ("user repl on >secret +@all -@admin", "masteruser repl; masterauth secret", "all data"),
+        ("user app on nopass; requirepass secret", "masterauth other", "all data"),
+    ] {
+        let primary = format!("bind 10.0.0.1; protected-mode no; {user}");
+        let group = files(&[&primary, &format!("bind 10.0.0.2; replicaof 10.0.0.1 6379; {login}")]).unwrap();
+        assert_eq!(outcome(&group, Fault::Host), format!("{expected}, until repaired"), "{user}; {login}");
+    }
+}
+
+#[test]
+fn replica_that_is_cut_off_with_most_sentinels_replaces_a_working_primary() {
+    let mut group = topology("abc; sentinel a; sentinel b; sentinel b 26380; +min-replicas-to-write 1");
+    group.is_running = true;
+    assert!(outcome(&group, Fault::HostCutOff).starts_with("writes without limit"));
 }
 
 #[test]

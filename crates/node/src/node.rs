@@ -65,6 +65,7 @@ pub struct Node {
     pub(crate) transfers: Transfers,
     pub(crate) memory: Memory,
     pub(crate) stats: Stats,
+    pub(crate) files_at_start: FileSettings,
     pub(crate) scripting: Scripting,
     pub(crate) saving: Saving,
     /// Set while the snapshot file is being loaded.
@@ -90,6 +91,16 @@ pub(crate) struct DebugSwitches {
 
 /// Period of the statistics samples and the active expiry cycle.
 const CRON: Duration = Duration::from_millis(100);
+
+/// The directives that decide what a start loads.
+#[derive(PartialEq, Eq, Debug)]
+pub(crate) struct FileSettings([Option<String>; 5]);
+
+impl FileSettings {
+    pub(crate) fn of(config: &ServerConfig) -> FileSettings {
+        FileSettings(["appendonly", "appendfsync", "save", "dir", "dbfilename"].map(|name| config.get(name)))
+    }
+}
 
 impl Node {
     /// Creates an empty primary with these commands; [`Node::new`] passes all of them.
@@ -122,6 +133,7 @@ impl Node {
             cluster: None,
             transfers: Transfers::default(),
             memory: Memory::default(),
+            files_at_start: FileSettings::of(&config),
             stats: Stats::new(table.len(), Thresholds::of(&config)),
             table,
             handlers,

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{FsWord, StatVfsMountFlags, statfs, statvfs};
 use tanist_advice::deployment::{Fields, Member, NodeHost, read_node_file};
 use tanist_advice::units::Bytes;
+use tanist_config::ServerConfig;
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::durable;
 
@@ -44,10 +45,14 @@ impl Process {
     /// Returns why it cannot create a file in a directory, as the rest of a sentence about that file.
     fn obstacle_to_writing(&self, dir: &Path) -> Option<&'static str> {
         let user = fs::metadata(&self.0).ok()?;
+        let status = fs::read_to_string(self.0.join("status")).unwrap_or_default();
+        let groups = status.lines().find_map(|line| line.strip_prefix("Groups:")).unwrap_or_default();
+        let is_in =
+            |group: u32| group == user.gid() || groups.split_whitespace().any(|id| id.parse() == Ok(group));
         let may_write = |dir: fs::Metadata| {
             let bit = match () {
                 () if dir.uid() == user.uid() => 0o200,
-                () if dir.gid() == user.gid() => 0o020,
+                () if is_in(dir.gid()) => 0o020,
                 () => 0o002,
             };
             user.uid() == 0 || dir.mode() & bit != 0
@@ -75,7 +80,7 @@ impl Process {
 }
 
 /// Returns `None` for a node on another host.
-pub(super) fn of_node(member: &Member, info: &Fields, dbfilename: &str) -> Option<NodeHost> {
+pub(super) fn of_node(member: &Member, info: &Fields, config: &ServerConfig) -> Option<NodeHost> {
     let (process, name) = (Process::of(member, info)?, info.text("config_file"));
     let text = Some(process.path(name))
         .filter(|path| path.is_file())
@@ -83,7 +88,9 @@ pub(super) fn of_node(member: &Member, info: &Fields, dbfilename: &str) -> Optio
     let base = ConfigDir::of(Some(Path::new(name)), text.as_deref().unwrap_or_default());
     let mut include =
         |pattern: &str| ConfigDir::default().include(&process.path(&base.resolve(pattern)).to_string_lossy());
-    let file = text.as_ref().and_then(|text| read_node_file(name, text, &mut include).ok());
+    let (file, has_unknown) =
+        text.as_ref().and_then(|text| read_node_file(name, text, &mut include).ok()).unzip();
+    let manifest = format!("{}/{}.manifest", config.appenddirname, config.appendfilename);
     // Where a relative path has started is not known.
     let named_dir =
         file.as_ref().filter(|file| file.seen.contains_key("dir")).map(|file| base.resolve(&file.config.dir));
@@ -94,7 +101,11 @@ pub(super) fn of_node(member: &Member, info: &Fields, dbfilename: &str) -> Optio
         has_left_dir: named_dir.is_some_and(|dir| dir.starts_with('/') && identity(&dir) != identity(".")),
         dir_id: identity("."),
         has_read_only_dir: process.obstacle_to_writing(&process.path(".")).is_some(),
-        has_snapshot: process.path(dbfilename).exists(),
+        has_snapshot: process.path(&config.dbfilename).exists(),
+        lacks_append_only_file: [&manifest, &config.appendfilename]
+            .iter()
+            .all(|name| !process.path(name).exists()),
+        has_unknown_directive: has_unknown == Some(true),
         has_volatile_dir: statfs(process.path(".")).is_ok_and(|disk| disk.f_type == TMPFS),
         limits_commit: matches!(setting("/proc/sys/vm/overcommit_memory").trim(), "0" | "2"),
         has_huge_pages: setting("/sys/kernel/mm/transparent_hugepage/enabled").contains("[always]"),

@@ -300,7 +300,17 @@ fn assemble(
         .max_by_key(|one| primaries.iter().filter(|other| other == one).count());
     all.nodes.iter_mut().for_each(|node| node.is_primary = Some(&node.member.name) == primary);
     if let Some(map) = map {
-        let shards: BTreeMap<&str, usize> = map.owners().map(|owner| owner.id.as_str()).zip(0..).collect();
+        // Redis and Valkey move keys to a node before it has their slot.
+        let has_keys = |listed: &&crate::cluster::Listed| {
+            let node = all.nodes.iter().find(|node| {
+                node.member.name == main(&listed.address) && node.member.program != Program::Tanist
+            });
+            node.and_then(|node| node.state.as_ref()).is_some_and(|state| state.info.total("keys") > 0)
+        };
+        let importing =
+            map.nodes().iter().filter(|listed| listed.primary.is_none() && listed.slots.is_empty());
+        let holders = map.owners().chain(importing.filter(has_keys));
+        let shards: BTreeMap<&str, usize> = holders.map(|holder| holder.id.as_str()).zip(0..).collect();
         let place = |listed: &crate::cluster::Listed| {
             Some((
                 main(&listed.address),

@@ -73,8 +73,7 @@ impl NodeVisit {
         // The nodes of a cluster are each other's sentinels, and log in without a user.
         let sentinel_user = visit.read_clients().filter(|_| visit.map.is_none());
         visit.read_commands(sentinel_user.as_deref());
-        visit.state.host =
-            host::of_node(&visit.node.member, &visit.state.info, &visit.node.config.dbfilename);
+        visit.state.host = host::of_node(&visit.node.member, &visit.state.info, &visit.node.config);
         // These come last, because they wait while the node has no majority.
         visit.read_slow_log();
         visit.find_queue();

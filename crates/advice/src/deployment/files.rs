@@ -131,13 +131,12 @@ impl MemberFile {
         // A sentinel is protected only if its file says so.
         let is_protected = loaded.config.protected_mode && loaded.seen.contains_key("protected-mode");
         let is_open = !is_protected && listens_widely(&loaded.config) && lacks_password(&loaded.config);
-        let mut sentinel =
-            Sentinel { member, is_open, node_password: Some(String::new()), ..Sentinel::default() };
+        let mut sentinel = Sentinel { member, is_open, ..Sentinel::default() };
         let ServerConfig { requirepass, aclfile, lists, .. } = &loaded.config;
         let has_only_one = !requirepass.is_empty() && aclfile.is_empty() && lists.users.is_empty();
         sentinel.own_password = has_only_one.then(|| requirepass.clone());
         sentinel.peer_password = Some(requirepass.clone());
-        let mut has_other_user = false;
+        let mut login = (String::new(), String::new());
         for words in self.sentinel_lines() {
             match words.iter().map(String::as_str).collect::<Vec<_>>()[..] {
                 ["sentinel-pass", password] => sentinel.peer_password = Some(password.to_owned()),
@@ -147,15 +146,16 @@ impl MemberFile {
                     sentinel.watch.primary = format!("{host}:{port}");
                     sentinel.watch.set("quorum", quorum);
                 }
-                ["auth-pass", name, password] if name == group => {
-                    sentinel.node_password = Some(password.to_owned())
+                ["auth-pass", name, password] if name == group => password.clone_into(&mut login.1),
+                ["auth-user", name, user] if name == group => user.clone_into(&mut login.0),
+                ["rename-command", name, old, _] if name == group => {
+                    sentinel.renamed.push(old.to_ascii_lowercase())
                 }
-                ["auth-user", name, user] if name == group => has_other_user = user != "default",
                 [setting, name, value] if name == group => sentinel.watch.set(setting, value),
                 _ => {}
             }
         }
-        sentinel.node_password.take_if(|_| has_other_user);
+        sentinel.node_login = Some(login);
         (!sentinel.watch.primary.is_empty()).then_some(sentinel)
     }
 
@@ -179,12 +179,16 @@ impl MemberFile {
     }
 }
 
-/// Reads the configuration file of a node, and ignores the directives that Tanist does not have.
+/// Reads the configuration file of a node. Returns also whether it has directives that Tanist does not have.
 ///
 /// # Errors
 /// The place of the first invalid line.
-pub fn read_node_file(path: &str, text: &[u8], includes: &mut IncludeReader<'_>) -> Result<Loaded, String> {
-    Ok(MemberFile::parse(path, text, includes)?.load()?.0)
+pub fn read_node_file(
+    path: &str,
+    text: &[u8],
+    includes: &mut IncludeReader<'_>,
+) -> Result<(Loaded, bool), String> {
+    MemberFile::parse(path, text, includes)?.load().map(|(loaded, unknown)| (loaded, !unknown.is_empty()))
 }
 
 impl Deployment {
@@ -266,7 +270,7 @@ impl Deployment {
                 .ok_or("the group has an invalid name")?;
             sentinel.watch.silent_after = sentinel.watch.silent_after.max(Duration::from_millis(heartbeat));
             // Passwords may come from the environment.
-            all.sentinels.push(Sentinel { is_open: false, node_password: None, ..sentinel });
+            all.sentinels.push(Sentinel { is_open: false, node_login: None, ..sentinel });
         }
         all.gaps.push("Passwords and TLS, which containers can get from their environment.".to_owned());
         all.share_zones();

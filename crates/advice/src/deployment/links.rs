@@ -16,9 +16,23 @@ impl Deployment {
         }
         for index in 1..self.nodes.len() {
             let node = &self.nodes[index];
-            let can_follow = |other: &Node| !std::ptr::eq(node, other) && other.admits_replica(node);
-            let lapse = node.lapse.or((!self.nodes.iter().any(can_follow)).then_some(Lapse::Barred));
-            let reaching = self.sentinels.iter().filter(|sentinel| node.listens_to(&sentinel.member)).count();
+            let first = &self.nodes[0];
+            let follows_first = |node: &Node| first.config.replicaof.is_none() && first.admits_replica(node);
+            let relays = |other: &Node| follows_first(other) && other.admits_replica(node);
+            let lapse = node.lapse.or_else(|| match self.nodes.iter().any(relays) {
+                _ if follows_first(node) => None,
+                true => Some(Lapse::Chained),
+                false => Some(Lapse::Barred),
+            });
+            let announced = address(&node.config.replica_announce_ip)
+                .filter(|ip| Some(*ip) != address(&node.member.host));
+            let names_other = announced.is_some()
+                && self.nodes.iter().any(|other| address(&other.member.host) == announced);
+            let reaching = self
+                .sentinels
+                .iter()
+                .filter(|sentinel| !names_other && node.listens_to(&sentinel.member))
+                .count();
             (self.nodes[index].lapse, self.nodes[index].is_unseen) =
                 (lapse, 2 * reaching < self.sentinels.len());
         }
@@ -41,13 +55,18 @@ impl Deployment {
         let is_monitored = |node: &Node| {
             node.is_at(host, port.parse().unwrap_or(0), config.tls_replication, &sentinel.member)
         };
-        let has_remote_peer = self.sentinels.iter().any(|other| other.member.host != sentinel.member.host);
+        let has_remote_peer = self
+            .sentinels
+            .iter()
+            .any(|other| other.member.host != sentinel.member.host && !is_loopback(&other.member.host));
         if !sentinel.member.is_tanist() && !resolves_names && address(host).is_none() {
             Some("do not start with a host name, because they lack resolve-hostnames yes")
         } else if !self.nodes.iter().any(is_monitored) {
             Some("find no node with the address and the TLS settings of their files")
         } else {
-            (has_remote_peer && !listens_widely(config)).then_some("listen only on their own hosts")
+            // A sentinel without a password is open to other hosts unless it is protected.
+            let is_local = !listens_widely(config) || !sentinel.is_open && lacks_password(config);
+            (has_remote_peer && is_local).then_some("listen only on their own hosts")
         }
     }
 }
@@ -79,18 +98,9 @@ impl Node {
 
     /// Whether the files let a replica connect to this node.
     fn admits_replica(&self, replica: &Node) -> bool {
-        let (own, theirs) = (&self.config, &replica.config);
-        let has_user =
-            || {
-                !own.aclfile.is_empty()
-                    || own.lists.users.iter().any(|user| {
-                        user.args.first().is_some_and(|name| name == theirs.masteruser.as_bytes())
-                    })
-            };
-        let can_log_in = match theirs.masteruser.as_str() {
-            "" | "default" => !self.refuses(&theirs.masterauth),
-            _ => has_user(),
-        };
+        let theirs = &replica.config;
+        let user = if theirs.masteruser.is_empty() { "default" } else { &theirs.masteruser };
+        let can_log_in = !self.refuses(user, &theirs.masterauth) && !self.denies_replication(user);
         let names_it = |primary: &tanist_config::PrimaryAddr| {
             self.is_at(&primary.host, primary.port, theirs.tls_replication, &replica.member)
         };

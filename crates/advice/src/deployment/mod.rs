@@ -2,6 +2,7 @@
 
 mod files;
 mod links;
+mod logins;
 mod observed;
 mod standing;
 
@@ -77,8 +78,10 @@ pub struct Sentinel {
     pub id: String,
     /// Whether other hosts can direct it without a password.
     pub is_open: bool,
-    /// Its password for the user `default` on the nodes, which is empty if it has none. Only its file shows that.
-    pub node_password: Option<String>,
+    /// Its user and password on the nodes, which are empty if it has none. Only its file shows them.
+    pub node_login: Option<(String, String)>,
+    /// The commands of the nodes for which its file has other names.
+    pub renamed: Vec<String>,
     /// The only password that it accepts, if its file shows one.
     pub own_password: Option<String>,
     /// Its password for the user `default` on the other sentinels, if its file shows that.
@@ -169,7 +172,7 @@ impl Sentinel {
 
     /// Whether it is known that a node would refuse its login.
     pub(crate) fn is_refused_by(&self, node: &Node) -> bool {
-        self.node_password.as_deref().is_some_and(|password| node.refuses(password))
+        self.node_login.as_ref().is_some_and(|(user, password)| node.refuses(user, password))
     }
 }
 
@@ -225,6 +228,19 @@ impl Node {
         file.is_some_and(|file| file.config.dbfilename != self.config.dbfilename)
     }
 
+    /// Whether a restart would look for files of other names than those that it writes.
+    pub(crate) fn has_left_files(&self) -> bool {
+        let names: &[&str] =
+            if self.config.appendonly { &["appenddirname", "appendfilename"] } else { &["dbfilename"] };
+        let file = self.host().and_then(|host| host.file.as_ref()).filter(|_| !self.is_config_hidden);
+        let differs = |name: &&str| {
+            file.is_some_and(|file| {
+                file.seen.contains_key(*name) && file.config.get(name) != self.config.get(name)
+            })
+        };
+        self.has_left_snapshot() || names.iter().any(differs)
+    }
+
     /// Returns its host and the place from which it loads its data, if it stores any and that is known.
     pub(crate) fn data_path(&self) -> Option<String> {
         let config = &self.config;
@@ -259,23 +275,6 @@ impl Node {
         };
         let users = self.state.as_ref().and_then(|state| state.users.as_ref());
         users.map_or_else(|| lacks_password(&self.config), |users| users.iter().any(is_open))
-    }
-
-    /// Whether it is known to refuse the user `default` with this password, which is empty for none.
-    pub(crate) fn refuses(&self, password: &str) -> bool {
-        let config = &self.config;
-        let is_default = |line: &&String| line.starts_with("user default ");
-        let of_state = self.state.as_ref().and_then(|state| state.users.as_ref());
-        // With ACL rules, it can have other passwords than `requirepass`.
-        let has_only_one = of_state
-            .map_or(config.lists.users.is_empty() && config.aclfile.is_empty(), |users| {
-                users.iter().find(is_default).is_some_and(|line| line.matches(" #").count() == 1)
-            });
-        match password {
-            _ if self.admits_anybody() || self.setting("tls-auth-clients-user") != "off" => false,
-            "" => of_state.is_some() || config.aclfile.is_empty(),
-            _ => has_only_one && !config.requirepass.is_empty() && config.requirepass != password,
-        }
     }
 
     /// Whether it removes keys at its memory limit.

@@ -54,6 +54,10 @@ pub struct NodeHost {
     pub has_read_only_dir: bool,
     /// Whether its `dbfilename` exists.
     pub has_snapshot: bool,
+    /// Whether it has neither a manifest nor the single append-only file of Redis before 7.
+    pub lacks_append_only_file: bool,
+    /// Whether its configuration file has a directive that Tanist does not have.
+    pub has_unknown_directive: bool,
     /// Whether its `dir` is in memory, as on tmpfs.
     pub has_volatile_dir: bool,
     /// Whether `vm.overcommit_memory` is other than 1.
@@ -98,7 +102,8 @@ impl Fields {
     }
 
     /// Returns the sum of a part, such as `keys`, over all databases.
-    pub(crate) fn total(&self, part: &str) -> u64 {
+    #[must_use]
+    pub fn total(&self, part: &str) -> u64 {
         let is_database =
             |name: &str| name.strip_prefix("db").is_some_and(|rest| rest.parse::<u32>().is_ok());
         let lines = self.0.iter().filter(|(name, _)| is_database(name));

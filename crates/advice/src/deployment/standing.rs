@@ -109,6 +109,11 @@ impl NodeState {
             .any(|field| !self.info.text(field).is_empty())
     }
 
+    /// The same for the directives of its files. Only Tanist shows that.
+    pub(crate) fn has_other_files(&self) -> bool {
+        self.was_reconfigured() && self.info.text("tanist_files_reconfigured") != "0"
+    }
+
     /// Returns the writes of this primary that its slowest replica lacks.
     pub(crate) fn lag(&self) -> Loss {
         let of_replica = |line: &String| {
@@ -118,6 +123,7 @@ impl NodeState {
                 _ if info::part(line, "state") != Some("online") => Loss::None,
                 _ if part("lag") > REPORTED_LAG.as_secs() => Loss::Unlimited,
                 Some(time) if bytes > IDLE_BYTES && time > REPORTED_LAG => Loss::Writes(time),
+                None if bytes > IDLE_BYTES => Loss::Unlimited,
                 _ => Loss::None,
             }
         };

@@ -150,12 +150,12 @@ impl<'a> Scene<'_, 'a> {
         if voters.is_empty() {
             return Err("there are no sentinels".to_owned());
         }
-        self.count_votes(&voters, self.case.needed_votes(), "sentinels")?;
+        let needed = self.case.needed_votes(|sentinel| !self.hits(&sentinel.member));
+        self.count_votes(&voters, needed, "sentinels")?;
         let left = || self.case.sentinels().filter(|sentinel| !self.hits(&sentinel.member));
         let is_able = |sentinel: &&Sentinel| sentinel.obstacle.is_none();
-        if let Some(obstacle) = left()
-            .find_map(|sentinel| sentinel.obstacle)
-            .filter(|_| left().filter(is_able).count() < self.case.needed_votes())
+        if let Some(obstacle) =
+            left().find_map(|sentinel| sentinel.obstacle).filter(|_| left().filter(is_able).count() < needed)
         {
             return Err(format!("the sentinels {obstacle}"));
         }
@@ -165,7 +165,7 @@ impl<'a> Scene<'_, 'a> {
         let is_accepted = |one: &Sentinel| {
             left().filter(|other| std::ptr::eq(one, *other) || !one.is_stranger_to(other)).count()
         };
-        if left().all(|sentinel| is_accepted(sentinel) < self.case.needed_votes()) {
+        if left().all(|sentinel| is_accepted(sentinel) < needed) {
             return Err("the sentinels cannot reach each other, or log in".to_owned());
         }
         if self.has_quorum_commit() && !left().any(|sentinel| sentinel.member.is_tanist()) {

@@ -69,12 +69,18 @@ fn is_in_memory(dir: &str) -> bool {
 /// Returns why the next start of a running node may not load what it writes now.
 fn doubt_about_start(node: &Node) -> Option<&'static str> {
     let (state, config) = (node.state.as_ref()?, &node.config);
-    let (host, was_changed) = (node.host(), state.was_reconfigured());
+    let (host, was_changed) = (node.host(), state.has_other_files());
     let file = host.and_then(|host| host.file.as_ref());
     let may_move = was_changed && config.enable_protected_configs != ProtectedAction::No;
     let unsaved = state.info.number("rdb_changes_since_last_save");
-    if host.is_some_and(|host| host.has_left_dir) || node.has_left_snapshot() {
-        Some("its configuration file names another dir or dbfilename")
+    if host.is_some_and(|host| host.has_left_dir) || node.has_left_files() {
+        Some("its configuration file names other files or another dir")
+    } else if !config.appendonly && file.is_some_and(|file| file.config.appendonly) {
+        Some("its configuration file has appendonly yes, so a start ignores its snapshot")
+    } else if node.member.is_tanist() && host.is_some_and(|host| host.has_unknown_directive) {
+        Some("its configuration file has an unknown directive, so it would not start")
+    } else if config.appendonly && host.is_some_and(|host| host.lacks_append_only_file) {
+        Some("its append-only file does not exist")
     } else if may_move && file.is_some_and(|file| !file.config.dir.starts_with('/')) {
         Some("CONFIG SET may have changed its dir, which is not absolute in its configuration file")
     } else if was_changed && state.info.text("config_file").is_empty() {

@@ -40,7 +40,8 @@ impl<'a> Scene<'_, 'a> {
             self.power_failure()
         } else if !self.hits(&self.primary.member) {
             let downtime = self.obstacle().map_or_else(|| self.pause(), |why| self.until_return(why));
-            Effect { downtime, ..Effect::harmless("the primary continues") }
+            let harmless = Effect::harmless("the primary continues");
+            Effect { downtime, loss: self.rival_election().unwrap_or(harmless.loss) }
         } else {
             let Effect { loss, downtime } = self
                 .failover()
@@ -77,6 +78,23 @@ impl<'a> Scene<'_, 'a> {
                 .sentinels
                 .iter()
                 .all(|sentinel| sentinel.member.is_up() && !sentinel.member.is_tanist())
+    }
+
+    /// Returns the loss if the sentinels that are cut off promote a replica beside them, while the primary continues.
+    fn rival_election(&self) -> Option<(Loss, String)> {
+        let votes = self.case.sentinels().filter(|sentinel| self.hits(&sentinel.member)).count();
+        let is_cut = matches!(self.fault, Fault::HostCutOff | Fault::ZoneCutOff);
+        let may_elect = is_cut && votes >= self.case.needed_votes(|_| true) && !self.has_quorum_commit();
+        let rival = self.nodes.iter().find(|node| self.hits(&node.member)).filter(|_| may_elect)?;
+        let limit = Duration::from_secs(self.primary.config.min_replicas_max_lag.into()) + 2 * LAG;
+        let loss = if self.obstacle().is_some() { Loss::Writes(limit) } else { Loss::Unlimited };
+        Some((
+            loss,
+            format!(
+                "the sentinels there promote {}, which lacks the later writes of the primary",
+                rival.member.name
+            ),
+        ))
     }
 
     /// Returns the loss if a replica with old data is promoted. The priority counts before the data.

@@ -82,7 +82,7 @@ pub(super) const RULES: &[Rule] = &[
         shared_files,
         [
             "Nodes with the same directory and file names overwrite each other's data, and load that of another node.",
-            "Give each node a `dir` of its own. Send a running one `CONFIG SET dir`, `SAVE` and `CONFIG REWRITE` before it restarts.",
+            "Give each node a `dir` of its own. Send a running one `CONFIG SET dir` and `CONFIG REWRITE`. Before it restarts, let `SAVE` end, or with an append-only file `BGREWRITEAOF`.",
             "operate/persistence.md#snapshots",
         ],
     ),
@@ -160,6 +160,9 @@ fn isolated_primary(case: &Case<'_>, found: &mut Found) {
     {
         // Redis and Valkey can neither count for quorum commit nor fail it over.
         let fix = match case.deployment.members().all(|member| member.is_tanist()) {
+            true if case.deployment.sentinels.is_empty() => Fix::text(
+                "Add three sentinels first, without which a group with quorum commit does not recover from a crash. Then turn that on.",
+            ),
             true if case.deployment.is_running => Fix::text(
                 "Send the primary `CONFIG SET quorum-commit yes`, and then every node `CONFIG REWRITE`.",
             ),
@@ -228,7 +231,13 @@ fn shared_files(case: &Case<'_>, found: &mut Found) {
             host_name(&node.member.host),
             node.config.dir
         );
-        found.at(&node.member, Critical, evidence, Fix::Remedy);
+        if node.state.is_some() && node.host().is_none() {
+            let fix =
+                "Run this command on that host. In containers, the same path can be different directories.";
+            found.at(&node.member, Warning, evidence, Fix::text(fix));
+        } else {
+            found.at(&node.member, Critical, evidence, Fix::Remedy);
+        }
     }
 }
 

@@ -68,6 +68,7 @@ pub(super) const RULES: &[Rule] = &[
 ];
 
 fn node_down(case: &Case<'_>, found: &mut Found) {
+    const OF_PRIMARY: &str = "Do not just start it: its replicas would copy whatever it has loaded, even nothing. Promote the replica with the most data first, and start this node as its replica. With quorum commit, leave that to the sentinels.";
     for node in case
         .deployment
         .nodes
@@ -83,7 +84,11 @@ fn node_down(case: &Case<'_>, found: &mut Found) {
                 &node.member,
                 if node.is_primary { Critical } else { Warning.only_if(!is_intended) },
                 evidence,
-                Fix::Remedy,
+                if node.is_primary && case.deployment.nodes.len() > 1 {
+                    Fix::text(OF_PRIMARY)
+                } else {
+                    Fix::Remedy
+                },
             );
         }
     }
@@ -130,7 +135,8 @@ fn cannot_rejoin(case: &Case<'_>, found: &mut Found) {
                 && other.config.masteruser == *user
                 && other.config.masterauth != *own
         };
-        let objects = |other: &Node| if user.is_empty() { other.refuses(own) } else { shows_other(other) };
+        let objects =
+            |other: &Node| if user.is_empty() { other.refuses(user, own) } else { shows_other(other) };
         let mut others = case.shards.iter().filter(|shard| shard[0].shard == node.shard).flatten();
         if others.any(|other| !std::ptr::eq(*other, node) && other.member.is_up() && objects(other)) {
             let evidence =
@@ -237,6 +243,9 @@ fn command_missing(case: &Case<'_>, found: &mut Found) {
             false => &[],
         };
         let renamed = node.config.lists.renames.iter().map(|rename| rename.old.to_ascii_lowercase());
+        let is_known =
+            |name: &String| has_sentinels && case.sentinels().all(|sentinel| sentinel.renamed.contains(name));
+        let renamed = renamed.filter(|name| !is_known(name));
         let missing =
             renamed.chain(node.state.iter().flat_map(|state| state.unavailable_commands.iter().cloned()));
         let needed: Vec<String> = missing
@@ -263,12 +272,18 @@ fn min_replicas_outage(case: &Case<'_>, found: &mut Found) {
                 counted(replicas, "replica")
             );
             let severity = if node.min_replicas() > replicas { Critical } else { Warning };
+            let (host, zone) = (&node.member.host, &node.member.zone);
+            let is_beside =
+                |other: &&&Node| other.member.host == *host || !zone.is_empty() && other.member.zone == *zone;
             let fix = match replicas {
                 0 => Fix::text(
                     "Bring its replicas back, and keep the setting until then: it may be cut off, with another primary elsewhere. Lower it only on a node that is meant to be alone.",
                 ),
                 1 => Fix::text(
                     "Add a replica. Without the setting, a primary that is cut off would lose writes without limit.",
+                ),
+                _ if case.spans_hosts() && shard.iter().filter(is_beside).count() >= replicas => Fix::text(
+                    "Add a replica elsewhere. With a lower value, the replicas beside a primary that is cut off would let it lose writes without limit.",
                 ),
                 _ => Fix::set("min-replicas-to-write", replicas - 1),
             };

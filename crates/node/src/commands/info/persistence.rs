@@ -68,6 +68,7 @@ pub(super) fn persistence(from: &Source<'_>, f: &mut Fields) {
     if file.stage == Stage::Off && file.place.has_files(&file.manifest) {
         f.flag("tanist_aof_unused", true);
     }
+    f.flag("tanist_files_reconfigured", node.files_at_start != crate::node::FileSettings::of(&node.config));
     if matches!(file.stage, Stage::Planned | Stage::First) {
         f.flag("tanist_aof_incomplete", true);
     }

@@ -1,0 +1,73 @@
+//! Which logins a node is known to refuse, by its users or its file.
+
+use tanist_acl::Password;
+
+use super::Node;
+
+impl Node {
+    /// Returns the rules of a user, which are none if it does not exist; `None` if they are not known.
+    fn rules_of(&self, user: &str) -> Option<Vec<String>> {
+        let config = &self.config;
+        let of_file = || {
+            let lines =
+                config.lists.users.iter().map(|line| {
+                    line.args.iter().map(|arg| String::from_utf8_lossy(arg).into_owned()).collect()
+                });
+            (config.aclfile.is_empty() && self.state.is_none()).then(|| lines.collect())
+        };
+        let listed = self.state.as_ref().and_then(|state| state.users.as_ref());
+        let listed = listed.map(|lines| {
+            lines.iter().map(|line| line.split(' ').skip(1).map(str::to_owned).collect()).collect()
+        });
+        let users: Vec<Vec<String>> = listed.or_else(of_file)?;
+        let found = users.into_iter().rfind(|words| words.first().is_some_and(|name| name == user));
+        Some(found.map(|words| words[1..].to_vec()).unwrap_or_default())
+    }
+
+    /// Whether it is known to refuse a login. The user is empty for `default`, and the password for none.
+    pub(crate) fn refuses(&self, user: &str, password: &str) -> bool {
+        let is_default = ["", "default"].contains(&user);
+        if is_default && self.admits_anybody() || self.setting("tls-auth-clients-user") != "off" {
+            return false;
+        }
+        let required = &self.config.requirepass;
+        let rules = match self.rules_of(if is_default { "default" } else { user }) {
+            Some(rules) if !rules.is_empty() || !is_default => rules,
+            _ => {
+                return is_default
+                    && self.config.aclfile.is_empty()
+                    && !required.is_empty()
+                    && required != password;
+            }
+        };
+        let hash = Password::of(&tanist_text::lossless::bytes(password)).hex();
+        let is_on = rules
+            .iter()
+            .rfind(|rule| ["on", "off"].contains(&rule.as_str()))
+            .is_some_and(|rule| rule == "on");
+        let admits = |rule: &String| {
+            rule == "nopass"
+                || rule.strip_prefix('>') == Some(password)
+                || rule.strip_prefix('#') == Some(&hash)
+        };
+        // Servers differ in whether `requirepass` counts beside a `user default` line.
+        !(is_on && rules.iter().any(admits)
+            || is_default && self.state.is_none() && !required.is_empty() && required == password)
+    }
+
+    /// Whether a user is known to lack the command `PSYNC`.
+    pub(crate) fn denies_replication(&self, user: &str) -> bool {
+        let allows = |rule: &String| match rule.to_ascii_lowercase().as_str() {
+            "allcommands" => Some(true),
+            "nocommands" => Some(false),
+            rule => {
+                let (sign, name) = rule.split_at_checked(1).filter(|(sign, _)| ["+", "-"].contains(sign))?;
+                ["psync", "sync", "@all", "@admin", "@slow", "@dangerous"]
+                    .contains(&name)
+                    .then_some(sign == "+")
+            }
+        };
+        let rules = self.rules_of(user).filter(|rules| !rules.is_empty());
+        rules.is_some_and(|rules| rules.iter().rev().find_map(allows) != Some(true))
+    }
+}
