@@ -29,7 +29,7 @@ class Lab:
         self.tanist, self.redis, self.older = [options.program, "server"], [options.redis], [options.older]
 
     def start(self, command, *lines, **options):
-        member = Member(self.machine, command, 'save ""', "repl-diskless-sync-delay 0", *lines, **options)
+        member = Member(self.machine, command, 'save ""', "repl-diskless-sync-delay 0", "stream-node-max-entries 3", *lines, **options)
         member.await_start()
         return member
 
@@ -135,6 +135,29 @@ def files_and_payloads_are_read(lab):
         for name, copy in copies.items():
             assert_equal(f"{name} of {own[0]}", contents(copy.connect()), expected)
             assert_knows_repetitions(name, copy)
+
+
+def earlier_server_keeps_released_entries(lab):
+    primary = lab.start(lab.tanist, "appendonly yes", "aof-use-rdb-preamble no", 'rename-command EVAL ""')
+    earlier, own = lab.replica(lab.older, primary), lab.start(lab.tanist, 'rename-command EVAL ""', f"replicaof 127.0.0.1 {primary.port}")
+    catch_up(own, primary)
+    for line in [
+        "XADD s IDMP p 1 * f v",
+        "XADD s 9000000000000-1 f v",
+        "XGROUP CREATE s g 0",
+        "XREADGROUP GROUP g worker STREAMS s >",
+        "XNACK s g SILENT IDS 1 9000000000000-1",
+        "XGROUP DELCONSUMER s g worker",
+        "BGREWRITEAOF",
+    ]:
+        primary.call(*line.split())
+    wait("the rewrite", lambda: info(primary, "persistence")["aof_rewrite_in_progress"] == "0", TIMEOUT)
+    directory = shutil.copytree(primary.directory, lab.machine.directory / "copy")
+    for replica in (earlier, own):
+        catch_up(replica, primary)
+    for member in (earlier, own, lab.start(lab.older, f"dir {directory}", "appendonly yes")):
+        assert member.connect().call("XPENDING", "s", "g")[1] == b"9000000000000-1", member.log()
+    assert info(primary, "stats")["sync_full"] == "2"
 
 
 def unsupported_data_is_named_and_counted(lab):
@@ -272,6 +295,7 @@ CASES = [
     same_replies_and_events,
     replicas_have_the_same_data,
     files_and_payloads_are_read,
+    earlier_server_keeps_released_entries,
     unsupported_data_is_named_and_counted,
     stock_configuration_starts,
     group_is_replaced_and_restored_under_load,

@@ -33,7 +33,9 @@ pub enum Dialect {
     Common,
     /// That of Valkey 9, with expiring fields.
     Valkey,
-    /// That of Redis, with expiring fields and all of each stream.
+    /// That of Redis 8.0, with expiring fields.
+    EarlyRedis,
+    /// That of Redis 8.8, with expiring fields and all of each stream.
     Redis,
 }
 
@@ -67,6 +69,8 @@ pub struct ReplicaInfo {
     pub reads_witnesses: bool,
     /// It is Redis 8 or later, or a Tanist node that reads the snapshots of Redis 8.8.
     pub reads_redis_8: bool,
+    /// It has not loaded its last snapshot, which needed Redis 8.6 or later.
+    pub is_early_redis: bool,
     /// Its version as major, minor, patch.
     pub version: Option<[u32; 3]>,
     /// It needs only a snapshot, no log.
@@ -214,12 +218,12 @@ impl ReplicaInfo {
     pub fn dialect(&self, needs: SnapshotNeeds) -> Dialect {
         let is_backup = self.rdb_only && self.filter == SnapshotFilter::All;
         let reads_valkey = self.tanist || is_backup || self.version.is_some_and(|v| v >= [9, 0, 0]);
-        if needs.stream_extras && (self.reads_redis_8 || is_backup) {
+        if needs.stream_extras && (self.reads_redis_8 && !self.is_early_redis || is_backup) {
             Dialect::Redis
         } else if needs.expiring_fields && reads_valkey {
             Dialect::Valkey
         } else if needs.expiring_fields && self.reads_redis_8 {
-            Dialect::Redis
+            Dialect::EarlyRedis
         } else {
             Dialect::Common
         }

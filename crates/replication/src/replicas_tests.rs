@@ -271,11 +271,11 @@ fn replicas_with_field_expiry_get_their_own_snapshot() {
 
 #[test]
 fn each_replica_gets_the_dialect_that_has_most_of_the_data() {
-    use Dialect::{Common, Redis, Valkey};
+    use Dialect::{Common, EarlyRedis, Redis, Valkey};
     let all = [SnapshotNeeds::default(), EXPIRING, SnapshotNeeds { stream_extras: true, ..EXPIRING }];
     for (options, expected) in [
         ("capa eof", [Common, Common, Common]),
-        ("capa rdb-channel-repl", [Common, Redis, Redis]),
+        ("capa rdb-channel-repl", [Common, EarlyRedis, Redis]),
         ("version 9.1.0", [Common, Valkey, Valkey]),
         ("capa tanist", [Common, Valkey, Valkey]),
         ("capa tanist capa rdb14", [Common, Valkey, Redis]),

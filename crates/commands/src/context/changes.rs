@@ -31,6 +31,14 @@ impl Ctx<'_> {
         self.changes.count += (count as u64).saturating_sub(1);
     }
 
+    /// Reports `count` changes of a stream's consumer groups. They concern no client that watches or caches the key.
+    pub(crate) fn changed_groups(&mut self, key: &[u8], count: u64) {
+        self.changes.count += count;
+        if count > 0 {
+            self.usage.touch_changed(self.data, self.db_index(), key);
+        }
+    }
+
     /// Reports a change of `key` in database `db`.
     #[inline]
     pub(crate) fn changed_in(&mut self, db: DbIndex, key: &[u8]) {

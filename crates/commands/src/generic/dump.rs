@@ -124,8 +124,8 @@ fn restore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let until = deadline(ctx, args.at(2), options.absolute)?;
     let (value, is_portable) = if ctx.env.skips_checksums() {
         read_payload(&without_checksum(payload), ctx)?
-    } else if payload.ends_with(NO_CHECKSUM) {
-        // Snapshots may omit the checksum, payloads may not.
+    } else if payload.ends_with(NO_CHECKSUM) && !ctx.caller.is_primary {
+        // Only snapshots may omit the checksum, and the values that Redis logs when it imports a slot.
         return Err(BAD_PAYLOAD);
     } else {
         read_payload(payload, ctx)?
@@ -263,7 +263,9 @@ fn log_for_older_replicas(ctx: &mut Ctx<'_>, args: Args<'_, '_>, hash: KeyHash, 
     let Some(value) = ctx.db().find(key, hash).map(|entry| entry.value()) else { return };
     let (mut common, mut whole, mut expiring) =
         (Vec::new(), Vec::new(), BTreeMap::<UnixMs, Vec<Vec<u8>>>::new());
-    values::dump_for(value, RdbVersion::V11, compress, &mut common);
+    // Only streams lose something in the version of Redis 7.0.
+    let version = if matches!(value, ValueRef::Stream(_)) { RdbVersion::V11 } else { RdbVersion::V10 };
+    values::dump_for(value, version, compress, &mut common);
     match value {
         ValueRef::Stream(stream) if stream.extras() != StreamExtras::None => {
             values::dump(value, compress, &mut whole)

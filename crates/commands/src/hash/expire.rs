@@ -183,8 +183,7 @@ pub(super) fn report_persisted(ctx: &mut Ctx<'_>, key: &[u8], changed: &[&[u8]])
 
 /// Logs the new expiry of fields.
 pub(super) fn log_expiry(ctx: &mut Ctx<'_>, key: &[u8], at: UnixMs, fields: &[&[u8]]) {
-    let mut digits = itoa::Buffer::new();
-    log_counted(ctx, &[b"HPEXPIREAT", key, digits.format(at.0).as_bytes()], fields.len(), fields);
+    super::log_timed(ctx, &[b"HPEXPIREAT", key], at, 1, fields);
 }
 
 /// `HTTL key FIELDS numfields field [field ...]`

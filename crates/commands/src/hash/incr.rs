@@ -1,6 +1,6 @@
 //! `HINCRBY` and `HINCRBYFLOAT`.
 
-use super::{FIELD, log_counted, report_expired};
+use super::{FIELD, log_timed, report_expired};
 use crate::prelude::*;
 use tanist_keyspace::collections::{FieldExpiry, Hash, Pair, Previous};
 use tanist_text::long_double::LongDouble;
@@ -49,10 +49,7 @@ fn log_set(ctx: &mut Ctx<'_>, args: Args<'_, '_>, value: &str, expiry: Option<Un
     let (key, field, value) = (args.at(1), args.at(2), value.as_bytes());
     match expiry {
         None => ctx.effect(&[b"HSET", key, field, value]),
-        Some(at) => {
-            let mut digits = itoa::Buffer::new();
-            log_counted(ctx, &[b"HSETEX", key, b"PXAT", digits.format(at.0).as_bytes()], 1, &[field, value]);
-        }
+        Some(at) => log_timed(ctx, &[b"HSETEX", key, b"PXAT"], at, 2, &[field, value]),
     }
 }
 

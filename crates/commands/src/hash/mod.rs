@@ -12,7 +12,10 @@ mod read;
 mod set_get_ex;
 mod write;
 
+use crate::optional::MAX_ELEMENTS;
 use crate::prelude::*;
+use crate::values::hash::MAX_REDIS_EXPIRY;
+use tanist_types::UnixMs;
 
 pub(crate) const FILES: &[&[TableEntry]] =
     &[expire::COMMANDS, incr::COMMANDS, read::COMMANDS, set_get_ex::COMMANDS, write::COMMANDS];
@@ -44,4 +47,17 @@ fn log_counted(ctx: &mut Ctx<'_>, head: &[&[u8]], count: usize, fields: &[&[u8]]
     words.extend_from_slice(&[b"FIELDS", digits.format(count).as_bytes()]);
     words.extend_from_slice(fields);
     ctx.effect(&words);
+}
+
+/// Logs a command whose `head` is followed by an expiry time, and by fields with `width` words each. Redis refuses the whole
+/// command if the time is too late, so such a time is set afterwards.
+fn log_timed(ctx: &mut Ctx<'_>, head: &[&[u8]], at: UnixMs, width: usize, fields: &[&[u8]]) {
+    let mut digits = itoa::Buffer::new();
+    let common = digits.format(at.0.min(MAX_REDIS_EXPIRY)).as_bytes();
+    log_counted(ctx, &[head, &[common]].concat(), fields.len() / width, fields);
+    for some in fields.chunks(width * MAX_ELEMENTS).filter(|_| at.0 > MAX_REDIS_EXPIRY) {
+        let (at, count) = (at.0.to_string(), (some.len() / width).to_string());
+        let head = [b"HPEXPIREAT", head[1], at.as_bytes(), b"FIELDS", count.as_bytes()];
+        ctx.optional_effect(&Vec::from_iter(head.into_iter().chain(some.iter().copied().step_by(width))));
+    }
 }

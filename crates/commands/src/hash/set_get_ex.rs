@@ -92,12 +92,9 @@ fn set(ctx: &mut Ctx<'_>, args: Args<'_, '_>, options: &Options<'_>, until: Opti
     if until.is_some() {
         ctx.hash_event("hexpire", key, pairs.iter().copied().step_by(2));
     }
-    let mut digits = itoa::Buffer::new();
     match expiry {
         FieldExpiry::Clear => log_fields(ctx, &[b"HSET", key], &pairs),
-        FieldExpiry::At(at) => {
-            log_counted(ctx, &[b"HSETEX", key, b"PXAT", digits.format(at.0).as_bytes()], count, &pairs);
-        }
+        FieldExpiry::At(at) => super::log_timed(ctx, &[b"HSETEX", key, b"PXAT"], at, 2, &pairs),
         FieldExpiry::Keep => {
             // On a replica the expired fields still exist, and `KEEPTTL` would keep their expiry.
             if !expired.is_empty() {

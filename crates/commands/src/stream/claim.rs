@@ -170,9 +170,12 @@ fn report(ctx: &mut Ctx<'_>, args: Args<'_, '_>, changes: &Claimed) {
     if changes.last_changed && changes.claims.is_empty() {
         log_group(ctx, key, group, (changes.last, changes.read));
     }
-    ctx.changes.count += (changes.claims.len() + changes.dropped.len()) as u64
-        + u64::from(changes.new_consumer)
-        + u64::from(changes.last_changed);
+    ctx.changed_groups(
+        key,
+        (changes.claims.len() + changes.dropped.len()) as u64
+            + u64::from(changes.new_consumer)
+            + u64::from(changes.last_changed),
+    );
     ctx.no_effect();
 }
 

@@ -144,7 +144,7 @@ fn xgroup_create(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if edited.created {
         ctx.changed(key);
     } else {
-        ctx.changes.count += 1;
+        ctx.changed_groups(args.at(2), 1);
     }
     ctx.event(b't', "xgroup-create", key);
     ctx.reply().ok();
@@ -164,7 +164,7 @@ fn xgroup_setid(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         group.entries_read = options.read;
         Ok(())
     })?;
-    ctx.changes.count += 1;
+    ctx.changed_groups(args.at(2), 1);
     ctx.event(b't', "xgroup-setid", args.at(2));
     ctx.reply().ok();
     Ok(())
@@ -174,7 +174,7 @@ fn xgroup_setid(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 fn xgroup_destroy(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let removed = with_stream(ctx, args, |stream, name| Ok(stream.groups_mut().remove(name).is_some()))?;
     if removed {
-        ctx.changes.count += 1;
+        ctx.changed_groups(args.at(2), 1);
         ctx.event(b't', "xgroup-destroy", args.at(2));
         // Wake the clients that are blocked on this group, so that they get an error.
         let db = ctx.db_index();
@@ -196,7 +196,7 @@ fn xgroup_createconsumer(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         Ok(new)
     })?;
     if new {
-        ctx.changes.count += 1;
+        ctx.changed_groups(args.at(2), 1);
         ctx.event(b't', "xgroup-createconsumer", args.at(2));
     }
     ctx.reply().int(i64::from(new));
@@ -210,7 +210,7 @@ fn xgroup_delconsumer(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         Ok(group.remove_consumer(args.at(4)))
     })?;
     if removed.is_some() {
-        ctx.changes.count += 1;
+        ctx.changed_groups(args.at(2), 1);
         ctx.event(b't', "xgroup-delconsumer", args.at(2));
     }
     ctx.reply().int(removed.unwrap_or(0) as i64);
@@ -240,7 +240,7 @@ fn xack(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.count_hit();
     let Some(edited) = edited? else { return Ok(()) };
     let acknowledged = edited.result?;
-    ctx.changes.count += acknowledged;
+    ctx.changed_groups(args.at(1), acknowledged);
     ctx.reply().int(acknowledged as i64);
     Ok(())
 }

@@ -252,5 +252,5 @@ fn report(ctx: &mut Ctx<'_>, (key, group, consumer): (&[u8], &[u8], &[u8]), deli
     if delivered.last_changed {
         log_group(ctx, key, group, (delivered.last, delivered.read));
     }
-    ctx.changes.count += u64::from(delivered.served) + u64::from(delivered.new_consumer);
+    ctx.changed_groups(key, u64::from(delivered.served) + u64::from(delivered.new_consumer));
 }

@@ -1,6 +1,5 @@
 //! `XNACK`: a consumer releases pending entries, so that another one can claim them at once.
 
-use super::effects::{Claim, log_claims};
 use super::id::parse_strict;
 use super::{GROUP, IDS, IdText, group_missing_at};
 use crate::optional::MAX_ELEMENTS;
@@ -87,8 +86,7 @@ impl Request {
 /// `XNACK key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count] [FORCE]`
 fn xnack(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (key, name, hash) = (args.at(1), args.at(2), ctx.hash(args, 1));
-    // A replica without `XNACK` leaves the entries with their consumers, but idle since 1970.
-    let (mut released, mut fallbacks) = (Vec::new(), Vec::new());
+    let mut released = Vec::new();
     let edited = ctx.edit::<Stream, _>(key, hash, Missing::Leave, |stream, _| {
         let (stream, group) = stream.view_and_group(name).ok_or_else(|| group_missing_at(key, name, ""))?;
         let request = Request::parse(args)?;
@@ -102,34 +100,24 @@ fn xnack(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
                 Count::Keep => before,
                 Count::Set(count) => count,
             };
-            let owner =
-                old.and_then(|old| old.owner()).filter(|_| exists).map(|owner| group.at(owner).name.clone());
-            fallbacks.extend(owner.map(|owner| Claim {
-                id,
-                owner: Some(owner),
-                at: 0,
-                count,
-                last: group.last,
-            }));
             group.release(id, count);
             released.push((IdText::new(id), count));
         }
         Ok::<_, Error>(())
     })?;
     edited.ok_or_else(|| group_missing_at(key, name, ""))?.result?;
-    log_claims(ctx, (key, name, b""), &fallbacks);
     for some in released.chunk_by(|(_, a), (_, b)| a == b).flat_map(|same| same.chunks(MAX_ELEMENTS)) {
         let (count, number) = (some[0].1.to_string(), some.len().to_string());
         let head = [b"XNACK", key, name, b"FAIL", b"IDS", number.as_bytes()];
         let ids = some.iter().map(|(id, _)| id.as_bytes());
-        ctx.optional_effect(&Vec::from_iter(head.into_iter().chain(ids).chain([
+        ctx.release_effect(&Vec::from_iter(head.into_iter().chain(ids).chain([
             b"RETRYCOUNT",
             count.as_bytes(),
             b"FORCE",
         ])));
     }
     if !released.is_empty() {
-        ctx.changes.count += released.len() as u64;
+        ctx.changed_groups(key, released.len() as u64);
         ctx.data.note_stream_extras(StreamExtras::Releases);
         ctx.env.wake_blocked(ctx.caller.db, key);
     }

@@ -5,10 +5,12 @@
 //! command can set when a consumer was last active, or add a pending entry that was deleted from the stream.
 
 use super::stream;
+use crate::optional::optional;
 use tanist_keyspace::collections::{
-    Collection, ListNode, Pair, Stream, StreamEntry, Value, stream_node_entries,
+    Collection, ListNode, Pair, Stream, StreamEntry, StreamExtras, Value, stream_node_entries,
 };
 use tanist_keyspace::{CollectionInfo, Entry, Piece, SnapshotPart, StrRef, ValueRef};
+use tanist_rdb::RdbVersion;
 use tanist_resp::{double, encode_argument, encode_command, encode_command_header};
 use tanist_types::{DbIndex, UnixMs};
 
@@ -196,8 +198,13 @@ impl CommandEncoder {
             return;
         }
         let mut payload = Vec::new();
-        stream::dump_without_entries(stream, &mut payload);
+        stream::dump_without_entries(stream, RdbVersion::V11, &mut payload);
         encode_command(out, &[b"RESTORE", &self.key, b"0", &payload]);
+        if stream.extras() != StreamExtras::None {
+            payload.clear();
+            stream::dump_without_entries(stream, RdbVersion::V14, &mut payload);
+            encode_command(out, &optional(&[b"RESTORE", &self.key, b"0", &payload, b"REPLACE"]));
+        }
     }
 
     fn put_stream_entry(&self, entry: &StreamEntry<'_>, out: &mut Vec<u8>) {

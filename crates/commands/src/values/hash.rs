@@ -11,7 +11,7 @@ use tanist_rdb::{Encoder, Part, RdbVersion, Str, TypeCode, Ziplist, Zipmap};
 use tanist_types::UnixMs;
 
 /// The latest expiry of a field that Redis accepts, in the year 4199.
-const MAX_REDIS_EXPIRY: i64 = (1 << 46) - 1;
+pub(crate) const MAX_REDIS_EXPIRY: i64 = (1 << 46) - 1;
 
 pub(super) fn kind(hash: &Hash, version: RdbVersion) -> TypeCode {
     match hash.form() {

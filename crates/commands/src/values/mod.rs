@@ -3,7 +3,7 @@
 
 pub mod commands;
 pub mod digest;
-mod hash;
+pub(crate) mod hash;
 mod list;
 pub mod pieces;
 mod set;

@@ -35,8 +35,8 @@ pub(super) fn encode(stream: &Stream, kind: TypeCode, to: &mut Encoder<'_>) {
 
 /// Appends the `DUMP` payload of an empty stream with the groups and producers of `stream`. If `stream` is empty too, the payload has
 /// its ids and counters; otherwise entries with any id can be added.
-pub(super) fn dump_without_entries(stream: &Stream, out: &mut Vec<u8>) {
-    let kind = kind(stream, RdbVersion::V14);
+pub(super) fn dump_without_entries(stream: &Stream, version: RdbVersion, out: &mut Vec<u8>) {
+    let kind = kind(stream, version);
     let meta = if stream.is_empty() { stream.meta() } else { StreamMeta::default() };
     tanist_rdb::dump(kind, false, out, |to| {
         to.number(0);

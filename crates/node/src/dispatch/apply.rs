@@ -187,7 +187,7 @@ impl Node {
 
     /// Returns how a command of a transaction will fail, if that can be determined without running it.
     fn certain_failure(&self, kind: Kind, args: Args<'_, '_>, prepared: Prepared) -> Option<Failure> {
-        if kind != Kind::Other {
+        if kind != Kind::Other || optional_effect(&self.table, args).is_some() {
             return None;
         }
         let exists = |db: i64| (0..i64::from(self.data.databases())).contains(&db);

@@ -255,6 +255,7 @@ impl Downstream {
         };
         let version = match replicas.snapshot_dialect(needs) {
             Dialect::Redis => crate::values::redis_version(extras),
+            Dialect::EarlyRedis => RdbVersion::V12,
             Dialect::Valkey => RdbVersion::VALKEY80,
             Dialect::Common if replicas.snapshot_reads_11() => RdbVersion::V11,
             Dialect::Common => RdbVersion::V10,

@@ -292,7 +292,7 @@ fn info_returns_requested_sections_in_order() {
     assert_eq!(w.run(c, "INFO nothing"), "");
     assert_eq!(
         w.run(c, "INFO keyspace"),
-        "# Keyspace\r\ndb0:keys=1,expires=0,avg_ttl=0,keys_with_volatile_items=0\r\n"
+        "# Keyspace\r\ndb0:keys=1,expires=0,avg_ttl=0,keys_with_volatile_items=0,subexpiry=0\r\n"
     );
     assert!(
         w.run(c, "INFO replication").starts_with("# Replication\r\nrole:master\r\nconnected_slaves:0\r\n")

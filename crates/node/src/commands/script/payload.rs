@@ -48,6 +48,11 @@ fn restore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.node.log_library_output(ctx.outs);
     restored.map_err(Error::new)?;
     ctx.node.log.dirty += 1;
+    // A replica may not read the version of that payload.
+    let (mut payload, mut words) = (Vec::new(), Vec::from_iter(args.iter()));
+    tanist_rdb::dump_functions(&Vec::from_iter(codes.iter().map(Vec::as_slice)), false, &mut payload);
+    words[2] = &payload;
+    ctx.effect(&words);
     ctx.reply().ok();
     Ok(())
 }
