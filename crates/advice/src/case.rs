@@ -40,7 +40,7 @@ impl<'a> Case<'a> {
                 && counts.values().max() <= counts.values().min().map(|min| min + 1).as_ref()
         };
         let is_even = [is_even(|node| &node.member.host), is_even(|node| &node.member.zone)];
-        let data_paths = tally(nodes.iter().filter_map(|node| node.data_path()));
+        let data_paths = tally(nodes.iter().flat_map(|node| [node.data_path(), node.spare_path()]).flatten());
         Case { deployment, needs, capacity, shards, predictions: OnceCell::new(), is_even, data_paths }
     }
 

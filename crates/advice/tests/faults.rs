@@ -50,6 +50,7 @@ fn worst_case_follows_from_the_settings_and_the_placement() {
         ("abc; +min-replicas-to-write 2", Fault::Host, "1 s of writes, until repaired"),
         ("abc; sentinel-directive down-after-milliseconds 5000", Fault::Host, "1 s of writes, 6.25 s"),
         ("abc; +appendonly yes; +appendfsync always", Fault::Power, "1 s of writes, 7.01 s"),
+        ("abc; +masteruser absent", Fault::Host, "all data, until repaired"),
         ("abc; +save \"\"", Fault::Power, "all data, 7.01 s"),
         ("abc; quorum-commit yes", Fault::HostCutOff, "nothing, 550 ms"),
         ("abc; quorum-commit yes; +quorum-commit-lease 400", Fault::Process, "nothing, 650 ms"),
@@ -214,14 +215,14 @@ fn running_node_is_judged_by_what_its_next_start_would_load() {
     let elsewhere = [("cmdstat_config|set", "calls=1"), ("tanist_files_reconfigured", "0")];
     assert_eq!(loss(always, &elsewhere, saved.clone()), "nothing");
     let with_file = |text: &str| {
-        let (file, has_unknown_directive) =
-            read_node_file("f", text.as_bytes(), &mut |_| Ok(Vec::new())).unwrap();
-        NodeHost { file: Some(file), has_unknown_directive, ..saved.clone() }
+        let (file, has_invalid_line) = read_node_file("f", text.as_bytes(), &mut |_| Ok(Vec::new())).unwrap();
+        NodeHost { file: Some(file), has_invalid_line, ..saved.clone() }
     };
     for (lines, host) in [
         (always, NodeHost { lacks_append_only_file: true, ..saved.clone() }),
         (always, with_file("appenddirname other")),
         (always, with_file("maxmemroy 1gb")),
+        (always, with_file("maxmemory 5mb\nmaxmemory-policy allkeys-lru")),
         ("+save 1 1", with_file("appendonly yes")),
     ] {
         assert_eq!(loss(lines, &[], host), "writes without limit");
@@ -250,6 +251,13 @@ fn replica_that_is_cut_off_with_most_sentinels_replaces_a_working_primary() {
     let mut group = topology("abc; sentinel a; sentinel b; sentinel b 26380; +min-replicas-to-write 1");
     group.is_running = true;
     assert!(outcome(&group, Fault::HostCutOff).starts_with("writes without limit"));
+}
+
+#[test]
+fn stale_replica_may_return_first_after_a_power_failure() {
+    let mut group = topology("abc; +appendonly yes; +appendfsync always");
+    group.nodes[2].lapse = Some(Lapse::Disconnected);
+    assert!(outcome(&group, Fault::Power).starts_with("writes without limit"));
 }
 
 #[test]

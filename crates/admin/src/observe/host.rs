@@ -88,8 +88,10 @@ pub(super) fn of_node(member: &Member, info: &Fields, config: &ServerConfig) -> 
     let base = ConfigDir::of(Some(Path::new(name)), text.as_deref().unwrap_or_default());
     let mut include =
         |pattern: &str| ConfigDir::default().include(&process.path(&base.resolve(pattern)).to_string_lossy());
-    let (file, has_unknown) =
-        text.as_ref().and_then(|text| read_node_file(name, text, &mut include).ok()).unzip();
+    let read = text.as_ref().map(|text| read_node_file(name, text, &mut include));
+    let is_refused =
+        read.as_ref().is_some_and(|read| read.as_ref().is_err_and(|why| why.contains(", line ")));
+    let (file, has_unknown) = read.and_then(Result::ok).unzip();
     let manifest = format!("{}/{}.manifest", config.appenddirname, config.appendfilename);
     // Where a relative path has started is not known.
     let named_dir =
@@ -105,7 +107,7 @@ pub(super) fn of_node(member: &Member, info: &Fields, config: &ServerConfig) -> 
         lacks_append_only_file: [&manifest, &config.appendfilename]
             .iter()
             .all(|name| !process.path(name).exists()),
-        has_unknown_directive: has_unknown == Some(true),
+        has_invalid_line: is_refused || has_unknown == Some(true),
         has_volatile_dir: statfs(process.path(".")).is_ok_and(|disk| disk.f_type == TMPFS),
         limits_commit: matches!(setting("/proc/sys/vm/overcommit_memory").trim(), "0" | "2"),
         has_huge_pages: setting("/sys/kernel/mm/transparent_hugepage/enabled").contains("[always]"),

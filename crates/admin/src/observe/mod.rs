@@ -328,6 +328,14 @@ fn assemble(
             }
         }
     }
+    if all
+        .nodes
+        .iter()
+        .filter_map(|node| node.state.as_ref())
+        .any(|state| state.was_reconfigured() || !state.info.text("cmdstat_replicaof").is_empty())
+    {
+        all.gaps.push("The options that start the nodes. A restart applies them again, whatever CONFIG REWRITE has saved.".to_owned());
+    }
     all.share_zones();
     all.compare_members();
     all

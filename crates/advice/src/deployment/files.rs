@@ -273,6 +273,7 @@ impl Deployment {
             all.sentinels.push(Sentinel { is_open: false, node_login: None, ..sentinel });
         }
         all.gaps.push("Passwords and TLS, which containers can get from their environment.".to_owned());
+        all.check_users();
         all.share_zones();
         Ok(all)
     }

@@ -11,8 +11,13 @@ impl Deployment {
     /// Marks the replicas and the sentinels that their files keep from working. `of_sentinels` has the directives of each
     /// sentinel, and whether it resolves host names.
     pub(super) fn check_links(&mut self, of_sentinels: &[(ServerConfig, bool)]) {
+        if self.nodes.len() > 1 && self.nodes.iter().any(|node| !node.config.aclfile.is_empty()) {
+            self.gaps.push(
+                "The users in aclfile. The prediction assumes that they let the members log in.".to_owned(),
+            );
+        }
         if self.is_cluster {
-            return;
+            return self.check_users();
         }
         for index in 1..self.nodes.len() {
             let node = &self.nodes[index];
@@ -42,6 +47,27 @@ impl Deployment {
         }
         if self.nodes.len() > 1 {
             self.gaps.push("Whether the host names in the files lead to these members.".to_owned());
+        }
+    }
+
+    /// Marks the replicas whose `masteruser` their primary would refuse.
+    pub(super) fn check_users(&mut self) {
+        let primaries: Vec<Node> = self.nodes.iter().filter(|node| node.is_primary).cloned().collect();
+        for node in
+            self.nodes.iter_mut().filter(|node| !node.is_primary && !node.config.masteruser.is_empty())
+        {
+            let ServerConfig { masteruser: user, masterauth: password, .. } = &*node.config;
+            // A container can get the password from its environment.
+            let is_refused = |primary: &Node| match password.is_empty() && node.has_own_disk {
+                true => primary.lacks_user(user),
+                false => primary.refuses(user, password),
+            };
+            if primaries
+                .get(node.shard)
+                .is_some_and(|primary| is_refused(primary) || primary.denies_replication(user))
+            {
+                node.lapse = Some(Lapse::Barred);
+            }
         }
     }
 

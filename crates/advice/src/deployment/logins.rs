@@ -24,6 +24,11 @@ impl Node {
         Some(found.map(|words| words[1..].to_vec()).unwrap_or_default())
     }
 
+    /// Whether it is known not to have a user.
+    pub(super) fn lacks_user(&self, user: &str) -> bool {
+        user != "default" && self.rules_of(user).is_some_and(|rules| rules.is_empty())
+    }
+
     /// Whether it is known to refuse a login. The user is empty for `default`, and the password for none.
     pub(crate) fn refuses(&self, user: &str, password: &str) -> bool {
         let is_default = ["", "default"].contains(&user);
@@ -55,16 +60,18 @@ impl Node {
             || is_default && self.state.is_none() && !required.is_empty() && required == password)
     }
 
-    /// Whether a user is known to lack the command `PSYNC`.
+    /// Whether a user is known to lack one of the commands of a replica.
     pub(crate) fn denies_replication(&self, user: &str) -> bool {
+        ["psync", "replconf"].iter().any(|command| self.denies(user, command))
+    }
+
+    fn denies(&self, user: &str, command: &str) -> bool {
         let allows = |rule: &String| match rule.to_ascii_lowercase().as_str() {
             "allcommands" => Some(true),
             "nocommands" => Some(false),
             rule => {
                 let (sign, name) = rule.split_at_checked(1).filter(|(sign, _)| ["+", "-"].contains(sign))?;
-                ["psync", "sync", "@all", "@admin", "@slow", "@dangerous"]
-                    .contains(&name)
-                    .then_some(sign == "+")
+                [command, "@all", "@admin", "@slow", "@dangerous"].contains(&name).then_some(sign == "+")
             }
         };
         let rules = self.rules_of(user).filter(|rules| !rules.is_empty());

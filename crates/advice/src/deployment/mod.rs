@@ -248,6 +248,17 @@ impl Node {
             true => format!("{}/{}", config.appenddirname, config.appendfilename),
             false => Some(config.dbfilename.clone()).filter(|_| !config.save.is_empty())?,
         };
+        self.path_of(&name)
+    }
+
+    /// The same for the snapshots that it writes beside its append-only file.
+    pub(crate) fn spare_path(&self) -> Option<String> {
+        self.path_of(&self.config.dbfilename)
+            .filter(|_| self.config.appendonly && !self.config.save.is_empty())
+    }
+
+    fn path_of(&self, name: &str) -> Option<String> {
+        let config = &self.config;
         // Containers with one address can have the same path, but other directories.
         let dir = match self.host().and_then(|host| host.dir_id) {
             Some((device, inode)) => format!("{device}:{inode}"),

@@ -56,8 +56,8 @@ pub struct NodeHost {
     pub has_snapshot: bool,
     /// Whether it has neither a manifest nor the single append-only file of Redis before 7.
     pub lacks_append_only_file: bool,
-    /// Whether its configuration file has a directive that Tanist does not have.
-    pub has_unknown_directive: bool,
+    /// Whether its configuration file has a line that Tanist refuses.
+    pub has_invalid_line: bool,
     /// Whether its `dir` is in memory, as on tmpfs.
     pub has_volatile_dir: bool,
     /// Whether `vm.overcommit_memory` is other than 1.

@@ -114,11 +114,11 @@ impl NodeState {
         self.was_reconfigured() && self.info.text("tanist_files_reconfigured") != "0"
     }
 
-    /// Returns the writes of this primary that its slowest replica lacks.
-    pub(crate) fn lag(&self) -> Loss {
+    /// Returns the writes of this primary that its slowest replica lacks. All of them have reported the offset `least`.
+    pub(crate) fn lag(&self, least: u64) -> Loss {
         let of_replica = |line: &String| {
             let part = |name| info::part(line, name).and_then(|value| value.parse::<u64>().ok()).unwrap_or(0);
-            let bytes = self.info.number("master_repl_offset").saturating_sub(part("offset"));
+            let bytes = self.info.number("master_repl_offset").saturating_sub(part("offset").max(least));
             match bytes.checked_div(self.log_rate.0).map(Duration::from_secs) {
                 _ if info::part(line, "state") != Some("online") => Loss::None,
                 _ if part("lag") > REPORTED_LAG.as_secs() => Loss::Unlimited,

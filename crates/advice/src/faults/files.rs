@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tanist_config::choice::{AppendFsync, ProtectedAction};
+use tanist_config::choice::{AppendFsync, MaxmemoryPolicy, ProtectedAction};
 
 use crate::case::Case;
 use crate::deployment::{Node, NodeState};
@@ -77,8 +77,14 @@ fn doubt_about_start(node: &Node) -> Option<&'static str> {
         Some("its configuration file names other files or another dir")
     } else if !config.appendonly && file.is_some_and(|file| file.config.appendonly) {
         Some("its configuration file has appendonly yes, so a start ignores its snapshot")
-    } else if node.member.is_tanist() && host.is_some_and(|host| host.has_unknown_directive) {
-        Some("its configuration file has an unknown directive, so it would not start")
+    } else if !node.evicts()
+        && file.is_some_and(|file| {
+            file.config.maxmemory > 0 && file.config.maxmemory_policy != MaxmemoryPolicy::NoEviction
+        })
+    {
+        Some("its configuration file lets it evict keys")
+    } else if node.member.is_tanist() && host.is_some_and(|host| host.has_invalid_line) {
+        Some("its configuration file has an invalid line, so it would not start")
     } else if config.appendonly && host.is_some_and(|host| host.lacks_append_only_file) {
         Some("its append-only file does not exist")
     } else if may_move && file.is_some_and(|file| !file.config.dir.starts_with('/')) {

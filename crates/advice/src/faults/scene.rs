@@ -129,7 +129,12 @@ impl<'a> Scene<'_, 'a> {
     }
 
     fn lag(&self) -> (Loss, String) {
-        let lag = self.primary.state.as_ref().map_or(Loss::Writes(LAG), |state| state.lag());
+        // Redis and Valkey acknowledge only once a second, so the replicas themselves show more.
+        let replicas = self.nodes.iter().filter(|node| !self.is_primary(node) && node.is_in_sync());
+        let least =
+            replicas.filter_map(|node| Some(node.state.as_ref()?.info.number("slave_repl_offset"))).min();
+        let lag =
+            self.primary.state.as_ref().map_or(Loss::Writes(LAG), |state| state.lag(least.unwrap_or(0)));
         (lag, "the replica lacks the writes that it had not received".to_owned())
     }
 
@@ -285,6 +290,16 @@ impl<'a> Scene<'_, 'a> {
         if is_replicated && !self.has_quorum_commit() {
             loss =
                 worse(loss, (self.lag().0, "a replica returns first, and lacks the last writes".to_owned()));
+        }
+        let is_stale = |node: &&&Node| matches!(node.lapse, Some(Lapse::Disconnected | Lapse::Foreign));
+        if let Some(stale) = running().find(is_stale).filter(|_| !self.has_quorum_commit()) {
+            loss = worse(
+                loss,
+                (
+                    Loss::Unlimited,
+                    format!("{} returns first, and is promoted with its old data", stale.member.name),
+                ),
+            );
         }
         let has_votes = self.has_quorum_commit()
             && running()

@@ -82,7 +82,7 @@ pub(super) const RULES: &[Rule] = &[
         shared_files,
         [
             "Nodes with the same directory and file names overwrite each other's data, and load that of another node.",
-            "Give each node a `dir` of its own. Send a running one `CONFIG SET dir` and `CONFIG REWRITE`. Before it restarts, let `SAVE` end, or with an append-only file `BGREWRITEAOF`.",
+            "Give each node a `dir` of its own. Do not restart a running one, whose files may have another node's data. Start a replica of it with its own `dir`, and move the clients there.",
             "operate/persistence.md#snapshots",
         ],
     ),

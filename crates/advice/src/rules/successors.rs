@@ -68,7 +68,6 @@ pub(super) const RULES: &[Rule] = &[
 ];
 
 fn node_down(case: &Case<'_>, found: &mut Found) {
-    const OF_PRIMARY: &str = "Do not just start it: its replicas would copy whatever it has loaded, even nothing. Promote the replica with the most data first, and start this node as its replica. With quorum commit, leave that to the sentinels.";
     for node in case
         .deployment
         .nodes
@@ -84,13 +83,26 @@ fn node_down(case: &Case<'_>, found: &mut Found) {
                 &node.member,
                 if node.is_primary { Critical } else { Warning.only_if(!is_intended) },
                 evidence,
-                if node.is_primary && case.deployment.nodes.len() > 1 {
-                    Fix::text(OF_PRIMARY)
-                } else {
-                    Fix::Remedy
-                },
+                return_of(case, node),
             );
         }
+    }
+}
+
+/// Returns how to bring back a node that is down. Without quorum commit, its data or that of its replicas may be lost.
+fn return_of(case: &Case<'_>, node: &Node) -> Fix {
+    let replicas =
+        || case.deployment.nodes.iter().filter(|other| other.shard == node.shard && !other.is_primary);
+    if !node.is_primary || replicas().all(|replica| replica.config.quorum_commit || !replica.member.is_up()) {
+        Fix::Remedy
+    } else if replicas().any(Node::is_in_sync) {
+        Fix::text(
+            "Do not replace it, because its replicas still reach it. Remove the cause that the evidence names.",
+        )
+    } else {
+        Fix::text(
+            "Make sure that it is down, and back up its files and those of its replicas: the others copy whichever node becomes the primary. Start it only if `tanist check` finds its files complete and recent. Otherwise promote the replica with the most data first.",
+        )
     }
 }
 
@@ -272,9 +284,13 @@ fn min_replicas_outage(case: &Case<'_>, found: &mut Found) {
                 counted(replicas, "replica")
             );
             let severity = if node.min_replicas() > replicas { Critical } else { Warning };
-            let (host, zone) = (&node.member.host, &node.member.zone);
-            let is_beside =
-                |other: &&&Node| other.member.host == *host || !zone.is_empty() && other.member.zone == *zone;
+            let beside = |Node { member, .. }: &Node| {
+                let is_there = |other: &&&Node| {
+                    other.member.host == member.host
+                        || !member.zone.is_empty() && other.member.zone == member.zone
+                };
+                shard.iter().filter(is_there).count()
+            };
             let fix = match replicas {
                 0 => Fix::text(
                     "Bring its replicas back, and keep the setting until then: it may be cut off, with another primary elsewhere. Lower it only on a node that is meant to be alone.",
@@ -282,7 +298,7 @@ fn min_replicas_outage(case: &Case<'_>, found: &mut Found) {
                 1 => Fix::text(
                     "Add a replica. Without the setting, a primary that is cut off would lose writes without limit.",
                 ),
-                _ if case.spans_hosts() && shard.iter().filter(is_beside).count() >= replicas => Fix::text(
+                _ if case.spans_hosts() && shard.iter().any(|node| beside(node) >= replicas) => Fix::text(
                     "Add a replica elsewhere. With a lower value, the replicas beside a primary that is cut off would let it lose writes without limit.",
                 ),
                 _ => Fix::set("min-replicas-to-write", replicas - 1),
