@@ -27,6 +27,32 @@ pub struct Reading {
     /// `INFO replication`
     info: Fields,
     motion: Motion,
+    files: Files,
+}
+
+/// Whether a restart of a node would find its data in its append-only file, if it has one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Files {
+    Working,
+    /// They are being rewritten, as after a full resync.
+    Incomplete,
+    Failing,
+}
+
+impl Files {
+    fn of(persistence: &Fields) -> Files {
+        match persistence.text("aof_enabled") == "1" {
+            true if persistence.text("aof_last_write_status") == "err" => Files::Failing,
+            true if persistence.contains_key("tanist_aof_incomplete") => {
+                if persistence.text("aof_last_bgrewrite_status") == "err" {
+                    Files::Failing
+                } else {
+                    Files::Incomplete
+                }
+            }
+            _ => Files::Working,
+        }
+    }
 }
 
 /// The slots that a node is handing over, taking over or emptying.
@@ -81,6 +107,7 @@ impl Reading {
             is_up: state.text("cluster_state") == "ok",
             awaits_witness: state.text("cluster_awaits_witness") == "1",
             info: client.info("replication")?,
+            files: Files::of(&client.info("persistence")?),
             motion,
         })
     }
@@ -154,12 +181,13 @@ impl Survey {
             && (absent().count() == 0 || serves && 2 * absent().filter(is_silent).count() < nodes.len())
     }
 
-    /// Whether a replica replies, but has no link to a primary that serves its shard. It may never get in sync.
+    /// Whether a replica replies, but has no working disk, or no link to a primary that serves its shard. It may stay so.
     pub(crate) fn is_stranded(&self, node: &Listed) -> bool {
         let primary = node.primary.as_deref().and_then(|id| self.map.node(id));
-        self.reading(node)
-            .is_some_and(|own| !own.is_primary() && own.info.text("master_link_status") == "down")
-            && primary.is_some_and(|primary| self.is_undisputed(primary))
+        self.reading(node).is_some_and(|own| {
+            !own.is_primary()
+                && (own.info.text("master_link_status") == "down" || own.files == Files::Failing)
+        }) && primary.is_some_and(|primary| self.is_undisputed(primary))
     }
 
     /// Returns the rest of a sentence about why a node has not replied.
@@ -224,6 +252,8 @@ impl Survey {
                 "waits for an election; if that lasts, `CLUSTER FAILOVER TAKEOVER` on a replica ends it, and can lose writes"
             }
             Some(_) if reading.info.text("master_link_status") != "up" => "is not in sync with its primary",
+            _ if reading.files == Files::Incomplete => "has not completed its append-only file yet",
+            _ if reading.files == Files::Failing => "cannot write its append-only file",
             _ if reading.motion.undecided > 0 => {
                 "is in a hand-over of slots, and waits for the other shard; its log names the slots"
             }
@@ -451,6 +481,7 @@ mod tests {
                 awaits_witness: false,
                 info,
                 motion: Motion::default(),
+                files: Files::Working,
             };
             change(&node.id, reading)
         };
@@ -492,6 +523,10 @@ mod tests {
         assert_eq!(
             missing(MAP, |b| Ok(Reading { info: Fields::new(), ..b })),
             ["h2:1 is not in sync with its primary"]
+        );
+        assert_eq!(
+            missing(MAP, |b| Ok(Reading { files: Files::Incomplete, ..b })),
+            ["h2:1 has not completed its append-only file yet"]
         );
         for (from, to, note) in [
             ("0-99", "0-98", "another map"),

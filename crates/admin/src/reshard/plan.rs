@@ -331,6 +331,8 @@ impl Planner<'_> {
         plan.steps.splice(..0, silent.into_iter().cloned().map(Step::Remove));
         for shard in shards.iter_mut().filter(|shard| !shard.nodes.iter().all(leaves)) {
             let loses_primary = leaves(shard.primary());
+            let former: Vec<Site> =
+                shard.nodes.iter().filter(|node| running.contains(node)).cloned().collect();
             shard.nodes.retain(|node| !leaves(node));
             shard.nodes.sort_by_key(|node| loses_primary && node.stays_replica);
             if let Some(silent) = shard.nodes.iter().find(|node| !running.is_empty() && !replies(node)) {
@@ -341,6 +343,7 @@ impl Planner<'_> {
                 "{} cannot become the primary of its shard, because it has replica-priority 0",
                 shard.primary().address
             );
+            former.iter().try_for_each(|node| self.require_stored_copy(&shard.nodes, node))?;
             plan.steps.extend(loses_primary.then(|| Step::Promote(shard.primary().clone())));
         }
         shards.retain(|shard| !shard.slots.is_empty());
@@ -358,6 +361,32 @@ impl Planner<'_> {
             plan.warnings.push("a cluster of fewer than three nodes cannot fail over by itself".to_owned());
         }
         Ok(plan)
+    }
+
+    /// Fails if a node that is to be emptied may have the only files with the keys of its shard.
+    fn require_stored_copy(&self, staying: &[Site], leaving: &Site) -> Result<()> {
+        let has_working_files = |node: &mut Client| {
+            let info = node.info("persistence")?;
+            let status = if info.text("aof_enabled") == "1" {
+                "aof_last_write_status"
+            } else {
+                "rdb_last_bgsave_status"
+            };
+            anyhow::Ok(info.text(status) != "err")
+        };
+        let mut old = self.cluster.account.connect(&leaving.address)?;
+        let needs_working_files = has_working_files(&mut old)?;
+        let mut check = |Site { address, .. }: &Site| {
+            let mut node = self.cluster.account.connect(address)?;
+            require_files((address, &mut node), (&leaving.address, &mut old))?;
+            ensure!(
+                !needs_working_files || has_working_files(&mut node)?,
+                "{address} cannot write its files, so {} may have the only stored copy",
+                leaving.address
+            );
+            Ok(())
+        };
+        staying.iter().map(&mut check).reduce(Result::or).unwrap_or(Ok(()))
     }
 
     /// Fails if a shard has no room for the keys that it would get. Each attempt would fill it until it refuses writes. Returns

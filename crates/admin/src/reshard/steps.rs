@@ -268,6 +268,30 @@ impl Worker {
         }
     }
 
+    /// Has a node that relies on snapshots save one. It may have received its data only just now.
+    fn await_snapshot(&self, address: &str) -> Result<()> {
+        let (mut node, start) = (self.connect(address)?, Instant::now());
+        let info = node.info("persistence")?;
+        if info.text("aof_enabled") == "1"
+            || info.number("rdb_changes_since_last_save") == 0
+            || node.setting("save")?.is_empty()
+        {
+            return Ok(());
+        }
+        // It is refused if one is running, which is as good.
+        node.call(&["BGSAVE"])?;
+        loop {
+            let info = node.info("persistence")?;
+            if info.text("rdb_bgsave_in_progress") != "1" {
+                ensure!(info.text("rdb_last_bgsave_status") != "err", "{address} cannot save a snapshot");
+                return Ok(());
+            }
+            ensure!(!self.is_stopped(), INTERRUPTED);
+            ensure!(start.elapsed() < self.timeout, "{address} is still saving a snapshot");
+            sleep(POLL);
+        }
+    }
+
     fn remove(&mut self, node: &Site) -> Result<()> {
         let mut survey = self.cluster.survey()?;
         let has_witnesses = survey.map.nodes().iter().any(|node| survey.has_quorum_commit(node));
@@ -293,6 +317,12 @@ impl Worker {
                      them, delete them with FLUSHALL, and repeat the command",
                     node.address
                 );
+            }
+            let successor = listed.primary.as_deref().and_then(|id| survey.map.node(id));
+            if let Some(successor) =
+                successor.filter(|primary| replies && !primary.slots.is_empty() && survey.replies(primary))
+            {
+                self.await_snapshot(&successor.address)?;
             }
             let is_other =
                 |other: &&Listed| other.id != node.id && other.primary.is_none() && survey.replies(other);

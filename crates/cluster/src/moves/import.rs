@@ -271,6 +271,8 @@ impl Cluster {
         if import.stage == Stage::Clearing
             && !self.ledger().stale.overlaps(&import.handover.slots)
             && self.test_disk(now.mono)
+            // A full disk would otherwise show only while the source holds its clients.
+            && self.have_replicas_synced(store)
         {
             import.stage = Stage::Copying;
             self.send_transfer(import.link, Transfer::Accept(import.handover.generation));

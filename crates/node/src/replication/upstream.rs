@@ -532,7 +532,9 @@ impl Repl {
     /// A Tanist primary gets one after every batch while a client there waits for it, also with quorum commit, and otherwise at most one per
     /// [`ACK_PACE`]: under load an acknowledgement costs both nodes more than the batch.
     pub(crate) fn acknowledge(&mut self, log: &Log, always: bool, now: Now, outs: &mut Outputs) {
-        let (end, fsynced, counted) = (log.end(), log.file.durable(), self.counted_on_disk(log));
+        // A file that is not complete has nothing yet, which a hand-over of slots must tell from no file.
+        let fsynced = log.file.durable().or((log.file.stage != Stage::Off).then_some(LogPos::ZERO));
+        let (end, counted) = (log.end(), self.counted_on_disk(log));
         // A primary that syncs every entry would otherwise wait for a sync that does not come.
         let has_ended_file = || log.file.stage == Stage::Off && log.file.place.has_files(&log.file.manifest);
         let counted = counted.or_else(|| {
