@@ -274,7 +274,8 @@ impl Replicas {
                 }
             }
         };
-        link.info.is_early_redis = self.untried.iter().any(|(ip, port)| (&**ip, *port) == link.address());
+        link.info.is_early_redis =
+            !link.info.tanist && self.untried.iter().any(|(ip, port)| (&**ip, *port) == link.address());
         link.plain_sync = request.plain;
         link.state = State::Snapshot { since: now };
         link.last_keepalive = now;

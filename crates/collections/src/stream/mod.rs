@@ -281,13 +281,18 @@ impl Stream {
     /// Deletes an entry. Returns false if it does not exist. The caller must call [`Stream::renew_first`]
     /// afterwards.
     pub fn delete(&mut self, id: StreamId) -> bool {
+        self.delete_below(id, None)
+    }
+
+    /// Like [`Stream::delete`]. A node that has had an id from `min` on stays although it is empty, as in a trim.
+    pub fn delete_below(&mut self, id: StreamId, min: Option<StreamId>) -> bool {
         let inner = &mut *self.0;
         let Some(index) = index_of(&inner.nodes, id) else { return false };
         let node = &mut inner.nodes[index];
         let found = node.entries().take_while(|entry| entry.id <= id).find(|entry| entry.id == id);
         let Some(at) = found.filter(|entry| !entry.deleted).map(|entry| entry.at) else { return false };
         inner.node_bytes -= node.allocated();
-        if node.len() == 1 {
+        if node.len() == 1 && min.is_none_or(|min| node.last_id() < min) {
             inner.nodes.remove(index);
         } else {
             node.mark_deleted(&[at]);

@@ -113,8 +113,15 @@ impl Removal {
         let ids = removable(stream, trim, limits.entries, references);
         let first = stream.iter().zip(&ids).take_while(|(entry, id)| entry.id == **id).count();
         let exactly = TrimLimits { whole_nodes: false, entries: 0 };
-        removal.trimmed = (stream.trim(Trim::MaxLen(len - first as u64), exactly), stream.meta().len);
-        ids[first..].iter().for_each(|id| _ = removal.delete(stream, *id));
+        // Nodes must stay or go as in Redis, because later trims depend on them.
+        let (head, min) = match trim {
+            Trim::MaxLen(_) => (Trim::MaxLen(len - first as u64), None),
+            Trim::MinId(min) => {
+                (Trim::MinId(stream.iter().nth(first).map_or(min, |next| next.id.min(min))), Some(min))
+            }
+        };
+        removal.trimmed = (stream.trim(head, exactly), stream.meta().len);
+        removal.deleted = ids[first..].iter().copied().filter(|id| stream.delete_below(*id, min)).collect();
         if references == References::Delete {
             ids.iter().for_each(|id| removal.acknowledge_everywhere(stream, *id));
         }

@@ -25,7 +25,7 @@ pub fn begin(info: CollectionInfo<'_>, kind: TypeCode, to: &mut Encoder<'_>) {
         | CollectionInfo::Hash { fields: pieces, .. }
         | CollectionInfo::SortedSet(pieces) => pieces,
         CollectionInfo::List(list) => list.nodes().len(),
-        CollectionInfo::Stream(stream) => stream.nodes().len(),
+        CollectionInfo::Stream(stream) => stream::stored_nodes(stream),
     } as u64);
 }
 

@@ -5,6 +5,7 @@ use crate::values::digest::Digest;
 use std::collections::BTreeMap;
 use tanist_keyspace::collections::{
     Collection, Consumer, Group, IdWindow, Listpack, Producers, Stream, StreamExtras, StreamId, StreamMeta,
+    stream_node_entries,
 };
 use tanist_rdb::{Encoder, Part, RdbVersion, Str, StreamInfo, TypeCode};
 
@@ -26,7 +27,7 @@ pub(super) fn kind(stream: &Stream, version: RdbVersion) -> TypeCode {
 }
 
 pub(super) fn encode(stream: &Stream, kind: TypeCode, to: &mut Encoder<'_>) {
-    to.number(stream.nodes().len() as u64);
+    to.number(stored_nodes(stream) as u64);
     for (base, pack) in stream.nodes() {
         put_node(base, pack, to);
     }
@@ -45,9 +46,21 @@ pub(super) fn dump_without_entries(stream: &Stream, version: RdbVersion, out: &m
     });
 }
 
+/// A trim can leave a node without entries, on which Redis 8.8 would stop.
+fn is_stored(base: StreamId, pack: &Listpack) -> bool {
+    stream_node_entries(base, pack).next().is_some()
+}
+
+/// Returns the number of nodes that [`put_node`] writes.
+pub(super) fn stored_nodes(stream: &Stream) -> usize {
+    stream.nodes().filter(|(base, pack)| is_stored(*base, pack)).count()
+}
+
 pub(super) fn put_node(base: StreamId, pack: &Listpack, to: &mut Encoder<'_>) {
-    to.bytes(&base.to_bytes());
-    to.bytes(pack.as_bytes());
+    if is_stored(base, pack) {
+        to.bytes(&base.to_bytes());
+        to.bytes(pack.as_bytes());
+    }
 }
 
 /// Encodes what follows the nodes.

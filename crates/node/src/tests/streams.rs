@@ -306,3 +306,17 @@ fn stream_whose_last_id_goes_back_can_always_be_restored() {
         }
     }
 }
+
+#[test]
+fn emptied_node_stays_as_in_redis_but_is_not_written() {
+    for references in ["KEEPREF", "ACKED", "DELREF"] {
+        let (mut w, c) = World::new().with_client();
+        w.run_all(
+            c,
+            &["XADD s 1-0 f v", "XADD s 2-0 f v", "XDEL s 2-0", &format!("XTRIM s MINID 2 {references}")],
+        );
+        assert!(w.run(c, "XINFO STREAM s").contains("radix-tree-keys :1"), "{references}");
+        let Value::Bulk(payload) = w.call(c, &[b"DUMP", b"s"]) else { panic!("no payload") };
+        assert_eq!(payload[1], 0, "the number of nodes");
+    }
+}
