@@ -179,6 +179,20 @@ fn add_refuses_a_node_without_files_and_copies_of_one_map() {
 }
 
 #[test]
+fn node_is_emptied_only_when_another_one_has_stored_its_keys() {
+    let cluster = Cluster::start("node-directive save 3600 1\n");
+    assert_eq!(call(cluster.port, "SET {b}key 1"), "OK");
+    let remove = format!("cluster remove {} --cluster NODE --yes", ports::local(cluster.port + 2));
+    let set_save =
+        |points| support::connect(cluster.port).request(&["CONFIG", "SET", "save", points]).unwrap();
+    set_save("");
+    cluster.expect(&remove, 2, "neither save points nor an append-only file");
+    set_save("3600 1");
+    cluster.expect(&remove, 0, "done after");
+    assert!(call(cluster.port, "INFO persistence").contains("rdb_changes_since_last_save:0"));
+}
+
+#[test]
 fn remove_refuses_to_fill_a_shard_that_cannot_evict_its_keys() {
     let cluster = Cluster::start("");
     assert_eq!(call(cluster.port, "SETRANGE {b}large 30000000 x"), "30000001");

@@ -167,6 +167,11 @@ impl Survey {
         self.reading(node).is_some_and(Reading::is_primary)
     }
 
+    /// Whether a node has replied as a primary, or as a replica that is in sync.
+    pub(crate) fn has_keys_of_shard(&self, node: &Listed) -> bool {
+        self.reading(node).is_some_and(|own| own.is_primary() || own.info.text("master_link_status") == "up")
+    }
+
     /// Whether a primary serves its slots, and is not on the smaller side of a partition. A node there may have been
     /// replaced without noticing.
     pub(crate) fn is_undisputed(&self, primary: &Listed) -> bool {
@@ -252,8 +257,6 @@ impl Survey {
                 "waits for an election; if that lasts, `CLUSTER FAILOVER TAKEOVER` on a replica ends it, and can lose writes"
             }
             Some(_) if reading.info.text("master_link_status") != "up" => "is not in sync with its primary",
-            _ if reading.files == Files::Incomplete => "has not completed its append-only file yet",
-            _ if reading.files == Files::Failing => "cannot write its append-only file",
             _ if reading.motion.undecided > 0 => {
                 "is in a hand-over of slots, and waits for the other shard; its log names the slots"
             }
@@ -274,6 +277,15 @@ impl Survey {
             }
         };
         Some(note.to_owned())
+    }
+
+    /// Returns the rest of a sentence about a node whose append-only file lacks its data. Other nodes can be added meanwhile.
+    pub(crate) fn file_note(&self, node: &Listed) -> Option<String> {
+        match self.reading(node)?.files {
+            Files::Working => None,
+            Files::Incomplete => Some("has not completed its append-only file yet".to_owned()),
+            Files::Failing => Some("cannot write its append-only file".to_owned()),
+        }
     }
 
     /// A shard with quorum commit survives a failure only when it counts all its nodes, and two of them also witnesses.
@@ -341,6 +353,8 @@ impl Survey {
     pub fn findings(&self) -> Findings {
         let mut findings =
             Findings { missing: self.disagreement().into_iter().collect(), ..Findings::default() };
+        let of_files = |node: &Listed| Some(format!("{} {}", node.address, self.file_note(node)?));
+        findings.missing.extend(self.map.nodes().iter().find_map(of_files));
         let hosts: BTreeSet<&str> = self.map.nodes().iter().map(Listed::host).collect();
         for primary in self.map.owners() {
             let (address, mut replicas) = (&primary.address, self.map.replicas(primary).peekable());
@@ -406,7 +420,7 @@ impl Survey {
                 .zip(self.reading(node))
                 .filter(|_| node.id != primary.id)
                 .map(|(end, own)| end.saturating_sub(own.offset())),
-            note: self.note(node).unwrap_or_default(),
+            note: self.note(node).or_else(|| self.file_note(node)).unwrap_or_default(),
         };
         GroupStatus {
             name: primary.shard_name(),

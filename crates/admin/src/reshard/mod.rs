@@ -18,6 +18,7 @@ mod placement;
 mod plan;
 mod shape;
 mod steps;
+mod stored;
 
 use std::time::{Duration, Instant};
 

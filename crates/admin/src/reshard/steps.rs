@@ -24,7 +24,7 @@ pub(super) const REPORT: Duration = Duration::from_secs(2);
 const WITNESS_REPLACEMENT: Duration = Duration::from_secs(9);
 /// A move is given up after this many attempts in a row that have moved no slot.
 const ATTEMPTS: usize = 3;
-const INTERRUPTED: &str = "interrupted; no slot is left half moved";
+pub(super) const INTERRUPTED: &str = "interrupted; no slot is left half moved";
 
 /// A change of the cluster.
 #[derive(Debug)]
@@ -268,30 +268,6 @@ impl Worker {
         }
     }
 
-    /// Has a node that relies on snapshots save one. It may have received its data only just now.
-    fn await_snapshot(&self, address: &str) -> Result<()> {
-        let (mut node, start) = (self.connect(address)?, Instant::now());
-        let info = node.info("persistence")?;
-        if info.text("aof_enabled") == "1"
-            || info.number("rdb_changes_since_last_save") == 0
-            || node.setting("save")?.is_empty()
-        {
-            return Ok(());
-        }
-        // It is refused if one is running, which is as good.
-        node.call(&["BGSAVE"])?;
-        loop {
-            let info = node.info("persistence")?;
-            if info.text("rdb_bgsave_in_progress") != "1" {
-                ensure!(info.text("rdb_last_bgsave_status") != "err", "{address} cannot save a snapshot");
-                return Ok(());
-            }
-            ensure!(!self.is_stopped(), INTERRUPTED);
-            ensure!(start.elapsed() < self.timeout, "{address} is still saving a snapshot");
-            sleep(POLL);
-        }
-    }
-
     fn remove(&mut self, node: &Site) -> Result<()> {
         let mut survey = self.cluster.survey()?;
         let has_witnesses = survey.map.nodes().iter().any(|node| survey.has_quorum_commit(node));
@@ -318,15 +294,14 @@ impl Worker {
                     node.address
                 );
             }
-            let successor = listed.primary.as_deref().and_then(|id| survey.map.node(id));
-            if let Some(successor) =
-                successor.filter(|primary| replies && !primary.slots.is_empty() && survey.replies(primary))
-            {
-                self.await_snapshot(&successor.address)?;
+            if replies {
+                self.await_stored_keys(&survey, listed)?;
             }
             let is_other =
                 |other: &&Listed| other.id != node.id && other.primary.is_none() && survey.replies(other);
-            let primary = survey.map.nodes().iter().find(is_other).context("no primary replies")?;
+            let others = survey.map.nodes().iter().filter(is_other);
+            let primary =
+                others.min_by_key(|other| survey.file_note(other).is_some()).context("no primary replies")?;
             self.send(&primary.address, &["CLUSTER", "FORGET", &node.id])?;
             self.wait(|survey| {
                 survey.listing(&node.id).map(|other| format!("{other} still lists {}", node.address))

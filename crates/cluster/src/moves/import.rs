@@ -52,6 +52,8 @@ pub(super) struct Import {
     /// Whether the applied bytes end with a command.
     is_whole: bool,
     last_message: Mono,
+    /// When the files of the replicas last had the whole ledger.
+    synced_at: Mono,
     failure: Option<String>,
 }
 
@@ -243,6 +245,7 @@ impl Cluster {
             checkpoint: None,
             is_whole: true,
             last_message: now.mono,
+            synced_at: now.mono,
             failure: None,
         }));
     }
@@ -267,6 +270,13 @@ impl Cluster {
         }
         if import.handover.slots.overlaps(self.map.own_slots()) {
             return Err("an operator has assigned the slots to it".to_owned());
+        }
+        if self.have_replicas_synced(store) {
+            import.synced_at = now.mono;
+        } else if now.mono.since(import.synced_at) >= PATIENCE {
+            return Err(
+                "one of its replicas does not sync its append-only file; `tanist status` names it".to_owned()
+            );
         }
         if import.stage == Stage::Clearing
             && !self.ledger().stale.overlaps(&import.handover.slots)

@@ -1,0 +1,97 @@
+//! Makes sure that the keys of a node are on another disk before that node is emptied.
+
+use std::thread::sleep;
+use std::time::Instant;
+
+use anyhow::{Context, Result, bail, ensure};
+
+use super::steps::{INTERRUPTED, POLL, Worker};
+use crate::client::{Client, Fields, Lookup, fields};
+use crate::cluster::{Listed, Survey};
+
+/// How a node stores its keys.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Storage {
+    AppendOnly,
+    /// Also if it does not show its save points.
+    Snapshots,
+    Nothing,
+}
+
+impl Storage {
+    fn of(node: &mut Client) -> Result<Storage> {
+        if node.info("persistence")?.text("aof_enabled") == "1" {
+            return Ok(Storage::AppendOnly);
+        }
+        let points = fields(&node.call(&["CONFIG", "GET", "save"])?).remove("save");
+        Ok(if points.is_some_and(|points| points.is_empty()) { Storage::Nothing } else { Storage::Snapshots })
+    }
+}
+
+impl Worker {
+    /// Waits until one other node of its shard has stored the keys of `leaving`. If its shard has given its slots away, each
+    /// of the others must have such a node, unless it stores nothing.
+    pub(super) fn await_stored_keys(&self, survey: &Survey, leaving: &Listed) -> Result<()> {
+        if Storage::of(&mut self.connect(&leaving.address)?)? == Storage::Nothing {
+            return Ok(());
+        }
+        let own = survey.map.owners().find(|owner| leaving.primary.as_ref() == Some(&owner.id));
+        for primary in survey.map.owners().filter(|owner| own.is_none_or(|own| own.id == owner.id)) {
+            let nodes = [primary].into_iter().chain(survey.map.replicas(primary));
+            let mut heirs = Vec::new();
+            for node in nodes.filter(|node| node.id != leaving.id && survey.has_keys_of_shard(node)) {
+                heirs.push((Storage::of(&mut self.connect(&node.address)?)?, &node.address));
+            }
+            heirs.retain(|(storage, _)| *storage != Storage::Nothing);
+            heirs.sort_by_key(|(storage, _)| *storage);
+            let mut results = heirs.into_iter().map(|(storage, address)| self.store(address, storage));
+            let result = match results.next() {
+                Some(first) => first.or_else(|error| results.find(Result::is_ok).unwrap_or(Err(error))),
+                None if own.is_some() => {
+                    bail!("no other node of its shard stores the keys of {}", leaving.address)
+                }
+                None => Ok(()),
+            };
+            result.with_context(|| {
+                format!("{} may have the only files with some keys, so it stays", leaving.address)
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Waits until the files of a node have what it has now.
+    fn store(&self, address: &str, storage: Storage) -> Result<()> {
+        let (mut node, start) = (self.connect(address)?, Instant::now());
+        let await_end = |node: &mut Client, is_running: fn(&Fields) -> bool| loop {
+            let info = node.info("persistence")?;
+            if !is_running(&info) {
+                return Ok(info);
+            }
+            ensure!(!self.is_stopped(), INTERRUPTED);
+            ensure!(start.elapsed() < self.timeout, "{address} is still writing its files");
+            sleep(POLL);
+        };
+        if storage == Storage::AppendOnly {
+            let is_incomplete = |info: &Fields| info.contains_key("tanist_aof_incomplete");
+            let info = await_end(&mut node, is_incomplete)?;
+            ensure!(
+                info.text("aof_last_write_status") != "err",
+                "{address} cannot write its append-only file"
+            );
+            return Ok(());
+        }
+        // A running snapshot lacks the last keys.
+        let is_saving = |info: &Fields| info.text("rdb_bgsave_in_progress") == "1";
+        if await_end(&mut node, is_saving)?.number("rdb_changes_since_last_save") == 0 {
+            return Ok(());
+        }
+        let refusal = node.request(&["BGSAVE"]).err();
+        // One that has begun by itself since is as good.
+        if let Some(why) = refusal.filter(|why| !why.to_string().contains("in progress")) {
+            bail!("{address} refuses to save a snapshot: {why}");
+        }
+        let info = await_end(&mut node, is_saving)?;
+        ensure!(info.text("rdb_last_bgsave_status") != "err", "{address} cannot save a snapshot");
+        Ok(())
+    }
+}
