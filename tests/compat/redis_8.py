@@ -97,10 +97,12 @@ def replicas_have_the_same_data(lab):
         replicas += [lab.replica(command, primary) for command in kinds]
         for number, replica in enumerate(replicas):
             catch_up(replica, primary)
-            what, is_whole = f"replica {number} of {own[0]}", replica.command != lab.older
-            found, expected = contents(replica.connect(), is_whole), contents(link, is_whole)
+            what, has_times = f"replica {number} of {own[0]}", replica.command != lab.older
+            # Redis gets the ids of producers only from the log.
+            is_whole = has_times and (number < len(kinds) or replica.command == lab.tanist)
+            found, expected = (contents(each, is_whole, has_times) for each in (replica.connect(), link))
             # An earlier Redis lacks the commands for expiring fields.
-            for key in [] if is_whole else ["h0", "h1", "hash"]:
+            for key in [] if has_times else ["h0", "h1", "hash"]:
                 found[key] = expected[key] = None
             assert_equal(what, found, expected)
             assert info(replica, "stats")["sync_full"] == "0" and info(primary, "stats")["sync_full"] == str(len(replicas)), what
@@ -178,7 +180,7 @@ def unsupported_data_is_named_and_counted(lab):
 def stock_configuration_starts(lab):
     stock = pathlib.Path(lab.options.redis).parent.parent / "etc/redis.conf"
     lines = [line for line in stock.read_text().splitlines() if not line.startswith(("port", "bind", "dir", "pidfile", "logfile"))]
-    extra = ["loadmodule /lib/rejson.so", "user app on nopass +@all -@json -@array", "maxmemory-policy allkeys-lrm"]
+    extra = ["loadmodule /lib/rejson.so", "user app on nopass +@all -@json -@array", "maxmemory-policy allkeys-lrm", "repl-diskless-load flushdb"]
     node, redis = lab.start(lab.tanist, *lines, *extra), lab.start(lab.redis)
     assert "JSON.* will be missing" in node.log()
     settings = redis.call("CONFIG", "GET", "*")
@@ -288,7 +290,7 @@ def group_is_replaced_and_restored_under_load(lab):
     assert expected["fields"][1] == (sorted(numbers), ["v"] * len(numbers), [str(LATER * 1000)] * len(numbers))
     for node in set(nodes) - {primary()}:
         catch_up(node, primary())
-        assert_equal("a replica", contents(node.connect()), expected)
+        assert_equal("a replica", contents(node.connect(), is_whole=False), contents(primary().connect(), is_whole=False))
 
 
 CASES = [

@@ -74,15 +74,15 @@ def stream(call, key, is_whole):
     return found, groups
 
 
-def contents(link, is_whole=True):
-    """Returns all keys of a server with their expiry times and values."""
+def contents(link, is_whole=True, has_times=True):
+    """Returns all keys of a server with their expiry times and values. Only whole streams have producers and releases."""
 
     def call(*words):
         return readable(link.call(*words))
 
     def fields(key):
         names = sorted(call("HKEYS", key))
-        return names, call("HMGET", key, *names), is_whole and call("HPEXPIRETIME", key, "FIELDS", len(names), *names)
+        return names, call("HMGET", key, *names), has_times and call("HPEXPIRETIME", key, "FIELDS", len(names), *names)
 
     readers = {
         "string": lambda key: call("GET", key),

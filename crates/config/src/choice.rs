@@ -12,6 +12,8 @@ pub trait Choice: Copy + PartialEq + 'static {
 
     /// The value of a word, ignoring case.
     fn from_word(word: &str) -> Option<Self> {
+        // Redis and Valkey have different words for this value of `repl-diskless-load`.
+        let word = if word.eq_ignore_ascii_case("flushdb") { "flush-before-load" } else { word };
         Self::WORDS.iter().find(|(_, name)| name.eq_ignore_ascii_case(word)).map(|(value, _)| *value)
     }
 

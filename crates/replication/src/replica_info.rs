@@ -69,8 +69,6 @@ pub struct ReplicaInfo {
     pub reads_witnesses: bool,
     /// It is Redis 8 or later, or a Tanist node that reads the snapshots of Redis 8.8.
     pub reads_redis_8: bool,
-    /// It has not loaded its last snapshot, which needed Redis 8.6 or later.
-    pub is_early_redis: bool,
     /// Its version as major, minor, patch.
     pub version: Option<[u32; 3]>,
     /// It needs only a snapshot, no log.
@@ -218,7 +216,8 @@ impl ReplicaInfo {
     pub fn dialect(&self, needs: SnapshotNeeds) -> Dialect {
         let is_backup = self.rdb_only && self.filter == SnapshotFilter::All;
         let reads_valkey = self.tanist || is_backup || self.version.is_some_and(|v| v >= [9, 0, 0]);
-        if needs.stream_extras && (self.reads_redis_8 && !self.is_early_redis || is_backup) {
+        // All versions of Redis 8 send the same handshake, and delete their data before they find that they cannot load it.
+        if needs.stream_extras && (self.reads_redis_8 && self.tanist || is_backup) {
             Dialect::Redis
         } else if needs.expiring_fields && reads_valkey {
             Dialect::Valkey

@@ -12,12 +12,9 @@ use crate::replica_link::{Fault, Framing, LinkId, LinkPhase, ReplicaLink, State}
 use crate::transfer::{MAX_BUFFERED, Spill, Transfer};
 use crate::wait_rule::Acked;
 use crate::wire::{self, Ack, Marker, PrimaryState, PsyncRequest, Sender};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_types::{Epoch, LogPos, Mono, NodeId, ReplId, Rng};
-
-/// Maximum number of addresses whose last snapshot is remembered.
-const MAX_UNTRIED: usize = 64;
 
 /// Settings of the primary's side.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -169,9 +166,6 @@ pub struct Replicas {
     max_buffered: u64,
     /// A link may have enough pending data to slow the writers down.
     may_lag: bool,
-    /// The addresses of Redis replicas that have not acknowledged their snapshot in [`Dialect::Redis`]. Their handshake does
-    /// not show whether they read it, so the next one is of an earlier version.
-    untried: VecDeque<(String, u16)>,
 }
 
 impl Replicas {
@@ -186,7 +180,6 @@ impl Replicas {
             pinged: None,
             max_buffered: MAX_BUFFERED,
             may_lag: false,
-            untried: VecDeque::new(),
         }
     }
 
@@ -274,8 +267,6 @@ impl Replicas {
                 }
             }
         };
-        link.info.is_early_redis =
-            !link.info.tanist && self.untried.iter().any(|(ip, port)| (&**ip, *port) == link.address());
         link.plain_sync = request.plain;
         link.state = State::Snapshot { since: now };
         link.last_keepalive = now;
@@ -297,10 +288,7 @@ impl Replicas {
     /// If it acknowledges bytes that were never sent. The caller closes the link.
     pub fn ack(&mut self, id: LinkId, ack: Ack, backlog: &Backlog, now: Mono) -> Result<(), Fault> {
         match self.links.get_mut(&id) {
-            Some(link) => {
-                self.untried.retain(|(ip, port)| (&**ip, *port) != link.address());
-                link.ack(ack, backlog.end(), now)
-            }
+            Some(link) => link.ack(ack, backlog.end(), now),
             None => Ok(()),
         }
     }
@@ -381,11 +369,6 @@ impl Replicas {
             }
             if link.info.dialect(needs) != dialect {
                 continue;
-            }
-            if dialect == Dialect::Redis && !link.info.tanist && link.info.keeps_data() {
-                let (ip, port) = link.address();
-                self.untried.truncate(MAX_UNTRIED - 1);
-                self.untried.push_front((ip.to_owned(), port));
             }
             let mut line = Vec::new();
             if !link.plain_sync {

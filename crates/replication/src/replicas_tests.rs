@@ -275,7 +275,7 @@ fn each_replica_gets_the_dialect_that_has_most_of_the_data() {
     let all = [SnapshotNeeds::default(), EXPIRING, SnapshotNeeds { stream_extras: true, ..EXPIRING }];
     for (options, expected) in [
         ("capa eof", [Common, Common, Common]),
-        ("capa rdb-channel-repl", [Common, EarlyRedis, Redis]),
+        ("capa rdb-channel-repl", [Common, EarlyRedis, EarlyRedis]),
         ("version 9.1.0", [Common, Valkey, Valkey]),
         ("capa tanist", [Common, Valkey, Valkey]),
         ("capa tanist capa rdb14", [Common, Valkey, Redis]),
