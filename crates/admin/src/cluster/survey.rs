@@ -257,6 +257,7 @@ impl Survey {
                 "waits for an election; if that lasts, `CLUSTER FAILOVER TAKEOVER` on a replica ends it, and can lose writes"
             }
             Some(_) if reading.info.text("master_link_status") != "up" => "is not in sync with its primary",
+            _ if reading.files == Files::Incomplete => "has not completed its append-only file yet",
             _ if reading.motion.undecided > 0 => {
                 "is in a hand-over of slots, and waits for the other shard; its log names the slots"
             }
@@ -279,13 +280,14 @@ impl Survey {
         Some(note.to_owned())
     }
 
-    /// Returns the rest of a sentence about a node whose append-only file lacks its data. Other nodes can be added meanwhile.
+    /// Returns the rest of a sentence about a node whose disk fails. Other nodes can be added meanwhile.
     pub(crate) fn file_note(&self, node: &Listed) -> Option<String> {
-        match self.reading(node)?.files {
-            Files::Working => None,
-            Files::Incomplete => Some("has not completed its append-only file yet".to_owned()),
-            Files::Failing => Some("cannot write its append-only file".to_owned()),
-        }
+        (self.reading(node)?.files == Files::Failing).then(|| "cannot write its append-only file".to_owned())
+    }
+
+    /// Returns the end of a node's log; zero if it has not replied.
+    pub(crate) fn offset(&self, node: &Listed) -> u64 {
+        self.reading(node).map_or(0, Reading::offset)
     }
 
     /// A shard with quorum commit survives a failure only when it counts all its nodes, and two of them also witnesses.

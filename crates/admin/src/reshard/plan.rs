@@ -334,7 +334,9 @@ impl Planner<'_> {
             let former: Vec<Site> =
                 shard.nodes.iter().filter(|node| running.contains(node)).cloned().collect();
             shard.nodes.retain(|node| !leaves(node));
-            shard.nodes.sort_by_key(|node| loses_primary && node.stays_replica);
+            let is_failing =
+                |node: &Site| listed(node).is_some_and(|node| self.survey.file_note(node).is_some());
+            shard.nodes.sort_by_key(|node| loses_primary.then(|| (node.stays_replica, is_failing(node))));
             if let Some(silent) = shard.nodes.iter().find(|node| !running.is_empty() && !replies(node)) {
                 bail!("{} does not reply. Start it, or remove it too", silent.address);
             }

@@ -297,6 +297,26 @@ impl Worker {
             if replies {
                 self.await_stored_keys(&survey, listed)?;
             }
+            // That can take minutes, and the node may have been elected meanwhile.
+            let (before, survey) = (listed, self.cluster.survey()?);
+            let is_unchanged = |now: &Listed| {
+                now.primary == before.primary
+                    && now.slots.is_empty()
+                    && (now.primary.is_none() || !survey.leads(now))
+            };
+            ensure!(
+                survey.map.node(&node.id).is_none_or(is_unchanged),
+                "the shard of {} has another primary now",
+                node.address
+            );
+            if let Some(primary) = before.primary.as_deref().and_then(|id| survey.map.node(id)) {
+                ensure!(
+                    survey.is_undisputed(primary) || primary.slots.is_empty(),
+                    "{} may be needed to replace {}",
+                    node.address,
+                    primary.address
+                );
+            }
             let is_other =
                 |other: &&Listed| other.id != node.id && other.primary.is_none() && survey.replies(other);
             let others = survey.map.nodes().iter().filter(is_other);

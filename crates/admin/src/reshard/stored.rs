@@ -1,7 +1,7 @@
 //! Makes sure that the keys of a node are on another disk before that node is emptied.
 
 use std::thread::sleep;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 
@@ -9,22 +9,31 @@ use super::steps::{INTERRUPTED, POLL, Worker};
 use crate::client::{Client, Fields, Lookup, fields};
 use crate::cluster::{Listed, Survey};
 
+/// The least time that a node gets to write its files. Another attempt would only begin them again.
+const WRITING: Duration = Duration::from_secs(600);
+
 /// How a node stores its keys.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Storage {
     AppendOnly,
-    /// Also if it does not show its save points.
     Snapshots,
     Nothing,
 }
 
 impl Storage {
     fn of(node: &mut Client) -> Result<Storage> {
-        if node.info("persistence")?.text("aof_enabled") == "1" {
+        let info = node.info("persistence")?;
+        if info.text("aof_enabled") == "1" {
             return Ok(Storage::AppendOnly);
         }
         let points = fields(&node.call(&["CONFIG", "GET", "save"])?).remove("save");
-        Ok(if points.is_some_and(|points| points.is_empty()) { Storage::Nothing } else { Storage::Snapshots })
+        // It may not show its save points. A snapshot that nothing renews would bring back deleted keys.
+        let has_file = info.number("rdb_saves") + info.number("rdb_last_load_keys_loaded") > 0;
+        Ok(if points.map_or(has_file, |points| !points.is_empty()) {
+            Storage::Snapshots
+        } else {
+            Storage::Nothing
+        })
     }
 }
 
@@ -36,6 +45,7 @@ impl Worker {
             return Ok(());
         }
         let own = survey.map.owners().find(|owner| leaving.primary.as_ref() == Some(&owner.id));
+        let offset = own.map_or(0, |_| survey.offset(leaving));
         for primary in survey.map.owners().filter(|owner| own.is_none_or(|own| own.id == owner.id)) {
             let nodes = [primary].into_iter().chain(survey.map.replicas(primary));
             let mut heirs = Vec::new();
@@ -44,7 +54,8 @@ impl Worker {
             }
             heirs.retain(|(storage, _)| *storage != Storage::Nothing);
             heirs.sort_by_key(|(storage, _)| *storage);
-            let mut results = heirs.into_iter().map(|(storage, address)| self.store(address, storage));
+            let mut results =
+                heirs.into_iter().map(|(storage, address)| self.store(address, storage, offset));
             let result = match results.next() {
                 Some(first) => first.or_else(|error| results.find(Result::is_ok).unwrap_or(Err(error))),
                 None if own.is_some() => {
@@ -59,30 +70,38 @@ impl Worker {
         Ok(())
     }
 
-    /// Waits until the files of a node have what it has now.
-    fn store(&self, address: &str, storage: Storage) -> Result<()> {
+    /// Waits until the files of a node have what it has now, and its log up to `offset`.
+    fn store(&self, address: &str, storage: Storage, offset: u64) -> Result<()> {
         let (mut node, start) = (self.connect(address)?, Instant::now());
+        while (node.info("replication")?.number("master_repl_offset") as u64) < offset {
+            ensure!(!self.is_stopped(), INTERRUPTED);
+            ensure!(start.elapsed() < self.timeout, "{address} lacks some of its writes");
+            sleep(POLL);
+        }
         let await_end = |node: &mut Client, is_running: fn(&Fields) -> bool| loop {
             let info = node.info("persistence")?;
             if !is_running(&info) {
                 return Ok(info);
             }
             ensure!(!self.is_stopped(), INTERRUPTED);
-            ensure!(start.elapsed() < self.timeout, "{address} is still writing its files");
+            ensure!(start.elapsed() < self.timeout.max(WRITING), "{address} is still writing its files");
             sleep(POLL);
         };
         if storage == Storage::AppendOnly {
-            let is_incomplete = |info: &Fields| info.contains_key("tanist_aof_incomplete");
+            let is_incomplete = |info: &Fields| {
+                info.contains_key("tanist_aof_incomplete") && info.text("aof_last_bgrewrite_status") != "err"
+            };
             let info = await_end(&mut node, is_incomplete)?;
             ensure!(
-                info.text("aof_last_write_status") != "err",
+                info.text("aof_last_write_status") != "err" && !info.contains_key("tanist_aof_incomplete"),
                 "{address} cannot write its append-only file"
             );
             return Ok(());
         }
         // A running snapshot lacks the last keys.
         let is_saving = |info: &Fields| info.text("rdb_bgsave_in_progress") == "1";
-        if await_end(&mut node, is_saving)?.number("rdb_changes_since_last_save") == 0 {
+        let before = await_end(&mut node, is_saving)?;
+        if before.number("rdb_changes_since_last_save") == 0 {
             return Ok(());
         }
         let refusal = node.request(&["BGSAVE"]).err();
@@ -91,7 +110,12 @@ impl Worker {
             bail!("{address} refuses to save a snapshot: {why}");
         }
         let info = await_end(&mut node, is_saving)?;
-        ensure!(info.text("rdb_last_bgsave_status") != "err", "{address} cannot save a snapshot");
+        let has_saved =
+            info.number("rdb_saves") > before.number("rdb_saves") || !info.contains_key("rdb_saves");
+        ensure!(
+            has_saved && info.text("rdb_last_bgsave_status") != "err",
+            "{address} cannot save a snapshot"
+        );
         Ok(())
     }
 }
