@@ -38,6 +38,7 @@ fn seeds_pass_on_every_stage() {
         let seeds = match stage {
             Stage::Starts | Stage::Files => 16,
             Stage::Mishaps => 9,
+            Stage::Moves => 6,
             _ => 4,
         };
         let batch =
