@@ -12,8 +12,6 @@ pub trait Choice: Copy + PartialEq + 'static {
 
     /// The value of a word, ignoring case.
     fn from_word(word: &str) -> Option<Self> {
-        // Redis and Valkey have different words for this value of `repl-diskless-load`.
-        let word = if word.eq_ignore_ascii_case("flushdb") { "flush-before-load" } else { word };
         Self::WORDS.iter().find(|(_, name)| name.eq_ignore_ascii_case(word)).map(|(value, _)| *value)
     }
 
@@ -70,6 +68,7 @@ choices! {
     /// How a replica loads a snapshot received over the network.
     DisklessLoad {
         Disabled = "disabled", OnEmptyDb = "on-empty-db", SwapDb = "swapdb", FlushBeforeLoad = "flush-before-load",
+        FlushDb = "flushdb",
     }
     /// The process supervisor to notify when the server is ready.
     Supervised { Upstart = "upstart", Systemd = "systemd", Auto = "auto", No = "no" }

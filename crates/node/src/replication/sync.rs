@@ -64,7 +64,7 @@ impl LoadPlan {
     pub(crate) fn new(config: DisklessLoad, has_data: bool) -> LoadPlan {
         match config {
             DisklessLoad::SwapDb => LoadPlan::Beside,
-            DisklessLoad::FlushBeforeLoad => LoadPlan::FlushFirst,
+            DisklessLoad::FlushBeforeLoad | DisklessLoad::FlushDb => LoadPlan::FlushFirst,
             DisklessLoad::Disabled => LoadPlan::FromFile,
             DisklessLoad::OnEmptyDb if has_data => LoadPlan::FromFile,
             DisklessLoad::OnEmptyDb => LoadPlan::Beside,
