@@ -180,7 +180,7 @@ fn add_refuses_a_node_without_files_and_copies_of_one_map() {
 
 #[test]
 fn node_is_emptied_only_when_another_one_has_stored_its_keys() {
-    let cluster = Cluster::start("node-directive save 3600 1\n");
+    let cluster = Cluster::start("node-directive appendonly no\nnode-directive save 3600 1\n");
     assert_eq!(call(cluster.port, "SET {b}key 1"), "OK");
     let remove = format!("cluster remove {} --cluster NODE --yes", ports::local(cluster.port + 2));
     let set_save =
