@@ -40,6 +40,8 @@ struct Peer {
     denies: String,
     /// The replicas that it knows, separated by commas.
     replicas: String,
+    /// The position that it reports for them, if they have missed quorum commit.
+    quorum_commit_at: String,
 }
 
 /// How the disk behaves.
@@ -271,8 +273,13 @@ impl World {
             }
             "PUBLISH" => vec![Value::Int(1)],
             "SENTINEL" if words[1] == "REPLICAS" => {
+                let at = &self.peers[addr].quorum_commit_at;
                 let entry = |(ip, port): (&str, &str)| {
-                    Value::Array(["ip", ip, "port", port].map(|word| Value::Bulk(word.into())).into())
+                    Value::Array(
+                        ["ip", ip, "port", port, "quorum-commit-at", at]
+                            .map(|word| Value::Bulk(word.into()))
+                            .into(),
+                    )
                 };
                 let known = self.peers[addr].replicas.split(',').filter_map(|addr| addr.split_once(':'));
                 vec![Value::Array(known.map(entry).collect())]

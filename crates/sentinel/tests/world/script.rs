@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | `conf <line>` | a line of `sentinel.conf` |
 //! | `node <addr> [tanist] [field=value ...]` | adds or changes a node |
-//! | `peer <addr> id=<hex> [down=yes] [votes=us,none,<hex>] [denies=<commands>] [replicas=<addrs>]` | adds or changes another sentinel |
+//! | `peer <addr> id=<hex> [down=yes] [votes=us,none,<hex>] [denies=<commands>] [replicas=<addrs>] [quorum-commit-at=<epoch>:<offset>]` | adds or changes another sentinel |
 //! | `start` | the sentinel starts |
 //! | `up`, `refuse`, `hang`, `blackhole <addr>` | sets how connections to an address behave |
 //! | `crash <addr>` | resets the connections of an address and refuses new ones |
@@ -159,6 +159,8 @@ impl World {
         p.reports_down = field(words, "down").map_or(p.reports_down, |d| d == "yes");
         p.denies = field(words, "denies").map_or_else(|| p.denies.clone(), str::to_owned);
         p.replicas = field(words, "replicas").map_or_else(|| p.replicas.clone(), str::to_owned);
+        p.quorum_commit_at =
+            field(words, "quorum-commit-at").map_or_else(|| p.quorum_commit_at.clone(), str::to_owned);
         p.votes = field(words, "votes").map_or_else(|| p.votes.clone(), str::to_owned);
         self.reach.entry(addr).or_insert(Reach::Up);
     }

@@ -142,6 +142,7 @@ impl Sentinel {
         f.push(("slave-priority", n.info.priority.to_string()));
         f.push(("slave-repl-offset", n.info.replica_offset.to_string()));
         f.push(("replica-announced", u8::from(n.info.announced).to_string()));
+        f.extend(self.missed_quorum_commit(g, n));
         f
     }
 

@@ -27,7 +27,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_metrics::Failovers;
 use tanist_protocol::{NodeRole, NodeStatus, PickPolicy};
-use tanist_types::{ConfigEpoch, Mono, RunId};
+use tanist_types::{ConfigEpoch, LogEnd, Mono, RunId};
 
 /// Id of a group, in order of creation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -79,6 +79,8 @@ pub(crate) struct Outage {
     pub(crate) reelected_at: Option<Mono>,
     /// Since when our witness has been of no use to it, because that is ahead of its epoch or log.
     pub(crate) witness_ahead_since: Option<Mono>,
+    /// The latest position at which its log had quorum commit, according to the voters.
+    pub(crate) quorum_commit_at: Option<LogEnd>,
     /// Set while it refuses writes because of its disk.
     pub(crate) disk_failure: Option<DiskFailure>,
     /// Whether a failed failover has left fenced nodes behind, which need another one.
@@ -205,7 +207,7 @@ impl Group {
 
     /// Whether the nodes use quorum commit.
     pub(crate) fn commits_by_quorum(&self) -> bool {
-        self.quorum_commit
+        self.quorum_commit || self.has_missed_quorum_commit()
     }
 
     /// Updates that after a report. It ends under a working primary, or if all nodes have reported: a missing report may be

@@ -4,6 +4,7 @@ mod exclusion;
 mod former_ids;
 mod hello;
 mod majority;
+mod missed_quorum;
 mod odown;
 
 pub(crate) use exclusion::{EXCLUDED, Exclusions, is_exclusion};
@@ -48,7 +49,10 @@ impl Sentinel {
                 self.down_report_received(g, ix, value);
             }
             Awaiting::Fence(epoch) => self.witness_fenced(g, ix, epoch, value),
-            Awaiting::Replicas => self.replicas_listed(g, value),
+            Awaiting::Replicas => {
+                g.hear_of_quorum_commit(value);
+                self.replicas_listed(g, value);
+            }
             Awaiting::MayVote => self.check_vote_access(g, ix, value),
             Awaiting::Published => self.test_vote_access(g, ix, value),
             Awaiting::Auth => self.refused_by(g, LinkRole::Peer(ix), value),

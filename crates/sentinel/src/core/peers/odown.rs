@@ -47,6 +47,9 @@ impl Sentinel {
             epoch: election.unwrap_or(self.epoch),
             candidate: election.map(|_| self.me),
         };
+        if election.is_some() && g.nodes.values().any(|n| !n.is_reachable()) {
+            self.ask_about_quorum_commit(g, ix);
+        }
         if let Some(p) = g.peers.get_mut(&ix) {
             self.send(&mut p.link, &request.words(), Awaiting::IsDown);
         }
