@@ -111,6 +111,18 @@ def replicas_have_the_same_data(lab):
                 assert_knows_repetitions(what, replica)
 
 
+def redis_gets_whole_streams_if_its_version_is_stated(lab):
+    primary = lab.start(lab.tanist)
+    link = write(lab, primary, lab.options.seed)
+    lab.replica(lab.redis, primary)
+    assert "repl-redis-version 8.8" in primary.log()
+    link.ask("CONFIG", "SET", "repl-redis-version", "8.8")
+    replica = lab.replica(lab.redis, primary)
+    assert_equal("the replica", contents(replica.connect()), contents(link))
+    replica.call("REPLICAOF", "NO", "ONE")
+    assert_knows_repetitions("the replica", replica)
+
+
 def files_and_payloads_are_read(lab):
     for own, other in [(lab.redis, lab.tanist), (lab.tanist, lab.redis), (lab.tanist, lab.tanist)]:
         source = lab.start(own, "appendonly yes")
@@ -274,6 +286,8 @@ def group_is_replaced_and_restored_under_load(lab):
             await_health()
 
     replace_nodes(lab.tanist, lambda index: replace_sentinel(index, [lab.options.program, "sentinel"]))
+    for node in nodes:
+        node.call("CONFIG", "SET", "repl-redis-version", "8.8")
     replace_nodes(lab.redis, lambda _: None)
     for index, sentinel in enumerate(sentinels):
         lines = (sentinel.directory / "member.conf").read_text().splitlines()
@@ -290,12 +304,13 @@ def group_is_replaced_and_restored_under_load(lab):
     assert expected["fields"][1] == (sorted(numbers), ["v"] * len(numbers), [str(LATER * 1000)] * len(numbers))
     for node in set(nodes) - {primary()}:
         catch_up(node, primary())
-        assert_equal("a replica", contents(node.connect(), is_whole=False), contents(primary().connect(), is_whole=False))
+        assert_equal("a replica", contents(node.connect()), expected)
 
 
 CASES = [
     same_replies_and_events,
     replicas_have_the_same_data,
+    redis_gets_whole_streams_if_its_version_is_stated,
     files_and_payloads_are_read,
     earlier_server_keeps_released_entries,
     unsupported_data_is_named_and_counted,

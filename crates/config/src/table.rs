@@ -8,7 +8,7 @@
 use crate::choice::{
     AclPubsubDefault, AppendFsync, ClusterConfigSave, DisklessLoad, EndpointType, LogFormat, LogLevel,
     LogTimestamp, MaxmemoryPolicy, OomScoreAdj, PropagationError, ProtectedAction, RdbVersionCheck,
-    Supervised, SyslogFacility, TlsAuthClients, TlsAuthUser,
+    RedisVersion, Supervised, SyslogFacility, TlsAuthClients, TlsAuthUser,
 };
 use crate::codec::{Bool, Codec, Int, Memory, MemoryOrNone, Octal, Text, Word};
 use crate::directive::{Directive, Mutability, Support, directives};
@@ -279,6 +279,8 @@ directives! {
     "repl-disable-tcp-nodelay" [] repl_disable_tcp_nodelay: bool = false, Bool, Runtime, NoEffect;
     /// How a replica loads a snapshot received over the network.
     "repl-diskless-load" [] repl_diskless_load: DisklessLoad = DisklessLoad::Disabled, Word::<DisklessLoad>::new(), Runtime, Active;
+    /// The oldest version among the replicas that run Redis 8, which do not announce it.
+    "repl-redis-version" [] repl_redis_version: RedisVersion = RedisVersion::V8_0, Word::<RedisVersion>::new(), Runtime, Active;
     /// Whether full resyncs are sent without a file.
     "repl-diskless-sync" [] repl_diskless_sync: bool = true, Bool, Runtime, NoEffect;
     /// Seconds to wait for more replicas before a full resync starts.

@@ -9,7 +9,7 @@ const OWN_DEFAULT: [(&str, &str); 2] = [
 ];
 
 /// Directives that Valkey does not have.
-const OWN: [&str; 16] = [
+const OWN: [&str; 17] = [
     "cluster-silent-after",
     "config-relative-paths",
     "lua-memory-limit",
@@ -20,6 +20,7 @@ const OWN: [&str; 16] = [
     "quorum-commit-forming",
     "quorum-commit-lease",
     "quorum-commit-witnesses",
+    "repl-redis-version",
     "repl-throttling-enabled",
     "replicate-users",
     "slowlog-entry-max-argc",

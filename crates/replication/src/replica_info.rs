@@ -24,6 +24,8 @@ pub struct SnapshotNeeds {
     pub expiring_fields: bool,
     /// Streams with idempotent producers or released entries.
     pub stream_extras: bool,
+    /// Whether the operator has stated that the replicas of Redis 8 can read those.
+    pub redis_reads_extras: bool,
 }
 
 /// The branch of the snapshot format that a replica gets.
@@ -204,6 +206,12 @@ impl ReplicaInfo {
         !self.rdb_only && !self.restores && self.filter == SnapshotFilter::All
     }
 
+    /// Returns whether it runs a version of Redis 8.
+    #[must_use]
+    pub fn is_redis_8(&self) -> bool {
+        self.reads_redis_8 && !self.tanist
+    }
+
     /// Returns whether it can read RDB version 11 (`docs/internals/decisions`).
     #[must_use]
     pub fn reads_rdb_11(&self) -> bool {
@@ -217,7 +225,9 @@ impl ReplicaInfo {
         let is_backup = self.rdb_only && self.filter == SnapshotFilter::All;
         let reads_valkey = self.tanist || is_backup || self.version.is_some_and(|v| v >= [9, 0, 0]);
         // All versions of Redis 8 send the same handshake, and delete their data before they find that they cannot load it.
-        if needs.stream_extras && (self.reads_redis_8 && self.tanist || is_backup) {
+        if needs.stream_extras
+            && (self.reads_redis_8 && (self.tanist || needs.redis_reads_extras) || is_backup)
+        {
             Dialect::Redis
         } else if needs.expiring_fields && reads_valkey {
             Dialect::Valkey

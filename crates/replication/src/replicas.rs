@@ -341,7 +341,8 @@ impl Replicas {
         self.snapshot_readers().next().map_or(Dialect::Common, |info| info.dialect(needs))
     }
 
-    fn snapshot_readers(&self) -> impl Iterator<Item = &ReplicaInfo> {
+    /// Returns the replicas that wait for a snapshot.
+    pub fn snapshot_readers(&self) -> impl Iterator<Item = &ReplicaInfo> {
         let waiting = self.links.values().filter(|link| link.awaits_snapshot());
         waiting.map(|link| &link.info)
     }

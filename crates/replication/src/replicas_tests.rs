@@ -6,7 +6,8 @@ use crate::wire::parse_psync_reply;
 use tanist_resp::Args;
 use tanist_types::{ByteLen, ReplId};
 
-const EXPIRING: SnapshotNeeds = SnapshotNeeds { expiring_fields: true, stream_extras: false };
+const EXPIRING: SnapshotNeeds =
+    SnapshotNeeds { expiring_fields: true, stream_extras: false, redis_reads_extras: false };
 const A: LinkId = LinkId(1);
 const B: LinkId = LinkId(2);
 
@@ -272,14 +273,16 @@ fn replicas_with_field_expiry_get_their_own_snapshot() {
 #[test]
 fn each_replica_gets_the_dialect_that_has_most_of_the_data() {
     use Dialect::{Common, EarlyRedis, Redis, Valkey};
-    let all = [SnapshotNeeds::default(), EXPIRING, SnapshotNeeds { stream_extras: true, ..EXPIRING }];
+    let extras = SnapshotNeeds { stream_extras: true, ..EXPIRING };
+    let all =
+        [SnapshotNeeds::default(), EXPIRING, extras, SnapshotNeeds { redis_reads_extras: true, ..extras }];
     for (options, expected) in [
-        ("capa eof", [Common, Common, Common]),
-        ("capa rdb-channel-repl", [Common, EarlyRedis, EarlyRedis]),
-        ("version 9.1.0", [Common, Valkey, Valkey]),
-        ("capa tanist", [Common, Valkey, Valkey]),
-        ("capa tanist capa rdb14", [Common, Valkey, Redis]),
-        ("rdb-only 1", [Common, Valkey, Redis]),
+        ("capa eof", [Common, Common, Common, Common]),
+        ("capa rdb-channel-repl", [Common, EarlyRedis, EarlyRedis, Redis]),
+        ("version 9.1.0", [Common, Valkey, Valkey, Valkey]),
+        ("capa tanist", [Common, Valkey, Valkey, Valkey]),
+        ("capa tanist capa rdb14", [Common, Valkey, Redis, Redis]),
+        ("rdb-only 1", [Common, Valkey, Redis, Redis]),
     ] {
         let mut w = Fixture::new();
         w.replconf(A, &format!("REPLCONF {options}"));

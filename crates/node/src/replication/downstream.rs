@@ -11,6 +11,7 @@ use crate::stats::Stats;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_config::ServerConfig;
+use tanist_config::choice::RedisVersion;
 use tanist_keyspace::Keyspace;
 use tanist_keyspace::collections::StreamExtras;
 use tanist_rdb::RdbVersion;
@@ -68,6 +69,7 @@ pub(crate) struct SnapshotSource<'a> {
     /// The ledger of hand-overs.
     pub(crate) ledger: Option<String>,
     pub(crate) stored_use: StoredUse,
+    pub(crate) redis_version: RedisVersion,
     pub(crate) rng: &'a mut Rng,
 }
 
@@ -246,13 +248,23 @@ impl Downstream {
         now: Now,
         outs: &mut Outputs,
     ) {
-        let SnapshotSource { data, functions, users, ledger, stored_use, rng } = from;
+        let SnapshotSource { data, functions, users, ledger, stored_use, redis_version, rng } = from;
         let replicas = &self.links;
         let extras = data.stream_extras();
         let needs = SnapshotNeeds {
             expiring_fields: data.has_expiring_fields(),
             stream_extras: extras != StreamExtras::None,
+            redis_reads_extras: redis_version == RedisVersion::V8_8
+                || redis_version == RedisVersion::V8_6 && extras == StreamExtras::Producers,
         };
+        if needs.stream_extras
+            && !needs.redis_reads_extras
+            && replicas.snapshot_readers().any(|info| info.is_redis_8() && info.keeps_data())
+        {
+            let text = "A replica of Redis 8 gets the streams without their idempotent producers and released entries. If it \
+                runs Redis 8.8, set 'repl-redis-version 8.8' and give it another full resync.";
+            outs.log(LogLevel::Warning, text);
+        }
         let version = match replicas.snapshot_dialect(needs) {
             Dialect::Redis => crate::values::redis_version(extras),
             Dialect::EarlyRedis => RdbVersion::V12,

@@ -154,6 +154,7 @@ impl Node {
                 users,
                 ledger,
                 stored_use,
+                redis_version: self.config.repl_redis_version,
                 rng: &mut self.rng,
             };
             // After the snapshot, a primary's log begins by selecting a database. A replica's log continues in the last
