@@ -102,9 +102,10 @@ impl<'a> Case<'a> {
         node.is_primary
             && !self.deployment.is_cluster
             && !is_assigned
-            && file.map_or(node.state.is_none() && node.config.replicaof.is_some(), |file| {
-                file.config.replicaof.is_some()
-            })
+            && (node.would_revert("replicaof")
+                || file.map_or(node.state.is_none() && node.config.replicaof.is_some(), |file| {
+                    file.config.replicaof.is_some()
+                }))
     }
 
     /// Whether the nodes are in three or more of the places that a fault hits, with about as many in each.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tanist_topology::hosts::canonical;
 
+use crate::deployment::is_loopback;
 use crate::outcome::{Downtime, Fault, Loss};
 use crate::units::{self, Bytes, parse_count, parse_share, parse_time};
 
@@ -253,7 +254,7 @@ impl Requirements {
             Input::MaxDowntime => self.max_downtime = parse_time(text)?,
             Input::Survive => self.faults = faults(&word)?,
             Input::Hosts if word == "any" => self.hosts = Supply { count: MAX_NODES, names: Vec::new() },
-            Input::Hosts => self.hosts = supply(text)?,
+            Input::Hosts => self.hosts = hosts(text)?,
             Input::Zones => self.zones = supply(text)?,
             Input::HostMemory => self.host_memory = size(text, 128 << 20..=64 << 40)?,
             Input::HostCores => self.host_cores = number(text, 1..=4096)?,
@@ -292,6 +293,23 @@ fn faults(text: &str) -> Result<BTreeSet<Fault>, String> {
         });
     }
     if all.is_empty() { Err(EXPECTED.to_owned()) } else { Ok(all) }
+}
+
+/// Parses the value of `--hosts`. Each host must be able to reach the others by these names.
+fn hosts(text: &str) -> Result<Supply, String> {
+    let hosts = supply(text)?;
+    let addresses: Vec<IpAddr> = hosts.names.iter().filter_map(|name| name.parse().ok()).collect();
+    let local = hosts.names.iter().filter(|name| is_loopback(name)).count();
+    let is_number = |name: &String| name.bytes().all(|byte| byte.is_ascii_digit());
+    if (1..hosts.names.len()).contains(&local) {
+        Err("the other hosts cannot reach localhost; name this machine by its address".to_owned())
+    } else if addresses.iter().any(IpAddr::is_unspecified) || hosts.names.iter().any(is_number) {
+        Err("expected a number of hosts, or the name or address of each".to_owned())
+    } else if addresses.iter().collect::<BTreeSet<_>>().len() < addresses.len() {
+        Err("two of the names are the same address".to_owned())
+    } else {
+        Ok(hosts)
+    }
 }
 
 /// Parses a number, or a list of names. These become words in configuration files, and names of directories.
@@ -335,6 +353,14 @@ mod tests {
         all.set(Input::MaxLoss, "2 s").unwrap();
         all.set(Input::Use, "cache").unwrap();
         assert_eq!(all.max_loss, Loss::Writes(Duration::from_secs(2)));
+    }
+
+    #[test]
+    fn hosts_that_could_not_reach_each_other_are_refused() {
+        assert!(hosts("127.0.0.1,127.0.0.2").is_ok() && hosts("a,fd00::1").is_ok());
+        for text in ["localhost,10.0.0.2", "0.0.0.0,a", "3,4,5", "fd00::1,fd00:0::1"] {
+            assert!(hosts(text).is_err(), "{text}");
+        }
     }
 
     #[test]

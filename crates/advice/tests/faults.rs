@@ -214,6 +214,13 @@ fn running_node_is_judged_by_what_its_next_start_would_load() {
     }
     let elsewhere = [("cmdstat_config|set", "calls=1"), ("tanist_files_reconfigured", "0")];
     assert_eq!(loss(always, &elsewhere, saved.clone()), "nothing");
+    for (options, expected) in [
+        ("appendonly=kept", "nothing"),
+        ("dir=kept,appendonly=changed", "writes without limit"),
+        ("replicaof=changed", "writes without limit"),
+    ] {
+        assert_eq!(loss(always, &[("tanist_start_options", options)], saved.clone()), expected, "{options}");
+    }
     let with_file = |text: &str| {
         let (file, has_invalid_line) = read_node_file("f", text.as_bytes(), &mut |_| Ok(Vec::new())).unwrap();
         NodeHost { file: Some(file), has_invalid_line, ..saved.clone() }
@@ -283,6 +290,25 @@ fn addresses_in_the_files_must_lead_to_the_members() {
         "sentinel monitor g name 6379 2",
     ] {
         assert_eq!(seen("", sentinel), "1 s of writes, until repaired", "{sentinel}");
+    }
+}
+
+#[test]
+fn sentinels_need_their_channel_to_find_each_other() {
+    for (channels, downtime) in [
+        ("", "until repaired"),
+        ("&other", "until repaired"),
+        ("&__sentinel__:*", "33 s"),
+        ("allchannels", "33 s"),
+    ] {
+        let node = |host, more| {
+            format!("bind 10.0.0.{host}; protected-mode no; user watch on >pw +@all {channels}; {more}")
+        };
+        let [a, b, c] = [3, 4, 5].map(|host| {
+            format!("bind 10.0.0.{host}; sentinel monitor g 10.0.0.1 6379 2; sentinel auth-user g watch; sentinel auth-pass g pw")
+        });
+        let group = files(&[&node(1, ""), &node(2, "replicaof 10.0.0.1 6379"), &a, &b, &c]).unwrap();
+        assert_eq!(outcome(&group, Fault::Host), format!("1 s of writes, {downtime}"), "{channels}");
     }
 }
 

@@ -82,6 +82,8 @@ pub struct RepeatedDirectives {
     pub renames: Vec<Rename>,
     /// Arguments of `loadmodule <path> <arg> ...` lines.
     pub modules: Vec<Vec<String>>,
+    /// The directives that the command line has set.
+    pub options: Vec<&'static str>,
 }
 
 /// A directive without a field in [`ServerConfig`](crate::ServerConfig).

@@ -42,6 +42,7 @@ mod scripting;
 mod shell;
 mod shutdown;
 mod snapshot;
+mod start_settings;
 mod stats;
 mod table;
 mod transfer;

@@ -19,6 +19,7 @@ use crate::replication::{Repl, is_question};
 use crate::scripting::Scripting;
 use crate::shutdown::Shutdowns;
 use crate::snapshot::{Loader, Saving};
+use crate::start_settings::StartSettings;
 use crate::stats::Stats;
 use crate::stats::observe::Thresholds;
 use crate::table::CommandTable;
@@ -65,7 +66,7 @@ pub struct Node {
     pub(crate) transfers: Transfers,
     pub(crate) memory: Memory,
     pub(crate) stats: Stats,
-    pub(crate) files_at_start: FileSettings,
+    pub(crate) at_start: StartSettings,
     pub(crate) scripting: Scripting,
     pub(crate) saving: Saving,
     /// Set while the snapshot file is being loaded.
@@ -91,16 +92,6 @@ pub(crate) struct DebugSwitches {
 
 /// Period of the statistics samples and the active expiry cycle.
 const CRON: Duration = Duration::from_millis(100);
-
-/// The directives that decide what a start loads.
-#[derive(PartialEq, Eq, Debug)]
-pub(crate) struct FileSettings([Option<String>; 5]);
-
-impl FileSettings {
-    pub(crate) fn of(config: &ServerConfig) -> FileSettings {
-        FileSettings(["appendonly", "appendfsync", "save", "dir", "dbfilename"].map(|name| config.get(name)))
-    }
-}
 
 impl Node {
     /// Creates an empty primary with these commands; [`Node::new`] passes all of them.
@@ -133,7 +124,7 @@ impl Node {
             cluster: None,
             transfers: Transfers::default(),
             memory: Memory::default(),
-            files_at_start: FileSettings::of(&config),
+            at_start: StartSettings::of(&config),
             stats: Stats::new(table.len(), Thresholds::of(&config)),
             table,
             handlers,

@@ -37,6 +37,7 @@ impl Options {
         }
         let text = line.text(&file, options.stdin.as_deref().unwrap_or_default());
         options.loaded = Options::load(options.file.as_deref(), &text)?;
+        options.loaded.config.lists.options = line.directives();
         Ok(options)
     }
 

@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{FsWord, StatVfsMountFlags, statfs, statvfs};
 use tanist_advice::deployment::{Fields, Member, NodeHost, read_node_file};
 use tanist_advice::units::Bytes;
-use tanist_config::ServerConfig;
+use tanist_aof::{Manifest, manifest_name};
+use tanist_config::{Loaded, ServerConfig};
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::durable;
 
@@ -64,6 +65,17 @@ impl Process {
             .then_some("is in a directory that is missing, or that its user may not write")
     }
 
+    fn has_append_only_files(&self, config: &ServerConfig) -> bool {
+        let dir = self.path(&config.appenddirname);
+        let Ok(bytes) = fs::read(dir.join(manifest_name(&config.appendfilename))) else {
+            return self.path(&config.appendfilename).exists();
+        };
+        let is_whole = |manifest: Manifest| manifest.files().all(|file| dir.join(&file.name).exists());
+        // A rewrite may have just replaced the manifest and deleted its files.
+        Manifest::parse(&bytes).is_ok_and(is_whole)
+            || fs::read(dir.join(manifest_name(&config.appendfilename))).is_ok_and(|now| now != bytes)
+    }
+
     /// Returns the lowest memory limit of its control group and of those above it.
     fn memory_limit(&self) -> Option<Bytes> {
         let groups = fs::read_to_string(self.0.join("cgroup")).ok()?;
@@ -79,6 +91,16 @@ impl Process {
     }
 }
 
+/// Replaces a directive of the file by the value that the node has from its command line.
+fn apply_option(file: &mut Loaded, name: &str, config: &ServerConfig) {
+    let value = config.get(name).unwrap_or_default();
+    let args: Vec<&str> =
+        if ["save", "replicaof"].contains(&name) { value.split(' ').collect() } else { vec![&value] };
+    if file.config.set(name, &args).is_ok() {
+        file.seen.remove(name);
+    }
+}
+
 /// Returns `None` for a node on another host.
 pub(super) fn of_node(member: &Member, info: &Fields, config: &ServerConfig) -> Option<NodeHost> {
     let (process, name) = (Process::of(member, info)?, info.text("config_file"));
@@ -91,8 +113,10 @@ pub(super) fn of_node(member: &Member, info: &Fields, config: &ServerConfig) -> 
     let read = text.as_ref().map(|text| read_node_file(name, text, &mut include));
     let is_refused =
         read.as_ref().is_some_and(|read| read.as_ref().is_err_and(|why| why.contains(", line ")));
-    let (file, has_unknown) = read.and_then(Result::ok).unzip();
-    let manifest = format!("{}/{}.manifest", config.appenddirname, config.appendfilename);
+    let (mut file, has_unknown) = read.and_then(Result::ok).unzip();
+    if let Some(file) = &mut file {
+        info.start_options(true).for_each(|name| apply_option(file, name, config));
+    }
     // Where a relative path has started is not known.
     let named_dir =
         file.as_ref().filter(|file| file.seen.contains_key("dir")).map(|file| base.resolve(&file.config.dir));
@@ -104,9 +128,7 @@ pub(super) fn of_node(member: &Member, info: &Fields, config: &ServerConfig) -> 
         dir_id: identity("."),
         has_read_only_dir: process.obstacle_to_writing(&process.path(".")).is_some(),
         has_snapshot: process.path(&config.dbfilename).exists(),
-        lacks_append_only_file: [&manifest, &config.appendfilename]
-            .iter()
-            .all(|name| !process.path(name).exists()),
+        lacks_append_only_file: !process.has_append_only_files(config),
         has_invalid_line: is_refused || has_unknown == Some(true),
         has_volatile_dir: statfs(process.path(".")).is_ok_and(|disk| disk.f_type == TMPFS),
         limits_commit: matches!(setting("/proc/sys/vm/overcommit_memory").trim(), "0" | "2"),

@@ -74,7 +74,8 @@ impl MemberFile {
     /// Whether it has a line that Redis and Valkey would refuse.
     #[must_use]
     pub fn is_only_for_tanist(&self) -> bool {
-        const OWN: [&str; 8] = [
+        const OWN: [&str; 9] = [
+            "repl-redis-version",
             "quorum-commit",
             "replicate-users",
             "config-relative-paths",
@@ -136,11 +137,13 @@ impl MemberFile {
         let has_only_one = !requirepass.is_empty() && aclfile.is_empty() && lists.users.is_empty();
         sentinel.own_password = has_only_one.then(|| requirepass.clone());
         sentinel.peer_password = Some(requirepass.clone());
-        let mut login = (String::new(), String::new());
+        let (mut login, mut announced) = ((String::new(), String::new()), (None, loaded.config.port));
         for words in self.sentinel_lines() {
             match words.iter().map(String::as_str).collect::<Vec<_>>()[..] {
                 ["sentinel-pass", password] => sentinel.peer_password = Some(password.to_owned()),
                 ["known-sentinel", name, ..] if name == group => sentinel.saved_peers += 1,
+                ["announce-ip", host] => announced.0 = Some(canonical(host)),
+                ["announce-port", port] => announced.1 = port.parse().unwrap_or(announced.1),
                 ["myid", id] => id.clone_into(&mut sentinel.id),
                 ["monitor", name, host, port, quorum] if name == group => {
                     sentinel.watch.primary = format!("{host}:{port}");
@@ -156,6 +159,7 @@ impl MemberFile {
             }
         }
         sentinel.node_login = Some(login);
+        sentinel.announced = announced.0.map(|host| (host, announced.1));
         (!sentinel.watch.primary.is_empty()).then_some(sentinel)
     }
 
@@ -269,6 +273,8 @@ impl Deployment {
                 .sentinel(member(at, &loaded.config), name, &loaded)
                 .ok_or("the group has an invalid name")?;
             sentinel.watch.silent_after = sentinel.watch.silent_after.max(Duration::from_millis(heartbeat));
+            let is_local = !listens_widely(&loaded.config) && !is_loopback(&at.host);
+            sentinel.obstacle = is_local.then_some("listen only on their own hosts");
             // Passwords may come from the environment.
             all.sentinels.push(Sentinel { is_open: false, node_login: None, ..sentinel });
         }

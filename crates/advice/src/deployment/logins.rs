@@ -1,6 +1,9 @@
 //! Which logins a node is known to refuse, by its users or its file.
 
 use tanist_acl::Password;
+use tanist_config::choice::AclPubsubDefault;
+use tanist_protocol::HELLO_CHANNEL;
+use tanist_text::glob;
 
 use super::Node;
 
@@ -63,6 +66,18 @@ impl Node {
     /// Whether a user is known to lack one of the commands of a replica.
     pub(crate) fn denies_replication(&self, user: &str) -> bool {
         ["psync", "replconf"].iter().any(|command| self.denies(user, command))
+    }
+
+    /// Whether the user of a sentinel is known to lack the channel on which sentinels find each other.
+    pub(super) fn denies_hellos(&self, user: &str) -> bool {
+        let allows = |rule: &String| match rule.to_ascii_lowercase().as_str() {
+            "allchannels" => Some(true),
+            "resetchannels" => Some(false),
+            _ => glob::matches(rule.strip_prefix('&')?.as_bytes(), HELLO_CHANNEL.as_bytes()).then_some(true),
+        };
+        let has_all = user == "default" || self.config.acl_pubsub_default == AclPubsubDefault::AllChannels;
+        let rules = self.rules_of(user).filter(|rules| !rules.is_empty());
+        rules.is_some_and(|rules| !rules.iter().rev().find_map(allows).unwrap_or(has_all))
     }
 
     fn denies(&self, user: &str, command: &str) -> bool {

@@ -80,6 +80,8 @@ pub struct Sentinel {
     pub is_open: bool,
     /// Its user and password on the nodes, which are empty if it has none. Only its file shows them.
     pub node_login: Option<(String, String)>,
+    /// The host and the port that its file announces, if it has `announce-ip`.
+    pub announced: Option<(String, u16)>,
     /// The commands of the nodes for which its file has other names.
     pub renamed: Vec<String>,
     /// The only password that it accepts, if its file shows one.
@@ -216,6 +218,11 @@ impl Node {
     /// Returns what its host shows, if it runs on that of the observer.
     pub(crate) fn host(&self) -> Option<&NodeHost> {
         self.state.as_ref()?.host.as_ref()
+    }
+
+    /// Whether its command line has another value of a directive than the one that it uses now.
+    pub(crate) fn would_revert(&self, directive: &str) -> bool {
+        self.state.iter().flat_map(|state| state.info.start_options(false)).any(|name| name == directive)
     }
 
     /// Whether it relies on snapshots, and would look for one of another name after a restart.

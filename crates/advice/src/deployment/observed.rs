@@ -54,7 +54,7 @@ pub struct NodeHost {
     pub has_read_only_dir: bool,
     /// Whether its `dbfilename` exists.
     pub has_snapshot: bool,
-    /// Whether it has neither a manifest nor the single append-only file of Redis before 7.
+    /// Whether it lacks its manifest or a file in that, and has no single append-only file of Redis before 7.
     pub lacks_append_only_file: bool,
     /// Whether its configuration file has a line that Tanist refuses.
     pub has_invalid_line: bool,
@@ -110,9 +110,25 @@ impl Fields {
         lines.filter_map(|(_, line)| info::part(line, part)?.parse().ok()).fold(0, u64::saturating_add)
     }
 
+    /// Returns the directives on the command line of a Tanist node that still have their values, or the others.
+    pub fn start_options(&self, are_kept: bool) -> impl Iterator<Item = &str> {
+        let options = info::parts(self.text("tanist_start_options"));
+        options.filter(move |(_, state)| (*state == "kept") == are_kept).map(|(name, _)| name)
+    }
+
     /// Returns the addresses of the connected replicas, as they announce them.
     pub fn replicas(&self) -> impl Iterator<Item = String> {
-        let lines = self.0.iter().filter(|(name, _)| info::is_replica(name));
+        self.replicas_within(u64::MAX)
+    }
+
+    /// The same without those that have stopped acknowledging, as a frozen one does.
+    pub(crate) fn acknowledging_replicas(&self) -> impl Iterator<Item = String> {
+        self.replicas_within(1)
+    }
+
+    fn replicas_within(&self, seconds: u64) -> impl Iterator<Item = String> {
+        let lag = |line| info::part(line, "lag").and_then(|lag| lag.parse().ok()).unwrap_or(0);
+        let lines = self.0.iter().filter(move |(name, line)| info::is_replica(name) && seconds >= lag(line));
         lines.filter_map(|(_, line)| {
             Some(format!("{}:{}", info::part(line, "ip")?, info::part(line, "port")?))
         })

@@ -39,7 +39,7 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
         }
         _ if host.is_some_and(|host| host.has_read_only_dir) => (Loss::All, "it cannot write to its dir"),
         _ if case.shares_files(node) => (Loss::All, "another node overwrites its files"),
-        _ if case.would_follow_again(node) => (Loss::Unlimited, "its configuration file has replicaof"),
+        _ if case.would_follow_again(node) => (Loss::Unlimited, "it would start with replicaof"),
         _ if doubt.is_some() && (config.appendonly || !config.save.is_empty()) => {
             (Loss::Unlimited, doubt.unwrap_or_default())
         }
@@ -73,7 +73,15 @@ fn doubt_about_start(node: &Node) -> Option<&'static str> {
     let file = host.and_then(|host| host.file.as_ref());
     let may_move = was_changed && config.enable_protected_configs != ProtectedAction::No;
     let unsaved = state.info.number("rdb_changes_since_last_save");
-    if host.is_some_and(|host| host.has_left_dir) || node.has_left_files() {
+    let reverts = |name| node.would_revert(name);
+    if reverts("appendonly") || reverts("dir") || reverts("dbfilename") && !config.appendonly {
+        Some("its command line names other files than those that it writes")
+    } else if !node.evicts()
+        && (reverts("maxmemory-policy")
+            || reverts("maxmemory") && config.maxmemory_policy != MaxmemoryPolicy::NoEviction)
+    {
+        Some("its command line may let it evict keys")
+    } else if host.is_some_and(|host| host.has_left_dir) || node.has_left_files() {
         Some("its configuration file names other files or another dir")
     } else if !config.appendonly && file.is_some_and(|file| file.config.appendonly) {
         Some("its configuration file has appendonly yes, so a start ignores its snapshot")

@@ -296,6 +296,17 @@ fn unsaved_settings(case: &Case<'_>, found: &mut Found) {
                 Fix::text("Start it with a configuration file."),
             );
         }
+        for name in state
+            .info
+            .start_options(false)
+            .filter(|name| *name != "replicaof" || case.would_follow_again(node))
+        {
+            let severity = if name == "replicaof" { Critical } else { Warning };
+            let fix = Fix::text(
+                "Change or remove that option where the node is started, before its next start. `CONFIG REWRITE` does not change it.",
+            );
+            found.at(&node.member, severity, format!("its command line has another value of {name}"), fix);
+        }
         let Some(file) = state.host.as_ref().and_then(|host| host.file.as_ref()) else { continue };
         if node.has_left_snapshot() {
             let fix =
@@ -323,7 +334,7 @@ fn unsaved_settings(case: &Case<'_>, found: &mut Found) {
                 found.at(&node.member, Warning, format!("{name} is not the one in its file"), Fix::Remedy);
             }
         }
-        if case.would_follow_again(node) {
+        if case.would_follow_again(node) && file.config.replicaof.is_some() {
             found.at(&node.member, Critical, "it is the primary, but its file has replicaof", Fix::Remedy);
         }
         for name in SAVED {

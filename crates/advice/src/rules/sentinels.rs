@@ -241,8 +241,10 @@ fn cannot_log_in(case: &Case<'_>, found: &mut Found) {
 
 /// Whether a node does not reply at its address, although its primary has it as a connected replica.
 pub(super) fn is_hidden(case: &Case<'_>, node: &Node) -> bool {
-    let is_connected =
-        || case.running().any(|(_, state)| state.info.replicas().any(|name| name == node.member.name));
+    let is_connected = || {
+        case.running()
+            .any(|(_, state)| state.info.acknowledging_replicas().any(|name| name == node.member.name))
+    };
     !node.member.is_up() && is_connected()
 }
 

@@ -68,7 +68,10 @@ pub(super) fn persistence(from: &Source<'_>, f: &mut Fields) {
     if file.stage == Stage::Off && file.place.has_files(&file.manifest) {
         f.flag("tanist_aof_unused", true);
     }
-    f.flag("tanist_files_reconfigured", node.files_at_start != crate::node::FileSettings::of(&node.config));
+    f.flag("tanist_files_reconfigured", node.at_start.has_other_files(&node.config));
+    if let Some(options) = Some(node.at_start.options(&node.config)).filter(|options| !options.is_empty()) {
+        f.put("tanist_start_options", options);
+    }
     if matches!(file.stage, Stage::Planned | Stage::First) {
         f.flag("tanist_aof_incomplete", true);
     }
