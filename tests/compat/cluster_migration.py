@@ -158,6 +158,23 @@ def on_the_same_files(program, nodes):
     assert contents(nodes[1:]) == expected
 
 
+def emptied_primary_keeps_its_role(program, nodes):
+    """Its replica has stopped earlier, and still has the keys."""
+    primaries = [node for node in nodes if node.is_primary()]
+    for node in [*(node for node in nodes if node not in primaries), *primaries]:
+        if node in primaries:
+            for line in ["FLUSHALL", "CONFIG SET repl-backlog-ttl 1"]:
+                node.call(*line.split())
+            wait("the end of the log", lambda node=node: "repl_backlog_active:0" in node.call("INFO", "replication"), TIMEOUT)
+        node.call("SHUTDOWN", "SAVE")
+        node.process.wait(TIMEOUT)
+    for node in nodes:
+        node.command = [program, "server"]
+        node.start()
+    await_agreement(nodes)
+    assert [(node.is_primary(), node.call("DBSIZE")) for node in primaries] == [(True, "0")] * 3
+
+
 def main():
     program, server = pathlib.Path(sys.argv[1]).resolve(), [*sys.argv[2:], "redis-server"][0]
     isolate()
@@ -165,7 +182,9 @@ def main():
         old = old_cluster(machine, server)
         live(program, old, [Node(machine, [program, "server"], "appendonly yes", "quorum-commit yes") for _ in range(6)])
         on_the_same_files(program, old)
-    print("2 passed, 0 failed")
+    with Machine(TARGET) as machine:
+        emptied_primary_keeps_its_role(program, old_cluster(machine, server))
+    print("3 passed, 0 failed")
 
 
 main()

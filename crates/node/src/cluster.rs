@@ -32,6 +32,8 @@ pub(crate) struct Found {
     pub(crate) shard: bool,
     /// The append-only file.
     pub(crate) log: bool,
+    /// A snapshot.
+    pub(crate) snapshot: bool,
 }
 
 /// The state of a node in cluster mode.

@@ -80,6 +80,7 @@ impl Node {
                 map: file.is_some(),
                 state: self.repl.keeps_state() && !self.repl.election.durable().is_blank(),
                 shard: self.has_state_of_shard(),
+                snapshot: false,
                 log: false,
             },
             writing: SaveId::default(),

@@ -88,6 +88,7 @@ impl Node {
         outs.push(Output::Discard(self.data.replace(data)));
         self.load_ledger(ledger.as_deref(), now, outs);
         self.note_loaded(keys, now);
+        self.cluster.iter_mut().for_each(|cluster| cluster.found.snapshot = true);
         self.stats.load_expired_keys = expired;
         let saved = SavedLog { end: log, lineage, stream_db, checksum };
         self.repl.adopt_saved_log(&mut self.log, saved, &self.config, &mut self.rng);

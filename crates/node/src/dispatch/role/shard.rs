@@ -51,7 +51,8 @@ impl Node {
             return false;
         }
         // Redis keeps no more than the file, and would have continued as the primary too.
-        let is_migrated = cluster.core.is_migrated() && !cluster.found.state && self.data.total_keys() > 0;
+        let has_files = cluster.found.log || cluster.found.snapshot;
+        let is_migrated = cluster.core.is_migrated() && !cluster.found.state && has_files && !is_new;
         let is_own = stored.group == Some(group_name(place.shard));
         // B9: it may have lost data that only a node has which is down, or is still loading it.
         let may_lack_data = !cluster.found.log || self.config.primary_resume_timeout == 0;
