@@ -138,7 +138,10 @@ impl NodeStatus {
         let Some(members) = &self.members else { return false };
         let has_ended = |id: &&NodeId| {
             let mut reports = others.iter().filter(|other| other.node_id == **id && !other.is_starting);
-            reports.any(|other| !other.quorum_commit && other.continues(self))
+            // The ids of earlier epochs are not reported.
+            let is_later =
+                |other: &NodeStatus| !other.is_newcomer && other.log_end.epoch > self.log_end.epoch;
+            reports.any(|other| !other.quorum_commit && (other.continues(self) || is_later(other)))
         };
         2 * members.iter().filter(has_ended).count() >= members.len()
     }

@@ -25,10 +25,10 @@ use tanist_protocol::Vote;
 use tanist_types::{Epoch, Mono};
 
 /// S-VO3: whether a switchover without a majority could replace a primary that the silent sentinels have elected. With quorum
-/// commit, the members prevent that.
-fn may_overrule_others(g: &Group, f: &Failover) -> bool {
+/// commit, the members prevent that. In a cluster, this includes `FORCE`: only `TAKEOVER` does without a majority.
+fn may_overrule_others(g: &Group, f: &Failover, is_embedded: bool) -> bool {
     let silent = g.peers.values().filter(|p| p.vote.epoch < f.epoch).count();
-    matches!(f.kind, Kind::Planned(_))
+    (matches!(f.kind, Kind::Planned(_)) || is_embedded && f.kind == Kind::Forced)
         && !g.commits_by_quorum()
         && silent > g.voters() / 2
         && g.nodes.values().any(|n| !n.poll.is_fresh(f.since) && !n.is_gone())
@@ -111,8 +111,10 @@ impl Sentinel {
         let opposed = votes <= answered;
         // As in Redis an operator's request needs no majority, but it must not override another leader of the
         // same epoch.
-        let by_operator =
-            kind.is_ordered() && !opposed && answered >= reachable && (alone || !may_overrule_others(g, f));
+        let by_operator = kind.is_ordered()
+            && !opposed
+            && answered >= reachable
+            && (alone || !may_overrule_others(g, f, self.embedded.is_some()));
         if votes >= g.votes_needed() || by_operator && alone {
             self.elected(g);
         } else if by_operator {
@@ -140,11 +142,14 @@ impl Sentinel {
         if f.kind.is_ordered() && own_vote == OwnVote::Durable && !opposed {
             if alone {
                 return self.elected(g);
-            } else if !may_overrule_others(g, f) {
+            } else if !may_overrule_others(g, f, self.embedded.is_some()) {
                 return self.proceed_without_majority(g);
             }
-            let text = "Switchover cancelled: most sentinels and a node do not reply, and may have another primary. A forced \
-                failover would give up its writes";
+            let remedy = if self.embedded.is_some() { "TAKEOVER" } else { "A forced failover" };
+            let text = format!(
+                "Switchover cancelled: most sentinels and a node do not reply, and may have another primary. {remedy} \
+                would give up its writes"
+            );
             self.log(Level::Warning, text);
         }
         let (timeout, wait) = (self.timing.election_timeout, g.candidacy.back_off());

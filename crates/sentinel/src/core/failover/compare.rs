@@ -34,7 +34,10 @@ pub(crate) mod tests {
         let stale = NodeStatus { history, members, quorum_commit: true, ..status(1, 1, 50) };
         let [second, third, stranger] = [2, 3, 4].map(|seed| NodeStatus { history, ..status(seed, 1, 60) });
         let (member, unrelated) = (NodeStatus { quorum_commit: true, ..third.clone() }, status(3, 1, 60));
-        for (other, expected) in [(&third, true), (&stranger, false), (&member, false), (&unrelated, false)] {
+        let later = status(3, 2, 70);
+        for (other, expected) in
+            [(&third, true), (&later, true), (&stranger, false), (&member, false), (&unrelated, false)]
+        {
             assert_eq!(stale.has_missed_end_of_quorum(&[&stale, &second, other]), expected);
         }
     }

@@ -168,7 +168,7 @@ pub(super) fn pick(
             let best = able.clone().filter(is_safe).min_by_key(|c| c.order(preferred)).or_else(|| {
                 // A barred node that is ahead would otherwise keep all others from being elected.
                 let is_ahead =
-                    |c: &&Candidate<'_>| able.clone().any(|other| c.status.continues(other.status));
+                    |c: &&Candidate<'_>| able.clone().any(|other| c.status.log_end > other.status.log_end);
                 let barred = answers.iter().filter(|c| rules.barred.contains(&c.ix) && c.status.voting);
                 barred.filter(is_ahead).filter(is_safe).min_by_key(|c| c.order(None))
             })?;
@@ -607,6 +607,10 @@ mod tests {
                 Rules { barred: (0..barred).map(NodeIx).collect(), ..Rules::new(PickPolicy::Majority, 2) };
             assert_eq!(pick(&answers, &rules, None), expected.map(NodeIx));
         }
+        let nodes = [NodeStatus { members: members.clone(), ..status(1, 2, 95) }, member(2, 90)];
+        let answers: Vec<_> = (0..).zip(&nodes).map(|(i, s)| Candidate::new(NodeIx(i), s)).collect();
+        let rules = Rules { barred: vec![NodeIx(0)], ..Rules::new(PickPolicy::Majority, 2) };
+        assert_eq!(pick(&answers, &rules, None), Some(NodeIx(0)), "the other one has missed a failover");
     }
 
     #[test]
