@@ -83,7 +83,9 @@ impl QuorumStatus {
         })
     }
 
-    fn connected(&self) -> usize {
+    /// Returns the number of members that are connected, with the primary.
+    #[must_use]
+    pub fn connected(&self) -> usize {
         self.members.iter().filter(|member| member.state != MemberState::Lost.word()).count()
     }
 

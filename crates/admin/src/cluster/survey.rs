@@ -300,6 +300,9 @@ impl Survey {
             _ if quorum.members.len() < size.min(crate::diagnosis::MAX_MEMBERS) => {
                 Some("does not count all its replicas for quorum commit yet".to_owned())
             }
+            _ if quorum.connected() < quorum.members.len() => {
+                Some(format!("hears only {} of its {} members", quorum.connected(), quorum.members.len()))
+            }
             (_, Some(count @ ..MAX_WITNESSES)) => Some(format!("has {count} of {MAX_WITNESSES} witnesses")),
             _ => None,
         }

@@ -16,6 +16,7 @@ mod measure;
 mod migrate;
 mod placement;
 mod plan;
+mod removal;
 mod shape;
 mod steps;
 mod stored;

@@ -14,6 +14,8 @@ pub(super) struct Site {
     pub(super) zone: String,
     /// Whether it has `replica-priority 0`, and so takes no role from a primary that runs.
     pub(super) stays_replica: bool,
+    /// Whether it cannot write its append-only file.
+    pub(super) is_failing: bool,
 }
 
 /// A primary, followed by its replicas.
@@ -75,6 +77,7 @@ mod tests {
             host: name.to_owned(),
             zone: name[..name.len() - 1].to_owned(),
             stays_replica: false,
+            is_failing: false,
         };
         let sites = |names: &str| names.split(' ').map(site).collect::<Vec<_>>();
         let mut shards =

@@ -18,8 +18,16 @@ use crate::client::{Client, Lookup, fields, flat};
 use crate::cluster::{Cluster, Listed, Map, Survey, crowded_place};
 
 /// A new node gets a warning if it differs from the cluster in one of these.
-const COMPARED: [&str; 6] =
-    ["appendonly", "appendfsync", "save", "maxmemory", "maxmemory-policy", "cluster-databases"];
+const COMPARED: [&str; 8] = [
+    "appendonly",
+    "appendfsync",
+    "save",
+    "maxmemory",
+    "maxmemory-policy",
+    "cluster-databases",
+    "stream-idmp-duration",
+    "stream-idmp-maxsize",
+];
 
 /// What a command is about to do.
 #[derive(Debug, Default)]
@@ -120,6 +128,7 @@ impl Planner<'_> {
             host: ip.unwrap_or_else(|_| node.host().to_owned()),
             zone: setting("availability-zone"),
             stays_replica: setting("replica-priority") == "0",
+            is_failing: self.survey.file_note(node).is_some(),
         }
     }
 
@@ -334,9 +343,8 @@ impl Planner<'_> {
             let former: Vec<Site> =
                 shard.nodes.iter().filter(|node| running.contains(node)).cloned().collect();
             shard.nodes.retain(|node| !leaves(node));
-            let is_failing =
-                |node: &Site| listed(node).is_some_and(|node| self.survey.file_note(node).is_some());
-            shard.nodes.sort_by_key(|node| loses_primary.then(|| (node.stays_replica, is_failing(node))));
+
+            shard.nodes.sort_by_key(|node| loses_primary.then(|| (node.stays_replica, node.is_failing)));
             if let Some(silent) = shard.nodes.iter().find(|node| !running.is_empty() && !replies(node)) {
                 bail!("{} does not reply. Start it, or remove it too", silent.address);
             }

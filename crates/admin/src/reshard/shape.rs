@@ -64,7 +64,12 @@ pub(super) fn next(mut shards: Vec<Shard>, stays: &dyn Fn(&Site) -> bool, count:
 /// Returns the next step with which nodes leave a shard.
 fn departure(shard: &Shard, stays: &dyn Fn(&Site) -> bool) -> Option<Step> {
     let leaving = shard.nodes.iter().rfind(|node| !stays(node))?;
-    match shard.nodes.iter().filter(|node| stays(node)).min_by_key(|node| node.stays_replica) {
+    match shard
+        .nodes
+        .iter()
+        .filter(|node| stays(node))
+        .min_by_key(|node| (node.stays_replica, node.is_failing))
+    {
         Some(successor) if !stays(shard.primary()) => Some(Step::Promote(successor.clone())),
         _ => Some(Step::Remove(leaving.clone())),
     }
@@ -84,6 +89,7 @@ mod tests {
             host: name,
             zone: (number % 3).to_string(),
             stays_replica: false,
+            is_failing: false,
         }
     }
 

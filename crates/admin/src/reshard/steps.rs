@@ -19,9 +19,6 @@ use crate::output::print_progress;
 pub(super) const POLL: Duration = Duration::from_millis(50);
 /// Time between two lines of progress.
 pub(super) const REPORT: Duration = Duration::from_secs(2);
-/// After a witness has left, a shard changes its list within 5 s, and quorum commit follows within another 2.5 s. It reports
-/// nothing in that time, and could lose its majority if more nodes left.
-const WITNESS_REPLACEMENT: Duration = Duration::from_secs(9);
 /// A move is given up after this many attempts in a row that have moved no slot.
 const ATTEMPTS: usize = 3;
 pub(super) const INTERRUPTED: &str = "interrupted; no slot is left half moved";
@@ -165,7 +162,13 @@ impl Worker {
             }
             Step::Move { from, to, slots, .. } => self.move_slots((from, to), slots),
             Step::Promote(node) => {
-                if primary_of(&self.settle()?.map, node)?.id != node.id {
+                let survey = self.settle()?;
+                let primary = primary_of(&survey.map, node)?;
+                if primary.id != node.id {
+                    // It would hand the role back at once.
+                    if let Some(why) = survey.map.node(&node.id).and_then(|own| survey.file_note(own)) {
+                        ensure!(survey.file_note(primary).is_some(), "{} {why}", node.address);
+                    }
                     self.send(&node.address, &["CLUSTER", "FAILOVER"])?;
                 }
                 self.await_role(node, |own| own.primary.is_none())
@@ -266,74 +269,6 @@ impl Worker {
             }
             sleep(POLL);
         }
-    }
-
-    fn remove(&mut self, node: &Site) -> Result<()> {
-        let mut survey = self.cluster.survey()?;
-        let has_witnesses = survey.map.nodes().iter().any(|node| survey.has_quorum_commit(node));
-        let replies = survey.map.node(&node.id).is_none_or(|listed| survey.replies(listed));
-        // Each node is a voter of other shards, which must have replaced the last one that has left.
-        if replies {
-            let is_stranded =
-                |survey: &Survey| survey.map.node(&node.id).is_some_and(|own| survey.is_stranded(own));
-            survey =
-                self.wait(|survey| if is_stranded(survey) { survey.dissent() } else { survey.unrest() })?;
-        }
-        if let Some(listed) = survey.map.node(&node.id) {
-            ensure!(listed.slots.is_empty(), "{} has slots again. Repeat the command", node.address);
-            // After a failover. Its replicas would stay behind without a primary.
-            let has_replicas = survey.map.replicas(listed).any(|replica| survey.replies(replica));
-            ensure!(!(replies && has_replicas), "{} has become a primary with replicas", node.address);
-            if replies
-                && listed.primary.is_none()
-                && !self.connect(&node.address)?.info("keyspace")?.is_empty()
-            {
-                bail!(
-                    "{} has keys of slots that it does not serve, for example from an old backup. Save them if you need \
-                     them, delete them with FLUSHALL, and repeat the command",
-                    node.address
-                );
-            }
-            if replies {
-                self.await_stored_keys(&survey, listed)?;
-            }
-            // That can take minutes, and the node may have been elected meanwhile.
-            let (before, survey) = (listed, self.cluster.survey()?);
-            let is_unchanged = |now: &Listed| {
-                now.primary == before.primary
-                    && now.slots.is_empty()
-                    && (now.primary.is_none() || !survey.leads(now))
-            };
-            ensure!(
-                survey.map.node(&node.id).is_none_or(is_unchanged),
-                "the shard of {} has another primary now",
-                node.address
-            );
-            if let Some(primary) = before.primary.as_deref().and_then(|id| survey.map.node(id)) {
-                ensure!(
-                    survey.is_undisputed(primary) || primary.slots.is_empty(),
-                    "{} may be needed to replace {}",
-                    node.address,
-                    primary.address
-                );
-            }
-            let is_other =
-                |other: &&Listed| other.id != node.id && other.primary.is_none() && survey.replies(other);
-            let others = survey.map.nodes().iter().filter(is_other);
-            let primary =
-                others.min_by_key(|other| survey.file_note(other).is_some()).context("no primary replies")?;
-            self.send(&primary.address, &["CLUSTER", "FORGET", &node.id])?;
-            self.wait(|survey| {
-                survey.listing(&node.id).map(|other| format!("{other} still lists {}", node.address))
-            })?;
-        }
-        if replies {
-            self.send(&node.address, &["CLUSTER", "RESET", "SOFT"])?;
-        }
-        if has_witnesses {
-            sleep(WITNESS_REPLACEMENT);
-        }
-        Ok(())
     }
 }
 

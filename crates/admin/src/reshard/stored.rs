@@ -21,14 +21,16 @@ enum Storage {
 }
 
 impl Storage {
-    fn of(node: &mut Client) -> Result<Storage> {
+    /// `assumed` is for a node that hides its save points and has not saved yet.
+    fn of(node: &mut Client, assumed: Storage) -> Result<Storage> {
         let info = node.info("persistence")?;
         if info.text("aof_enabled") == "1" {
             return Ok(Storage::AppendOnly);
         }
         let points = fields(&node.call(&["CONFIG", "GET", "save"])?).remove("save");
         // It may not show its save points. A snapshot that nothing renews would bring back deleted keys.
-        let has_file = info.number("rdb_saves") + info.number("rdb_last_load_keys_loaded") > 0;
+        let has_file = info.number("rdb_saves") + info.number("rdb_last_load_keys_loaded") > 0
+            || assumed == Storage::Snapshots;
         Ok(if points.map_or(has_file, |points| !points.is_empty()) {
             Storage::Snapshots
         } else {
@@ -41,16 +43,18 @@ impl Worker {
     /// Waits until one other node of its shard has stored the keys of `leaving`. If its shard has given its slots away, each
     /// of the others must have such a node, unless it stores nothing.
     pub(super) fn await_stored_keys(&self, survey: &Survey, leaving: &Listed) -> Result<()> {
-        if Storage::of(&mut self.connect(&leaving.address)?)? == Storage::Nothing {
+        let assumed = Storage::of(&mut self.connect(&leaving.address)?, Storage::Nothing)?;
+        if assumed == Storage::Nothing {
             return Ok(());
         }
         let own = survey.map.owners().find(|owner| leaving.primary.as_ref() == Some(&owner.id));
-        let offset = own.map_or(0, |_| survey.offset(leaving));
+        // Anything beyond the primary's log is of a history that the shard has given up.
+        let offset = own.map_or(0, |primary| survey.offset(leaving).min(survey.offset(primary)));
         for primary in survey.map.owners().filter(|owner| own.is_none_or(|own| own.id == owner.id)) {
             let nodes = [primary].into_iter().chain(survey.map.replicas(primary));
             let mut heirs = Vec::new();
             for node in nodes.filter(|node| node.id != leaving.id && survey.has_keys_of_shard(node)) {
-                heirs.push((Storage::of(&mut self.connect(&node.address)?)?, &node.address));
+                heirs.push((Storage::of(&mut self.connect(&node.address)?, assumed)?, &node.address));
             }
             heirs.retain(|(storage, _)| *storage != Storage::Nothing);
             heirs.sort_by_key(|(storage, _)| *storage);

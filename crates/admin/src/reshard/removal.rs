@@ -1,0 +1,134 @@
+//! Takes a node out of a cluster. Its copy is deleted only when its shard does not need it, and a replica is never expelled
+//! after it has been elected.
+
+use std::thread::sleep;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+
+use super::placement::Site;
+use super::steps::Worker;
+use crate::cluster::{Listed, Survey};
+
+/// After a witness has left, a shard changes its list within 5 s, and quorum commit follows within another 2.5 s. It reports
+/// nothing in that time, and could lose its majority if more nodes left.
+const WITNESS_REPLACEMENT: Duration = Duration::from_secs(9);
+
+/// Returns the primary of a replica.
+fn primary<'a>(survey: &'a Survey, node: &Listed) -> Option<&'a Listed> {
+    survey.map.node(node.primary.as_deref()?)
+}
+
+impl Worker {
+    pub(super) fn remove(&mut self, node: &Site) -> Result<()> {
+        let first = self.cluster.survey()?;
+        let has_witnesses = first.map.nodes().iter().any(|node| first.has_quorum_commit(node));
+        let replies = first.map.node(&node.id).is_none_or(|listed| first.replies(listed));
+        let survey = if replies { self.await_rest(node)? } else { first };
+        if let Some(listed) = survey.map.node(&node.id) {
+            ensure!(listed.slots.is_empty(), "{} has slots again. Repeat the command", node.address);
+            if replies {
+                self.require_spare(&survey, listed)?;
+                self.await_stored_keys(&survey, listed)?;
+            }
+            // That can take minutes, in which the node may have been elected, or another one may have failed.
+            let now = if replies { self.await_rest(node)? } else { self.cluster.survey()? };
+            self.expel(&now, listed, replies)?;
+        }
+        if replies {
+            self.send(&node.address, &["CLUSTER", "RESET", "SOFT"])?;
+        }
+        if has_witnesses {
+            sleep(WITNESS_REPLACEMENT);
+        }
+        Ok(())
+    }
+
+    /// Each node is a voter of other shards, which must have replaced the last one that has left.
+    fn await_rest(&mut self, node: &Site) -> Result<Survey> {
+        self.wait(|survey| match survey.map.node(&node.id).is_some_and(|own| survey.is_stranded(own)) {
+            true => survey.dissent(),
+            false => survey.unrest(),
+        })
+    }
+
+    /// Fails for a primary that still has something to lose.
+    fn require_spare(&self, survey: &Survey, node: &Listed) -> Result<()> {
+        // After a failover. Its replicas would stay behind without a primary.
+        let has_replicas = survey.map.replicas(node).any(|replica| survey.replies(replica));
+        ensure!(!has_replicas, "{} has become a primary with replicas", node.address);
+        ensure!(
+            node.primary.is_some() || self.connect(&node.address)?.info("keyspace")?.is_empty(),
+            "{} has keys of slots that it does not serve, for example from an old backup. Save them if you need \
+             them, delete them with FLUSHALL, and repeat the command",
+            node.address
+        );
+        Ok(())
+    }
+
+    /// Has all nodes forget one, if it still has the role that it had `before`.
+    fn expel(&mut self, survey: &Survey, before: &Listed, replies: bool) -> Result<()> {
+        let is_unchanged = |now: &Listed| {
+            now.primary == before.primary
+                && now.slots.is_empty()
+                && (now.primary.is_none() || !survey.leads(now))
+        };
+        let Listed { id, address, .. } = before;
+        ensure!(
+            survey.map.node(id).is_none_or(is_unchanged),
+            "the shard of {address} has another primary now"
+        );
+        let leader = primary(survey, before).filter(|leader| !leader.slots.is_empty());
+        if let Some(leader) = leader {
+            ensure!(survey.is_undisputed(leader), "{address} may be needed to replace {}", leader.address);
+        }
+        let needed = leader.filter(|_| replies && !survey.is_stranded(before));
+        if let Some(leader) = needed {
+            self.await_replicas(&leader.id, id)?;
+        }
+        if replies && leader.is_some_and(|leader| !survey.has_quorum_commit(leader)) {
+            self.leave_shard(address)?;
+        }
+        let is_other = |other: &&Listed| other.id != *id && other.primary.is_none() && survey.replies(other);
+        let others = survey.map.nodes().iter().filter(is_other);
+        let receiver =
+            others.min_by_key(|other| survey.file_note(other).is_some()).context("no primary replies")?;
+        self.send(&receiver.address, &["CLUSTER", "FORGET", id])?;
+        self.wait(|survey| survey.listing(id).map(|other| format!("{other} still lists {address}")))?;
+        // Until now, it has counted for the majority.
+        match needed.filter(|leader| survey.has_quorum_commit(leader)) {
+            Some(leader) => self.await_replicas(&leader.id, id),
+            None => Ok(()),
+        }
+    }
+
+    /// Waits until the other connected nodes in the shard of `member` have the log that its primary has now.
+    fn await_replicas(&mut self, member: &str, leaving: &str) -> Result<()> {
+        let start = self.cluster.survey()?;
+        let end = start.map.primary_of(member).map_or(0, |primary| start.offset(primary));
+        let lagging = |survey: &Survey| {
+            let primary = survey.map.primary_of(member)?;
+            let mut others = survey
+                .map
+                .replicas(primary)
+                .filter(|node| node.id != leaving && survey.has_keys_of_shard(node));
+            let behind = others.find(|node| survey.offset(node) < end.min(survey.offset(primary)))?;
+            Some(format!("{} lacks some writes of its shard", behind.address))
+        };
+        self.wait(lagging).map(drop)
+    }
+
+    /// Makes a replica an empty primary. A partition that no node has noticed yet could otherwise have it elected after the
+    /// last check, and the ban would give up the writes that it then accepts. The command does nothing to a primary.
+    fn leave_shard(&self, address: &str) -> Result<()> {
+        // With a full disk, it replies with an error although it has left.
+        let reply = self.send(address, &["CLUSTER", "REPLICATE", "NO", "ONE"]);
+        let map = self.cluster.read(address)?.map;
+        let has_left = map.own().is_some_and(|own| own.primary.is_none() && own.slots.is_empty());
+        if !has_left {
+            reply?;
+        }
+        ensure!(has_left, "{address} has become the primary of its shard");
+        Ok(())
+    }
+}
