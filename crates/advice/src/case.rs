@@ -108,6 +108,18 @@ impl<'a> Case<'a> {
                 }))
     }
 
+    /// Whether a restart would make this replica of Redis or Valkey copy a server outside of the group.
+    pub(crate) fn would_follow_stranger(&self, node: &Node) -> bool {
+        let named = node.host().and_then(|host| host.file.as_ref()?.config.replicaof.as_ref());
+        let is_member = |name: String| self.deployment.nodes.iter().any(|other| other.member.name == name);
+        !node.is_primary
+            && !node.member.is_tanist()
+            && named.is_some_and(|named| {
+                Some(named) != node.config.replicaof.as_ref()
+                    && !is_member(format!("{}:{}", named.host, named.port))
+            })
+    }
+
     /// Whether the nodes are in three or more of the places that a fault hits, with about as many in each.
     pub(crate) fn is_spread_evenly(&self, fault: Fault) -> bool {
         self.is_even[usize::from(fault.word() == "zone")]

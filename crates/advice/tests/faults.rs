@@ -229,6 +229,8 @@ fn running_node_is_judged_by_what_its_next_start_would_load() {
         (always, NodeHost { lacks_append_only_file: true, ..saved.clone() }),
         (always, with_file("appenddirname other")),
         (always, with_file("maxmemroy 1gb")),
+        (always, NodeHost { has_newer_file: true, ..with_file("dir /data") }),
+        (always, NodeHost { has_newer_file: true, ..with_file("appendonly yes") }),
         (always, with_file("maxmemory 5mb\nmaxmemory-policy allkeys-lru")),
         ("+save 1 1", with_file("appendonly yes")),
     ] {
@@ -265,6 +267,42 @@ fn stale_replica_may_return_first_after_a_power_failure() {
     let mut group = topology("abc; +appendonly yes; +appendfsync always");
     group.nodes[2].lapse = Some(Lapse::Disconnected);
     assert!(outcome(&group, Fault::Power).starts_with("writes without limit"));
+}
+
+#[test]
+fn replica_that_is_down_or_of_another_server_may_return_first_after_a_power_failure() {
+    let loss = |lines: &str, change: fn(&mut tanist_advice::deployment::Node)| {
+        let mut group = topology(&format!("abc; +appendonly yes; +appendfsync always; {lines}"));
+        change(&mut group.nodes[2]);
+        outcome(&group, Fault::Power).split(',').next().unwrap().to_owned()
+    };
+    assert_eq!(loss("", |node| node.member.failure = Some("is down".into())), "writes without limit");
+    assert_eq!(loss("quorum-commit yes", |node| node.member.failure = Some("is down".into())), "nothing");
+    assert_eq!(
+        loss("quorum-commit yes", |node| node.member.program = Program::Valkey),
+        "writes without limit"
+    );
+    let barred = "quorum-commit yes; member-directive c 6379 replica-priority 0";
+    assert_eq!(loss(barred, |node| node.member.program = Program::Valkey), "nothing");
+}
+
+#[test]
+fn replica_that_its_primary_does_not_list_has_no_link() {
+    for (listed, expected) in
+        [("ip=b,port=6379", None), ("ip=nat,port=1", None), ("", Some(Lapse::Disconnected))]
+    {
+        let mut group = topology("node a; node b");
+        for (node, (name, value)) in
+            group.nodes.iter_mut().zip([("slave0", listed), ("master_link_status", "up")])
+        {
+            node.state = Some(NodeState {
+                info: Fields([(name.into(), value.into())].into()),
+                ..NodeState::default()
+            });
+        }
+        group.compare_members();
+        assert_eq!(group.nodes[1].lapse, expected, "{listed}");
+    }
 }
 
 #[test]

@@ -120,12 +120,6 @@ impl CommandLine {
         }
     }
 
-    /// Returns the main names of the directives among the options.
-    pub fn directives(&self) -> Vec<&'static str> {
-        let names = self.lines.lines().filter_map(|line| line.split_whitespace().next());
-        names.filter_map(|name| Some(Directive::find(&name.to_ascii_lowercase())?.name)).collect()
-    }
-
     /// Joins the file, standard input and the options into one configuration text.
     pub fn text(&self, file: &[u8], stdin: &[u8]) -> Vec<u8> {
         let mut text = file.to_vec();

@@ -37,7 +37,19 @@ impl Options {
         }
         let text = line.text(&file, options.stdin.as_deref().unwrap_or_default());
         options.loaded = Options::load(options.file.as_deref(), &text)?;
-        options.loaded.config.lists.options = line.directives();
+        // They may include files too. `dir` comes first, because those are relative to it.
+        let dir = format!(
+            "dir {}\n",
+            tanist_text::words::quote(&tanist_text::lossless::bytes(&options.loaded.config.dir))
+        );
+        let alone = |start: &str| {
+            Options::load(
+                options.file.as_deref(),
+                &line.text(start.as_bytes(), options.stdin.as_deref().unwrap_or_default()),
+            )
+        };
+        let seen = alone("").or_else(|_| alone(&dir)).map(|loaded| loaded.seen).unwrap_or_default();
+        options.loaded.config.lists.options = seen.into_keys().collect();
         Ok(options)
     }
 

@@ -6,7 +6,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{FsWord, StatVfsMountFlags, statfs, statvfs};
-use tanist_advice::deployment::{Fields, Member, NodeHost, read_node_file};
+use tanist_advice::deployment::{Fields, Member, NodeHost, Program, read_node_file};
 use tanist_advice::units::Bytes;
 use tanist_aof::{Manifest, manifest_name};
 use tanist_config::{Loaded, ServerConfig};
@@ -65,12 +65,26 @@ impl Process {
             .then_some("is in a directory that is missing, or that its user may not write")
     }
 
-    fn has_append_only_files(&self, config: &ServerConfig) -> bool {
+    fn may_have_open(&self, path: &Path) -> bool {
+        let identity = |path: &Path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
+        let (wanted, Ok(open)) = (identity(path), fs::read_dir(self.0.join("fd"))) else { return true };
+        open.flatten().any(|descriptor| identity(&descriptor.path()) == wanted)
+    }
+
+    fn has_append_only_files(&self, config: &ServerConfig, program: Program) -> bool {
         let dir = self.path(&config.appenddirname);
         let Ok(bytes) = fs::read(dir.join(manifest_name(&config.appendfilename))) else {
             return self.path(&config.appendfilename).exists();
         };
-        let is_whole = |manifest: Manifest| manifest.files().all(|file| dir.join(&file.name).exists());
+        // Redis and Valkey keep appending to their former file after `CONFIG SET dir`.
+        let is_whole = |manifest: Manifest| {
+            manifest.files().all(|file| dir.join(&file.name).exists())
+                && (program == Program::Tanist
+                    || manifest
+                        .files()
+                        .next_back()
+                        .is_none_or(|last| self.may_have_open(&dir.join(&last.name))))
+        };
         // A rewrite may have just replaced the manifest and deleted its files.
         Manifest::parse(&bytes).is_ok_and(is_whole)
             || fs::read(dir.join(manifest_name(&config.appendfilename))).is_ok_and(|now| now != bytes)
@@ -111,8 +125,13 @@ pub(super) fn of_node(member: &Member, info: &Fields, config: &ServerConfig) -> 
     let mut include =
         |pattern: &str| ConfigDir::default().include(&process.path(&base.resolve(pattern)).to_string_lossy());
     let read = text.as_ref().map(|text| read_node_file(name, text, &mut include));
-    let is_refused =
-        read.as_ref().is_some_and(|read| read.as_ref().is_err_and(|why| why.contains(", line ")));
+    let is_missing = !name.is_empty() && process.path(name).try_exists().is_ok_and(|exists| !exists);
+    let is_refused = is_missing || read.as_ref().is_some_and(Result::is_err);
+    let age = fs::metadata(process.path(name))
+        .and_then(|file| file.modified())
+        .ok()
+        .and_then(|at| at.elapsed().ok());
+    let is_in_memory = |path: &str| statfs(process.path(path)).is_ok_and(|disk| disk.f_type == TMPFS);
     let (mut file, has_unknown) = read.and_then(Result::ok).unzip();
     if let Some(file) = &mut file {
         info.start_options(true).for_each(|name| apply_option(file, name, config));
@@ -128,9 +147,12 @@ pub(super) fn of_node(member: &Member, info: &Fields, config: &ServerConfig) -> 
         dir_id: identity("."),
         has_read_only_dir: process.obstacle_to_writing(&process.path(".")).is_some(),
         has_snapshot: process.path(&config.dbfilename).exists(),
-        lacks_append_only_file: !process.has_append_only_files(config),
-        has_invalid_line: is_refused || has_unknown == Some(true),
-        has_volatile_dir: statfs(process.path(".")).is_ok_and(|disk| disk.f_type == TMPFS),
+        lacks_append_only_file: !process.has_append_only_files(config, member.program),
+        has_invalid_line: is_refused || has_unknown == Some(true) && member.program == Program::Tanist,
+        has_newer_file: !name.is_empty()
+            && age.is_some_and(|age| age.as_secs() + 2 < info.number("uptime_in_seconds")),
+        has_volatile_dir: is_in_memory(".")
+            || config.cluster_enabled && is_in_memory(&config.cluster_config_file),
         limits_commit: matches!(setting("/proc/sys/vm/overcommit_memory").trim(), "0" | "2"),
         has_huge_pages: setting("/sys/kernel/mm/transparent_hugepage/enabled").contains("[always]"),
         memory_limit: process.memory_limit(),

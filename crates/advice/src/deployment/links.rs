@@ -50,22 +50,20 @@ impl Deployment {
         }
     }
 
-    /// Marks the replicas whose `masteruser` their primary would refuse.
+    /// Marks the replicas whose login or TLS setting their primary would refuse.
     pub(super) fn check_users(&mut self) {
         let primaries: Vec<Node> = self.nodes.iter().filter(|node| node.is_primary).cloned().collect();
-        for node in
-            self.nodes.iter_mut().filter(|node| !node.is_primary && !node.config.masteruser.is_empty())
-        {
-            let ServerConfig { masteruser: user, masterauth: password, .. } = &*node.config;
-            // A container can get the password from its environment.
-            let is_refused = |primary: &Node| match password.is_empty() && node.has_own_disk {
+        for node in self.nodes.iter_mut().filter(|node| !node.is_primary) {
+            let Some(primary) = primaries.get(node.shard) else { continue };
+            let ServerConfig { masteruser, masterauth: password, tls_replication, .. } = &*node.config;
+            let user = if masteruser.is_empty() { "default" } else { masteruser };
+            // A container can get the password and TLS from its environment.
+            let is_refused = match password.is_empty() && node.has_own_disk {
                 true => primary.lacks_user(user),
                 false => primary.refuses(user, password),
             };
-            if primaries
-                .get(node.shard)
-                .is_some_and(|primary| is_refused(primary) || primary.denies_replication(user))
-            {
+            let port = if *tls_replication { primary.config.tls_port } else { primary.config.port };
+            if is_refused || primary.denies_replication(user) || port == 0 && !node.has_own_disk {
                 node.lapse = Some(Lapse::Barred);
             }
         }

@@ -225,6 +225,22 @@ impl Node {
         self.state.iter().flat_map(|state| state.info.start_options(false)).any(|name| name == directive)
     }
 
+    /// Whether a directive that its file lacks would have the default after a restart, and not come from the command line.
+    pub(crate) fn has_only_its_file(&self) -> bool {
+        let reports_options =
+            self.state.as_ref().is_some_and(|state| state.info.0.contains_key("tanist_start_options"));
+        reports_options || self.host().is_some_and(|host| host.has_newer_file)
+    }
+
+    /// Whether the sentinels could promote it, if no better node replies. The settings of a node that is down are not known.
+    pub(crate) fn is_last_resort(&self, deployment: &Deployment) -> bool {
+        !self.member.is_up()
+            || deployment.is_cluster
+            || self.config.replica_priority > 0
+            || self.member.is_tanist()
+                && deployment.sentinels.iter().any(|sentinel| sentinel.member.is_tanist())
+    }
+
     /// Whether it relies on snapshots, and would look for one of another name after a restart.
     pub(crate) fn has_left_snapshot(&self) -> bool {
         let was_changed = self.state.as_ref().is_some_and(NodeState::was_reconfigured);
@@ -242,7 +258,8 @@ impl Node {
         let file = self.host().and_then(|host| host.file.as_ref()).filter(|_| !self.is_config_hidden);
         let differs = |name: &&str| {
             file.is_some_and(|file| {
-                file.seen.contains_key(*name) && file.config.get(name) != self.config.get(name)
+                (self.has_only_its_file() || file.seen.contains_key(*name))
+                    && file.config.get(name) != self.config.get(name)
             })
         };
         self.has_left_snapshot() || names.iter().any(differs)

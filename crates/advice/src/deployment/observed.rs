@@ -54,11 +54,13 @@ pub struct NodeHost {
     pub has_read_only_dir: bool,
     /// Whether its `dbfilename` exists.
     pub has_snapshot: bool,
-    /// Whether it lacks its manifest or a file in that, and has no single append-only file of Redis before 7.
+    /// Whether it lacks its manifest, or a file in that, or appends to another one, and has no single append-only file of Redis before 7.
     pub lacks_append_only_file: bool,
-    /// Whether its configuration file has a line that Tanist refuses.
+    /// Whether its server would refuse its configuration file, or not find it.
     pub has_invalid_line: bool,
-    /// Whether its `dir` is in memory, as on tmpfs.
+    /// Whether that file was changed after its start.
+    pub has_newer_file: bool,
+    /// Whether its `dir` or its `cluster-config-file` is in memory, as on tmpfs.
     pub has_volatile_dir: bool,
     /// Whether `vm.overcommit_memory` is other than 1.
     pub limits_commit: bool,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tanist_protocol::info;
 
-use super::{Deployment, Node, NodeState};
+use super::{Deployment, Fields, Node, NodeState};
 use crate::outcome::Loss;
 
 /// The assumed lag of a replica. It is usually milliseconds, but no setting limits it.
@@ -71,6 +71,24 @@ impl Deployment {
         };
         let all: Vec<_> = self.nodes.iter().map(standing).collect();
         self.nodes.iter_mut().zip(all).for_each(|(node, standing)| (node.lapse, node.is_unseen) = standing);
+        let dropped: Vec<bool> = self.nodes.iter().map(|node| self.was_dropped(node)).collect();
+        for (node, _) in self.nodes.iter_mut().zip(dropped).filter(|(_, was_dropped)| *was_dropped) {
+            node.lapse = Some(Lapse::Disconnected);
+        }
+    }
+
+    /// Whether a replica has not noticed yet that its primary has closed the link. The primary may list it under another address,
+    /// so it must also have too few replicas.
+    fn was_dropped(&self, node: &Node) -> bool {
+        let shard = || self.nodes.iter().filter(|other| other.shard == node.shard);
+        let is_linked = |node: &Node| !node.is_primary && node.state.is_some() && node.lapse.is_none();
+        let Some(primary) = shard().find(|other| other.is_primary).and_then(|primary| primary.state.as_ref())
+        else {
+            return false;
+        };
+        is_linked(node)
+            && primary.info.replicas().all(|name| name != node.member.name)
+            && primary.info.replicas().count() < shard().filter(|other| is_linked(other)).count()
     }
 }
 
@@ -80,13 +98,17 @@ fn lapse(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<Lapse
         return Some(Lapse::Primary);
     } else if own.text("master_link_status") != "up" {
         return Some(Lapse::Disconnected);
+    }
+    let theirs = primary.state.as_ref().map(|state| &state.info);
+    let has_its_log = |theirs: &Fields| {
+        [theirs.text("master_replid"), theirs.text("master_replid2")].contains(&own.text("master_replid"))
+    };
+    if !theirs.is_none_or(has_its_log) {
+        return Some(Lapse::Foreign);
     } else if replicas.contains(format!("{}:{}", own.text("master_host"), own.text("master_port")).as_str()) {
         return Some(Lapse::Chained);
     }
-    let theirs = &primary.state.as_ref()?.info;
-    if ![theirs.text("master_replid"), theirs.text("master_replid2")].contains(&own.text("master_replid")) {
-        return Some(Lapse::Foreign);
-    }
+    let theirs = theirs?;
     let members: Vec<_> = info::Member::all(|name| theirs.0.get(name).map(String::as_str)).collect();
     let is_it =
         |member: &&info::Member<'_>| member.id == node.state.as_ref().map_or("", |state| &state.member_id);

@@ -29,9 +29,10 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
             }
         });
     // Without `CONFIG SET`, the setting has come from the command line.
-    let is_off_in_file = host
-        .and_then(|host| host.file.as_ref())
-        .is_some_and(|file| !file.config.appendonly && (was_changed || file.seen.contains_key("appendonly")));
+    let is_off_in_file = host.and_then(|host| host.file.as_ref()).is_some_and(|file| {
+        !file.config.appendonly
+            && (was_changed || node.has_only_its_file() || file.seen.contains_key("appendonly"))
+    });
     let doubt = doubt_about_start(node);
     match (config.appendonly, config.appendfsync) {
         _ if is_power_lost && host.map_or(is_in_memory(&config.dir), |host| host.has_volatile_dir) => {
@@ -91,12 +92,16 @@ fn doubt_about_start(node: &Node) -> Option<&'static str> {
         })
     {
         Some("its configuration file lets it evict keys")
-    } else if node.member.is_tanist() && host.is_some_and(|host| host.has_invalid_line) {
-        Some("its configuration file has an invalid line, so it would not start")
+    } else if host.is_some_and(|host| host.has_invalid_line) {
+        Some("its configuration file is missing or has an invalid line, so it would not start")
     } else if config.appendonly && host.is_some_and(|host| host.lacks_append_only_file) {
-        Some("its append-only file does not exist")
+        Some("the append-only file that it writes is not in its dir")
     } else if may_move && file.is_some_and(|file| !file.config.dir.starts_with('/')) {
         Some("CONFIG SET may have changed its dir, which is not absolute in its configuration file")
+    } else if host.is_some_and(|host| host.has_newer_file)
+        && file.is_some_and(|file| !file.config.dir.starts_with('/'))
+    {
+        Some("its configuration file has changed since its start, and has no absolute dir")
     } else if was_changed && state.info.text("config_file").is_empty() {
         Some("it has received CONFIG SET, and has no configuration file that keeps the result")
     } else if !config.appendonly

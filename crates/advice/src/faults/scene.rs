@@ -111,7 +111,9 @@ impl<'a> Scene<'_, 'a> {
             Some(Lapse::Disconnected | Lapse::Foreign) if self.has_quorum_commit() => {
                 self.has_classic_sentinels() && !node.member.is_tanist()
             }
-            Some(Lapse::Disconnected | Lapse::Foreign) => best.is_none_or(|best| rank(node) < best),
+            Some(Lapse::Disconnected) => best.is_none_or(|best| rank(node) < best),
+            // The offset of another log can be higher.
+            Some(Lapse::Foreign) => best.is_none_or(|best| rank(node) <= best),
             _ => false,
         };
         let stale = self.nodes.iter().find(may_win)?;
@@ -291,15 +293,20 @@ impl<'a> Scene<'_, 'a> {
             loss =
                 worse(loss, (self.lag().0, "a replica returns first, and lacks the last writes".to_owned()));
         }
-        let is_stale = |node: &&&Node| matches!(node.lapse, Some(Lapse::Disconnected | Lapse::Foreign));
-        if let Some(stale) = running().find(is_stale).filter(|_| !self.has_quorum_commit()) {
-            loss = worse(
-                loss,
-                (
-                    Loss::Unlimited,
-                    format!("{} returns first, and is promoted with its old data", stale.member.name),
-                ),
+        let is_stale = |node: &&&Node| {
+            let lacks_writes = !node.member.is_up()
+                || self.case.would_follow_stranger(node)
+                || matches!(node.lapse, Some(Lapse::Disconnected | Lapse::Foreign));
+            // The members of quorum commit elect none of their own with old data, but any sentinel promotes another server.
+            let may_win = if self.has_quorum_commit() { !node.member.is_tanist() } else { lacks_writes };
+            may_win && node.is_last_resort(self.case.deployment)
+        };
+        if let Some(stale) = self.nodes.iter().find(is_stale) {
+            let why = format!(
+                "{} returns first, and is promoted without the writes of the others",
+                stale.member.name
             );
+            loss = worse(loss, (Loss::Unlimited, why));
         }
         let has_votes = self.has_quorum_commit()
             && running()

@@ -337,6 +337,14 @@ fn unsaved_settings(case: &Case<'_>, found: &mut Found) {
         if case.would_follow_again(node) && file.config.replicaof.is_some() {
             found.at(&node.member, Critical, "it is the primary, but its file has replicaof", Fix::Remedy);
         }
+        if case.would_follow_stranger(node) {
+            found.at(
+                &node.member,
+                Critical,
+                "the replicaof in its file names a server outside of the group",
+                Fix::Remedy,
+            );
+        }
         for name in SAVED {
             let (saved, value) = (file.config.get(name).unwrap_or_default(), node.setting(name));
             // Redis has another default.

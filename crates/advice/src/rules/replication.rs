@@ -60,12 +60,16 @@ fn short_backlog(case: &Case<'_>, found: &mut Found) {
             let lasts = Duration::from_secs_f64(size.0 as f64 / rate.0 as f64);
             let evidence =
                 format!("the backlog of {size} has the writes of {}, at {rate} per second", time(lasts));
-            found.at(
-                &node.member,
-                Warning,
-                evidence,
-                Fix::set("repl-backlog-size", rate.times(60.0).directive()),
-            );
+            let wanted = rate.times(60.0);
+            let fix = match node.config.maxmemory {
+                0 => Fix::set("repl-backlog-size", wanted.directive()),
+                limit => Fix::Text(format!(
+                    "The backlog counts towards `maxmemory`. If the hosts have the memory, first raise that to {} on every node, and only then `repl-backlog-size` to {}.",
+                    Bytes(limit.saturating_add(wanted.0)).directive(),
+                    wanted.directive()
+                )),
+            };
+            found.at(&node.member, Warning, evidence, fix);
         }
     }
 }

@@ -93,22 +93,39 @@ fn node_down(case: &Case<'_>, found: &mut Found) {
 fn return_of(case: &Case<'_>, node: &Node) -> Fix {
     let replicas =
         || case.deployment.nodes.iter().filter(|other| other.shard == node.shard && !other.is_primary);
-    if !node.is_primary || replicas().all(|replica| replica.config.quorum_commit || !replica.member.is_up()) {
+    let has_heard_it = |replica: &Node| {
+        let is_recent = |state: &NodeState| {
+            state.info.number("master_last_io_seconds_ago") <= replica.config.repl_ping_replica_period.into()
+        };
+        replica.is_in_sync() && replica.state.as_ref().is_none_or(is_recent)
+    };
+    if node.lapse == Some(Lapse::Outsider) && !node.member.is_tanist() {
+        Fix::text(
+            "Give it `replica-priority 0`, so that it is never promoted, or replace it by a Tanist node.",
+        )
+    } else if node.lapse == Some(Lapse::Foreign) {
+        Fix::text(
+            "Find out why it has other data. If the group needs none of that, send it `REPLICAOF` with the address of the primary.",
+        )
+    } else if !node.is_primary
+        || replicas().next().is_none()
+        || replicas().any(|replica| replica.config.quorum_commit)
+    {
         Fix::Remedy
-    } else if replicas().any(Node::is_in_sync) {
+    } else if replicas().any(has_heard_it) {
         Fix::text(
             "Do not replace it, because its replicas still reach it. Remove the cause that the evidence names.",
         )
     } else {
         Fix::text(
-            "Make sure that it is down, and back up its files and those of its replicas: the others copy whichever node becomes the primary. Start it only if `tanist check` finds its files complete and recent. Otherwise promote the replica with the most data first.",
+            "Make sure that it is down, and back up its files and those of its replicas: the others copy whichever node becomes the primary. Start it first only if its files have all that the replicas have. Otherwise start the replica with the most data, and promote that.",
         )
     }
 }
 
 fn not_one_primary(case: &Case<'_>, found: &mut Found) {
     for node in case.deployment.nodes.iter().filter(|node| node.lapse == Some(Lapse::Primary)) {
-        let fix = "Save any writes that only this node has, because it discards them as a replica. Then give it `replicaof`.";
+        let fix = "If it belongs to another deployment, leave it alone, and move the node that follows it. Otherwise save any writes that only it has, because it discards them as a replica, and give it `replicaof`.";
         found.at(&node.member, Critical, format!("it {}", Lapse::Primary.text()), Fix::text(fix));
     }
     for (node, NodeState { info, .. }) in case.running().filter(|(node, _)| node.is_primary) {

@@ -69,9 +69,7 @@ pub(super) fn persistence(from: &Source<'_>, f: &mut Fields) {
         f.flag("tanist_aof_unused", true);
     }
     f.flag("tanist_files_reconfigured", node.at_start.has_other_files(&node.config));
-    if let Some(options) = Some(node.at_start.options(&node.config)).filter(|options| !options.is_empty()) {
-        f.put("tanist_start_options", options);
-    }
+    f.put("tanist_start_options", node.at_start.options(&node.config));
     if matches!(file.stage, Stage::Planned | Stage::First) {
         f.flag("tanist_aof_incomplete", true);
     }
