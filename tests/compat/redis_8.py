@@ -115,12 +115,24 @@ def redis_gets_whole_streams_if_its_version_is_stated(lab):
     primary = lab.start(lab.tanist)
     link = write(lab, primary, lab.options.seed)
     lab.replica(lab.redis, primary)
-    assert "repl-redis-version 8.8" in primary.log()
-    link.ask("CONFIG", "SET", "repl-redis-version", "8.8")
-    replica = lab.replica(lab.redis, primary)
-    assert_equal("the replica", contents(replica.connect()), contents(link))
-    replica.call("REPLICAOF", "NO", "ONE")
-    assert_knows_repetitions("the replica", replica)
+    assert "repl-redis-version" in primary.log()
+    for version, channel in [("8.8", "yes"), ("8.8", "no"), ("8.6", "yes")]:
+        link.ask("CONFIG", "SET", "repl-redis-version", version)
+        replica = lab.start(lab.redis, f"repl-rdb-channel {channel}", f"replicaof 127.0.0.1 {primary.port}")
+        catch_up(replica, primary)
+        assert_equal(version, *(contents(each, version == "8.8") for each in (replica.connect(), link)))
+        replica.call("REPLICAOF", "NO", "ONE")
+        assert_knows_repetitions(version, replica)
+
+
+def stream_keeps_its_window_when_the_directives_differ(lab):
+    redis = lab.start(lab.redis)
+    redis.call("XADD", "s", "*", "f", "v")
+    node = lab.start(lab.tanist, "stream-idmp-maxsize 5000", f"replicaof 127.0.0.1 {redis.port}")
+    catch_up(node, redis)
+    redis.call("XADD", "s", "IDMP", "p", 1, "*", "f", "v")
+    catch_up(node, redis)
+    assert_equal("the replica", contents(node.connect()), contents(redis.connect()))
 
 
 def files_and_payloads_are_read(lab):
@@ -311,6 +323,7 @@ CASES = [
     same_replies_and_events,
     replicas_have_the_same_data,
     redis_gets_whole_streams_if_its_version_is_stated,
+    stream_keeps_its_window_when_the_directives_differ,
     files_and_payloads_are_read,
     earlier_server_keeps_released_entries,
     unsupported_data_is_named_and_counted,

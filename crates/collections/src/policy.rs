@@ -2,6 +2,7 @@
 //! defaults.
 
 use crate::seed::Seed;
+use crate::stream::IdWindow;
 
 /// Limits up to which a collection keeps its compact encoding.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -31,6 +32,8 @@ pub struct EncodingPolicy {
     pub stream_bytes: usize,
     /// `stream-node-max-entries`; 0 means no limit.
     pub stream_entries: usize,
+    /// `stream-idmp-duration`, `stream-idmp-maxsize`.
+    pub id_window: IdWindow,
 }
 
 impl EncodingPolicy {
@@ -44,8 +47,10 @@ impl EncodingPolicy {
             set: Limit { entries: 128, value: 64 },
             sorted_set: Limit { entries: 128, value: 64 },
             list_size: -2,
+            list_depth: 0,
             stream_bytes: 4096,
             stream_entries: 100,
+            id_window: IdWindow::DEFAULT,
         }
     }
 }

@@ -65,7 +65,7 @@ choices! {
     PropagationError { Ignore = "ignore", Panic = "panic", PanicOnReplicas = "panic-on-replicas", Salvage = "salvage" }
     /// Whether snapshots of newer versions are rejected.
     RdbVersionCheck { Strict = "strict", Relaxed = "relaxed" }
-    /// The version of the replicas that run Redis 8.
+    /// The version of the replicas that run Redis.
     RedisVersion { V8_0 = "8.0", V8_2 = "8.2", V8_4 = "8.4", V8_6 = "8.6", V8_8 = "8.8" }
     /// How a replica loads a snapshot received over the network.
     DisklessLoad {

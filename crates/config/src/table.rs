@@ -279,7 +279,7 @@ directives! {
     "repl-disable-tcp-nodelay" [] repl_disable_tcp_nodelay: bool = false, Bool, Runtime, NoEffect;
     /// How a replica loads a snapshot received over the network.
     "repl-diskless-load" [] repl_diskless_load: DisklessLoad = DisklessLoad::Disabled, Word::<DisklessLoad>::new(), Runtime, Active;
-    /// The oldest version among the replicas that run Redis 8, which do not announce it.
+    /// The oldest version among the replicas that run Redis, which do not announce it; 8.0 includes all earlier ones.
     "repl-redis-version" [] repl_redis_version: RedisVersion = RedisVersion::V8_0, Word::<RedisVersion>::new(), Runtime, Active;
     /// Whether full resyncs are sent without a file.
     "repl-diskless-sync" [] repl_diskless_sync: bool = true, Bool, Runtime, NoEffect;

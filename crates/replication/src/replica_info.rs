@@ -24,8 +24,8 @@ pub struct SnapshotNeeds {
     pub expiring_fields: bool,
     /// Streams with idempotent producers or released entries.
     pub stream_extras: bool,
-    /// Whether the operator has stated that the replicas of Redis 8 can read those.
-    pub redis_reads_extras: bool,
+    /// The format of all replicas that announce no version, if the operator has stated that it has those.
+    pub of_redis: Option<Dialect>,
 }
 
 /// The branch of the snapshot format that a replica gets.
@@ -37,6 +37,8 @@ pub enum Dialect {
     Valkey,
     /// That of Redis 8.0, with expiring fields.
     EarlyRedis,
+    /// That of Redis 8.6, which adds the producers of streams.
+    RedisWithoutReleases,
     /// That of Redis 8.8, with expiring fields and all of each stream.
     Redis,
 }
@@ -206,10 +208,10 @@ impl ReplicaInfo {
         !self.rdb_only && !self.restores && self.filter == SnapshotFilter::All
     }
 
-    /// Returns whether it runs a version of Redis 8.
+    /// Returns whether it is a replica that announces no version, as all versions of Redis do.
     #[must_use]
-    pub fn is_redis_8(&self) -> bool {
-        self.reads_redis_8 && !self.tanist
+    pub fn is_redis(&self) -> bool {
+        self.keeps_data() && self.version.is_none() && !self.tanist
     }
 
     /// Returns whether it can read RDB version 11 (`docs/internals/decisions`).
@@ -225,10 +227,10 @@ impl ReplicaInfo {
         let is_backup = self.rdb_only && self.filter == SnapshotFilter::All;
         let reads_valkey = self.tanist || is_backup || self.version.is_some_and(|v| v >= [9, 0, 0]);
         // All versions of Redis 8 send the same handshake, and delete their data before they find that they cannot load it.
-        if needs.stream_extras
-            && (self.reads_redis_8 && (self.tanist || needs.redis_reads_extras) || is_backup)
-        {
+        if needs.stream_extras && (self.reads_redis_8 && self.tanist || is_backup) {
             Dialect::Redis
+        } else if let Some(stated) = needs.of_redis.filter(|_| needs.stream_extras && self.is_redis()) {
+            stated
         } else if needs.expiring_fields && reads_valkey {
             Dialect::Valkey
         } else if needs.expiring_fields && self.reads_redis_8 {

@@ -6,8 +6,7 @@ use crate::wire::parse_psync_reply;
 use tanist_resp::Args;
 use tanist_types::{ByteLen, ReplId};
 
-const EXPIRING: SnapshotNeeds =
-    SnapshotNeeds { expiring_fields: true, stream_extras: false, redis_reads_extras: false };
+const EXPIRING: SnapshotNeeds = SnapshotNeeds { expiring_fields: true, stream_extras: false, of_redis: None };
 const A: LinkId = LinkId(1);
 const B: LinkId = LinkId(2);
 
@@ -274,10 +273,9 @@ fn replicas_with_field_expiry_get_their_own_snapshot() {
 fn each_replica_gets_the_dialect_that_has_most_of_the_data() {
     use Dialect::{Common, EarlyRedis, Redis, Valkey};
     let extras = SnapshotNeeds { stream_extras: true, ..EXPIRING };
-    let all =
-        [SnapshotNeeds::default(), EXPIRING, extras, SnapshotNeeds { redis_reads_extras: true, ..extras }];
+    let all = [SnapshotNeeds::default(), EXPIRING, extras, SnapshotNeeds { of_redis: Some(Redis), ..extras }];
     for (options, expected) in [
-        ("capa eof", [Common, Common, Common, Common]),
+        ("capa eof", [Common, Common, Common, Redis]),
         ("capa rdb-channel-repl", [Common, EarlyRedis, EarlyRedis, Redis]),
         ("version 9.1.0", [Common, Valkey, Valkey, Valkey]),
         ("capa tanist", [Common, Valkey, Valkey, Valkey]),

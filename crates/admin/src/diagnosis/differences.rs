@@ -7,7 +7,10 @@ use super::{Facts, Node};
 use crate::client::Lookup;
 
 /// Directives whose value matters after a failover, besides `appendonly`.
-const SETTINGS: [&str; 12] = [
+const SETTINGS: [&str; 15] = [
+    "repl-redis-version",
+    "stream-idmp-duration",
+    "stream-idmp-maxsize",
     "appendfsync",
     "save",
     "quorum-commit",

@@ -83,8 +83,9 @@ fn xadd(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let edited = ctx.edit::<Stream, _>(key, hash, missing, |stream, policy| {
         let id = stream.add(new, pairs, policy)?;
         if is_extended {
-            let window = trimming.identity.as_ref().map(|identity| identity.record(stream, id, config, now));
-            extension = Some((window, trimming.remove_from(stream)));
+            let new_window =
+                trimming.identity.as_ref().and_then(|identity| identity.record(stream, id, config, now));
+            extension = Some((new_window, trimming.remove_from(stream)));
             return Ok((id, 0, stream.meta()));
         }
         let trimmed = trimming.strategy.map_or(0, |trim| stream.trim(trim, trimming.limits));
@@ -110,16 +111,12 @@ fn xadd(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         ctx.event(b't', "xtrim", key);
     }
     let approximate = trimming.limits.whole_nodes;
-    if let Some((window, removal)) = extension {
+    if let Some((new_window, removal)) = extension {
         // Older replicas do not have these options.
         ctx.effect(&Vec::from_iter(
             [b"XADD", key, IdText::new(id).as_bytes()].into_iter().chain(args.skip(first).iter()),
         ));
-        trimming
-            .identity
-            .iter()
-            .zip(window)
-            .for_each(|(identity, window)| identity.log(ctx, key, id, window));
+        trimming.identity.iter().for_each(|identity| identity.log(ctx, key, id, new_window));
         removal.report(ctx, key, "xtrim");
     } else if approximate || !matches!(new, NewId::Given(_)) {
         let text = IdText::new(id);

@@ -83,25 +83,25 @@ impl<'b> Identity<'b> {
         self.id = [0, 1].map(|half| (sum[half] ^ xor[1 - half].rotate_left(1)).to_le_bytes()).concat().into();
     }
 
-    /// Logs that the entry `id` has this identity. `window` is that of the stream.
-    pub(super) fn log(&self, ctx: &mut Ctx<'_>, key: &[u8], id: StreamId, window: IdWindow) {
+    /// Logs that the entry `id` has this identity. `new_window` is that of a stream which has had no producers.
+    pub(super) fn log(&self, ctx: &mut Ctx<'_>, key: &[u8], id: StreamId, new_window: Option<IdWindow>) {
         ctx.data.note_stream_extras(StreamExtras::Producers);
-        // A replica may have other directives, and the snapshot for Redis has no windows.
-        log_window(ctx, key, window);
+        // A replica may have other directives. Later, another window would delete the ids that it has.
+        new_window.into_iter().for_each(|window| log_window(ctx, key, window));
         ctx.optional_effect(&[b"XIDMPRECORD", key, self.producer, &self.id, IdText::new(id).as_bytes()]);
     }
 
-    /// Records that the entry `id` has this identity. Returns the window of the stream.
+    /// Records that the entry `id` has this identity. Returns the window of the stream if it has had no producers.
     pub(super) fn record(
         &self,
         stream: &mut Stream,
         id: StreamId,
         config: &ServerConfig,
         now: u64,
-    ) -> IdWindow {
-        let producers = stream.producers_mut(default_window(config));
-        producers.record(self.producer, &self.id, id, now);
-        producers.window()
+    ) -> Option<IdWindow> {
+        let new_window = stream.producers().is_none().then(|| default_window(config));
+        stream.producers_mut(default_window(config)).record(self.producer, &self.id, id, now);
+        new_window
     }
 }
 
@@ -184,9 +184,9 @@ fn xidmprecord(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             _ => Ok(Some(identity.record(stream, id, config, now))),
         }
     })?;
-    if let Some(window) = edited.ok_or(Error::NO_SUCH_KEY)?.result? {
+    if let Some(new_window) = edited.ok_or(Error::NO_SUCH_KEY)?.result? {
         ctx.changed(key);
-        identity.log(ctx, key, id, window);
+        identity.log(ctx, key, id, new_window);
     }
     ctx.reply().ok();
     Ok(())

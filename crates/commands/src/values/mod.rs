@@ -184,6 +184,7 @@ impl Builder {
     /// Adds the next part. Untrusted bytes are fully validated.
     pub fn push(&mut self, part: Part<'_>, policy: &EncodingPolicy) -> Result<(), Malformed> {
         if let Some(stream) = &mut self.stream {
+            stream.own_window = Some(policy.id_window);
             return stream.push(part);
         }
         match &mut self.object {

@@ -151,6 +151,8 @@ pub(super) struct StreamBuilder {
     /// Index of the consumer being decoded.
     consumer: Option<usize>,
     producers: Option<Producers>,
+    /// The window that this node gives a stream without one.
+    pub(super) own_window: Option<IdWindow>,
     /// Name of the producer being decoded.
     producer: Vec<u8>,
 }
@@ -273,10 +275,11 @@ impl StreamBuilder {
 
     pub(super) fn finish(mut self) -> Result<Stream, Malformed> {
         self.end_group()?;
-        // Redis writes this part for every stream.
-        if let Some(producers) =
-            self.producers.filter(|producers| *producers != Producers::new(IdWindow::DEFAULT))
-        {
+        // Redis writes this part for every stream. The default is left out, unless this node would then use another window.
+        let is_implied = |producers: &Producers| {
+            *producers == Producers::new(IdWindow::DEFAULT) && self.own_window == Some(IdWindow::DEFAULT)
+        };
+        if let Some(producers) = self.producers.filter(|producers| !is_implied(producers)) {
             *self.stream.producers_mut(IdWindow::DEFAULT) = producers;
         }
         Ok(self.stream)

@@ -10,7 +10,7 @@ use crate::output::{LogLevel, Output, Outputs};
 use crate::stats::observe::Thresholds;
 use tanist_config::ServerConfig;
 use tanist_keyspace::EncodingPolicy;
-use tanist_keyspace::collections::Limit;
+use tanist_keyspace::collections::{IdWindow, Limit};
 use tanist_text::lossless;
 use tanist_types::Now;
 
@@ -184,8 +184,10 @@ impl Node {
             set: limit(config.set_max_listpack_entries, config.set_max_listpack_value),
             sorted_set: limit(config.zset_max_listpack_entries, config.zset_max_listpack_value),
             list_size: config.list_max_listpack_size,
+            list_depth: config.list_compress_depth,
             stream_bytes: to_usize(config.stream_node_max_bytes),
             stream_entries: to_usize(config.stream_node_max_entries),
+            id_window: IdWindow { seconds: config.stream_idmp_duration, ids: config.stream_idmp_maxsize },
         };
         self.data.set_policy(policy);
     }

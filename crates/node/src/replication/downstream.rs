@@ -254,19 +254,23 @@ impl Downstream {
         let needs = SnapshotNeeds {
             expiring_fields: data.has_expiring_fields(),
             stream_extras: extras != StreamExtras::None,
-            redis_reads_extras: redis_version == RedisVersion::V8_8
-                || redis_version == RedisVersion::V8_6 && extras == StreamExtras::Producers,
+            of_redis: match redis_version {
+                RedisVersion::V8_8 => Some(Dialect::Redis),
+                RedisVersion::V8_6 => Some(Dialect::RedisWithoutReleases),
+                RedisVersion::V8_0 | RedisVersion::V8_2 | RedisVersion::V8_4 => None,
+            },
         };
         if needs.stream_extras
-            && !needs.redis_reads_extras
-            && replicas.snapshot_readers().any(|info| info.is_redis_8() && info.keeps_data())
+            && needs.of_redis.is_none()
+            && replicas.snapshot_readers().any(|info| info.is_redis())
         {
-            let text = "A replica of Redis 8 gets the streams without their idempotent producers and released entries. If it \
-                runs Redis 8.8, set 'repl-redis-version 8.8' and give it another full resync.";
+            let text = "A replica of Redis gets the streams without their idempotent producers and released entries. If all such \
+                replicas run Redis 8.6 or 8.8, set 'repl-redis-version' and give it another full resync.";
             outs.log(LogLevel::Warning, text);
         }
         let version = match replicas.snapshot_dialect(needs) {
             Dialect::Redis => crate::values::redis_version(extras),
+            Dialect::RedisWithoutReleases => RdbVersion::V13,
             Dialect::EarlyRedis => RdbVersion::V12,
             Dialect::Valkey => RdbVersion::VALKEY80,
             Dialect::Common if replicas.snapshot_reads_11() => RdbVersion::V11,
