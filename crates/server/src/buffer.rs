@@ -2,6 +2,7 @@
 //!
 //! Each I/O thread has a small pool of them and lends one to a connection that has data to read, so idle connections
 //! hold none. The memory is initialised only once; `filled` marks the end of the data.
+use std::cell::Cell;
 use tanist_resp::{Batch, Limits, Progress, ProtocolError};
 
 /// Initial capacity in bytes: a pipeline of hundreds of small commands.
@@ -18,6 +19,8 @@ const MIN_READ_SPACE: usize = 16 * 1024;
 #[derive(Debug)]
 pub(crate) struct Buffer {
     bytes: Vec<u8>,
+    /// Its own memory while `bytes` is a larger one from [`Buffer::grow_into`].
+    own: Vec<u8>,
     /// The bytes `start..filled` have been read and not executed yet.
     start: usize,
     filled: usize,
@@ -28,7 +31,14 @@ pub(crate) struct Buffer {
 
 impl Buffer {
     pub(crate) fn new() -> Buffer {
-        Buffer { bytes: vec![0; INITIAL_CAPACITY], start: 0, filled: 0, batch: Batch::new(), parsed: 0 }
+        Buffer {
+            bytes: vec![0; INITIAL_CAPACITY],
+            own: Vec::new(),
+            start: 0,
+            filled: 0,
+            batch: Batch::new(),
+            parsed: 0,
+        }
     }
 
     /// Number of bytes not executed yet.
@@ -65,6 +75,27 @@ impl Buffer {
         debug_assert!(self.is_empty() && stashed.len() <= INITIAL_CAPACITY);
         self.bytes[..stashed.len()].copy_from_slice(stashed);
         (self.start, self.filled) = (0, stashed.len());
+    }
+
+    /// Continues in `spare` if the buffer is full, and the announced argument fits that without wasting most of it.
+    pub(crate) fn grow_into(&mut self, spare: &Cell<Vec<u8>>) {
+        let needed = self.batch.bytes_needed();
+        if self.bytes.len() - self.filled >= MIN_READ_SPACE || needed <= self.bytes.len() {
+            return;
+        }
+        let mut larger = spare.take();
+        if !(needed..needed.saturating_mul(GROWTH_FACTOR)).contains(&larger.len()) {
+            return spare.set(larger);
+        }
+        larger[..self.len()].copy_from_slice(self.waiting());
+        (self.start, self.filled) = (0, self.len());
+        self.own = std::mem::replace(&mut self.bytes, larger);
+    }
+
+    /// Takes the memory out of a buffer that is no longer used, if it is too large for the pool.
+    pub(crate) fn take_large(&mut self) -> Option<Vec<u8>> {
+        (self.bytes.len() > MAX_POOLED)
+            .then(|| std::mem::replace(&mut self.bytes, std::mem::take(&mut self.own)))
     }
 
     /// Returns free space for the next read, at most `max` bytes. Moves the data or grows the buffer if there is too
@@ -118,7 +149,7 @@ impl Buffer {
 
     /// Whether it is small enough for the pool.
     pub(crate) fn is_poolable(&self) -> bool {
-        self.bytes.len() <= MAX_POOLED && self.batch.memory() <= MAX_POOLED
+        (INITIAL_CAPACITY..=MAX_POOLED).contains(&self.bytes.len()) && self.batch.memory() <= MAX_POOLED
     }
 
     #[cfg(test)]

@@ -313,6 +313,7 @@ impl Connection {
                 yield_to_io(cx);
                 break;
             }
+            buffer.grow_into(&self.io.large.input);
             let read = self.stream.poll_read(cx, buffer.read_space(READ_AHEAD));
             if self.handle.in_handshake.get() {
                 self.follow_handshake(&read);

@@ -2,6 +2,7 @@
 
 use crate::buffer::Buffer;
 use crate::connection::{Connection, Handle, Successor};
+use crate::large_buffers::LargeBuffers;
 use crate::mailbox::Mail;
 use crate::shared_node::{SharedNode, ThreadIndex};
 use crate::stream::Arrival;
@@ -27,6 +28,7 @@ pub(crate) struct IoThread {
     buffer_pool: RefCell<Vec<Box<Buffer>>>,
     /// Buffer in which replies are encoded.
     reply_buffer: Cell<Vec<u8>>,
+    pub(crate) large: LargeBuffers,
     has_unwritten_log: Notify,
     /// Clients that connected with TLS lately, and when.
     handshakes: RefCell<VecDeque<(Instant, Rc<Handle>)>>,
@@ -46,7 +48,7 @@ const MAX_REFUSALS: usize = 8;
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of pooled read buffers.
 const MAX_POOLED_BUFFERS: usize = 4;
-/// A larger reply buffer is freed after use, in bytes.
+/// A larger reply buffer is kept only for a short time, in bytes.
 const MAX_REPLY_BUFFER: usize = 256 * 1024;
 
 impl IoThread {
@@ -57,6 +59,7 @@ impl IoThread {
             handles: RefCell::default(),
             buffer_pool: RefCell::default(),
             reply_buffer: Cell::new(Vec::with_capacity(64 * 1024)),
+            large: LargeBuffers::default(),
             has_unwritten_log: Notify::new(),
             handshakes: RefCell::default(),
             handshake_began: Notify::new(),
@@ -74,6 +77,9 @@ impl IoThread {
     /// Returns a read buffer to the pool.
     pub(crate) fn return_buffer(&self, mut buffer: Box<Buffer>) {
         let mut buffer_pool = self.buffer_pool.borrow_mut();
+        if let Some(bytes) = buffer.take_large() {
+            self.large.keep_input(bytes);
+        }
         if buffer_pool.len() < MAX_POOLED_BUFFERS && buffer.is_poolable() {
             buffer.clear();
             buffer_pool.push(buffer);
@@ -82,7 +88,9 @@ impl IoThread {
 
     /// Takes the reply buffer; it is empty.
     pub(crate) fn borrow_reply_buffer(&self) -> Vec<u8> {
-        self.reply_buffer.take()
+        Some(self.reply_buffer.take())
+            .filter(|buffer| buffer.capacity() > 0)
+            .unwrap_or_else(|| self.large.reply.take())
     }
 
     /// Returns the reply buffer.
@@ -90,6 +98,8 @@ impl IoThread {
         reply_buffer.clear();
         if reply_buffer.capacity() <= MAX_REPLY_BUFFER {
             self.reply_buffer.set(reply_buffer);
+        } else {
+            self.large.keep_reply(reply_buffer);
         }
     }
 
@@ -213,6 +223,9 @@ pub(crate) async fn run(io: Rc<IoThread>) {
     match KernelTimer::new() {
         Ok(alarm) => drop(tokio::task::spawn_local(io.clone().limit_handshakes(alarm))),
         Err(error) => tracing::warn!("No timer for TLS handshakes: {error}"),
+    }
+    if let (Ok(alarm), io) = (KernelTimer::new(), io.clone()) {
+        tokio::task::spawn_local(async move { io.large.expire(alarm).await });
     }
     loop {
         io.shared.mailbox(io.thread).woken().await;

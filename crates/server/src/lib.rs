@@ -31,6 +31,7 @@ mod files;
 mod heartbeats;
 mod host;
 mod io;
+mod large_buffers;
 mod mailbox;
 mod memory;
 mod metrics;
