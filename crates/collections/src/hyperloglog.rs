@@ -10,6 +10,7 @@
 //! Source: Flajolet, Fusy, Gandouet, Meunier, "HyperLogLog", 2007; the estimator is Ertl's ("New cardinality estimation
 //! algorithms for HyperLogLog sketches", 2017), as in Redis since version 4.
 
+use crate::vectors;
 use std::borrow::Cow;
 
 /// Number of registers.
@@ -176,16 +177,34 @@ impl<'a> Sketch<'a> {
     /// Raises `registers` to the maximum of both.
     pub fn merge_into(&self, registers: &mut [u8; REGISTERS]) -> Result<(), Corrupt> {
         if self.is_dense() {
-            for (index, register) in registers.iter_mut().enumerate() {
-                *register = (*register).max(self.dense_get(index));
-            }
+            vectors::raise_to_packed(registers, &self.bytes[HEADER_LEN..]);
             return Ok(());
         }
         self.runs(|first, len, value| {
-            for register in &mut registers[first..first + len] {
-                *register = (*register).max(value);
+            if value > 0 {
+                registers[first..first + len]
+                    .iter_mut()
+                    .for_each(|register| *register = (*register).max(value));
             }
         })
+    }
+
+    /// Sets the registers to these, none of which is lower than its own. `max` is as for [`Sketch::raise`].
+    pub fn raise_all(&mut self, registers: &[u8; REGISTERS], max: usize) -> Result<(), Corrupt> {
+        let mut index = 0;
+        while !self.is_dense() {
+            index += vectors::count_leading(&registers[index..], 0);
+            let Some(value) = registers.get(index) else { return Ok(()) };
+            self.raise(index, *value, max)?;
+            index += 1;
+        }
+        vectors::pack(registers, &mut self.bytes.to_mut()[HEADER_LEN..]);
+        Ok(())
+    }
+
+    /// Returns a sketch that owns its bytes.
+    pub fn into_owned(self) -> Sketch<'static> {
+        Sketch { bytes: self.bytes.into_owned().into() }
     }
 
     /// Converts to the dense encoding. Returns false if it already was dense.
@@ -299,10 +318,7 @@ fn merge_runs(bytes: &mut Vec<u8>, mut at: usize) {
 pub fn estimate(registers: &[u8; REGISTERS]) -> u64 {
     const M: f64 = REGISTERS as f64;
     const ALPHA: f64 = 0.721_347_520_444_481_7;
-    let mut histogram = [0u32; 64];
-    for register in registers {
-        histogram[usize::from(*register & 63)] += 1;
-    }
+    let histogram = vectors::histogram(registers);
     let count = |value: usize| f64::from(histogram[value]);
     let mut z = M * tau((M - count(HASH_BITS as usize + 1)) / M);
     for value in (1..=HASH_BITS as usize).rev() {

@@ -31,6 +31,7 @@ mod sorted_set;
 mod stream;
 pub mod table;
 mod tagged_ptr;
+pub mod vectors;
 
 pub use collection::{Collection, Encoding};
 pub use element_table::{DeferredFree, EmitProgress, SnapshotTable, TableElement};

@@ -131,6 +131,14 @@ impl DbMut<'_> {
         self.put(key, h, Form::of(value), expiry)
     }
 
+    /// Like [`DbMut::set`] with [`StrValue::Raw`], but a long string is not copied.
+    pub fn set_owned(&mut self, key: &[u8], h: KeyHash, bytes: Vec<u8>, expiry: Expiry) -> Replaced {
+        match bytes.len() > MAX_INLINE_STRING && size_class(bytes.capacity()) == size_class(bytes.len()) {
+            true => self.put(key, h, Form::Long(bytes), expiry),
+            false => self.put(key, h, Form::Modified(&bytes), expiry),
+        }
+    }
+
     /// Sets `key` to an integer and keeps its expiry (`INCR`), in place if the old value is an integer too.
     pub fn set_int(&mut self, key: &[u8], h: KeyHash, n: i64) -> Replaced {
         self.put(key, h, Form::Int(n), Expiry::Keep)

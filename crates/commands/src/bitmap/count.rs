@@ -3,6 +3,7 @@
 use crate::prelude::*;
 use crate::string::str_of;
 use std::ops::Range;
+use tanist_keyspace::collections::vectors;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("bitcount", -2, Family::Bitmap, bitcount, &[READONLY])
@@ -73,10 +74,7 @@ fn count(text: &[u8], bits: Range<usize>) -> u64 {
         return 0;
     }
     let (first, last) = (bits.start / 8, (bits.end - 1) / 8);
-    let mut sum: u64 = 0;
-    let (words, rest) = text[first..=last].as_chunks::<8>();
-    sum += words.iter().map(|word| u64::from(u64::from_ne_bytes(*word).count_ones())).sum::<u64>();
-    sum += rest.iter().map(|byte| u64::from(byte.count_ones())).sum::<u64>();
+    let sum = vectors::count_bits(&text[first..=last]);
     // Subtract the bits of the first and last byte that are outside the range.
     let before = text[first] & !(0xffu8 >> (bits.start % 8));
     let used = bits.end - last * 8;
@@ -93,8 +91,7 @@ fn find(text: &[u8], bits: Range<usize>, on: bool) -> Option<usize> {
         if at.is_multiple_of(8) && byte == no_match {
             // Fast path: skip whole bytes without a match.
             let rest = &text[at / 8..bits.end.div_ceil(8)];
-            let same = rest.iter().position(|byte| *byte != no_match).unwrap_or(rest.len());
-            at += 8 * same;
+            at += 8 * vectors::count_leading(rest, no_match);
             continue;
         }
         if (byte >> (7 - at % 8) & 1 == 1) == on {

@@ -2,7 +2,7 @@
 
 use crate::prelude::*;
 use crate::string::str_of;
-use tanist_keyspace::StrValue;
+use tanist_keyspace::collections::vectors::vectorised;
 
 pub(super) const COMMANDS: &[TableEntry] =
     &[TableEntry::new("bitop", -4, Family::Bitmap, bitop, &[WRITE, DENYOOM])
@@ -72,9 +72,10 @@ fn bitop(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             let text = found.map(str_of).transpose()?;
             let text = text.map_or(&[][..], |text| text.as_bytes(&mut digits));
             match operation {
+                Not => result.extend(text.iter().map(|byte| !byte)),
                 _ if at == 3 => result.extend_from_slice(text),
                 And => combine(&mut result, text, |a, b| a & b),
-                Or | Not => combine(&mut result, text, |a, b| a | b),
+                Or => combine(&mut result, text, |a, b| a | b),
                 Xor => combine(&mut result, text, |a, b| a ^ b),
                 Diff | Diff1 | AndOr => combine(&mut others, text, |a, b| a | b),
                 One => {
@@ -90,26 +91,26 @@ fn bitop(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         })?;
     }
     match operation {
-        And | Or | Xor => {}
-        Not => result.iter_mut().for_each(|byte| *byte = !*byte),
+        And | Or | Xor | Not => {}
         Diff | One => combine(&mut result, &others, |a, b| a & !b),
         Diff1 => combine(&mut result, &others, |a, b| !a & b),
         AndOr => combine(&mut result, &others, |a, b| a & b),
     }
-    let (key, hash) = (args.at(2), ctx.hash(args, 2));
-    if !result.is_empty() {
+    let (key, hash, len) = (args.at(2), ctx.hash(args, 2), result.len());
+    // Older replicas do not have these.
+    let logged = matches!(operation, Diff | Diff1 | AndOr | One).then(|| result.clone());
+    if len > 0 {
         ctx.expire_if_due(key, hash);
-        ctx.replace(key, |ctx| ctx.db_mut().set(key, hash, StrValue::Raw(&result), Expiry::Clear));
+        ctx.replace(key, |ctx| ctx.db_mut().set_owned(key, hash, result, Expiry::Clear));
         ctx.changed(key);
         ctx.event(b'$', "set", key);
     } else if ctx.remove(key, hash) {
         ctx.event(b'g', "del", key);
     }
-    // Older replicas do not have these.
-    if matches!(operation, Diff | Diff1 | AndOr | One) && ctx.changes.count > 0 {
+    if let Some(result) = logged.filter(|_| ctx.changes.count > 0) {
         if result.is_empty() { ctx.effect(&[b"DEL", key]) } else { ctx.effect(&[b"SET", key, &result]) }
     }
-    ctx.reply().int(result.len() as i64);
+    ctx.reply().int(len as i64);
     Ok(())
 }
 
@@ -119,6 +120,13 @@ fn combine(result: &mut Vec<u8>, text: &[u8], operation: impl Fn(u8, u8) -> u8) 
         result.resize(text.len(), 0);
     }
     let (both, beyond) = result.split_at_mut(text.len());
-    both.iter_mut().zip(text).for_each(|(byte, other)| *byte = operation(*byte, *other));
+    vectorised(
+        #[inline(always)]
+        || {
+            for (byte, other) in both.iter_mut().zip(text) {
+                *byte = operation(*byte, *other);
+            }
+        },
+    );
     beyond.iter_mut().for_each(|byte| *byte = operation(*byte, 0));
 }

@@ -2,8 +2,8 @@
 
 use crate::prelude::*;
 use crate::string::str_of;
-use tanist_keyspace::StrValue;
 use tanist_keyspace::collections::hyperloglog::{Corrupt, REGISTERS, Sketch, estimate, register_for};
+use tanist_keyspace::{StrRef, StrValue};
 
 pub(crate) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("pfadd", -2, Family::Hyperloglog, pfadd, &[WRITE, DENYOOM, FAST])
@@ -41,11 +41,14 @@ impl From<Corrupt> for Error {
     }
 }
 
+fn sketch_of(entry: Entry<'_>) -> Result<Sketch<'_>, Error> {
+    let StrRef::Bytes(bytes) = str_of(entry)? else { return Err(NOT_ONE) };
+    Sketch::of(bytes).ok_or(NOT_ONE)
+}
+
 /// Copies the HyperLogLog out of an entry.
 fn to_sketch(entry: Entry<'_>) -> Result<Sketch<'static>, Error> {
-    let mut digits = itoa::Buffer::new();
-    let bytes = str_of(entry)?.as_bytes(&mut digits).to_vec();
-    Sketch::of(bytes).ok_or(NOT_ONE)
+    sketch_of(entry).map(Sketch::into_owned)
 }
 
 fn max_sparse_bytes(ctx: &Ctx<'_>) -> usize {
@@ -61,15 +64,16 @@ fn store(ctx: &mut Ctx<'_>, key: &[u8], hash: KeyHash, sketch: &Sketch<'_>) {
 fn pfadd(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
     let max = max_sparse_bytes(ctx);
-    let old = ctx.lookup(key, hash).map(to_sketch).transpose()?;
+    let old = ctx.lookup(key, hash).map(sketch_of).transpose()?;
     let mut changes = usize::from(old.is_none());
-    let mut sketch = old.unwrap_or_else(Sketch::new);
+    let mut sketch = old.unwrap_or_else(|| Sketch::new());
     for element in args.iter().skip(2) {
         let (index, value) = register_for(element);
         changes += usize::from(sketch.raise(index, value, max)?);
     }
     if changes > 0 {
         sketch.invalidate_cache();
+        let sketch = sketch.into_owned();
         store(ctx, key, hash, &sketch);
         ctx.changed_by(key, changes);
         ctx.event(b'$', "pfadd", key);
@@ -84,21 +88,22 @@ fn pfcount(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         let mut all = Box::new([0; REGISTERS]);
         for at in 1..args.len() {
             let hash = ctx.hash(args, at);
-            if let Some(sketch) = ctx.read(args.at(at), hash, |found, _| found.map(to_sketch).transpose())? {
-                sketch.merge_into(&mut all)?;
-            }
+            ctx.read(args.at(at), hash, |found, _| {
+                found.map_or(Ok(()), |entry| Ok::<_, Error>(sketch_of(entry)?.merge_into(&mut all)?))
+            })?;
         }
         ctx.reply().int(estimate(&all) as i64);
         return Ok(());
     }
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
-    let Some(mut sketch) = ctx.read(key, hash, |found, _| found.map(to_sketch).transpose())? else {
-        ctx.reply().int(0);
-        return Ok(());
-    };
-    let count = match sketch.cached() {
-        Some(count) => count,
-        None => {
+    // The estimate, or else the sketch for which it is not cached.
+    let known = ctx.read(key, hash, |found, _| {
+        let sketch = found.map(sketch_of).transpose()?;
+        Ok::<_, Error>(sketch.map_or(Ok(0), |sketch| sketch.cached().ok_or_else(|| sketch.into_owned())))
+    })?;
+    let count = match known {
+        Ok(count) => count,
+        Err(mut sketch) => {
             let count = estimate(&*sketch.registers()?);
             // A replica does not cache the estimate itself: its data must equal the primary's, which logs its
             // own.
@@ -122,22 +127,21 @@ fn pfmerge(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let mut merged = None;
     for at in 1..args.len() {
         let hash = ctx.hash(args, at);
-        let found = ctx.read(args.at(at), hash, |found, _| found.map(to_sketch).transpose())?;
-        if let Some(sketch) = &found {
+        ctx.read(args.at(at), hash, |found, _| {
+            let Some(sketch) = found.map(sketch_of).transpose()? else { return Ok(()) };
             dense |= sketch.is_dense();
             sketch.merge_into(&mut all)?;
-        }
-        if at == 1 {
-            merged = found;
-        }
+            if at == 1 {
+                merged = Some(sketch.into_owned());
+            }
+            Ok::<(), Error>(())
+        })?;
     }
     let mut merged = merged.unwrap_or_else(Sketch::new);
     if dense {
         merged.make_dense()?;
     }
-    for (index, value) in all.iter().enumerate().filter(|(_, value)| **value > 0) {
-        merged.raise(index, *value, max)?;
-    }
+    merged.raise_all(&all, max)?;
     merged.invalidate_cache();
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
     store(ctx, key, hash, &merged);
