@@ -9,7 +9,7 @@ mod shape;
 use crate::prelude::*;
 use crate::sorted_set::parse_double;
 use geohash::{LATITUDE, LONGITUDE, Place};
-use std::io::Write;
+use tanist_resp::double;
 
 pub(crate) const FILES: &[&[TableEntry]] = &[members::COMMANDS, search::COMMANDS];
 
@@ -42,21 +42,12 @@ fn unit_of(text: &[u8]) -> Result<f64, Error> {
 
 /// Writes a distance with four decimals.
 fn reply_distance(reply: &mut Reply<'_>, distance: f64) {
-    let (mut text, mut len) = ([0; 64], 0);
-    let mut rest = &mut text[..];
-    // Always fits: distances on the earth are short, in all units.
-    if write!(rest, "{:.4}", distance).is_ok() {
-        len = 64 - rest.len();
-    }
-    reply.bulk(&text[..len]);
+    reply.bulk(double::fixed(distance, 4).as_bytes());
 }
 
 /// Writes a longitude or latitude with up to 17 decimals.
 fn reply_degrees(reply: &mut Reply<'_>, degrees: f64) {
-    let mut text = [0; 64];
-    let mut rest = &mut text[..];
-    let left = write!(rest, "{:.17}", degrees).map_or(64, |()| rest.len());
-    let text = &text[..64 - left];
+    let text = double::fixed(degrees, 17).into_bytes();
     let digits = text.iter().rposition(|c| *c != b'0').map_or(0, |last| last + 1);
     let text = text[..digits].strip_suffix(b".").unwrap_or(&text[..digits]);
     let text = if text == b"-0" { b"0" } else { text };

@@ -6,6 +6,15 @@ pub(crate) fn print(out: &mut Vec<u8>, n: f64, digits: usize) {
         out.extend_from_slice(itoa::Buffer::new().format(n as i64).as_bytes());
         return;
     }
+    // If the shortest text that is read as this number has no more digits, rounding leads to it as well.
+    if (1e-4..1e14).contains(&n.abs()) && digits == 14 {
+        let start = out.len();
+        let _ = std::io::Write::write_fmt(out, format_args!("{n}"));
+        if out[start..].iter().filter(|byte| byte.is_ascii_digit()).count() <= digits {
+            return;
+        }
+        out.truncate(start);
+    }
     let digits = digits.max(1);
     let scientific = format!("{:.*e}", digits - 1, n);
     let (mantissa, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));

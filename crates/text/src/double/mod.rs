@@ -129,12 +129,52 @@ fn write_fraction(out: &mut Text, digits: &[u8], fraction: usize) {
     }
 }
 
+/// Formats a number as C's `%.{places}f`.
+#[must_use]
+pub fn fixed(n: f64, places: u32) -> String {
+    // The number is `mantissa / 2^shift`. Within these limits, the exact result needs only 128 bits.
+    let (mantissa, shift) =
+        (u128::from(n.to_bits() & ((1 << 52) - 1) | 1 << 52), 1075 - (n.to_bits() >> 52 & 0x7ff) as i32);
+    if !(1..=17).contains(&places) || !(1..128).contains(&shift) {
+        return format!("{n:.*}", places as usize);
+    }
+    let unit = 10u64.pow(places);
+    let (whole, fraction) = ((mantissa >> shift) as u64, (mantissa & ((1 << shift) - 1)) * u128::from(unit));
+    let (digits, rest, half) = ((fraction >> shift) as u64, fraction & ((1 << shift) - 1), 1 << (shift - 1));
+    let digits = digits + u64::from(rest > half || rest == half && digits % 2 == 1);
+    let (mut text, mut buffer) = (String::with_capacity(40), itoa::Buffer::new());
+    text.push_str(if n < 0.0 { "-" } else { "" });
+    text.push_str(buffer.format(whole + digits / unit));
+    text.push('.');
+    text.push_str(&buffer.format(unit + digits % unit)[1..]);
+    text
+}
+
+#[cfg(test)]
+#[test]
+fn fixed_places_are_those_of_the_standard_library() {
+    for step in 0..200_000u64 {
+        let bits = step.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let ties = (bits >> 44) as f64 / 32.0;
+        for n in [
+            f64::from_bits(bits & !(0x7ff << 52) | (940 + step % 150) << 52),
+            ties,
+            1.0 - 1.0 / (step + 1) as f64,
+        ] {
+            assert_eq!([fixed(n, 4), fixed(n, 17)], [format!("{n:.4}"), format!("{n:.17}")]);
+        }
+    }
+}
+
 /// Formats a number as C's `%.17g`, which some replies and digests still use.
 #[must_use]
 pub fn seventeen_digits(score: f64) -> String {
     const DIGITS: i32 = 17;
     if score.is_infinite() {
         return if score > 0.0 { "inf" } else { "-inf" }.to_owned();
+    }
+    if score.fract() == 0.0 && (1.0..1e15).contains(&score.abs()) {
+        return (score as i64).to_string();
     }
     let text = format!("{score:.*e}", DIGITS as usize - 1);
     let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
