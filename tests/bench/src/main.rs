@@ -27,6 +27,7 @@ mod slow_replica;
 mod snapshot;
 mod stalls;
 mod steal_time;
+mod sweep;
 mod tls;
 
 use std::path::{Path, PathBuf};
@@ -57,6 +58,9 @@ struct Bench {
     /// Make all measurements, not only those of the page. Takes hours
     #[arg(long, conflicts_with = "only")]
     all: bool,
+    /// Only the rows of the sweep that contain this text
+    #[arg(long, value_name = "TEXT")]
+    rows: Option<String>,
     /// List the measurements
     #[arg(long)]
     list: bool,
@@ -124,6 +128,8 @@ pub(crate) struct Setting {
     pub(crate) quick: bool,
     /// Number of connections in the CPU rows.
     pub(crate) connections: usize,
+    /// The text that rows of the sweep must contain.
+    pub(crate) rows: Option<String>,
     /// Directory for the servers' files.
     pub(crate) scratch: PathBuf,
 }
@@ -164,6 +170,7 @@ impl Bench {
                 println!("\n{}: {}\n\n{table}", measurement.name, measurement.about);
             }
         }
+        sweep::summary(&results).filter(|_| !self.no_own).iter().for_each(|summary| println!("{summary}"));
         if !page::is_complete(&results) {
             println!("The page is unchanged: it needs all of its measurements from one commit.");
         } else if self.no_write || self.no_own || self.quick {
@@ -214,7 +221,14 @@ impl Bench {
         let tanist = tanist.canonicalize().with_context(|| format!("no binary at {}", tanist.display()))?;
         let contenders = self.contenders(&tanist, &scratch)?;
         let connections = usize::from(self.connections);
-        let setting = Setting { tanist, port: self.port, quick: self.quick, connections, scratch };
+        let setting = Setting {
+            tanist,
+            port: self.port,
+            quick: self.quick,
+            connections,
+            rows: self.rows.clone(),
+            scratch,
+        };
         Ok((setting, contenders))
     }
 

@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use super::{
     Contender, Sample, Setting, bullmq, cluster, cpu, elements, failover, file, fullsync, memory, quorum,
-    replica, snapshot, stalls, tls,
+    replica, snapshot, stalls, sweep, tls,
 };
 
 /// Rows that are measured together.
@@ -17,7 +17,7 @@ pub(super) struct Measurement {
     pub(super) measure: fn(&Setting, &Contender) -> Result<Vec<Sample>>,
 }
 
-pub(super) static MEASUREMENTS: [Measurement; 33] = [
+pub(super) static MEASUREMENTS: [Measurement; 35] = [
     Measurement {
         name: "gap-crash",
         about: "Pause in writes after the primary is killed, in ms",
@@ -83,6 +83,18 @@ pub(super) static MEASUREMENTS: [Measurement; 33] = [
         about: "Memory per key beyond its key and value, by the size of the value, in bytes",
         rounds: 1,
         measure: memory::memory,
+    },
+    Measurement {
+        name: "defrag",
+        about: "Resident and used memory in MB 30 s after nine of ten keys were deleted, and the longest wait of a GET meanwhile in ms",
+        rounds: 1,
+        measure: memory::after_deletion,
+    },
+    Measurement {
+        name: sweep::NAME,
+        about: "CPU time of each line of commands on small and on large data, in µs",
+        rounds: 3,
+        measure: sweep::sweep,
     },
     Measurement {
         name: "fullsync",

@@ -60,6 +60,11 @@ impl Results {
         self.contenders.iter().map(move |contender| (contender.as_str(), summary(contender)))
     }
 
+    /// Returns the names of the rows of a measurement.
+    pub(super) fn rows(&self, measurement: &str) -> impl Iterator<Item = &str> {
+        self.measurements.get(measurement).into_iter().flat_map(BTreeMap::keys).map(String::as_str)
+    }
+
     /// Formats all rows of a measurement under their names. Returns `None` if it was not made.
     pub(super) fn table(&self, measurement: &str) -> Option<String> {
         let rows = self.measurements.get(measurement)?;
