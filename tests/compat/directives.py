@@ -82,8 +82,8 @@ for small in ("hash-max-listpack-entries", "set-max-listpack-entries", "zset-max
 LEFT_OUT = {
     "port": "each server has its own", "bind": "both listen on the same address", "dir": "each server has its own",
     "tls-port": "there is no TLS", "locale-collate": "depends on the machine", "watchdog-period": "for debugging only",
-    "syslog-ident": "the default is the program's name", "active-defrag-cycle-max": "compares with -min, which has no effect here",
-    "active-defrag-cycle-min": "as -max",
+    "syslog-ident": "the default is the program's name", "active-defrag-cycle-max": "compares with -min",
+    "active-defrag-cycle-min": "as -max", "activedefrag": "it is on by default",
 }
 
 

@@ -1,5 +1,7 @@
 //! The trait that all collections implement, and the names of encodings.
 
+use crate::mover::Mover;
+
 /// An encoding as `OBJECT ENCODING` reports it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
@@ -61,4 +63,8 @@ pub trait Collection: Default + Clone {
     /// Approximate number of allocations that are freed with it. Large collections are freed by the
     /// background thread.
     fn free_effort(&self) -> usize;
+
+    /// Moves some of its allocations, and changes nothing else. `from` is zero or an earlier result, also of another
+    /// collection. Returns where to continue if the budget was spent before the end.
+    fn defragment(&mut self, from: u64, mover: &mut Mover) -> Option<u64>;
 }

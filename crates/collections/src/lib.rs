@@ -1,6 +1,6 @@
 //! Data structures: the hash table, the compact encodings of small collections, and the collection types.
 //!
-//! From the bottom up: `size_class` (the allocator's size classes), `seed` and `skip_set` (hashing), `table`
+//! From the bottom up: `size_class` (the allocator's size classes), `mover` (defragmentation), `seed` and `skip_set` (hashing), `table`
 //! (addresses ordered by hash), `listpack` and `intset` (compact encodings), `node_deque` (growth of node deques),
 //! `tagged_ptr` (tagged pointer to one of several types), then the collection types, and `prefetch` (prefetching for
 //! commands). Every collection is a single pointer, stored in the keyspace entry where a string would be.
@@ -20,6 +20,7 @@ mod int;
 mod intset;
 mod list;
 mod listpack;
+mod mover;
 mod node_deque;
 mod policy;
 mod prefetch;
@@ -38,8 +39,9 @@ pub use element_table::{DeferredFree, EmitProgress, SnapshotTable, TableElement}
 pub use hash::{FieldExpiry, Hash, HashForm, HashIter, IGNORE_EXPIRY, Pair, Previous};
 pub use int::parse_int;
 pub use intset::{IntSet, IntSetError};
-pub use list::{Elements, End, List, ListNode};
+pub use list::{End, List, ListNode};
 pub use listpack::{Iter, Listpack, ListpackError, Pairs, Pos, Side, TooLarge, Value};
+pub use mover::{Mover, SparseSizes};
 pub use policy::{EncodingPolicy, Limit};
 pub use prefetch::{Prefetch, ScoreProbe};
 pub use seed::{KeyHash, Seed};

@@ -28,6 +28,8 @@ pub struct EncodingPolicy {
     pub sorted_set: Limit,
     /// `list-max-listpack-size`: elements per node if positive; -1 to -5 mean 4, 8, 16, 32 and 64 KiB.
     pub list_size: i32,
+    /// `list-compress-depth`: the number of nodes at each end that are not compressed; 0 means all.
+    pub list_depth: u32,
     /// `stream-node-max-bytes`; 0 means no limit.
     pub stream_bytes: usize,
     /// `stream-node-max-entries`; 0 means no limit.

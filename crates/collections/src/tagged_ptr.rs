@@ -7,6 +7,7 @@
 
 use crate::intset::IntSet;
 use crate::listpack::Listpack;
+use crate::mover::Mover;
 use std::fmt;
 use std::marker::PhantomData;
 use std::mem::ManuallyDrop;
@@ -203,6 +204,23 @@ impl<A: ThinPtr, T, C: ThinPtr> TaggedPtr<A, T, C> {
             // SAFETY: as above.
             _ => Kind::Other(ManuallyDrop::into_inner(unsafe { word.third() })),
         }
+    }
+}
+
+impl<T, C: ThinPtr> TaggedPtr<Listpack, T, C> {
+    /// Moves the listpack, or the box if `from` is zero. Returns the value in the box.
+    pub(crate) fn defragment(&mut self, from: u64, mover: &mut Mover) -> Option<&mut T> {
+        if let Kind::Compact(pack) = self.get_mut() {
+            mover.copy(pack, Listpack::allocated);
+        }
+        if from == 0 && self.large_ref().is_some() {
+            let Kind::Large(old) = std::mem::replace(self, TaggedPtr::compact(Listpack::new())).into_kind()
+            else {
+                unreachable!("checked above")
+            };
+            *self = TaggedPtr::large(mover.rebox(old));
+        }
+        self.large_mut()
     }
 }
 

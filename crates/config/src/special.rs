@@ -265,27 +265,6 @@ impl Codec for PercentOrMemory {
     }
 }
 
-/// `activedefrag`. Defragmentation is not supported, so `CONFIG SET` rejects `yes`; files may contain it.
-pub(crate) struct ActiveDefrag;
-
-impl Codec for ActiveDefrag {
-    type Value = bool;
-
-    fn parse(&self, args: &[&str], old: &bool, source: Source) -> Result<bool, InvalidValue> {
-        match (Bool.parse(args, old, source)?, source) {
-            (true, Source::Runtime) => Err("Active defragmentation cannot be enabled: it requires a server compiled \
-                                            with a modified Jemalloc like the one shipped by default with the source \
-                                            distribution"
-                .to_owned()),
-            (yes, _) => Ok(yes),
-        }
-    }
-
-    fn text(&self, value: &bool) -> String {
-        Bool.text(value)
-    }
-}
-
 /// `oom-score-adj-values`: primary, replica, background process.
 pub(crate) struct OomValues;
 

@@ -13,10 +13,10 @@ use crate::choice::{
 use crate::codec::{Bool, Codec, Int, Memory, MemoryOrNone, Octal, Text, Word};
 use crate::directive::{Directive, Mutability, Support, directives};
 use crate::special::{
-    ActiveDefrag, Bind, BufferLimits, Events, NotifyFlags, OomValues, OutputLimits, PercentOrBytes,
-    PercentOrMemory, Percentiles, PrimaryAddr, ReplicaOf, Save, SavePoint, ShutdownFlags, ShutdownOn,
-    SlotStats, announced_ip, append_dir, append_file, check_dir, check_file_name, check_host_name,
-    check_node_name, ipv4, ipv6, nodes_file, title_template,
+    Bind, BufferLimits, Events, NotifyFlags, OomValues, OutputLimits, PercentOrBytes, PercentOrMemory,
+    Percentiles, PrimaryAddr, ReplicaOf, Save, SavePoint, ShutdownFlags, ShutdownOn, SlotStats, announced_ip,
+    append_dir, append_file, check_dir, check_file_name, check_host_name, check_node_name, ipv4, ipv6,
+    nodes_file, title_template,
 };
 
 const I32_MIN: i64 = i32::MIN as i64;
@@ -393,16 +393,23 @@ directives! {
     "slot-migration-max-failover-repl-bytes" [] slot_migration_max_failover_repl_bytes: i64 = 0, MemoryOrNone, Runtime, NoEffect;
 
     // Data, expiry and memory
-    "active-defrag-cycle-max" [] active_defrag_cycle_max: u16 = 25, Int::new(1, 99), Runtime, NoEffect;
-    "active-defrag-cycle-min" [] active_defrag_cycle_min: u16 = 1, Int::new(1, 99), Runtime, NoEffect;
-    "active-defrag-cycle-us" [] active_defrag_cycle_us: u32 = 500, Int::new(0, 100000), Runtime, NoEffect;
-    "active-defrag-ignore-bytes" [] active_defrag_ignore_bytes: u64 = 104857600, Memory::new(1, i64::MAX), Runtime, NoEffect;
+    /// The largest share of the time for defragmentation, in percent.
+    "active-defrag-cycle-max" [] active_defrag_cycle_max: u16 = 25, Int::new(1, 99), Runtime, Active;
+    /// The smallest one.
+    "active-defrag-cycle-min" [] active_defrag_cycle_min: u16 = 1, Int::new(1, 99), Runtime, Active;
+    /// The duration of one slice of defragmentation, in microseconds.
+    "active-defrag-cycle-us" [] active_defrag_cycle_us: u32 = 500, Int::new(0, 100000), Runtime, Active;
+    /// Defragmentation begins only when this many bytes in used pages are free.
+    "active-defrag-ignore-bytes" [] active_defrag_ignore_bytes: u64 = 104857600, Memory::new(1, i64::MAX), Runtime, Active;
     "active-defrag-max-scan-fields" [] active_defrag_max_scan_fields: u64 = 1000, Int::new(1, i64::MAX), Runtime, NoEffect;
-    "active-defrag-threshold-lower" [] active_defrag_threshold_lower: u16 = 10, Int::new(0, 1000), Runtime, NoEffect;
-    "active-defrag-threshold-upper" [] active_defrag_threshold_upper: u16 = 100, Int::new(0, 1000), Runtime, NoEffect;
+    /// The same relative to the allocated bytes, in percent.
+    "active-defrag-threshold-lower" [] active_defrag_threshold_lower: u16 = 10, Int::new(0, 1000), Runtime, Active;
+    /// The percentage from which it gets its largest share of the time.
+    "active-defrag-threshold-upper" [] active_defrag_threshold_upper: u16 = 100, Int::new(0, 1000), Runtime, Active;
     /// Effort of the search for expired keys, 1 to 10.
     "active-expire-effort" [] active_expire_effort: u16 = 1, Int::new(1, 10), Runtime, Active;
-    "activedefrag" [] activedefrag: bool = false, ActiveDefrag, Runtime, NoEffect;
+    /// Whether keys are moved in the background, so that unused memory can be returned.
+    "activedefrag" [] activedefrag: bool = true, Bool, Runtime, Active;
     "activerehashing" [] activerehashing: bool = true, Bool, Runtime, NoEffect;
     /// Number of databases.
     "databases" [] databases: u32 = 16, Int::new(1, I32_MAX), Startup, Active;
@@ -424,7 +431,8 @@ directives! {
     "lfu-decay-time" [] lfu_decay_time: u32 = 1, Int::new(0, I32_MAX), Runtime, Active;
     /// How slowly a key's access counter grows.
     "lfu-log-factor" [] lfu_log_factor: u32 = 10, Int::new(0, I32_MAX), Runtime, Active;
-    "list-compress-depth" [] list_compress_depth: u32 = 0, Int::new(0, I32_MAX), Runtime, NoEffect;
+    /// The number of nodes at each end of a list that are not compressed; 0 for no compression.
+    "list-compress-depth" [] list_compress_depth: u32 = 0, Int::new(0, I32_MAX), Runtime, Active;
     "list-max-listpack-size" ["list-max-ziplist-size"] list_max_listpack_size: i32 = -2, Int::new(I32_MIN, I32_MAX), Runtime, Active;
     /// Memory limit of the data, above which keys are evicted or writes rejected; 0 for no limit.
     "maxmemory" [] maxmemory: u64 = 0, Memory::new(0, i64::MAX), Runtime, Active;

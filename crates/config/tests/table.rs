@@ -3,7 +3,8 @@
 use tanist_config::{Directive, Loaded, Mutability, ServerConfig, rewritten};
 
 /// Directives with a default of our own, and the reason.
-const OWN_DEFAULT: [(&str, &str); 2] = [
+const OWN_DEFAULT: [(&str, &str); 3] = [
+    ("activedefrag", "a process that runs for months needs it"),
     ("rdb-version-check", "a snapshot with only known types can be read"),
     ("syslog-ident", "the program's own name"),
 ];
@@ -112,13 +113,14 @@ fn other_value(directive: &Directive, config: &ServerConfig) -> Vec<&'static str
         &["always"],
         &["local"],
     ];
-    let words: [&[&str]; 15] = [
+    let words: [&[&str]; 16] = [
         &["best-effort"],
         &["hostname"],
         &["iso8601"],
         &["panic"],
         &["relaxed"],
         &["swapdb"],
+        &["8.8"],
         &["systemd"],
         &["local3"],
         &["optional"],
@@ -148,8 +150,7 @@ fn every_directive_is_set_printed_and_rewritten() {
         // Through `CONFIG GET` and `CONFIG SET`, by every name.
         for name in directive.aliases.iter().chain([&directive.name]) {
             assert_eq!(config.get(name), Some(text.clone()), "{name}");
-            // `CONFIG SET` rejects `activedefrag yes`; only files may contain it.
-            if directive.when == Mutability::Runtime && directive.name != "activedefrag" {
+            if directive.when == Mutability::Runtime {
                 let set = ServerConfig::default().check_set(&[(name, &text)], true).expect("accepted");
                 assert!(set.config == config, "{name}");
             }

@@ -4,7 +4,7 @@
 //! no memory for each key. Slots can differ in size, so their keys are counted, and a random key is chosen by these counts.
 
 use tanist_collections::table::{Found, Table};
-use tanist_collections::{KeyHash, Seed};
+use tanist_collections::{KeyHash, Mover, Seed};
 use tanist_types::{HashSlot, Rng};
 
 /// How the keys of a database are ordered.
@@ -90,6 +90,10 @@ impl Index {
                 *counts = SlotCounts::default();
             }
         }
+    }
+
+    pub(crate) fn defragment_at(&mut self, position: u64, mover: &mut Mover) {
+        self.table.defragment_at(position, mover);
     }
 
     pub(crate) fn reserve(&mut self, len: usize) {

@@ -6,7 +6,7 @@
 //!
 //! Modules from the bottom up: `access` (LRU and LFU bits), `value` and `object` (what a key can hold), `entry`
 //! (key and value in one allocation), `index` (the order of keys), `store` (the table that owns the entries, and the index of those with an
-//! expiry), `db` (reads) and `write`, `snapshot`, `masks`, `keyspace`, `bulk` (loading). Only `entry` and `store` have unsafe
+//! expiry), `db` (reads) and `write`, `snapshot`, `masks`, `keyspace`, `bulk` (loading), `defragment`. Only `entry` and `store` have unsafe
 //! code.
 
 #![deny(unsafe_code)]
@@ -18,6 +18,7 @@ extern crate self as tanist_keyspace;
 mod access;
 mod bulk;
 mod db;
+mod defragment;
 mod entry;
 mod index;
 mod keyspace;
@@ -31,6 +32,7 @@ mod write;
 pub use access::{Access, AccessOnWrite};
 pub use bulk::{DuplicateKey, NewKeys, NewValue};
 pub use db::{Cursor, Db, ExpireProgress};
+pub use defragment::DefragPass;
 pub use entry::{Entry, OwnedEntry};
 pub use index::KeyOrder;
 pub use keyspace::{Garbage, Keyspace};

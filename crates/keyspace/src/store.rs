@@ -9,8 +9,8 @@
 use crate::access::Access;
 use crate::entry::{Entry, EntryMut, EntryPtr, Form, OwnedEntry};
 use crate::index::{Index, KeyHasher};
-use tanist_collections::KeyHash;
 use tanist_collections::table::{Found, Table};
+use tanist_collections::{KeyHash, Mover};
 use tanist_types::{HashSlot, Rng, UnixMs};
 
 /// See the module comment.
@@ -152,6 +152,26 @@ impl Store {
         self.walk(&self.main, from, visit)
     }
 
+    /// Like [`Store::visit`], for changes. Also moves the segments of the tables that begin there.
+    pub(crate) fn defragment_bucket(
+        &mut self,
+        from: u64,
+        mover: &mut Mover,
+        mut visit: impl FnMut(Slot<'_>, &mut Mover),
+    ) -> Option<u64> {
+        for index in [&mut self.main, &mut self.volatile, &mut self.fields] {
+            index.defragment_at(from, mover);
+        }
+        let mut bucket = Vec::new();
+        let next = self.visit(from, &mut |entry| bucket.push((self.hash(entry), entry.ptr().addr())));
+        // A slot can change only its own entry, so the other addresses stay in the table.
+        for (h, address) in bucket {
+            let found = find_indexed(&self.main, h, address);
+            visit(Slot { store: self, h, found }, mover);
+        }
+        next
+    }
+
     /// Like [`Store::visit`], for the entries with an expiry.
     pub(crate) fn visit_volatile(&self, from: u64, visit: &mut dyn FnMut(Entry<'_>)) -> Option<u64> {
         self.walk(&self.volatile, from, visit)
@@ -189,6 +209,10 @@ impl Store {
     #[inline]
     pub(crate) fn hash(&self, entry: Entry<'_>) -> KeyHash {
         self.hasher.hash(entry.key())
+    }
+
+    pub(crate) fn hash_key(&self, key: &[u8]) -> KeyHash {
+        self.hasher.hash(key)
     }
 
     /// Panics if an invariant is violated.
@@ -335,6 +359,11 @@ impl Slot<'_> {
         if self.change(|entry| entry.overwrite_expiry(expiry)) {
             return self.index_expiry(had, expiry.is_some());
         }
+        self.reallocate(expiry);
+    }
+
+    /// Moves the entry to a new allocation, with this expiry.
+    pub(crate) fn reallocate(mut self, expiry: Option<UnixMs>) {
         let new = ValueEdit::begin(&mut self).slot.change(|entry| entry.with_expiry(expiry));
         drop(self.replace(new));
     }

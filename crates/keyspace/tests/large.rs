@@ -8,12 +8,12 @@ mod common;
 use common::plain::{Plain, Rebuilt, bytes, plain};
 use std::collections::BTreeMap;
 use tanist_keyspace::collections::{
-    End, FieldExpiry, Group, Hash, IGNORE_EXPIRY, Limit, List, NewId, Set, Side, SortedSet, Stream, Trim,
-    TrimLimits,
+    End, FieldExpiry, Group, Hash, IGNORE_EXPIRY, Limit, List, Mover, NewId, Set, Side, SortedSet,
+    SparseSizes, Stream, Trim, TrimLimits,
 };
 use tanist_keyspace::{
-    Change, Collection, Edit, EncodingPolicy, Expiry, Keyspace, Missing, SnapshotPart, StrValue, Typed,
-    ValueRef,
+    Change, Collection, DefragPass, Edit, EncodingPolicy, Expiry, Keyspace, Missing, SnapshotPart, StrValue,
+    Typed, ValueRef,
 };
 use tanist_types::{DbIndex, Rng, UnixMs};
 
@@ -33,6 +33,7 @@ fn keyspace(seed: u64) -> Keyspace {
         sorted_set: small,
         intset_entries: 8,
         list_size: [4, 40, -1][seed as usize % 3],
+        list_depth: seed as u32 % 2,
         stream_entries: 5,
         ..*data.policy()
     });
@@ -290,6 +291,8 @@ fn large_collections_are_emitted_as_of_the_beginning() {
     for seed in 0..seeds {
         let mut rng = Rng::from_seed(seed);
         let (mut data, mut twin) = (keyspace(seed), keyspace(seed));
+        // Only the first one is defragmented meanwhile.
+        let mut pass = DefragPass::new();
         for round in 0..5 {
             for _ in 0..steps {
                 both(&mut data, &mut twin, &mut rng, false);
@@ -305,6 +308,11 @@ fn large_collections_are_emitted_as_of_the_beginning() {
                 slices += 1;
                 for _ in 0..rng.below(8) {
                     both(&mut data, &mut twin, &mut rng, seed % 2 == 1);
+                }
+                if seed % 3 > 0
+                    && pass.step(&mut data, &mut Mover::new(SparseSizes::ALL, 1 + slices as usize % 90))
+                {
+                    pass = DefragPass::new();
                 }
                 data.check();
             }
@@ -363,6 +371,43 @@ fn snapshot_memory_depends_on_changed_elements_only() {
     assert_eq!(data.snapshot_memory(), 0);
     assert_eq!(emitted.pieces, 50_000 + 50_000usize.div_ceil(40));
     assert!(emitted.max_pieces < 300);
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "too slow")]
+fn defragmentation_reaches_every_element_in_small_steps() {
+    const COUNT: usize = 20_000;
+    let (mut data, db) = (filled(COUNT).0, DbIndex(1));
+    for n in 0..COUNT {
+        let (name, at) = (format!("name:{n}").into_bytes(), FieldExpiry::At(UnixMs(n as i64)));
+        edit::<Hash>(&mut data, db, &key(1), |hash, policy| {
+            _ = hash.set(&name, b"v", at, IGNORE_EXPIRY, policy)
+        });
+        edit::<SortedSet>(&mut data, db, &key(2), |set, policy| _ = set.set(&name, (n % 50) as f64, policy));
+        let h = data.hash(&name);
+        data.db_mut(DbIndex(2)).set(&name, h, StrValue::Bytes(&name), Expiry::At(UnixMs(5)));
+    }
+    let values = |data: &Keyspace| {
+        [(0, 0), (1, 1), (1, 2)]
+            .map(|(db, n)| plain(data.db(DbIndex(db)).find(&key(n), data.hash(&key(n))).unwrap().value()))
+    };
+    let before = values(&data);
+    for (sizes, expected) in [(SparseSizes::default(), 0..1), (SparseSizes::ALL, 4 * COUNT..5 * COUNT)] {
+        let (mut pass, mut moved, mut has_ended) = (DefragPass::new(), 0, false);
+        while !has_ended {
+            let mut mover = Mover::new(sizes, 100);
+            has_ended = pass.step(&mut data, &mut mover);
+            assert!(mover.moved + mover.kept < 200, "{mover:?}");
+            moved += mover.moved as usize;
+        }
+        assert!(expected.contains(&moved), "{moved}");
+        data.check();
+        assert!(values(&data) == before);
+    }
+    // The tree must have the new addresses.
+    edit::<SortedSet>(&mut data, db, &key(2), |set, _| {
+        (0..COUNT).for_each(|n| assert!(set.remove(format!("name:{n}").as_bytes()).is_some()))
+    });
 }
 
 /// Freeing it is deferred, and the remaining pieces are still emitted.

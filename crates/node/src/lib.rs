@@ -84,3 +84,4 @@ pub const REDIS_VERSION: &str = "7.2.4";
 /// Version of Valkey whose script functions (`server.VALKEY_VERSION`) and snapshots are supported. Sent to
 /// the primary, because Valkey sends expiring hash fields only to versions that support them.
 pub const VALKEY_VERSION: &str = "9.1.0";
+pub use tanist_keyspace::collections::SparseSizes;

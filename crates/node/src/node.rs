@@ -226,7 +226,10 @@ impl Node {
                 self.bus_event(event, now, outs);
                 self.advance_moves(Work::Slice, now, outs);
             }
-            Input::Host(facts) => self.set_host_info(*facts, now),
+            Input::Host(facts) => {
+                self.memory.defrag.note(&self.config, &facts.allocator);
+                self.set_host_info(*facts, now);
+            }
             Input::Reconfigured { result, .. } => self.reconfigured(result),
             Input::UsersRead { session, result } => self.users_read(session, result, outs),
             Input::UsersWritten { session, result } => self.users_written(session, result, outs),

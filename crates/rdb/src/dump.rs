@@ -98,6 +98,15 @@ impl<'a> Payload<'a> {
         self.version
     }
 
+    /// The number of elements that a set, a hash or a sorted set claims, if it is stored as a table and has the bytes for them.
+    #[must_use]
+    pub fn announced_elements(&self) -> Option<usize> {
+        let is_counted =
+            [TypeCode::SET, TypeCode::HASH, TypeCode::HASH_EXPIRING, TypeCode::ZSET_2].contains(&self.kind);
+        let count = Cursor::new(&self.body[1..], 1, self.max_string).number().ok().filter(|_| is_counted)?;
+        usize::try_from(count).ok().filter(|count| *count <= self.body.len() / 2)
+    }
+
     /// Returns the next part, `None` at the end. A string has a single part.
     ///
     /// # Errors

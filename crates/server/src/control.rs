@@ -4,6 +4,7 @@
 //! node.
 
 use crate::accept::{self, Listener};
+use crate::defrag::Defragmenter;
 use crate::host::HostInfoCollector;
 use crate::shared_node::SharedNode;
 use crate::start::{RESERVED_FILES, log_format, log_timestamps};
@@ -134,13 +135,14 @@ pub(crate) async fn run(
     (log, alarm): (log::Handle, KernelTimer),
     mut host_info: HostInfoCollector,
 ) {
-    let mut oom = OomScore::default();
+    let (mut oom, mut defragmenter) = (OomScore::default(), Defragmenter::default());
     let mut io_threads = shared.with_node(|node, _, _| node.config().io_threads);
     let mut current = shared.with_node(|node, _, _| Box::new(node.config().clone()));
     let mut certificates = tls::Watch::new(&current);
     loop {
         certificates.follow(&current, &shared.settings().tls);
         host_info.report(&shared);
+        defragmenter.follow(&shared);
         shared.with_node(|node, _, _| oom.follow(node.config(), node.is_replica()));
         tokio::select! {
             change = changes.0.recv() => match change {

@@ -26,6 +26,7 @@ mod check;
 mod connection;
 mod control;
 mod debugging;
+mod defrag;
 mod disk;
 mod files;
 mod heartbeats;

@@ -151,11 +151,6 @@ impl Settings {
                 settings.values.push((name, value.clone()));
             }
         }
-        if theirs.number("list-compress-depth") > 0 && ours.number("list-compress-depth") == 0 {
-            let text = "the group has `list-compress-depth`, but Tanist does not compress lists, so they need more memory \
-                        here. Compare `used_memory` with `maxmemory` before a failover";
-            settings.warnings.push(text.to_owned());
-        }
         let [user, password] =
             ["masteruser", "masterauth"].map(|name| value_of(theirs, Directive::find(name)?).cloned());
         settings.replication_user = user.filter(|user| !user.is_empty()).zip(password);
@@ -368,7 +363,6 @@ mod tests {
             settings.warnings[0].contains("`rdbchecksum no`")
                 && settings.warnings[1].contains("keeps its `maxmemory 7`")
         );
-        assert!(compare(&[("list-compress-depth", "1")], &[]).unwrap().warnings[0].contains("more memory"));
         assert!(compare(&[("databases", "32")], &[]).unwrap_err().to_string().contains("Add `databases 32`"));
     }
 

@@ -9,6 +9,7 @@
 //! being freed or overwritten.
 #![allow(unsafe_code)]
 
+mod defragment;
 mod element;
 mod tracker;
 
@@ -131,6 +132,14 @@ impl<S: Shape> ElementTable<S> {
     pub(crate) fn new(seed: Seed) -> ElementTable<S> {
         let table = Table::new();
         ElementTable { seed, table, heap: 0, expiring: None, tracker: None, shape: PhantomData }
+    }
+
+    /// Makes a table for exactly `count` elements. Without that, elements that arrive in the order of another table would
+    /// crowd into a few buckets at a time.
+    pub(crate) fn reserved(seed: Seed, count: usize) -> ElementTable<S> {
+        let mut members = ElementTable::new(seed);
+        members.table.reserve(count);
+        members
     }
 
     #[inline]
@@ -487,7 +496,7 @@ impl<'a, S: Shape> Iterator for Iter<'a, S> {
 
 impl<S: Shape> Clone for ElementTable<S> {
     fn clone(&self) -> Self {
-        let mut copy = ElementTable::new(self.seed);
+        let mut copy = ElementTable::reserved(self.seed, self.len());
         self.for_each(&mut |element| {
             copy.add(hash_name(self.seed, element.name()), &element.parts());
         });

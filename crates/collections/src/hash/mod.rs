@@ -12,6 +12,7 @@ use crate::collection::{Collection, Encoding};
 use crate::duplicates::has_duplicates;
 use crate::element_table::{Element, ElementTable, Field, Parts, Selection, SnapshotTable};
 use crate::listpack::{Listpack, Value};
+use crate::mover::Mover;
 use crate::policy::EncodingPolicy;
 use crate::prefetch::Prefetch;
 use crate::set::Duplicate;
@@ -160,6 +161,13 @@ impl Hash {
         let Kind::Compact(_) = self.0.get() else { return };
         if pairs > policy.hash.entries || { texts }.any(|text| text.len() > policy.hash.value) {
             self.make_table(policy);
+        }
+    }
+
+    /// Prepares an empty hash for exactly `count` fields, if they need a table.
+    pub fn reserve(&mut self, count: usize, policy: &EncodingPolicy) {
+        if self.is_empty() && count > policy.hash.entries {
+            self.0 = TaggedPtr::large(Box::new(ElementTable::reserved(policy.seed, count)));
         }
     }
 
@@ -412,6 +420,10 @@ impl Collection for Hash {
             Kind::Large(members) => members.len() + 2,
             _ => 1,
         }
+    }
+
+    fn defragment(&mut self, from: u64, mover: &mut Mover) -> Option<u64> {
+        self.0.defragment(from, mover)?.defragment(from, mover)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::limit::Limit;
 use super::quicklist::Quicklist;
-use super::{End, List};
+use super::{End, List, ListNode};
 use crate::collection::Collection;
 use crate::listpack::{Listpack, Side, Value};
 use crate::parse_int;
@@ -55,13 +55,14 @@ impl List {
                 Kind::Other(_) => {}
             }
         }
+        self.settle(policy);
     }
 
     /// Removes the element at an end after calling `take` with it. Returns false if the list is empty.
     #[inline]
     pub fn pop(&mut self, end: End, policy: &EncodingPolicy, take: impl FnOnce(Value<'_>)) -> bool {
         let popped = self.take_end(end, take);
-        self.shrink(Limit::of(policy));
+        self.shrink(policy);
         popped
     }
 
@@ -91,8 +92,9 @@ impl List {
         if !self.take_end(from, |popped| popped.write_to(&mut element)) {
             return None;
         }
+        self.settle(policy);
         self.push(to, std::iter::once(element.as_slice()), policy);
-        self.shrink(Limit::of(policy));
+        self.shrink(policy);
         Some(element)
     }
 
@@ -108,18 +110,18 @@ impl List {
         let count = count.min(self.len());
         let from = match end {
             End::Front => {
-                self.iter().take(count).for_each(&mut take);
+                self.take(0, End::Back, count, &mut take);
                 0
             }
             End::Back => {
-                self.iter().rev().take(count).for_each(&mut take);
+                self.take(self.len().saturating_sub(1), End::Front, count, &mut take);
                 self.len() - count
             }
         };
         self.remove_range(from, count);
         // As in Redis, the encoding is not checked if nothing was removed.
         if count > 0 {
-            self.shrink(Limit::of(policy));
+            self.shrink(policy);
         }
         count
     }
@@ -142,8 +144,9 @@ impl List {
         let to = to.min(len);
         let from = from.min(to);
         self.remove_range(to, len - to);
+        self.settle(policy);
         self.remove_range(0, from);
-        self.shrink(Limit::of(policy));
+        self.shrink(policy);
         len - to + from
     }
 
@@ -164,7 +167,7 @@ impl List {
             }
             Kind::Other(_) => return false,
         }
-        self.shrink(limit);
+        self.shrink(policy);
         true
     }
 
@@ -182,6 +185,7 @@ impl List {
             Kind::Large(large) => {
                 let Some((at, within)) = find_in_nodes(large, Needle::new(pivot)) else { return false };
                 large.insert(at, within, side, element, limit);
+                large.settle(policy.list_depth as usize);
                 true
             }
             Kind::Other(_) => false,
@@ -205,41 +209,40 @@ impl List {
             Kind::Other(_) => 0,
         };
         if removed > 0 {
-            self.shrink(Limit::of(policy));
+            self.shrink(policy);
         }
         removed
     }
 
-    /// Iterates over the indexes, counted from the front, of the elements equal to `text`. Searches the first
-    /// `among` elements, or the last ones in reverse order if `backwards` is set.
-    pub fn positions<'l>(
-        &'l self,
-        text: &'l [u8],
+    /// Calls `visit` with the indexes, counted from the front, of the elements equal to `text`, until it returns false.
+    /// Searches the first `among` elements, or the last ones in reverse order if `backwards` is set.
+    pub fn positions(
+        &self,
+        text: &[u8],
         backwards: bool,
         among: usize,
-    ) -> impl Iterator<Item = usize> + 'l {
-        let needle = Needle::new(text);
-        let len = self.len();
-        let mut elements = self.iter();
-        (0..among.min(len)).filter_map(move |steps| {
-            let (element, index) = match backwards {
-                false => (elements.next()?, steps),
-                true => (elements.next_back()?, len - 1 - steps),
-            };
-            needle.matches(element).then_some(index)
-        })
+        mut visit: impl FnMut(usize) -> bool,
+    ) {
+        let (needle, last, mut steps) = (Needle::new(text), self.len().saturating_sub(1), 0);
+        let (from, towards) = if backwards { (last, End::Front) } else { (0, End::Back) };
+        self.walk(from, towards, |element| {
+            let index = if backwards { last - steps } else { steps };
+            steps += 1;
+            steps <= among && (!needle.matches(element) || visit(index))
+        });
     }
 }
 
 /// Returns the node of the first matching element, and the element's index in it.
 fn find_in_nodes(large: &Quicklist, needle: Needle<'_>) -> Option<(usize, usize)> {
-    (0..large.node_count()).find_map(|at| {
-        let node = large.node(at);
-        match node.pack() {
-            Some(pack) => pack.iter().position(|element| needle.matches(element)).map(|within| (at, within)),
-            None => node.get(0).is_some_and(|element| needle.matches(element)).then_some((at, 0)),
-        }
-    })
+    (0..large.node_count()).find_map(|at| Some((at, find_in(&large.node(at).content(), needle)?)))
+}
+
+fn find_in(node: &ListNode<'_>, needle: Needle<'_>) -> Option<usize> {
+    match node {
+        ListNode::Packed(pack) => pack.iter().position(|element| needle.matches(element)),
+        ListNode::Plain(element) => needle.matches(Value::Str(element)).then_some(0),
+    }
 }
 
 /// Removes up to `max` matching elements of a listpack, beginning at the front or back.
@@ -281,11 +284,13 @@ fn remove_in_nodes(
         // Account for nodes that were removed before this one.
         let at = if backwards { at } else { at - removed_nodes };
         let before = large.node_count();
-        let node = large.node(at);
-        if node.pack().is_some() {
+        let content = large.node(at).content();
+        // A compressed node is expanded only if it changes.
+        let may_match = large.node(at).pack().is_some() || find_in(&content, needle).is_some();
+        if may_match && matches!(content, ListNode::Packed(_)) {
             let left = max - removed;
             removed += large.change(at, |pack| remove_in(pack, needle, left, backwards));
-        } else if node.get(0).is_some_and(|element| needle.matches(element)) {
+        } else if may_match {
             large.remove_node(at);
             removed += 1;
         }

@@ -5,13 +5,13 @@
 //! existing lists, while a quicklist keeps the limit of its creation.
 
 mod edit;
-mod iter;
 mod limit;
 mod node;
 mod quicklist;
 
 use crate::collection::{Collection, Encoding};
 use crate::listpack::{Listpack, Value};
+use crate::mover::Mover;
 use crate::policy::EncodingPolicy;
 use crate::tagged_ptr::{Kind, TaggedPtr};
 use limit::{Limit, Size};
@@ -19,7 +19,6 @@ use node::Node;
 use quicklist::Quicklist;
 use std::borrow::Cow;
 
-pub use iter::Elements;
 pub use node::ListNode;
 
 /// An end of a list.
@@ -42,17 +41,14 @@ impl Default for List {
 }
 
 impl List {
-    /// Returns the element at `index`; -1 is the last element.
-    #[must_use]
-    pub fn get(&self, index: i64) -> Option<Value<'_>> {
-        match self.0.get() {
-            Kind::Compact(pack) => pack.seek(isize::try_from(index).ok()?).map(|pos| pack.get(pos)),
-            Kind::Large(large) => {
-                let (node, within) = large.find(self.index_from_front(index)?)?;
-                large.node(node).get(within)
-            }
-            Kind::Other(_) => None,
-        }
+    /// Calls `visit` with the element at `index`; -1 is the last element. Returns false if there is none.
+    pub fn with(&self, index: i64, mut visit: impl FnMut(Value<'_>)) -> bool {
+        let Some(index) = self.index_from_front(index) else { return false };
+        self.walk(index, End::Back, |element| {
+            visit(element);
+            false
+        });
+        true
     }
 
     /// Converts an index, which may be negative, to one from the front. Returns `None` if there is no such
@@ -64,28 +60,40 @@ impl List {
         usize::try_from(position).ok().filter(|&position| position < len)
     }
 
-    /// Iterates over the elements.
+    /// Calls `visit` with the elements from index `from` towards an end, until it returns false. An element lives only for
+    /// that call, because its node may be compressed.
     #[inline]
-    #[must_use]
-    pub fn iter(&self) -> Elements<'_> {
+    pub fn walk(&self, from: usize, towards: End, mut visit: impl FnMut(Value<'_>) -> bool) {
         match self.0.get() {
-            Kind::Compact(pack) => Elements::of_pack(pack.iter()),
-            Kind::Large(large) => large.iter_from(0),
-            Kind::Other(_) => Elements::none(),
+            Kind::Compact(pack) => _ = ListNode::Packed(Cow::Borrowed(pack)).walk(from, towards, &mut visit),
+            Kind::Large(large) => large.walk(from, towards, &mut visit),
+            Kind::Other(_) => {}
         }
     }
 
-    /// Iterates over the elements, beginning at index `from`, counted from the front.
-    #[must_use]
-    pub fn iter_from(&self, from: usize) -> Elements<'_> {
-        match self.0.get() {
-            Kind::Compact(pack) => match isize::try_from(from).ok().and_then(|from| pack.seek(from)) {
-                Some(pos) => Elements::of_pack(pack.iter_from(pos)),
-                None => Elements::none(),
-            },
-            Kind::Large(large) => large.iter_from(from),
-            Kind::Other(_) => Elements::none(),
+    /// Like [`List::walk`], for up to `count` elements.
+    #[inline]
+    pub fn take(&self, from: usize, towards: End, mut count: usize, mut visit: impl FnMut(Value<'_>)) {
+        if count > 0 {
+            self.walk(from, towards, |element| {
+                visit(element);
+                count -= 1;
+                count > 0
+            });
         }
+    }
+
+    /// Calls `visit` with all elements.
+    pub fn for_each(&self, visit: impl FnMut(Value<'_>)) {
+        self.take(0, End::Back, usize::MAX, visit);
+    }
+
+    /// Returns a copy of each element.
+    #[must_use]
+    pub fn texts(&self) -> Vec<Vec<u8>> {
+        let mut all = Vec::with_capacity(self.len());
+        self.for_each(|element| all.push(element.as_bytes(&mut itoa::Buffer::new()).to_vec()));
+        all
     }
 
     /// Returns a copy-on-write copy of the list. Nodes are shared; a node is copied only when one of the
@@ -137,6 +145,7 @@ impl List {
             self.0 = TaggedPtr::compact(pack);
         } else {
             self.make_large().push_node(End::Back, Node::packed(pack));
+            self.settle(policy);
         }
     }
 
@@ -152,12 +161,22 @@ impl List {
         };
         if !pushed {
             self.make_large().push(End::Back, element, limit);
+            self.settle(policy);
         }
     }
 
     /// Appends a large element as its own node, as read from a snapshot.
-    pub fn append_plain(&mut self, element: &[u8]) {
+    pub fn append_plain(&mut self, element: &[u8], policy: &EncodingPolicy) {
         self.make_large().push_node(End::Back, Node::plain(element));
+        self.settle(policy);
+    }
+
+    /// Compresses what a change has left uncompressed. Call this after each one.
+    #[inline]
+    fn settle(&mut self, policy: &EncodingPolicy) {
+        if let Some(large) = self.0.large_mut() {
+            large.settle(policy.list_depth as usize);
+        }
     }
 
     /// Converts the list to nodes, unless it has them already. Returns the nodes.
@@ -187,9 +206,10 @@ impl List {
     }
 
     /// Converts a single node back to a listpack if it is well below the limit. Call this after removals.
-    fn shrink(&mut self, limit: Limit) {
+    fn shrink(&mut self, policy: &EncodingPolicy) {
+        self.settle(policy);
         let pack = match self.0.get_mut() {
-            Kind::Large(large) => large.take_only_pack(limit),
+            Kind::Large(large) => large.take_only_pack(Limit::of(policy)),
             Kind::Compact(_) | Kind::Other(_) => None,
         };
         if let Some(pack) = pack {
@@ -206,13 +226,15 @@ impl From<Listpack> for List {
 
 impl PartialEq for List {
     fn eq(&self, other: &List) -> bool {
-        self.len() == other.len() && self.iter().eq(other.iter())
+        self.len() == other.len() && self.texts() == other.texts()
     }
 }
 
 impl std::fmt::Debug for List {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_list().entries(self.iter()).finish()
+        let mut list = f.debug_list();
+        self.for_each(|element| _ = list.entry(&element));
+        list.finish()
     }
 }
 
@@ -246,6 +268,10 @@ impl Collection for List {
             Kind::Large(large) => large.node_count() + 2,
             Kind::Compact(_) | Kind::Other(_) => 1,
         }
+    }
+
+    fn defragment(&mut self, from: u64, mover: &mut Mover) -> Option<u64> {
+        self.0.defragment(from, mover)?.defragment(from, mover)
     }
 }
 

@@ -1,7 +1,9 @@
 //! The nodes of a large list.
 
+use super::End;
 use crate::blob::{Blob, Format};
 use crate::listpack::{Listpack, Value};
+use crate::mover::Mover;
 use crate::size_class::size_class;
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -27,6 +29,11 @@ unsafe impl Format for PlainFormat {
 pub(super) struct Plain(Blob<PlainFormat>);
 
 impl Plain {
+    fn new(bytes: &[u8]) -> Plain {
+        let header = (bytes.len() + HEADER) as u64;
+        Plain(Blob::new(&[&header.to_le_bytes(), bytes]))
+    }
+
     fn bytes(&self) -> &[u8] {
         &self.0.bytes()[HEADER..]
     }
@@ -44,6 +51,15 @@ pub(super) enum Node {
     },
     /// One element that is too large for a listpack.
     Plain(Plain),
+    /// A listpack or a large element in the format of LZ4. It is expanded for each read, and before a change.
+    Compressed {
+        /// The original length and the compressed bytes.
+        bytes: Plain,
+        /// Number of elements.
+        count: u32,
+        /// Whether it is one large element.
+        is_plain: bool,
+    },
     /// A node that a copy of the list may share, and that is therefore never changed. It is never another
     /// `Shared`. To change the node, the list first makes it unique ([`Node::into_unique`]).
     Shared {
@@ -65,24 +81,29 @@ pub enum ListNode<'a> {
     /// Elements in a listpack.
     Packed(Cow<'a, Listpack>),
     /// One large element.
-    Plain(&'a [u8]),
+    Plain(Cow<'a, [u8]>),
 }
 
-/// The contents of a node, shared or not.
-#[derive(Clone, Copy)]
-pub(super) enum Content<'a> {
-    Packed(&'a Listpack),
-    Plain(&'a [u8]),
-}
-
-impl<'a> From<Content<'a>> for ListNode<'a> {
-    fn from(content: Content<'a>) -> ListNode<'a> {
-        match content {
-            Content::Packed(pack) => ListNode::Packed(Cow::Borrowed(pack)),
-            Content::Plain(element) => ListNode::Plain(element),
+impl ListNode<'_> {
+    /// Calls `visit` with the elements from index `from` towards an end, until it returns false. Returns whether it never did.
+    #[inline]
+    pub(super) fn walk(&self, from: usize, towards: End, visit: &mut impl FnMut(Value<'_>) -> bool) -> bool {
+        let pack = match self {
+            ListNode::Packed(pack) => pack,
+            ListNode::Plain(element) => return visit(Value::Str(element)),
+        };
+        let Some(first) = pack.seek(from as isize) else { return true };
+        match towards {
+            End::Back => pack.iter_from(first).all(visit),
+            End::Front => {
+                std::iter::successors(Some(first), |pos| pack.prev(*pos)).all(|pos| visit(pack.get(pos)))
+            }
         }
     }
 }
+
+/// Smaller nodes are not compressed, in bytes.
+const MIN_COMPRESSED: usize = 48;
 
 impl Node {
     pub(super) fn packed(pack: Listpack) -> Node {
@@ -91,8 +112,7 @@ impl Node {
     }
 
     pub(super) fn plain(element: &[u8]) -> Node {
-        let header = (element.len() + HEADER) as u64;
-        Node::Plain(Plain(Blob::new(&[&header.to_le_bytes(), element])))
+        Node::Plain(Plain::new(element))
     }
 
     /// Returns how many bytes sharing this node will allocate.
@@ -139,7 +159,9 @@ impl Node {
     #[inline]
     pub(super) fn count(&self) -> usize {
         match self {
-            Node::Packed { count, .. } | Node::Shared { count, .. } => *count as usize,
+            Node::Packed { count, .. } | Node::Compressed { count, .. } | Node::Shared { count, .. } => {
+                *count as usize
+            }
             Node::Plain(_) => 1,
         }
     }
@@ -148,12 +170,12 @@ impl Node {
     pub(super) fn allocated(&self) -> usize {
         match self {
             Node::Packed { pack, .. } => pack.allocated(),
-            Node::Plain(plain) => plain.0.allocated(),
+            Node::Plain(bytes) | Node::Compressed { bytes, .. } => bytes.0.allocated(),
             Node::Shared { node, .. } => SHARE_OVERHEAD + node.allocated(),
         }
     }
 
-    /// Returns the listpack; `None` for a large element.
+    /// Returns the listpack; `None` for a large element, and while it is compressed.
     pub(super) fn pack(&self) -> Option<&Listpack> {
         match self.inner() {
             Node::Packed { pack, .. } => Some(pack),
@@ -169,20 +191,65 @@ impl Node {
         }
     }
 
-    /// Returns the element at an index in the node.
-    pub(super) fn get(&self, within: usize) -> Option<Value<'_>> {
-        match self.content() {
-            Content::Packed(pack) => pack.seek(within as isize).map(|pos| pack.get(pos)),
-            Content::Plain(element) => (within == 0).then_some(Value::Str(element)),
+    /// Returns the contents, in a copy if they are compressed.
+    #[inline]
+    pub(super) fn content(&self) -> ListNode<'_> {
+        match self.inner() {
+            Node::Packed { pack, .. } => ListNode::Packed(Cow::Borrowed(pack)),
+            Node::Plain(plain) => ListNode::Plain(Cow::Borrowed(plain.bytes())),
+            Node::Compressed { bytes, is_plain, .. } => expand(bytes, *is_plain),
+            Node::Shared { .. } => unreachable!("a shared node is never wrapped again"),
         }
     }
 
-    /// Returns the contents.
-    pub(super) fn content(&self) -> Content<'_> {
-        match self.inner() {
-            Node::Packed { pack, .. } => Content::Packed(pack),
-            Node::Plain(plain) => Content::Plain(plain.bytes()),
-            Node::Shared { .. } => unreachable!("a shared node is never wrapped again"),
+    #[inline]
+    pub(super) fn is_compressed(&self) -> bool {
+        matches!(self.inner(), Node::Compressed { .. })
+    }
+
+    /// Returns the same elements without compression.
+    pub(super) fn expanded(&self) -> Node {
+        match self.content() {
+            ListNode::Packed(pack) => Node::packed(pack.into_owned()),
+            ListNode::Plain(element) => Node::plain(&element),
         }
+    }
+
+    /// Returns the compressed form, if this is not it and it needs less memory.
+    pub(super) fn compressed(&self) -> Option<Node> {
+        let (raw, is_plain) = match self.inner() {
+            Node::Packed { pack, .. } => (pack.as_bytes(), false),
+            Node::Plain(plain) => (plain.bytes(), true),
+            Node::Compressed { .. } | Node::Shared { .. } => return None,
+        };
+        // The format stores the length in 32 bits.
+        let bytes = (MIN_COMPRESSED..u32::MAX as usize)
+            .contains(&raw.len())
+            .then(|| lz4_flex::compress_prepend_size(raw))?;
+        let is_smaller = size_class(bytes.len() + HEADER) < self.inner().allocated();
+        is_smaller.then(|| Node::Compressed {
+            bytes: Plain::new(&bytes),
+            count: self.count() as u32,
+            is_plain,
+        })
+    }
+
+    /// Moves the contents, unless a copy of the list still shares them.
+    pub(super) fn defragment(&mut self, mover: &mut Mover) {
+        match self {
+            Node::Shared { node, .. } if Arc::strong_count(node) > 1 => return,
+            Node::Shared { .. } => self.make_unique(),
+            _ => {}
+        }
+        mover.copy(self, Node::allocated);
+    }
+}
+
+#[cold]
+fn expand(bytes: &Plain, is_plain: bool) -> ListNode<'static> {
+    let raw = lz4_flex::decompress_size_prepended(bytes.bytes()).expect("this process has compressed it");
+    match is_plain {
+        true => ListNode::Plain(Cow::Owned(raw)),
+        false => ListNode::Packed(Cow::Owned(Listpack::from_bytes(&raw).expect("it was a listpack"))),
     }
 }

@@ -18,7 +18,7 @@ fn push(list: &mut List, end: End, element: &[u8], policy: &EncodingPolicy) {
 }
 
 fn texts(list: &List) -> Vec<Vec<u8>> {
-    list.iter().map(|element| element.as_bytes(&mut itoa::Buffer::new()).to_vec()).collect()
+    list.texts()
 }
 
 /// Returns the length in bytes and the number of elements of each node.
@@ -30,12 +30,24 @@ fn sizes(list: &List) -> Vec<(usize, usize)> {
     list.nodes().map(size).collect()
 }
 
+fn positions_of(list: &List, text: &[u8], backwards: bool) -> Vec<usize> {
+    let mut found = Vec::new();
+    list.positions(text, backwards, usize::MAX, |index| {
+        found.push(index);
+        true
+    });
+    found
+}
+
 fn check(list: &List) {
     let nodes: Vec<usize> = sizes(list).into_iter().map(|(bytes, _)| bytes).collect();
     match list.0.get() {
         Kind::Large(large) => {
             large.check();
-            assert!(list.allocated() > nodes.iter().sum());
+            assert!(
+                list.allocated() > nodes.iter().sum()
+                    || (0..large.node_count()).any(|at| large.node(at).is_compressed())
+            );
         }
         _ => assert_eq!(list.allocated(), crate::size_class(nodes[0])),
     }
@@ -131,9 +143,9 @@ impl Run {
                 let max = if count == 0 { usize::MAX } else { count.unsigned_abs() as usize };
                 let mut positions: Vec<usize> =
                     (0..self.model.len()).filter(|&i| self.model[i] == text).collect();
-                let found: Vec<usize> = self.list.positions(&text, false, usize::MAX).collect();
+                let found: Vec<usize> = positions_of(&self.list, &text, false);
                 assert_eq!(found, positions);
-                let mut found: Vec<usize> = self.list.positions(&text, true, usize::MAX).collect();
+                let mut found: Vec<usize> = positions_of(&self.list, &text, true);
                 found.reverse();
                 assert_eq!(found, positions);
                 if count < 0 {
@@ -171,27 +183,37 @@ impl Run {
     fn compare(&mut self) {
         check(&self.list);
         assert_eq!(texts(&self.list), self.model.make_contiguous());
-        let mut backwards: Vec<Vec<u8>> =
-            self.list.iter().rev().map(|e| e.as_bytes(&mut itoa::Buffer::new()).to_vec()).collect();
+        let text = |e: crate::Value<'_>| e.as_bytes(&mut itoa::Buffer::new()).to_vec();
+        let (mut backwards, mut found, mut count) = (Vec::new(), None, 0);
+        self.list
+            .take(self.model.len().saturating_sub(1), End::Front, usize::MAX, |e| backwards.push(text(e)));
         backwards.reverse();
         assert_eq!(backwards, self.model.make_contiguous());
         let index = self.index();
-        let found = self.list.get(index).map(|e| e.as_bytes(&mut itoa::Buffer::new()).to_vec());
+        self.list.with(index, |e| found = Some(text(e)));
         assert_eq!(found.as_ref(), self.position(index).map(|position| &self.model[position]));
         let from = self.rng.below(self.model.len() as u64 + 2) as usize;
-        assert_eq!(self.list.iter_from(from).count(), self.model.len().saturating_sub(from));
+        self.list.take(from, End::Back, usize::MAX, |_| count += 1);
+        assert_eq!(count, self.model.len().saturating_sub(from));
     }
 }
 
 #[test]
 fn random_changes_match_vecdeque() {
-    for (seed, size) in [-1, -2, -3, -5, 1, 2, 3, 16, 500].into_iter().enumerate() {
-        let rng = Rng::from_seed(seed as u64);
-        let mut run = Run { list: List::default(), model: VecDeque::new(), rng, policy: policy(size) };
+    let plain = [-1, -2, -3, -5, 1, 2, 3, 16, 500].map(|size| (size, 0));
+    for (seed, (size, list_depth)) in plain.into_iter().chain([(-1, 1), (2, 1), (3, 2), (16, 1)]).enumerate()
+    {
+        let (rng, policy) = (Rng::from_seed(seed as u64), EncodingPolicy { list_depth, ..policy(size) });
+        let mut run = Run { list: List::default(), model: VecDeque::new(), rng, policy };
         let mut frozen: Vec<(List, VecDeque<Vec<u8>>)> = Vec::new();
         for step in 0..3000 {
             run.step(step / 400 % 2 == 0);
             run.compare();
+            if let Kind::Large(large) = run.list.0.get()
+                && list_depth > 0
+            {
+                large.check_compression(list_depth as usize);
+            }
             match run.rng.below(60) {
                 0 if frozen.len() < 3 => frozen.push((run.list.freeze(), run.model.clone())),
                 1 => _ = frozen.pop(),
@@ -242,6 +264,21 @@ fn copy_shares_unchanged_nodes() {
         "a node that is no longer shared must not be copied"
     );
     check(&list);
+}
+
+#[test]
+fn queue_of_similar_jobs_needs_a_fraction_when_compressed() {
+    let job = |n| {
+        format!("worker=SendInvoice;queue=default;retry=true;template=invoices/monthly.html;customer={n}")
+    };
+    for end in [End::Front, End::Back] {
+        let [plain, small] = [0, 1].map(|list_depth| {
+            let (mut list, policy) = (List::default(), EncodingPolicy { list_depth, ..policy(-2) });
+            (0..20_000).for_each(|n| push(&mut list, end, job(n).as_bytes(), &policy));
+            list
+        });
+        assert!(plain == small && small.allocated() * 6 < plain.allocated(), "{}", small.allocated());
+    }
 }
 
 #[test]
@@ -374,7 +411,7 @@ fn appended_nodes_are_kept() {
     list.append_pack(pack(1), &policy);
     assert_eq!(list.encoding(), Encoding::Listpack);
     list.append_pack(Listpack::new(), &policy);
-    list.append_plain(b"large");
+    list.append_plain(b"large", &policy);
     list.append_pack(pack(2), &policy);
     assert_eq!(list.nodes().len(), 3);
     assert_eq!(texts(&list), [b"1".as_slice(), b"large", b"2"]);

@@ -10,6 +10,7 @@ use crate::duplicates::has_duplicates;
 use crate::element_table::{ElementTable, Parts, Plain, Selection, SnapshotTable};
 use crate::intset::IntSet;
 use crate::listpack::{Listpack, Value};
+use crate::mover::Mover;
 use crate::parse_int;
 use crate::policy::EncodingPolicy;
 use crate::prefetch::Prefetch;
@@ -105,6 +106,13 @@ impl Set {
 
     fn table(policy: &EncodingPolicy) -> Set {
         Set(TaggedPtr::large(Box::new(ElementTable::new(policy.seed))))
+    }
+
+    /// Prepares an empty set for exactly `count` members, if they need a table.
+    pub fn reserve(&mut self, count: usize, policy: &EncodingPolicy) {
+        if self.is_empty() && count > policy.set.entries.max(max_ints(policy)) {
+            self.0 = TaggedPtr::large(Box::new(ElementTable::reserved(policy.seed, count)));
+        }
     }
 
     /// Makes a set of untrusted integers.
@@ -424,6 +432,13 @@ impl Collection for Set {
             Kind::Large(members) => members.len() + 2,
             _ => 1,
         }
+    }
+
+    fn defragment(&mut self, from: u64, mover: &mut Mover) -> Option<u64> {
+        if let Kind::Other(mut ints) = self.0.get_mut() {
+            mover.copy(&mut *ints, IntSet::allocated);
+        }
+        self.0.defragment(from, mover)?.defragment(from, mover)
     }
 }
 

@@ -7,6 +7,7 @@
 use super::rank_tree::{Item, RankTree, Search, range_of_score};
 use super::{Member, Place};
 use crate::element_table::{Element, ElementTable, Scored, SnapshotTable};
+use crate::mover::{Mover, SparseSizes};
 use crate::prefetch::Prefetch;
 use crate::seed::Seed;
 use tanist_types::Rng;
@@ -20,6 +21,10 @@ pub(super) struct Large {
 impl Large {
     pub(super) fn new(seed: Seed) -> Large {
         Large { members: ElementTable::new(seed), order: RankTree::new() }
+    }
+
+    pub(super) fn reserved(seed: Seed, count: usize) -> Large {
+        Large { members: ElementTable::reserved(seed, count), order: RankTree::new() }
     }
 
     pub(super) fn tracked(&self) -> &dyn SnapshotTable {
@@ -118,6 +123,28 @@ impl Large {
         self.members.scan(cursor, count, &mut |element| visit(member_of(element), score_of(element)))
     }
 
+    /// Walks the segments of the table, and then the tree, which has the addresses of the members too. Positions in the
+    /// table are even, and a rank is stored as an odd one.
+    pub(super) fn defragment(&mut self, from: u64, mover: &mut Mover) -> Option<u64> {
+        if from.is_multiple_of(2) {
+            let next = self.members.defragment_with(from, mover, |_, _, _| {});
+            if next.is_some() {
+                return next;
+            }
+        }
+        let mut rank = if from.is_multiple_of(2) { 0 } else { (from / 2) as usize };
+        while rank < self.len() {
+            // SAFETY: the tree has the addresses of the members, and replaces each by the result.
+            let mut move_member =
+                |address, mover: &mut Mover| unsafe { self.members.move_element(address, mover) };
+            rank += self.order.readdress_leaf(rank, mover, &mut move_member);
+            if mover.is_spent() && rank < self.len() {
+                return Some(rank as u64 * 2 + 1);
+            }
+        }
+        None
+    }
+
     pub(super) fn random(&self, rng: &mut Rng) -> Option<(Member<'_>, f64)> {
         self.members.random(rng).map(|element| (member_of(element), score_of(element)))
     }
@@ -141,12 +168,17 @@ impl Large {
 
 impl Clone for Large {
     fn clone(&self) -> Large {
-        let mut copy = Large::new(self.members.seed());
-        // Inserting in order makes all leaves of the copy full.
-        self.walk(0, false, &mut |member, score| {
-            copy.set(member.value().as_bytes(&mut itoa::Buffer::new()), score);
-            true
-        });
+        let (mut copy, mut rank) = (Large::reserved(self.members.seed(), self.len()), 0);
+        copy.order = self.order.clone();
+        let mut copy_member = |address, _: &mut Mover| {
+            // SAFETY: the copy of the tree still has the addresses of our members here.
+            let old = unsafe { Element::<Scored>::at(address) };
+            copy.members.slot(old.name()).put(old.prefix(), &[], None)
+        };
+        while rank < self.len() {
+            rank +=
+                copy.order.readdress_leaf(rank, &mut Mover::new(SparseSizes::default(), 0), &mut copy_member);
+        }
         copy
     }
 }

@@ -12,6 +12,7 @@ use crate::collection::{Collection, Encoding};
 use crate::duplicates::has_duplicates;
 use crate::element_table::{Element, Scored, SnapshotTable};
 use crate::listpack::{Listpack, Pos, Side, Value};
+use crate::mover::Mover;
 use crate::policy::EncodingPolicy;
 use crate::prefetch::Prefetch;
 use crate::tagged_ptr::{Kind, TaggedPtr};
@@ -133,6 +134,13 @@ impl SortedSet {
             Kind::Compact(pack) => find(pack, member).map(|(_, score)| score),
             Kind::Large(large) => large.score(member),
             Kind::Other(_) => None,
+        }
+    }
+
+    /// Prepares an empty set for exactly `count` members, if they need a table.
+    pub fn reserve(&mut self, count: usize, policy: &EncodingPolicy) {
+        if self.is_empty() && count > policy.sorted_set.entries {
+            self.0 = TaggedPtr::large(Box::new(Large::reserved(policy.seed, count)));
         }
     }
 
@@ -438,6 +446,10 @@ impl Collection for SortedSet {
             Kind::Large(large) => large.len(),
             _ => 1,
         }
+    }
+
+    fn defragment(&mut self, from: u64, mover: &mut Mover) -> Option<u64> {
+        self.0.defragment(from, mover)?.defragment(from, mover)
     }
 }
 

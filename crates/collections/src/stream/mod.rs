@@ -16,6 +16,7 @@ mod view;
 
 use crate::collection::{Collection, Encoding};
 use crate::listpack::Listpack;
+use crate::mover::Mover;
 use crate::node_deque::reserve_one;
 use crate::policy::EncodingPolicy;
 use node::Node;
@@ -33,6 +34,9 @@ pub use view::StreamView;
 const MAX_ENTRY: usize = 1 << 30;
 /// Estimated overhead in bytes per field, and twice per entry.
 const FIELD_OVERHEAD: usize = 32;
+
+/// Defragmentation copies the consumer groups of a stream at once, unless that is more effort than this.
+const MAX_COPIED: usize = 512;
 
 /// A stream.
 #[derive(Clone, Default, PartialEq, Debug)]
@@ -386,5 +390,23 @@ impl Collection for Stream {
         self.0.nodes.len()
             + 2 * self.0.groups.values().map(Group::effort).sum::<usize>()
             + self.producers().map_or(0, Producers::effort)
+    }
+
+    fn defragment(&mut self, from: u64, mover: &mut Mover) -> Option<u64> {
+        if from == 0 {
+            self.0 = mover.rebox(std::mem::take(&mut self.0));
+            mover.deque(&mut self.0.nodes);
+            let effort: usize = self.0.groups.values().take(MAX_COPIED + 1).map(Group::effort).sum();
+            if effort <= MAX_COPIED {
+                self.0.groups = self.0.groups.clone();
+                mover.spend(effort);
+            }
+        }
+        let Inner { nodes, node_bytes, .. } = &mut *self.0;
+        mover.each(from, nodes.len(), |at, mover| {
+            *node_bytes -= nodes[at].allocated();
+            nodes[at].defragment(mover);
+            *node_bytes += nodes[at].allocated();
+        })
     }
 }

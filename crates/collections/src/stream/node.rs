@@ -15,6 +15,7 @@
 
 use super::StreamId;
 use crate::listpack::{Iter, Listpack, Pos, Value};
+use crate::mover::Mover;
 use crate::size_class::size_class;
 use crate::tagged_ptr::{Kind, TaggedPtr};
 use std::sync::Arc;
@@ -184,6 +185,13 @@ impl Node {
         match self.listpack.get_mut() {
             Kind::Compact(pack) => pack,
             _ => unreachable!("made unique above"),
+        }
+    }
+
+    /// Moves the listpack, unless a copy of the stream still shares it.
+    pub(super) fn defragment(&mut self, mover: &mut Mover) {
+        if self.listpack.large_ref().is_none_or(|shared| Arc::strong_count(shared) == 1) {
+            mover.copy(self.pack_mut(), Listpack::allocated);
         }
     }
 

@@ -21,6 +21,9 @@ impl StreamView<'_> {
     /// Returns the id of the last entry that is not deleted, or zero.
     #[must_use]
     pub fn last_live(self) -> StreamId {
+        if let Some(node) = self.nodes.back().filter(|node| node.len() == node.len_with_deleted()) {
+            return node.last_id();
+        }
         self.range(StreamId::MIN, StreamId::MAX).next_back().map_or(StreamId::MIN, |entry| entry.id)
     }
 

@@ -46,6 +46,10 @@ impl Directory {
         Directory { above, bits, deepest: 1 << bits, slots: (0..1 << bits).map(slot).collect() }
     }
 
+    pub(super) fn defragment(&mut self, mover: &mut crate::mover::Mover) {
+        mover.vec(&mut self.slots);
+    }
+
     #[inline]
     fn index(&self, hash: u64) -> usize {
         // Two shifts, because a shift by 64 is not defined.

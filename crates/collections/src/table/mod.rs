@@ -28,6 +28,7 @@ mod bucket;
 mod directory;
 mod segment;
 
+use crate::mover::Mover;
 use bucket::{Bucket, TaggedAddress, WORDS};
 use directory::Directory;
 use segment::{Segment, Spot, buckets_with_free_slots, limit, next_size};
@@ -83,7 +84,7 @@ impl Table {
 
     /// Prepares an empty table for `len` addresses: it gets all segments at once, so that none is split later.
     /// Each has a single bucket until it grows to its final size. So a number that is too high costs little
-    /// memory: less than half a byte per address. Call [`Table::end_reserve`] after the insertions.
+    /// memory: less than half a byte per address. Unless it is exact, call [`Table::end_reserve`] after the insertions.
     pub fn reserve(&mut self, len: usize) {
         if !self.is_empty() || len <= MAX_RESERVED_PER_SEGMENT || self.uneven_bits > 0 {
             return;
@@ -232,6 +233,7 @@ impl Table {
 
     #[cold]
     fn shrink(&mut self, hash: u64) {
+        self.second_size = 0;
         while self.merge(hash) {}
         let old = *self.root.segment_mut(hash);
         // Entries close together may need the current size.
@@ -284,6 +286,18 @@ impl Table {
             unsafe { segment.free() };
         }
         self.bytes += new.iter().map(Segment::bytes).sum::<usize>();
+    }
+
+    /// Moves the segment that begins at this position, if one does. A scan passes the beginning of each segment.
+    pub fn defragment_at(&mut self, position: u64, mover: &mut Mover) {
+        if position == 0 {
+            self.root.defragment(mover);
+        }
+        let old = *self.root.segment_mut(position);
+        if position & old.suffix_bits() == 0 && mover.takes(old.bytes()) {
+            mover.spend(usize::from(old.buckets()));
+            self.rebuild(position, old, old.buckets());
+        }
     }
 
     /// Visits the addresses of one home bucket whose hash is at least `from`. Returns the position where the

@@ -210,6 +210,9 @@ fn read_payload(payload: &[u8], ctx: &Ctx<'_>) -> Result<(Restored, bool), Error
         _ => BAD_DATA,
     })?;
     let mut builder = Builder::new(payload.kind());
+    if let Some((builder, count)) = builder.as_mut().zip(payload.announced_elements()) {
+        builder.reserve(count, policy);
+    }
     let mut text = None;
     while let Some(part) = payload.next_part().map_err(|_| BAD_DATA)? {
         match (&mut builder, part) {

@@ -70,22 +70,22 @@ fn lpos(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let zero_is_all = |n: usize| if n == 0 { usize::MAX } else { n };
     let skipped = usize::try_from(o.rank.unsigned_abs() - 1).unwrap_or(usize::MAX);
     ctx.view::<List, _>(args, 1, |list, reply| {
-        let found =
-            list.map(|list| list.positions(args.at(2), o.rank < 0, zero_is_all(o.max_len)).skip(skipped));
-        let mut found = found.into_iter().flatten();
-        let Some(count) = o.count else {
-            match found.next() {
-                Some(index) => reply.int(index as i64),
-                None => reply.null(),
-            }
-            return;
-        };
-        let mark = reply.deferred();
-        let mut count_written = 0;
-        for index in found.take(zero_is_all(count)) {
-            reply.int(index as i64);
-            count_written += 1;
+        let (mark, wanted) = (o.count.map(|_| reply.deferred()), o.count.map_or(1, zero_is_all));
+        let (mut seen, mut written) = (0usize, 0);
+        if let Some(list) = list {
+            list.positions(args.at(2), o.rank < 0, zero_is_all(o.max_len), |index| {
+                seen += 1;
+                if seen > skipped {
+                    reply.int(index as i64);
+                    written += 1;
+                }
+                written < wanted
+            });
         }
-        reply.finish_array(mark, count_written);
+        match mark {
+            Some(mark) => reply.finish_array(mark, written),
+            None if written == 0 => reply.null(),
+            None => {}
+        }
     })
 }

@@ -1,7 +1,7 @@
 //! `LLEN`, `LINDEX`, `LRANGE`.
 
 use crate::prelude::*;
-use tanist_keyspace::collections::List;
+use tanist_keyspace::collections::{End, List};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("llen", 2, Family::List, llen, &[READONLY, FAST])
@@ -36,9 +36,8 @@ fn lindex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             reply.null();
             return Ok(());
         };
-        match list.get(parse_int(args.at(2))?) {
-            Some(element) => reply_element(reply, element),
-            None => reply.null(),
+        if !list.with(parse_int(args.at(2))?, |element| reply_element(reply, element)) {
+            reply.null();
         }
         Ok(())
     })?
@@ -53,9 +52,7 @@ fn lrange(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             return reply.array(0);
         };
         reply.array(to - from);
-        for element in list.iter_from(from).take(to - from) {
-            reply_element(reply, element);
-        }
+        list.take(from, End::Back, to - from, |element| reply_element(reply, element));
     })
 }
 

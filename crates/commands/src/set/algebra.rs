@@ -4,7 +4,7 @@ use crate::context::live;
 use crate::pop::parse_key_count;
 use crate::prelude::*;
 use tanist_keyspace::EncodingPolicy;
-use tanist_keyspace::collections::{Set, Value};
+use tanist_keyspace::collections::{Set, SetForm, Value};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("sinter", -2, Family::Set, sinter, &[READONLY])
@@ -122,7 +122,15 @@ fn reply_result(ctx: &mut Ctx<'_>, args: Args<'_, '_>, operation: Operation) -> 
     match operation {
         Operation::Inter => intersection(&sets).for_each(&mut write_member),
         Operation::Diff => difference(&sets).for_each(&mut write_member),
-        Operation::Union => union(&sets, ctx.data.policy()).for_each(&mut write_member),
+        Operation::Union => match sets[..] {
+            // Only a table has no order that the reply would show.
+            [Some(one), Some(other)]
+                if matches!(one.form(), SetForm::Table) && one.len() > ctx.data.policy().intset_entries =>
+            {
+                one.iter().chain(difference(&[Some(other), Some(one)])).for_each(&mut write_member);
+            }
+            _ => union(&sets, ctx.data.policy()).for_each(&mut write_member),
+        },
     }
     reply.finish_set(mark, count);
     *ctx.out = out;
@@ -162,40 +170,54 @@ fn difference<'s>(sets: &[Option<&'s Set>]) -> impl Iterator<Item = Value<'s>> +
 }
 
 fn union(sets: &[Option<&Set>], policy: &EncodingPolicy) -> Set {
-    let mut union = Set::ints();
-    let mut digits = itoa::Buffer::new();
-    for member in sets.iter().copied().flatten().flat_map(Set::iter) {
+    let existing = || sets.iter().copied().flatten();
+    let (mut union, mut digits) = (Set::ints(), itoa::Buffer::new());
+    if let [Some(one), Some(other)] = sets
+        && one.len().max(other.len()) > policy.set.entries.max(policy.intset_entries)
+    {
+        return collect(
+            union,
+            one.iter().chain(other.iter().filter(|member| !one.contains_value(*member))),
+            policy,
+        );
+    }
+    // The result has no fewer members than the largest set.
+    union.reserve(existing().map(Set::len).max().unwrap_or(0), policy);
+    for member in existing().flat_map(Set::iter) {
         union.insert(member.as_bytes(&mut digits), policy);
     }
     union
 }
 
+/// Adds different members to an empty set.
+fn collect<'s>(mut set: Set, members: impl Iterator<Item = Value<'s>>, policy: &EncodingPolicy) -> Set {
+    let (members, mut digits) = (Vec::from_iter(members), itoa::Buffer::new());
+    set.reserve(members.len(), policy);
+    for member in members {
+        set.insert(member.as_bytes(&mut digits), policy);
+    }
+    set
+}
+
 /// Builds the set to store, with the encoding that Valkey would choose.
 fn build_result(sets: &[Option<&Set>], operation: Operation, policy: &EncodingPolicy) -> Set {
-    let mut digits = itoa::Buffer::new();
-    let mut collect = |mut set: Set, members: &mut dyn Iterator<Item = Value<'_>>| {
-        for member in members {
-            set.insert(member.as_bytes(&mut digits), policy);
-        }
-        set
-    };
     match operation {
         Operation::Union => union(sets, policy),
         Operation::Inter => {
             let empty = by_size(sets).first().map_or_else(Set::ints, |first| first.empty_like());
-            let mut set = collect(empty, &mut intersection(sets));
+            let mut set = collect(empty, intersection(sets), policy);
             set.shrink_to_ints(policy);
             set
         }
         Operation::Diff if prefers_removal(sets) => {
             let mut set =
-                collect(Set::ints(), &mut sets.iter().copied().flatten().take(1).flat_map(Set::iter));
+                collect(Set::ints(), sets.iter().copied().flatten().take(1).flat_map(Set::iter), policy);
             for other in sets[1..].iter().copied().flatten() {
                 other.for_each(&mut |member| _ = set.remove(member.as_bytes(&mut itoa::Buffer::new())));
             }
             set
         }
-        Operation::Diff => collect(Set::ints(), &mut difference(sets)),
+        Operation::Diff => collect(Set::ints(), difference(sets), policy),
     }
 }
 

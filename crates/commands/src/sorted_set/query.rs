@@ -158,7 +158,27 @@ impl Query {
         if operation != Operation::Difference {
             inputs.sort_by_key(|(input, _)| input.len());
         }
+        // All names, and the place of each with its score. They are inserted in order, which is fastest.
+        let (mut names, mut found) = (Vec::new(), Vec::new());
+        let mut add = |member: &[u8], score: f64| {
+            found.push((score, names.len()..names.len() + member.len()));
+            names.extend_from_slice(member);
+        };
         match operation {
+            Operation::Union if inputs.len() <= FEW_INPUTS => {
+                for (at, (input, weight)) in inputs.iter().enumerate() {
+                    input.walk(&mut |member, score| {
+                        if inputs[..at].iter().all(|(earlier, _)| earlier.score(member).is_none()) {
+                            let later = inputs[at + 1..]
+                                .iter()
+                                .filter_map(|(other, weight)| Some(weighted(other.score(member)?, *weight)));
+                            let combine = |a, b| unsigned_zero(aggregate.combine_scores(a, b));
+                            add(member, later.fold(unsigned_zero(weighted(score, *weight)), combine));
+                        }
+                        true
+                    });
+                }
+            }
             Operation::Union => {
                 for (input, weight) in &inputs {
                     input.walk(&mut |member, score| {
@@ -179,7 +199,7 @@ impl Query {
                             // As in Redis, infinity times zero stays NaN here.
                             combined = aggregate.combine_scores(combined, product(score, *weight));
                         }
-                        result.set(member, unsigned_zero(combined), policy);
+                        add(member, unsigned_zero(combined));
                         true
                     });
                 }
@@ -188,16 +208,24 @@ impl Query {
                 if let Some(((first, _), others)) = inputs.split_first() {
                     first.walk(&mut |member, score| {
                         if others.iter().all(|(other, _)| other.score(member).is_none()) {
-                            result.set(member, score, policy);
+                            add(member, score);
                         }
                         true
                     });
                 }
             }
         }
+        found.sort_by(|a, b| a.0.total_cmp(&b.0).then_with(|| names[a.1.clone()].cmp(&names[b.1.clone()])));
+        result.reserve(found.len(), policy);
+        for (score, name) in found {
+            result.set(&names[name], score, policy);
+        }
         result
     }
 }
+
+/// For a union of up to so many sets, each member is looked up in all of them.
+const FEW_INPUTS: usize = 3;
 
 /// Looks up all keys: deletes expired ones, counts hits and misses, and checks types.
 pub(super) fn check_types(ctx: &mut Ctx<'_>, args: Args<'_, '_>, keys: Range<usize>) -> Outcome {

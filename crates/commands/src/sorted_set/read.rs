@@ -171,6 +171,8 @@ fn zrandmember(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         Some(_) => return Err(Error::SYNTAX),
     };
     const MAX_COUNT: i64 = i64::MAX / 2;
+    /// Fewer members than one in this many are looked up by their ranks.
+    const FEW: usize = 32;
     if layout == Layout::Pairs && !(-MAX_COUNT..=MAX_COUNT).contains(&count) || count == i64::MIN {
         return Err(Error::new(format!(
             "ERR value is out of range, value must between {} and {MAX_COUNT}",
@@ -200,6 +202,19 @@ fn zrandmember(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         let (mut needed, mut left) = (needed.min(set.len()), set.len());
         begin_members(reply, layout, needed);
         if needed == 0 {
+            return;
+        }
+        if needed < left / FEW {
+            let mut ranks = std::collections::BTreeSet::new();
+            while ranks.len() < needed {
+                let rank = rng.below(left as u64) as usize;
+                if ranks.insert(rank) {
+                    set.walk(rank, false, &mut |member, score| {
+                        put_member(reply, layout, member.value(), score);
+                        false
+                    });
+                }
+            }
             return;
         }
         set.walk(0, false, &mut |member, score| {

@@ -77,9 +77,10 @@ fn xinfo_stream(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             None => {
                 reply.bulk_str("groups");
                 reply.int(stream.groups().len() as i64);
-                for (name, entry) in
-                    [("first-entry", stream.iter().next()), ("last-entry", stream.iter().next_back())]
-                {
+                for (name, entry) in [
+                    ("first-entry", stream.iter().next()),
+                    ("last-entry", stream.range(stream.view().last_live(), stream.meta().last).next()),
+                ] {
                     reply.bulk_str(name);
                     match entry {
                         Some(entry) => reply_entry(reply, &entry),

@@ -90,7 +90,7 @@ impl CommandEncoder {
         self.begin(entry.key(), entry.expiry());
         match entry.value() {
             ValueRef::Str(text) => self.put_ranges(text.as_bytes(&mut itoa::Buffer::new()), out),
-            ValueRef::List(list) => list.iter().for_each(|element| self.add("RPUSH", &[element], out)),
+            ValueRef::List(list) => list.for_each(|element| self.add("RPUSH", &[element], out)),
             ValueRef::Set(set) => set.for_each(&mut |member| self.add("SADD", &[member], out)),
             ValueRef::Hash(hash) => hash.for_each(&mut |pair| self.add_field(pair, out)),
             ValueRef::SortedSet(set) => {
@@ -125,7 +125,7 @@ impl CommandEncoder {
             Piece::Member(member) => self.add("SADD", &[Value::Str(member)], out),
             Piece::Field(pair) => self.add_field(pair, out),
             Piece::Scored(member, score) => self.add_scored(Value::Str(member), score, out),
-            Piece::ListNode(ListNode::Plain(element)) => self.add("RPUSH", &[Value::Str(element)], out),
+            Piece::ListNode(ListNode::Plain(element)) => self.add("RPUSH", &[Value::Str(&element)], out),
             Piece::ListNode(ListNode::Packed(pack)) => {
                 pack.iter().for_each(|element| self.add("RPUSH", &[element], out));
             }

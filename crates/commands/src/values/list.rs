@@ -30,7 +30,7 @@ pub(super) fn put(node: ListNode<'_>, to: &mut Encoder<'_>) {
         }
         ListNode::Plain(element) => {
             to.number(PLAIN);
-            to.bytes(element);
+            to.bytes(&element);
         }
     }
 }
@@ -44,7 +44,7 @@ pub(super) fn push(
     match (kind, part) {
         (TypeCode::LIST_QUICKLIST_2, Part::Blob(bytes)) => list.append_pack(pack(bytes)?, policy),
         (TypeCode::LIST_QUICKLIST_2, Part::Element(element)) => {
-            with_text(element, |text| list.append_plain(text))
+            with_text(element, |text| list.append_plain(text, policy))
         }
         (TypeCode::LIST, Part::Element(element)) => with_text(element, |text| list.append(text, policy)),
         (TypeCode::LIST_ZIPLIST | TypeCode::LIST_QUICKLIST, Part::Blob(bytes)) => {
@@ -64,7 +64,5 @@ fn with_text(element: Str<'_>, f: impl FnOnce(&[u8])) {
 
 pub(super) fn add_to_digest(digest: &mut Digest, list: &List) {
     let mut digits = itoa::Buffer::new();
-    for element in list.iter() {
-        digest.mix(element.as_bytes(&mut digits));
-    }
+    list.for_each(|element| digest.mix(element.as_bytes(&mut digits)));
 }

@@ -181,6 +181,16 @@ impl Builder {
         Some(Builder { kind, object, stream })
     }
 
+    /// Prepares for this number of parts.
+    pub fn reserve(&mut self, parts: usize, policy: &EncodingPolicy) {
+        match &mut self.object {
+            Object::Set(set) => set.reserve(parts, policy),
+            Object::Hash(hash) => hash.reserve(parts, policy),
+            Object::SortedSet(set) => set.reserve(parts, policy),
+            Object::List(_) | Object::Stream(_) => {}
+        }
+    }
+
     /// Adds the next part. Untrusted bytes are fully validated.
     pub fn push(&mut self, part: Part<'_>, policy: &EncodingPolicy) -> Result<(), Malformed> {
         if let Some(stream) = &mut self.stream {

@@ -43,7 +43,7 @@ pub(super) fn push(
             Ok(())
         }
         (TypeCode::SET, Part::Element(member)) => {
-            if set.is_empty() {
+            if set.is_empty() && matches!(set.form(), SetForm::Pack(_)) {
                 *set = Set::ints();
             }
             let mut digits = itoa::Buffer::new();

@@ -37,7 +37,7 @@ fn metadata(stream: &Stream) -> String {
 pub(crate) fn plain(value: ValueRef<'_>) -> Plain {
     match value {
         ValueRef::Str(text) => Plain::Str(text.as_bytes(&mut itoa::Buffer::new()).to_vec()),
-        ValueRef::List(list) => Plain::List(list.iter().map(bytes).collect()),
+        ValueRef::List(list) => Plain::List(list.texts()),
         ValueRef::Set(set) => Plain::Set(set.iter().map(bytes).collect()),
         ValueRef::Hash(hash) => Plain::Hash(
             hash.iter().map(|pair| (bytes(pair.field), (bytes(pair.value), pair.expiry))).collect(),

@@ -8,7 +8,9 @@ use crate::memory::limit::MemoryUsers;
 use crate::memory::{Memory, Remover};
 use crate::node::Node;
 use crate::output::Outputs;
+use std::time::Duration;
 use tanist_config::choice::MaxmemoryPolicy;
+use tanist_keyspace::collections::SparseSizes;
 use tanist_types::Now;
 
 impl Node {
@@ -102,5 +104,20 @@ impl Ctx<'_> {
             self.node.clients.own_event(self.session, b'e', "evicted", db, &key);
         }
         outcome == EvictOutcome::None
+    }
+}
+
+impl Node {
+    /// Whether the shell should defragment the memory.
+    pub fn is_defragmentation_due(&self) -> bool {
+        self.memory.defrag.is_due(&self.config, &self.host.allocator)
+    }
+
+    /// Defragments for `active-defrag-cycle-us`; a new pass moves allocations of these sizes. Returns the pause before the
+    /// next call, unless the pass has ended.
+    pub fn defragment(&mut self, sizes: SparseSizes, clock: &dyn Stopwatch) -> Option<Duration> {
+        let defrag = &mut self.memory.defrag;
+        defrag.begin(&self.config, &self.host.allocator, sizes, clock.read());
+        defrag.slice(&self.config, &mut self.data, &mut self.stats.defrag, clock)
     }
 }

@@ -3,7 +3,9 @@
 //! - `expiry`, `field_expiry`: remove expired keys and hash fields in the background; `local_expiry`: those that
 //!   clients have written to a replica.
 //! - `limit`: `maxmemory`; `eviction`: chooses and removes keys.
+//! - `defrag`: moves the keys that stay, so that their memory can be returned.
 
+pub(crate) mod defrag;
 pub(crate) mod eviction;
 pub(crate) mod expiry;
 pub(crate) mod field_expiry;
@@ -38,6 +40,7 @@ pub(crate) struct Memory {
     /// The active expiry cycle has more to do at once.
     pub(crate) expire_more: bool,
     pub(crate) process: ProcessMemory,
+    pub(crate) defrag: defrag::Defrag,
 }
 
 /// What removes keys without a command, because they have expired or are evicted: the data, and all that must

@@ -61,7 +61,7 @@ fn measure(value: ValueRef<'_>, sizes: &mut Distribution) -> usize {
             1
         }
         ValueRef::List(list) => {
-            list.iter().for_each(|element| sizes.add(size(element)));
+            list.for_each(|element| sizes.add(size(element)));
             list.len()
         }
         ValueRef::Set(set) => {

@@ -55,6 +55,19 @@ impl CommandStats {
     }
 }
 
+/// What defragmentation has done.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct DefragStats {
+    /// Numbers of allocations that it has moved, and left in place.
+    pub(crate) moved: u64,
+    pub(crate) kept: u64,
+    /// The same for keys.
+    pub(crate) moved_keys: u64,
+    pub(crate) kept_keys: u64,
+    /// The duration of all passes that have ended.
+    pub(crate) time: Duration,
+}
+
 /// Number of ACL denials by reason.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Denials {
@@ -99,6 +112,7 @@ pub(crate) struct Stats {
     pub(crate) load_expired_keys: u64,
     /// Number of objects freed by the background thread.
     pub(crate) lazyfreed_objects: u64,
+    pub(crate) defrag: DefragStats,
     /// Number of batches read from connections (`total_reads_processed`).
     pub(crate) batches: u64,
     /// Number of commands in those batches.

@@ -14,6 +14,7 @@ mod node;
 #[cfg(test)]
 mod tests;
 
+use crate::mover::Mover;
 use crate::prefetch::ScoreProbe;
 use crate::table::prefetch;
 use arrayvec::ArrayVec;
@@ -152,6 +153,16 @@ impl RankTree {
         let item = self.root.take(&mut search, &mut self.bytes);
         self.collapse_root();
         item
+    }
+
+    /// Moves the leaf with this rank, and lets `move_member` replace the addresses from that rank on. Returns their number.
+    pub(super) fn readdress_leaf(
+        &mut self,
+        rank: usize,
+        mover: &mut Mover,
+        move_member: &mut dyn FnMut(u64, &mut Mover) -> u64,
+    ) -> usize {
+        self.root.defragment(rank, mover, move_member)
     }
 
     /// Replaces roots that have a single child by that child.

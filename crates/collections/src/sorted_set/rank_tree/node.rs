@@ -1,6 +1,7 @@
 //! The nodes of the tree and their changes.
 
 use super::{Item, Search, range_of_score};
+use crate::mover::Mover;
 use crate::table::prefetch;
 use arrayvec::ArrayVec;
 
@@ -315,6 +316,35 @@ impl Node {
                 }
                 *bytes += right.bytes();
                 Some(right)
+            }
+        }
+    }
+
+    /// See [`super::RankTree::readdress_leaf`]. An inner node is moved together with its first leaf.
+    pub(super) fn defragment(
+        &mut self,
+        rank: usize,
+        mover: &mut Mover,
+        move_member: &mut dyn FnMut(u64, &mut Mover) -> u64,
+    ) -> usize {
+        match self {
+            Node::Leaf(leaf) => {
+                mover.copy(leaf, |_| size_of::<Leaf>());
+                let members = &mut leaf.items.members[rank..leaf.len];
+                members.iter().for_each(|member| prefetch(std::ptr::without_provenance(*member as usize)));
+                members.iter_mut().for_each(|member| *member = move_member(*member, mover));
+                members.len()
+            }
+            Node::Inner(inner) => {
+                if rank == 0 && mover.takes(size_of::<Inner>()) {
+                    let children = inner.children.take();
+                    *inner = Box::new(Inner { children, firsts: inner.firsts.clone(), counts: inner.counts });
+                }
+                let (at, rank) = inner.child_of(rank);
+                let count = inner.children[at].defragment(rank, mover, move_member);
+                let first = inner.children[at].first();
+                inner.firsts.set(at, first);
+                count
             }
         }
     }

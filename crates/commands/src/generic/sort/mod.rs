@@ -7,7 +7,7 @@ mod pattern;
 use crate::prelude::*;
 use options::Options;
 use pattern::Pattern;
-use tanist_keyspace::collections::{List, Value};
+use tanist_keyspace::collections::{End, List, Value};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("sort", -2, Family::Generic, sort, &[WRITE, DENYOOM, MOVABLE_KEYS])
@@ -94,8 +94,8 @@ fn elements(ctx: &mut Ctx<'_>, args: Args<'_, '_>, o: &Options<'_>) -> Result<(T
         let value = found.map(|entry| entry.value());
         match value {
             None => {}
-            Some(ValueRef::List(list)) if backwards => list.iter().rev().for_each(add),
-            Some(ValueRef::List(list)) => list.iter().for_each(add),
+            Some(ValueRef::List(list)) if backwards => list.take(list.len() - 1, End::Front, usize::MAX, add),
+            Some(ValueRef::List(list)) => list.for_each(add),
             Some(ValueRef::SortedSet(set)) => {
                 let first = if backwards { set.len() - 1 } else { 0 };
                 set.walk(first, backwards, &mut |member, _| {
@@ -167,9 +167,7 @@ fn store(
 fn log_list(ctx: &mut Ctx<'_>, key: &[u8], list: &List) {
     const MAX_ELEMENTS_PER_COMMAND: usize = 1022;
     ctx.effect(&[b"DEL", key]);
-    let mut digits = itoa::Buffer::new();
-    let elements: Texts = list.iter().map(|element| element.as_bytes(&mut digits).into()).collect();
-    for chunk in elements.chunks(MAX_ELEMENTS_PER_COMMAND) {
+    for chunk in list.texts().chunks(MAX_ELEMENTS_PER_COMMAND) {
         let mut words: Vec<&[u8]> = vec![b"RPUSH", key];
         words.extend(chunk.iter().map(|element| &**element));
         ctx.effect(&words);

@@ -132,7 +132,9 @@ pub(super) fn memory(from: &Source<'_>, f: &mut Fields) {
         "mem_cluster_slot_migration_input_buffer_peak",
     ]);
     f.put("mem_allocator", &a.name);
-    f.zeros(&["mem_overhead_db_hashtable_rehashing", "active_defrag_running", "lazyfree_pending_objects"]);
+    f.zeros(&["mem_overhead_db_hashtable_rehashing"]);
+    f.put("active_defrag_running", node.memory.defrag.progress(from.now.mono).0);
+    f.zeros(&["lazyfree_pending_objects"]);
     f.put("lazyfreed_objects", node.stats.lazyfreed_objects);
 }
 

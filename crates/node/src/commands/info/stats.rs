@@ -44,15 +44,14 @@ pub(super) fn stats(from: &Source<'_>, f: &mut Fields) {
     f.put("pubsubshard_channels", node.clients.pubsub.shard_channels.len());
     f.zeros(&["latest_fork_usec", "total_forks"]);
     f.put("migrate_cached_sockets", node.migration.kept_connections);
-    f.zeros(&[
-        "slave_expires_tracked_keys",
-        "active_defrag_hits",
-        "active_defrag_misses",
-        "active_defrag_key_hits",
-        "active_defrag_key_misses",
-        "total_active_defrag_time",
-        "current_active_defrag_time",
-    ]);
+    f.zeros(&["slave_expires_tracked_keys"]);
+    f.put("active_defrag_hits", s.defrag.moved);
+    f.put("active_defrag_misses", s.defrag.kept);
+    f.put("active_defrag_key_hits", s.defrag.moved_keys);
+    f.put("active_defrag_key_misses", s.defrag.kept_keys);
+    let (_, defragmenting) = node.memory.defrag.progress(from.now.mono);
+    f.put("total_active_defrag_time", (s.defrag.time + defragmenting).as_millis());
+    f.put("current_active_defrag_time", defragmenting.as_millis());
     f.put("tracking_total_keys", node.clients.tracking.keys());
     f.put("tracking_total_items", node.clients.tracking.items());
     f.put("tracking_total_prefixes", node.clients.tracking.prefixes());

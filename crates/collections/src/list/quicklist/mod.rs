@@ -12,14 +12,16 @@
 //! node.
 
 use super::End;
-use super::iter::Elements;
 use super::limit::{Limit, Size};
-use super::node::{Content, ListNode, Node};
+use super::node::{ListNode, Node};
 use crate::listpack::{Listpack, Side, TooLarge, Value};
 use crate::node_deque::reserve_one;
 use crate::size_class::size_class;
 use std::borrow::Cow;
 use std::collections::VecDeque;
+use std::ops::Range;
+
+mod storage;
 
 /// Size in bytes from which an insertion at the front begins a new part. Moving fewer bytes is fast enough.
 const MIN_SPLIT_BYTES: usize = 2048;
@@ -32,13 +34,21 @@ pub(super) struct Quicklist {
     bytes: usize,
     parts: u32,
     later_parts: Size,
+    /// The nodes that were added or expanded since [`Quicklist::settle`], or the place of removed ones.
+    unsettled: Option<Range<u32>>,
 }
 
 impl Quicklist {
     /// Makes a list of the elements of a listpack.
     pub(super) fn new(pack: Listpack) -> Quicklist {
-        let mut large =
-            Quicklist { nodes: VecDeque::new(), len: 0, bytes: 0, parts: 0, later_parts: Size::default() };
+        let mut large = Quicklist {
+            nodes: VecDeque::new(),
+            len: 0,
+            bytes: 0,
+            parts: 0,
+            later_parts: Size::default(),
+            unsettled: None,
+        };
         if !pack.is_empty() {
             large.push_node(End::Back, Node::packed(pack));
         }
@@ -67,9 +77,9 @@ impl Quicklist {
     /// Returns a node by its index. The parts of the first node are joined in a copy.
     pub(super) fn whole_node(&self, at: usize) -> ListNode<'_> {
         match self.parts {
-            0 => self.nodes[at].content().into(),
+            0 => self.nodes[at].content(),
             _ if at == 0 => ListNode::Packed(Cow::Owned(self.join())),
-            parts => self.nodes[at + parts as usize - 1].content().into(),
+            parts => self.nodes[at + parts as usize - 1].content(),
         }
     }
 
@@ -102,19 +112,28 @@ impl Quicklist {
         None
     }
 
-    /// Iterates over the elements, beginning at `index`.
-    pub(super) fn iter_from(&self, index: usize) -> Elements<'_> {
-        match self.find(index) {
-            Some((at, within)) => Elements::of_nodes(self.nodes.range(at..), within),
-            None => Elements::none(),
-        }
+    /// See [`super::List::walk`].
+    #[inline]
+    pub(super) fn walk(&self, index: usize, towards: End, visit: &mut impl FnMut(Value<'_>) -> bool) {
+        let Some((at, within)) = self.find(index) else { return };
+        let _ = self.nodes[at].content().walk(within, towards, visit)
+            && match towards {
+                End::Back => self.nodes.range(at + 1..).all(|node| node.content().walk(0, towards, visit)),
+                End::Front => self
+                    .nodes
+                    .range(..at)
+                    .rev()
+                    .all(|node| node.content().walk(node.count() - 1, towards, visit)),
+            };
     }
 
     /// Removes and returns the listpack of the only node, if the limit allows a conversion.
     pub(super) fn take_only_pack(&mut self, limit: Limit) -> Option<Listpack> {
-        if self.whole_nodes() != 1 || !self.size(0).is_some_and(|node| limit.fits_half(node)) {
+        if self.whole_nodes() != 1 {
             return None;
         }
+        self.expand(0);
+        self.size(0).filter(|node| limit.fits_half(*node))?;
         self.join_parts();
         self.remove_node(0).into_pack()
     }
@@ -130,7 +149,7 @@ impl Quicklist {
             node
         };
         self.nodes = std::mem::take(&mut self.nodes).into_iter().map(share).collect();
-        Quicklist { nodes: frozen, ..*self }
+        Quicklist { nodes: frozen, unsettled: None, ..*self }
     }
 
     /// Memory of the deque in bytes, without the contents of the nodes.
@@ -146,6 +165,7 @@ impl Quicklist {
         self.bytes += node.allocated();
         reserve_one(&mut self.nodes);
         self.nodes.insert(at, node);
+        self.note_inserted(at);
     }
 
     pub(super) fn push_node(&mut self, end: End, node: Node) {
@@ -165,6 +185,7 @@ impl Quicklist {
             self.parts = if self.parts == 2 { 0 } else { self.parts - 1 };
         }
         let node = self.nodes.remove(at).expect("the caller passes an existing position");
+        self.note_removed(at);
         self.len -= node.count();
         self.bytes -= node.allocated();
         // Free the memory of a deque that was much longer.
@@ -177,6 +198,10 @@ impl Quicklist {
     /// Changes the listpack of a node with `f` and updates the totals. If the node is then empty, it is
     /// removed.
     pub(super) fn change<R>(&mut self, at: usize, f: impl FnOnce(&mut Listpack) -> R) -> R {
+        self.expand(at);
+        if at > 0 && at + 1 < self.nodes.len() {
+            self.unsettle(at);
+        }
         let is_later_part = (1..self.parts as usize).contains(&at);
         if is_later_part {
             self.later_parts -= self.added_by(at);
@@ -209,6 +234,7 @@ impl Quicklist {
             End::Front => 0,
             End::Back => self.nodes.len().saturating_sub(1),
         };
+        self.expand(at);
         if !self.allows(Some(at), element.len(), limit) {
             self.push_node(end, single(element, limit));
         } else if end == End::Front && self.nodes[at].allocated() >= MIN_SPLIT_BYTES {
@@ -293,11 +319,11 @@ impl Quicklist {
             End::Front => 0,
             End::Back => self.nodes.len().wrapping_sub(1),
         };
+        self.expand(at);
         let Some(node) = self.nodes.get(at) else { return false };
         if node.pack().is_none() {
-            let node = self.remove_node(at);
-            if let Some(element) = node.get(0) {
-                take(element);
+            if let ListNode::Plain(element) = self.remove_node(at).content() {
+                take(Value::Str(&element));
             }
             return true;
         }
@@ -338,6 +364,7 @@ impl Quicklist {
     /// Inserts an element next to element `within` of node `at`.
     pub(super) fn insert(&mut self, at: usize, within: usize, side: Side, element: &[u8], limit: Limit) {
         let (at, within) = self.join_parts_around(at, within);
+        (at.saturating_sub(1)..at + 2).for_each(|near| self.expand(near));
         let count = self.nodes[at].count();
         let (is_at_end, neighbour, near_end) = match side {
             Side::After => (within + 1 == count, Some(at + 1), End::Front),
@@ -382,16 +409,17 @@ impl Quicklist {
         // listpack.
         let (at, within) = self.join_parts_around(at, within);
         let large = limit.is_large(element.len());
-        match self.nodes[at].content() {
-            Content::Plain(_) if large => {
+        self.expand(at);
+        match self.nodes[at].pack() {
+            None if large => {
                 self.remove_node(at);
                 self.insert_node(at, Node::plain(element));
             }
-            Content::Plain(_) => {
+            None => {
                 self.insert(at, 0, Side::After, element, limit);
                 self.remove_node(at);
             }
-            Content::Packed(_) => {
+            Some(_) => {
                 let fits = !large && self.change(at, |pack| replace_in(pack, within, element)).is_ok();
                 if !fits {
                     self.replace_with_node(at, within, element, limit);
@@ -444,6 +472,7 @@ impl Quicklist {
 
     /// Merges a node with the next one if the limit allows it. Returns whether it did.
     fn merge(&mut self, at: usize, limit: Limit) -> bool {
+        (at..at + 2).for_each(|at| self.expand(at));
         let pack_of = |at: usize| self.nodes.get(at).and_then(Node::pack);
         let Some((a, b)) = pack_of(at).zip(pack_of(at + 1)) else { return false };
         if !limit.allows_both(a, b) {
@@ -481,9 +510,9 @@ impl Quicklist {
     /// Asserts the invariants.
     pub(super) fn check(&self) {
         assert!(self.nodes.iter().all(|node| node.count() > 0));
-        let counts = self.nodes.iter().filter_map(Node::pack).map(Listpack::len).sum::<usize>();
-        let plain = self.nodes.iter().filter(|node| node.pack().is_none()).count();
-        assert_eq!(self.len, counts + plain);
+        let count = |node: &Node| node.expanded().count();
+        assert!(self.nodes.iter().all(|node| node.count() == count(node)));
+        assert_eq!(self.len, self.nodes.iter().map(count).sum::<usize>());
         assert_eq!(self.bytes, self.nodes.iter().map(Node::allocated).sum::<usize>());
         assert!(self.parts != 1 && self.parts as usize <= self.nodes.len());
         let mut later_parts = Size::default();
