@@ -1,5 +1,6 @@
 //! The thread that defragments the node's memory, and what it needs of jemalloc.
 
+use crate::host;
 use crate::shared_node::SharedNode;
 use std::sync::Arc;
 use std::thread::{self, Thread};
@@ -46,6 +47,8 @@ fn run(shared: &SharedNode) {
         while let Some(pause) = shared.run_batch(|node, _, _| node.defragment(sizes, shared)) {
             thread::sleep(pause);
         }
+        let result = host::allocator();
+        shared.run_batch(|node, _, _| node.note_allocator(result));
     }
 }
 

@@ -84,7 +84,7 @@ fn certificates(shared: &SharedNode) -> [Option<CertificateInfo>; 3] {
     [&certificates.server, &certificates.client, &certificates.authority].map(|c| c.as_ref().map(describe))
 }
 
-fn allocator() -> Allocator {
+pub(crate) fn allocator() -> Allocator {
     // jemalloc refreshes its statistics only when the epoch advances.
     let _ = epoch::advance();
     let bytes = |read: tikv_jemalloc_ctl::Result<usize>| read.unwrap_or(0) as u64;

@@ -2,6 +2,7 @@
 
 use crate::clients::watch::ExecStart;
 use crate::context::Ctx;
+use crate::host::Allocator;
 use crate::input::Stopwatch;
 use crate::memory::eviction::{EvictOutcome, Slice};
 use crate::memory::limit::MemoryUsers;
@@ -111,6 +112,12 @@ impl Node {
     /// Whether the shell should defragment the memory.
     pub fn is_defragmentation_due(&self) -> bool {
         self.memory.defrag.is_due(&self.config, &self.host.allocator)
+    }
+
+    /// Takes the figures of the allocator after a pass, so that `INFO` shows its result at once.
+    pub fn note_allocator(&mut self, allocator: Allocator) {
+        self.memory.defrag.note(&self.config, &allocator);
+        self.host.allocator = allocator;
     }
 
     /// Defragments for `active-defrag-cycle-us`; a new pass moves allocations of these sizes. Returns the pause before the
