@@ -7,6 +7,7 @@
 mod bullmq;
 mod chart;
 mod cluster;
+mod cores;
 mod cpu;
 mod elements;
 mod failover;

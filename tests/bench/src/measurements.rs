@@ -3,8 +3,8 @@
 use anyhow::Result;
 
 use super::{
-    Contender, Sample, Setting, bullmq, cluster, cpu, elements, failover, file, fullsync, memory, quorum,
-    replica, snapshot, stalls, sweep, tls,
+    Contender, Sample, Setting, bullmq, cluster, cores, cpu, elements, failover, file, fullsync, memory,
+    quorum, replica, snapshot, stalls, sweep, tls,
 };
 
 /// Rows that are measured together.
@@ -17,7 +17,7 @@ pub(super) struct Measurement {
     pub(super) measure: fn(&Setting, &Contender) -> Result<Vec<Sample>>,
 }
 
-pub(super) static MEASUREMENTS: [Measurement; 35] = [
+pub(super) static MEASUREMENTS: [Measurement; 37] = [
     Measurement {
         name: "gap-crash",
         about: "Pause in writes after the primary is killed, in ms",
@@ -71,6 +71,18 @@ pub(super) static MEASUREMENTS: [Measurement; 35] = [
         about: "CPU time per command without pipelining, in µs",
         rounds: 3,
         measure: cpu::pipeline_1,
+    },
+    Measurement {
+        name: "lock",
+        about: "Time under the node's lock per command in pipelines of 100, in ns, and the millions per second that it allows",
+        rounds: 3,
+        measure: cores::lock,
+    },
+    Measurement {
+        name: "cores",
+        about: "Millions of commands per second in pipelines of 100, with I/O threads on half of the cores; higher is better",
+        rounds: 3,
+        measure: cores::throughput,
     },
     Measurement {
         name: "tls",

@@ -24,6 +24,7 @@ const SUBSCRIBERS: usize = 200;
 const WORST: usize = 10;
 
 type Command = Vec<Vec<u8>>;
+type Measure = fn(&Setting, &Server) -> Result<f64>;
 
 fn queue(client: &mut Client, commands: &[Command]) {
     for command in commands {
@@ -64,7 +65,7 @@ pub(super) fn sweep(setting: &Setting, contender: &Contender) -> Result<Vec<Samp
     if contender.own() {
         require_all_commands(&mut server.connect()?)?;
     }
-    let others: [(_, fn(&Setting, &Server) -> Result<f64>); 3] = [
+    let others: [(_, Measure); 3] = [
         ("a new connection with one GET", connections),
         ("PUBLISH to 200 subscribers", |setting, server| publish(setting, server, 1)),
         ("PUBLISH to 200 subscribers, in pipelines of 20", |setting, server| publish(setting, server, 20)),
