@@ -344,7 +344,7 @@ impl Planner<'_> {
                 shard.nodes.iter().filter(|node| running.contains(node)).cloned().collect();
             shard.nodes.retain(|node| !leaves(node));
 
-            shard.nodes.sort_by_key(|node| loses_primary.then(|| (node.stays_replica, node.is_failing)));
+            shard.nodes.sort_by_key(|node| loses_primary.then_some((node.stays_replica, node.is_failing)));
             if let Some(silent) = shard.nodes.iter().find(|node| !running.is_empty() && !replies(node)) {
                 bail!("{} does not reply. Start it, or remove it too", silent.address);
             }

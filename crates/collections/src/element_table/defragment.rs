@@ -7,8 +7,8 @@ use crate::mover::Mover;
 impl<S: Shape> ElementTable<S> {
     /// See [`crate::Collection::defragment`].
     pub(crate) fn defragment(&mut self, from: u64, mover: &mut Mover) -> Option<u64> {
-        // SAFETY: the addresses are those of this table, and nothing else stores them.
         self.defragment_with(from, mover, |table, address, mover| {
+            // SAFETY: the addresses are those of this table, and nothing else stores them.
             _ = unsafe { table.move_element(address, mover) }
         })
     }

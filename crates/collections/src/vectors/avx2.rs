@@ -3,6 +3,10 @@
 //! Source for counting bits with a table in a register: Muła, Kurz, Lemire, "Faster population counts using AVX2
 //! instructions", 2018.
 #![allow(unsafe_code)]
+#![allow(
+    clippy::missing_safety_doc,
+    reason = "each function needs only that `is_available` has returned true"
+)]
 
 use std::arch::x86_64::{
     __m128i, __m256i, _mm256_add_epi8, _mm256_add_epi64, _mm256_and_si256, _mm256_madd_epi16,

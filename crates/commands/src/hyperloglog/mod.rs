@@ -66,7 +66,7 @@ fn pfadd(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let max = max_sparse_bytes(ctx);
     let old = ctx.lookup(key, hash).map(sketch_of).transpose()?;
     let mut changes = usize::from(old.is_none());
-    let mut sketch = old.unwrap_or_else(|| Sketch::new());
+    let mut sketch = if let Some(sketch) = old { sketch } else { Sketch::new() };
     for element in args.iter().skip(2) {
         let (index, value) = register_for(element);
         changes += usize::from(sketch.raise(index, value, max)?);

@@ -338,7 +338,10 @@ impl Node {
             Node::Inner(inner) => {
                 if rank == 0 && mover.takes(size_of::<Inner>()) {
                     let children = inner.children.take();
-                    *inner = Box::new(Inner { children, firsts: inner.firsts.clone(), counts: inner.counts });
+                    *inner = Box::write(
+                        Box::new_uninit(),
+                        Inner { children, firsts: inner.firsts.clone(), counts: inner.counts },
+                    );
                 }
                 let (at, rank) = inner.child_of(rank);
                 let count = inner.children[at].defragment(rank, mover, move_member);
