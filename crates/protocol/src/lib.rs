@@ -56,3 +56,7 @@ pub const MAX_MEMBERS: usize = 5;
 
 /// Maximum length in bytes of the name of a group.
 pub const MAX_GROUP_NAME: usize = 255;
+
+/// If a sentinel has this user without a password, clients may run its commands without logging in. Any client could log in as
+/// that user, so this grants nothing new; it serves libraries that send sentinels no credentials.
+pub const ANONYMOUS_USER: &str = "tanist-anonymous";

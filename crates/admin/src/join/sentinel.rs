@@ -1,7 +1,7 @@
 //! Protects and configures the sentinel of this host.
 
 use anyhow::{Context, Result};
-use tanist_sentinel::core::ANONYMOUS_USER;
+use tanist_protocol::ANONYMOUS_USER;
 use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind, majority};
 
 use super::login::{Login, Logins};

@@ -8,7 +8,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::Result;
-use tanist_sentinel::core::ANONYMOUS_USER;
+use tanist_protocol::ANONYMOUS_USER;
 
 use crate::client::{Client, text};
 use crate::remote::Group;

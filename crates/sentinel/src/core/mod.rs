@@ -39,7 +39,6 @@ mod timers;
 mod timing;
 mod witness;
 
-pub use clients::acl::ANONYMOUS_USER;
 pub use conf::{BadConfig, Config};
 pub use embedded::{AssignedNode, Assignment, LinkTarget, Promises, Urgency};
 pub use failover::pick_by_majority;

@@ -11,11 +11,8 @@ use tanist_acl::{
     AclContext, Commands, Context, DEFAULT, Denial, Denials, Denied, Password, Reason, Selector,
 };
 use tanist_acl::{User, Users};
+use tanist_protocol::ANONYMOUS_USER;
 use tanist_text::lossless;
-
-/// If this user exists and needs no password, clients may run its commands without logging in. Any client could log in as that
-/// user, so this grants nothing new; it serves libraries that send sentinels no credentials.
-pub const ANONYMOUS_USER: &str = "tanist-anonymous";
 
 /// Users and `ACL LOG`.
 #[derive(Clone, PartialEq, Debug)]
