@@ -37,6 +37,8 @@ enum Files {
     /// They are being rewritten, as after a full resync.
     Incomplete,
     Failing,
+    /// It has none, and its last snapshot has failed.
+    Unsaved,
 }
 
 impl Files {
@@ -50,6 +52,7 @@ impl Files {
                     Files::Incomplete
                 }
             }
+            false if persistence.text("rdb_last_bgsave_status") == "err" => Files::Unsaved,
             _ => Files::Working,
         }
     }
@@ -283,6 +286,13 @@ impl Survey {
     /// Returns the rest of a sentence about a node whose disk fails. Other nodes can be added meanwhile.
     pub(crate) fn file_note(&self, node: &Listed) -> Option<String> {
         (self.reading(node)?.files == Files::Failing).then(|| "cannot write its append-only file".to_owned())
+    }
+
+    /// Like [`Survey::file_note`], but also for a node that only saves snapshots.
+    pub(crate) fn disk_note(&self, node: &Listed) -> Option<String> {
+        let unsaved =
+            (self.reading(node)?.files == Files::Unsaved).then(|| "cannot save a snapshot".to_owned());
+        unsaved.or_else(|| self.file_note(node))
     }
 
     /// Returns the end of a node's log; zero if it has not replied.

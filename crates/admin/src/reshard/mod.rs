@@ -20,6 +20,7 @@ mod removal;
 mod shape;
 mod steps;
 mod stored;
+mod withdrawal;
 
 use std::time::{Duration, Instant};
 

@@ -14,7 +14,7 @@ pub(super) struct Site {
     pub(super) zone: String,
     /// Whether it has `replica-priority 0`, and so takes no role from a primary that runs.
     pub(super) stays_replica: bool,
-    /// Whether it cannot write its append-only file.
+    /// Whether it cannot write its files.
     pub(super) is_failing: bool,
 }
 

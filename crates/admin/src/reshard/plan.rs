@@ -128,7 +128,7 @@ impl Planner<'_> {
             host: ip.unwrap_or_else(|_| node.host().to_owned()),
             zone: setting("availability-zone"),
             stays_replica: setting("replica-priority") == "0",
-            is_failing: self.survey.file_note(node).is_some(),
+            is_failing: self.survey.disk_note(node).is_some(),
         }
     }
 
@@ -375,22 +375,12 @@ impl Planner<'_> {
 
     /// Fails if a node that is to be emptied may have the only files with the keys of its shard.
     fn require_stored_copy(&self, staying: &[Site], leaving: &Site) -> Result<()> {
-        let has_working_files = |node: &mut Client| {
-            let info = node.info("persistence")?;
-            let status = if info.text("aof_enabled") == "1" {
-                "aof_last_write_status"
-            } else {
-                "rdb_last_bgsave_status"
-            };
-            anyhow::Ok(info.text(status) != "err")
-        };
         let mut old = self.cluster.account.connect(&leaving.address)?;
-        let needs_working_files = has_working_files(&mut old)?;
-        let mut check = |Site { address, .. }: &Site| {
+        let mut check = |Site { address, is_failing, .. }: &Site| {
             let mut node = self.cluster.account.connect(address)?;
             require_files((address, &mut node), (&leaving.address, &mut old))?;
             ensure!(
-                !needs_working_files || has_working_files(&mut node)?,
+                leaving.is_failing || !is_failing,
                 "{address} cannot write its files, so {} may have the only stored copy",
                 leaving.address
             );

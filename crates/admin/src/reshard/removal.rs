@@ -78,44 +78,24 @@ impl Worker {
             survey.map.node(id).is_none_or(is_unchanged),
             "the shard of {address} has another primary now"
         );
-        let leader = primary(survey, before).filter(|leader| !leader.slots.is_empty());
-        if let Some(leader) = leader {
-            ensure!(survey.is_undisputed(leader), "{address} may be needed to replace {}", leader.address);
-        }
-        let needed = leader.filter(|_| replies && !survey.is_stranded(before));
-        if let Some(leader) = needed {
-            self.await_replicas(&leader.id, id)?;
-        }
-        if replies && leader.is_some_and(|leader| !survey.has_quorum_commit(leader)) {
-            self.leave_shard(address)?;
+        match primary(survey, before).filter(|leader| !leader.slots.is_empty()) {
+            // Without a working disk it could not store that it has left, but it cannot be elected either.
+            Some(leader) if replies && survey.disk_note(before).is_none() => {
+                self.withdraw(survey, (before, leader), || self.leave_shard(address))?
+            }
+            Some(leader) => {
+                ensure!(survey.is_undisputed(leader), "{address} may be needed to replace {}", leader.address)
+            }
+            None => {}
         }
         let is_other = |other: &&Listed| other.id != *id && other.primary.is_none() && survey.replies(other);
         let others = survey.map.nodes().iter().filter(is_other);
-        let receiver =
-            others.min_by_key(|other| survey.file_note(other).is_some()).context("no primary replies")?;
+        // With quorum commit, its own primary replies only when the witnesses have noticed the change.
+        let rank =
+            |other: &&Listed| (survey.file_note(other).is_some(), before.primary.as_ref() == Some(&other.id));
+        let receiver = others.min_by_key(rank).context("no primary replies")?;
         self.send(&receiver.address, &["CLUSTER", "FORGET", id])?;
-        self.wait(|survey| survey.listing(id).map(|other| format!("{other} still lists {address}")))?;
-        // Until now, it has counted for the majority.
-        match needed.filter(|leader| survey.has_quorum_commit(leader)) {
-            Some(leader) => self.await_replicas(&leader.id, id),
-            None => Ok(()),
-        }
-    }
-
-    /// Waits until the other connected nodes in the shard of `member` have the log that its primary has now.
-    fn await_replicas(&mut self, member: &str, leaving: &str) -> Result<()> {
-        let start = self.cluster.survey()?;
-        let end = start.map.primary_of(member).map_or(0, |primary| start.offset(primary));
-        let lagging = |survey: &Survey| {
-            let primary = survey.map.primary_of(member)?;
-            let mut others = survey
-                .map
-                .replicas(primary)
-                .filter(|node| node.id != leaving && survey.has_keys_of_shard(node));
-            let behind = others.find(|node| survey.offset(node) < end.min(survey.offset(primary)))?;
-            Some(format!("{} lacks some writes of its shard", behind.address))
-        };
-        self.wait(lagging).map(drop)
+        self.wait(|survey| survey.listing(id).map(|other| format!("{other} still lists {address}"))).map(drop)
     }
 
     /// Makes a replica an empty primary. A partition that no node has noticed yet could otherwise have it elected after the

@@ -27,9 +27,16 @@ pub(super) fn next(mut shards: Vec<Shard>, stays: &dyn Fn(&Site) -> bool, count:
     {
         return Next::Step(step);
     }
-    // A shard that has begun to give up slots, or to get replicas, keeps its side of the limit.
+    // A shard that has begun to give up slots, or to get replicas, keeps its side of the limit. One without a replica is the
+    // first to go: with quorum commit it takes no slots from one that has some.
     shards.sort_by_cached_key(|shard| {
-        (shard.slots.is_empty(), Reverse((size(shard), shard.slots.len())), shard.primary().id.clone())
+        let is_bare = shard.nodes.len() == 1;
+        (
+            shard.slots.is_empty(),
+            is_bare,
+            Reverse((size(shard), shard.slots.len())),
+            shard.primary().id.clone(),
+        )
     });
     let (kept, surplus) = shards.split_at(count.min(shards.len()));
     let staying = |nodes: &[Site]| nodes.iter().filter(|node| stays(node)).cloned().collect::<Vec<_>>();
@@ -43,13 +50,6 @@ pub(super) fn next(mut shards: Vec<Shard>, stays: &dyn Fn(&Site) -> bool, count:
     let idle = surplus.iter().filter(|shard| shard.slots.is_empty());
     if let Some(step) = adopt(&idle.filter_map(|shard| shard.nodes.last().cloned()).collect::<Vec<_>>()) {
         return Next::Step(step);
-    }
-    // With quorum commit, a shard without a replica takes no slots from one that has some.
-    let lender = surplus.iter().filter(|shard| shard.nodes.len() > 1).max_by_key(|shard| shard.nodes.len());
-    if let Some((bare, lender)) = kept.iter().find(|shard| shard.nodes.len() == 1).zip(lender)
-        && let Some(node) = lender.nodes[1..].iter().max_by_key(|node| stays(node))
-    {
-        return Next::Step(Step::Replicate { node: node.clone(), of: bare.primary().clone() });
     }
     if !surplus.is_empty() {
         return Next::Drain(surplus.iter().map(|shard| shard.primary().clone()).collect());
@@ -125,18 +125,12 @@ mod tests {
     }
 
     #[test]
-    fn shard_that_has_lost_its_replica_gets_one_before_it_takes_slots() {
+    fn shard_that_has_lost_its_replica_gives_up_its_slots() {
         let nodes = [vec![4, 3], vec![0, 2], vec![1]].map(|shard| shard.into_iter().map(site).collect());
-        let mut shards: Vec<Shard> =
+        let shards: Vec<Shard> =
             nodes.into_iter().zip(even_layout(3)).map(|(nodes, slots)| Shard { nodes, slots }).collect();
         let stays = |node: &Site| node.id != "4";
-        let first = next(shards.clone(), &stays, 2);
-        assert!(
-            matches!(&first, Next::Step(Step::Replicate { node, of }) if [node, of] == [&site(3), &site(1)]),
-            "{first:?}"
-        );
-        apply(&mut shards, first);
-        assert!(matches!(next(shards, &stays, 2), Next::Drain(primaries) if primaries == [site(4)]));
+        assert!(matches!(next(shards, &stays, 2), Next::Drain(primaries) if primaries == [site(1)]));
     }
 
     #[test]

@@ -143,17 +143,17 @@ impl Worker {
         match step {
             Step::Meet(node, bus_port) => self.meet(node, *bus_port),
             Step::Replicate { node, of } => {
-                let map = self.prepare()?.map;
+                let survey = self.prepare()?;
                 let (primary, former) =
-                    (primary_of(&map, of)?.id.clone(), primary_of(&map, node)?.id.clone());
-                self.send(&node.address, &["CLUSTER", "REPLICATE", &primary])?;
+                    (primary_of(&survey.map, of)?.id.clone(), primary_of(&survey.map, node)?.id.clone());
+                self.change_shard(&survey, node, &["CLUSTER", "REPLICATE", &primary])?;
                 self.await_role(node, |own| {
                     own.primary.as_ref().is_some_and(|id| *id == primary || *id != former)
                 })
             }
             Step::Detach(node) => {
-                self.settle()?;
-                self.send(&node.address, &["CLUSTER", "REPLICATE", "NO", "ONE"])?;
+                let survey = self.settle()?;
+                self.change_shard(&survey, node, &["CLUSTER", "REPLICATE", "NO", "ONE"])?;
                 self.await_role(node, |own| own.primary.is_none())
             }
             Step::Assign(shards) => self.assign(shards),
@@ -166,8 +166,8 @@ impl Worker {
                 let primary = primary_of(&survey.map, node)?;
                 if primary.id != node.id {
                     // It would hand the role back at once.
-                    if let Some(why) = survey.map.node(&node.id).and_then(|own| survey.file_note(own)) {
-                        ensure!(survey.file_note(primary).is_some(), "{} {why}", node.address);
+                    if let Some(why) = survey.map.node(&node.id).and_then(|own| survey.disk_note(own)) {
+                        ensure!(survey.disk_note(primary).is_some(), "{} {why}", node.address);
                     }
                     self.send(&node.address, &["CLUSTER", "FAILOVER"])?;
                 }

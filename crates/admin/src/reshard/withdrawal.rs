@@ -1,0 +1,178 @@
+//! Takes a replica out of its shard. It deletes its copy at that moment, so the other nodes must have all that it has
+//! acknowledged.
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+
+use super::placement::Site;
+use super::steps::{INTERRUPTED, Worker};
+use crate::client::{Client, Lookup};
+use crate::cluster::{Listed, Survey};
+
+/// The longest pause of the writes to a shard. It ends by itself if this process is killed.
+const PAUSE: Duration = Duration::from_secs(1);
+/// Writes are paused only if the other replicas lag by less than this, which leaves the rest of the pause to the command.
+const NEAR: Duration = Duration::from_millis(200);
+const POLL: Duration = Duration::from_millis(2);
+
+/// Connections to the nodes that stay in a shard. Every failure of one of them is an error.
+struct Remaining {
+    primary: (String, Client),
+    replicas: Vec<(String, Client)>,
+}
+
+impl Remaining {
+    fn end_of_log(&mut self) -> Result<usize> {
+        let (address, client) = &mut self.primary;
+        let info = client.info("replication").with_context(|| format!("{address} has stopped replying"))?;
+        let leads = info.text("role") == "master" && info.text("tanist_role") != "idle";
+        ensure!(leads, "{address} is no longer the primary");
+        Ok(info.number("master_repl_offset"))
+    }
+
+    /// Returns a replica that does not get the present log of the primary within this time.
+    fn lagging_after(&mut self, limit: Duration) -> Result<Option<String>> {
+        let (start, end) = (Instant::now(), self.end_of_log()?);
+        for (address, client) in &mut self.replicas {
+            loop {
+                let info =
+                    client.info("replication").with_context(|| format!("{address} has stopped replying"))?;
+                ensure!(info.text("master_link_status") == "up", "{address} has lost its primary");
+                if info.number("slave_repl_offset") >= end {
+                    break;
+                } else if start.elapsed() >= limit {
+                    return Ok(Some(address.clone()));
+                }
+                sleep(POLL);
+            }
+        }
+        self.end_of_log().map(|_| None)
+    }
+}
+
+impl Worker {
+    /// Runs `leave`, which takes `node` out of the shard of `primary`, at a moment when the shard does not need it.
+    pub(super) fn withdraw(
+        &self,
+        survey: &Survey,
+        (node, primary): (&Listed, &Listed),
+        leave: impl Fn() -> Result<()>,
+    ) -> Result<()> {
+        let stays = || format!("{} stays in its shard", node.address);
+        ensure!(
+            survey.is_undisputed(primary),
+            "{} may be needed to replace {}",
+            node.address,
+            primary.address
+        );
+        let mut remaining = self.remaining(survey, node, primary).with_context(stays)?;
+        if remaining.replicas.is_empty() {
+            return remaining.end_of_log().with_context(stays).and_then(|_| leave());
+        }
+        let start = Instant::now();
+        loop {
+            let mut lagging = remaining.lagging_after(NEAR).with_context(stays)?;
+            if lagging.is_none() {
+                // Otherwise only the leaving node could acknowledge the next write.
+                let millis = PAUSE.as_millis().to_string();
+                remaining
+                    .primary
+                    .1
+                    .request(&["CLIENT", "PAUSE", &millis, "WRITE"])
+                    .context("CLIENT PAUSE")?;
+                let result =
+                    remaining.lagging_after(NEAR).with_context(stays).and_then(|lagging| match lagging {
+                        None => leave().map(|()| None),
+                        lagging => Ok(lagging),
+                    });
+                let _ = remaining.primary.1.call(&["CLIENT", "UNPAUSE"]);
+                lagging = result?;
+            }
+            let Some(address) = lagging else { return Ok(()) };
+            ensure!(!self.is_stopped(), INTERRUPTED);
+            ensure!(
+                start.elapsed() < self.timeout,
+                "{address} lacks some writes of its shard, so {}",
+                stays()
+            );
+        }
+    }
+
+    /// Leaves out a replica that is down or cut off only if the leaving one is no better.
+    fn remaining(&self, survey: &Survey, leaving: &Listed, primary: &Listed) -> Result<Remaining> {
+        let connect = |node: &Listed| anyhow::Ok((node.address.clone(), self.connect(&node.address)?));
+        let others = survey.map.replicas(primary).filter(|other| other.id != leaving.id);
+        let others: Vec<&Listed> =
+            others.filter(|other| !survey.is_stranded(leaving) || survey.has_keys_of_shard(other)).collect();
+        let failing = others.iter().find_map(|other| Some((&other.address, survey.file_note(other)?)));
+        if let Some((address, why)) = failing {
+            ensure!(
+                !survey.has_quorum_commit(primary) || survey.is_stranded(leaving),
+                "{address} {why}, so quorum commit would stop. Repair or remove that node first"
+            );
+        }
+        Ok(Remaining {
+            primary: connect(primary)?,
+            replicas: others.into_iter().map(connect).collect::<Result<_>>()?,
+        })
+    }
+
+    /// Sends a replica the command that moves it to another shard, once its own has no need for it.
+    pub(super) fn change_shard(&mut self, survey: &Survey, site: &Site, command: &[&str]) -> Result<()> {
+        let has_keys =
+            |node: &&Listed| survey.map.owners().any(|owner| node.primary.as_ref() == Some(&owner.id));
+        let Some(node) = survey.map.node(&site.id).filter(has_keys) else {
+            return self.send(&site.address, command).map(drop);
+        };
+        self.await_stored_keys(survey, node)?;
+        let now = self.settle()?;
+        let primary =
+            now.map.primary_of(&node.id).filter(|primary| node.primary.as_ref() == Some(&primary.id));
+        let primary =
+            primary.with_context(|| format!("the shard of {} has another primary now", node.address))?;
+        self.withdraw(&now, (node, primary), || self.send(&node.address, command).map(drop))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::io::{Read as _, Write as _};
+    use std::net::TcpListener;
+
+    /// Returns a node that sends these replies to `INFO`, and then fails.
+    fn node(replies: &[&str]) -> (String, Client) {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let client = Client::connect(listener.local_addr().unwrap(), Duration::from_secs(60)).unwrap();
+        let replies: Vec<String> = replies.iter().map(|reply| reply.replace(' ', "\r\n")).collect();
+        std::thread::spawn(move || {
+            let mut stream = listener.accept().unwrap().0;
+            for reply in replies {
+                if stream.read(&mut [0; 100]).is_ok_and(|count| count > 0) {
+                    let _ = write!(stream, "${}\r\n{reply}\r\n", reply.len());
+                }
+            }
+        });
+        ("node".to_owned(), client)
+    }
+
+    #[test]
+    fn replica_has_caught_up_only_if_it_and_its_primary_say_so() {
+        const LEADS: &str = "role:master master_repl_offset:9";
+        const CURRENT: &str = "master_link_status:up slave_repl_offset:9";
+        for (primary, replica, expected) in [
+            (&[LEADS, LEADS][..], &[CURRENT][..], "None"),
+            (&[LEADS, LEADS], &["master_link_status:up slave_repl_offset:8"], "Some(\"node\")"),
+            (&[LEADS, LEADS], &["master_link_status:down slave_repl_offset:9"], "node has lost its primary"),
+            (&[LEADS, LEADS], &[], "node has stopped replying"),
+            (&[LEADS], &[CURRENT], "node has stopped replying"),
+            (&[LEADS, "role:master tanist_role:idle"], &[CURRENT], "node is no longer the primary"),
+        ] {
+            let mut shard = Remaining { primary: node(primary), replicas: vec![node(replica)] };
+            let result = shard.lagging_after(Duration::ZERO);
+            assert_eq!(result.map_or_else(|why| why.to_string(), |lagging| format!("{lagging:?}")), expected);
+        }
+    }
+}
