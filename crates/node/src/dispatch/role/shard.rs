@@ -74,7 +74,13 @@ impl Node {
             DurableRole::Replica(primary) if is_own => {
                 self.change_role(NewRole::Replica(primary), None, now, outs)
             }
-            _ if is_migrated && place.primary == Primary::Own => self.lead_unelected(now, outs),
+            _ if is_migrated && place.primary == Primary::Own => {
+                self.lead_unelected(now, outs);
+                // The snapshot of Redis may have no position, with which it would lose the election after a crash.
+                if !self.config.appendonly {
+                    self.saving.schedule(&self.config);
+                }
+            }
             role => {
                 if self.repl.election.origin() != Origin::Group && place.primary == Primary::Own {
                     self.begin_log_of_data();
@@ -200,7 +206,9 @@ impl Node {
         is_map_current
             && !self.repl.copy.is_broken()
             && self.repl.latest_members(&self.log).is_none_or(|members| {
-                members.nodes().len() == 1 && (members.contains(stored.node) || stored.group.is_none())
+                // With witnesses, the list may be uncommitted, and they may have elected the node that it omits.
+                members.nodes().len() == 1
+                    && (members.contains(stored.node) && !members.has_witnesses() || stored.group.is_none())
             })
     }
 
