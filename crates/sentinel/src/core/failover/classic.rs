@@ -106,9 +106,8 @@ fn choose(g: &Group, me: RunId, since: Mono, now: Mono) -> Option<NodeIx> {
         // B7: a Tanist node that has never had the log of the group.
         .filter(|n| forced || n.info.link_up || n.status_of_run().is_none_or(|status| !status.is_newcomer))
         .filter(|n| forced || n.info.link_down_secs < 0 || n.info.link_down_secs as u64 <= limit.as_secs())
-        // Redis reports offset 1 without a log, as after a snapshot for which it has deleted its data and that it cannot load.
-        .min_by_key(|n| {
-            (!n.info.link_up && n.info.offset() <= 1, n.info.priority, Reverse(n.info.offset()), n.run_id)
-        })
+        // A Tanist primary is replaced so early that it is often only restarting.
+        .filter(|n| forced || !(n.is_redis() && n.info.awaits_first_copy() && g.primary().is_tanist()))
+        .min_by_key(|n| (n.info.lacks_log(), n.info.priority, Reverse(n.info.offset()), n.run_id))
         .map(|n| n.ix)
 }

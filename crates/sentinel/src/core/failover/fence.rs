@@ -275,8 +275,16 @@ impl Sentinel {
         // A primary that has restarted would otherwise erase the data of such a replica, or never return.
         let may_bar = g.failover.as_ref().is_some_and(|f| f.kind == Kind::Crash)
             && candidates.iter().all(|c| c.ix != g.primary);
+        // S-FO12: it may lack writes of quorum commit, whose rules would have shown that, and all later ones.
+        let has_missed_end = |n: &DataNode| {
+            !g.commits_by_quorum() && candidates.iter().any(|c| c.ix == n.ix && c.status.members.is_some())
+        };
         Rules {
-            barred: g.replicas().filter(|n| may_bar && !n.may_take_over).map(|n| n.ix).collect(),
+            barred: g
+                .replicas()
+                .filter(|n| may_bar && (!n.may_take_over || has_missed_end(n)))
+                .map(|n| n.ix)
+                .collect(),
             witnesses: fenced.map_or(Witnesses::Expected, |f| Witnesses::Replied(&f.witnesses.replies)),
             policy: g.pick_policy(),
             quorum: g.fence_quorum(),

@@ -44,6 +44,7 @@ pub(crate) struct NodeInfo {
     /// The replicas of a primary.
     pub(crate) replicas: Vec<Addr>,
     pub(crate) loading: bool,
+    pub(crate) has_keys: bool,
     /// The result of the last writes of its data files.
     pub(crate) disk: DiskCondition,
     /// `None` for other servers than Tanist.
@@ -66,7 +67,7 @@ impl NodeInfo {
         let (mut host, mut port) = (None, None);
         // Most lines can be skipped by their first byte.
         let may_matter =
-            |line: &&str| matches!(line.bytes().next(), Some(b'a' | b'l' | b'm' | b'r' | b's' | b't'));
+            |line: &&str| matches!(line.bytes().next(), Some(b'a' | b'd' | b'l' | b'm' | b'r' | b's' | b't'));
         for (name, value) in text.split('\n').filter(may_matter).map(str::trim_end).filter_map(field) {
             match name {
                 "run_id" => info.run_id = value.parse().ok(),
@@ -89,6 +90,7 @@ impl NodeInfo {
                 "tanist_version" => info.tanist_version = Some(value.to_owned()),
                 "tanist_role" => info.tanist_role = NodeRole::parse(value),
                 _ if name.starts_with(Member::FIELD) => info.members.extend(parse_member(value)),
+                _ if name.starts_with("db") && value.starts_with("keys=") => info.has_keys = true,
                 _ if is_replica(name) => info.replicas.extend(parse_replica(value)),
                 _ => {}
             }
@@ -100,6 +102,17 @@ impl NodeInfo {
             info.primary = Some(Addr::new(host, port));
         }
         info
+    }
+
+    /// Whether a replica has no log. Redis then reports offset 1, as after a snapshot for which it has deleted its data and
+    /// that it cannot load.
+    pub(crate) fn lacks_log(&self) -> bool {
+        !self.link_up && self.offset() <= 1
+    }
+
+    /// Whether a replica is empty because it has never got the data of its primary.
+    pub(crate) fn awaits_first_copy(&self) -> bool {
+        self.lacks_log() && self.link_down_secs < 0 && !self.has_keys
     }
 
     /// Returns the replication offset to compare nodes by: processed by a replica, or produced by a primary.
