@@ -135,6 +135,26 @@ def stream_keeps_its_window_when_the_directives_differ(lab):
     assert_equal("the replica", contents(node.connect()), contents(redis.connect()))
 
 
+def released_entry_does_not_change_the_window(lab):
+    node = lab.start(lab.tanist, "stream-idmp-maxsize 5000")
+    for line in ("XADD s 1-1 f v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >", "XNACK s g FAIL IDS 1 1-1"):
+        node.call(*line.split())
+    link = node.connect()
+    link.call("RESTORE", "copy", 0, link.call("DUMP", "s"))
+    reply = node.call("XINFO", "STREAM", "copy")
+    assert reply[reply.index("idmp-maxsize") + 1] == "5000", reply
+
+
+def odd_arguments_that_redis_logs_are_replayed(lab):
+    redis = lab.start(lab.redis)
+    node = lab.replica(lab.tanist, redis)
+    for line in ("SET k a", "SET k b IFEQ a XX", "RPUSH l a b", "LSET l 4294967295 c", "ZADD z 0x1.8p3 a"):
+        redis.call(*line.split())
+    catch_up(node, redis)
+    for line in ("GET k", "LRANGE l 0 -1", "ZSCORE z a"):
+        assert node.call(*line.split()) == redis.call(*line.split()), line
+
+
 def files_and_payloads_are_read(lab):
     for own, other in [(lab.redis, lab.tanist), (lab.tanist, lab.redis), (lab.tanist, lab.tanist)]:
         source = lab.start(own, "appendonly yes")
@@ -324,6 +344,8 @@ CASES = [
     replicas_have_the_same_data,
     redis_gets_whole_streams_if_its_version_is_stated,
     stream_keeps_its_window_when_the_directives_differ,
+    released_entry_does_not_change_the_window,
+    odd_arguments_that_redis_logs_are_replayed,
     files_and_payloads_are_read,
     earlier_server_keeps_released_entries,
     unsupported_data_is_named_and_counted,

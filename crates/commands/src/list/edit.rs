@@ -63,8 +63,13 @@ fn lset(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
     // As in Redis, an invalid index is only an error if the list exists.
     let index = parse_int(args.at(2));
+    // Redis uses only 32 bits of it, and logs all.
+    let replays = ctx.caller.replays();
     let edited = ctx.edit::<List, _>(key, hash, Missing::Leave, |list, policy| {
-        index.map(|index| list.set(index, args.at(3), policy))
+        index.map(|index| {
+            list.set(index, args.at(3), policy)
+                || replays && list.set((index as i32).into(), args.at(3), policy)
+        })
     })?;
     if !edited.ok_or(Error::NO_SUCH_KEY)?.result? {
         return Err(Error::fixed("ERR index out of range"));
@@ -78,6 +83,12 @@ fn lset(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 /// `LREM key count element`
 fn lrem(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let count = parse_int(args.at(2))?;
+    // Redis refuses it, and as a replica would skip the write.
+    if count == i64::MIN && !ctx.caller.replays() {
+        return Err(Error::fixed(
+            "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807",
+        ));
+    }
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
     let edited = ctx
         .edit::<List, _>(key, hash, Missing::Leave, |list, policy| list.remove(args.at(3), count, policy))?;

@@ -84,6 +84,16 @@ struct Query<'b> {
     scores: bool,
 }
 
+/// What a range is selected for, which determines the allowed options.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Reply,
+    /// Redis refuses a repeated option, and as a replica would skip the write.
+    Store,
+    /// The logs of earlier versions may have repeated options.
+    Replay,
+}
+
 impl<'b> Query<'b> {
     /// Parses the arguments, with `start` and `stop` at argument `at`. If `by` or `direction` is `None`,
     /// options select it.
@@ -92,23 +102,25 @@ impl<'b> Query<'b> {
         at: usize,
         by: Option<By>,
         direction: Option<bool>,
-        may_have_scores: bool,
+        purpose: Purpose,
     ) -> Result<Query<'b>, Error> {
         let (mut kind, mut reverse) = (by.unwrap_or(By::Rank), direction.unwrap_or(false));
         let (mut limit, mut scores) = (None, false);
+        let (may_have_scores, replays) = (purpose == Purpose::Reply, purpose == Purpose::Replay);
         let mut i = at + 2;
         while let Some(word) = args.get(i) {
             let is = |name: &[u8]| word.eq_ignore_ascii_case(name);
+            let may_choose = by.is_none() && (replays || kind == By::Rank);
             if may_have_scores && is(b"WITHSCORES") {
                 scores = true;
             } else if is(b"LIMIT") && args.len() - i > 2 {
                 limit = Some((parse_int(args.at(i + 1))?, parse_int(args.at(i + 2))?));
                 i += 2;
-            } else if direction.is_none() && is(b"REV") {
+            } else if direction.is_none() && (replays || !reverse) && is(b"REV") {
                 reverse = true;
-            } else if by.is_none() && is(b"BYLEX") {
+            } else if may_choose && is(b"BYLEX") {
                 kind = By::Lex;
-            } else if by.is_none() && is(b"BYSCORE") {
+            } else if may_choose && is(b"BYSCORE") {
                 kind = By::Score;
             } else {
                 return Err(Error::SYNTAX);
@@ -183,37 +195,38 @@ impl<'b> Query<'b> {
 
 /// `ZRANGE key start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]`
 fn zrange(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    Query::parse(args, 2, None, None, true)?.reply_members(ctx, args)
+    Query::parse(args, 2, None, None, Purpose::Reply)?.reply_members(ctx, args)
 }
 
 /// `ZREVRANGE key start stop [WITHSCORES]`
 fn zrevrange(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    Query::parse(args, 2, Some(By::Rank), Some(true), true)?.reply_members(ctx, args)
+    Query::parse(args, 2, Some(By::Rank), Some(true), Purpose::Reply)?.reply_members(ctx, args)
 }
 
 /// `ZRANGEBYSCORE key min max [WITHSCORES] [LIMIT offset count]`
 fn zrangebyscore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    Query::parse(args, 2, Some(By::Score), Some(false), true)?.reply_members(ctx, args)
+    Query::parse(args, 2, Some(By::Score), Some(false), Purpose::Reply)?.reply_members(ctx, args)
 }
 
 /// `ZREVRANGEBYSCORE key max min [WITHSCORES] [LIMIT offset count]`
 fn zrevrangebyscore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    Query::parse(args, 2, Some(By::Score), Some(true), true)?.reply_members(ctx, args)
+    Query::parse(args, 2, Some(By::Score), Some(true), Purpose::Reply)?.reply_members(ctx, args)
 }
 
 /// `ZRANGEBYLEX key min max [LIMIT offset count]`
 fn zrangebylex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    Query::parse(args, 2, Some(By::Lex), Some(false), true)?.reply_members(ctx, args)
+    Query::parse(args, 2, Some(By::Lex), Some(false), Purpose::Reply)?.reply_members(ctx, args)
 }
 
 /// `ZREVRANGEBYLEX key max min [LIMIT offset count]`
 fn zrevrangebylex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    Query::parse(args, 2, Some(By::Lex), Some(true), true)?.reply_members(ctx, args)
+    Query::parse(args, 2, Some(By::Lex), Some(true), Purpose::Reply)?.reply_members(ctx, args)
 }
 
 /// `ZRANGESTORE dst src min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]`
 fn zrangestore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let query = Query::parse(args, 3, None, None, false)?;
+    let purpose = if ctx.caller.replays() { Purpose::Replay } else { Purpose::Store };
+    let query = Query::parse(args, 3, None, None, purpose)?;
     let policy = *ctx.data.policy();
     let mut result = SortedSet::default();
     let logged = ctx.view::<SortedSet, _>(args, 2, |set, _| {

@@ -99,14 +99,31 @@ impl<'b> Identity<'b> {
         config: &ServerConfig,
         now: u64,
     ) -> Option<IdWindow> {
-        let new_window = stream.producers().is_none().then(|| default_window(config));
-        stream.producers_mut(default_window(config)).record(self.producer, &self.id, id, now);
+        let producers = stream.producers_mut(default_window(config));
+        let new_window = (producers.added == 0).then(|| producers.window());
+        producers.record(self.producer, &self.id, id, now);
         new_window
     }
 }
 
 fn default_window(config: &ServerConfig) -> IdWindow {
     IdWindow { seconds: config.stream_idmp_duration, ids: config.stream_idmp_maxsize }
+}
+
+/// Gives a stream the window of the directives if it has none, and logs that. A snapshot with released entries must name
+/// one, and names the default for a stream without.
+pub(super) fn fix_window(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let (key, hash, window) = (args.at(1), ctx.hash(args, 1), default_window(ctx.config));
+    if window == IdWindow::DEFAULT {
+        return Ok(());
+    }
+    let edited = ctx.edit::<Stream, _>(key, hash, Missing::Leave, |stream, _| {
+        stream.producers().is_none().then(|| _ = stream.producers_mut(window))
+    })?;
+    if edited.and_then(|edited| edited.result).is_some() {
+        log_window(ctx, key, window);
+    }
+    Ok(())
 }
 
 fn log_window(ctx: &mut Ctx<'_>, key: &[u8], window: IdWindow) {
@@ -147,9 +164,10 @@ fn xcfgset(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         let IdWindow { seconds, ids } = old.unwrap_or(default);
         let new = IdWindow { seconds: values[0].unwrap_or(seconds), ids: values[1].unwrap_or(ids) };
         stream.producers_mut(new).set_window(new);
-        Some(new).filter(|new| old != Some(*new))
+        new
     })?;
-    if let Some(window) = edited.and_then(|edited| edited.result) {
+    // Even without a change here, a replica may have another window.
+    if let Some(window) = edited.map(|edited| edited.result) {
         ctx.data.note_stream_extras(StreamExtras::Producers);
         ctx.changed(key);
         log_window(ctx, key, window);

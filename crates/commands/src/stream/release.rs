@@ -1,6 +1,7 @@
 //! `XNACK`: a consumer releases pending entries, so that another one can claim them at once.
 
 use super::id::parse_strict;
+use super::idempotence::fix_window;
 use super::{GROUP, IDS, IdText, group_missing_at};
 use crate::optional::MAX_ELEMENTS;
 use crate::prelude::*;
@@ -106,6 +107,9 @@ fn xnack(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         Ok::<_, Error>(())
     })?;
     edited.ok_or_else(|| group_missing_at(key, name, ""))?.result?;
+    if !released.is_empty() {
+        fix_window(ctx, args)?;
+    }
     for some in released.chunk_by(|(_, a), (_, b)| a == b).flat_map(|same| same.chunks(MAX_ELEMENTS)) {
         let (count, number) = (some[0].1.to_string(), some.len().to_string());
         let head = [b"XNACK", key, name, b"FAIL", b"IDS", number.as_bytes()];

@@ -77,7 +77,7 @@ fn getdel(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// `GETEX key [EX s | PX ms | EXAT s | PXAT ms | PERSIST]`
 fn getex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let options = Options::parse(args, 2, Syntax::GetEx)?;
+    let options = Options::parse(ctx, args, 2, Syntax::GetEx)?;
     let until = options.until(ctx)?;
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
     let found = ctx.read(key, hash, |found, reply| {

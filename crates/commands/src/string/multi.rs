@@ -72,7 +72,7 @@ fn msetnx(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 /// `MSETEX numkeys key value [key value ...] [NX | XX] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL]`
 fn msetex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let end = pairs_end(args)?;
-    let options = Options::parse(args, end, Syntax::MSetEx)?;
+    let options = Options::parse(ctx, args, end, Syntax::MSetEx)?;
     let until = options.until(ctx)?;
     let mut keys = (2..end).step_by(2);
     let condition_met = match options.condition {

@@ -28,6 +28,8 @@ pub(super) struct Options<'b> {
     pub(super) condition: Option<Condition<'b>>,
     pub(super) get: bool,
     pub(super) lifetime: Lifetime<'b>,
+    /// Redis accepts and logs some options that exclude each other. The write has happened, so the last one counts.
+    is_replayed: bool,
 }
 
 impl<'b> Options<'b> {
@@ -35,8 +37,18 @@ impl<'b> Options<'b> {
     ///
     /// # Errors
     /// A syntax error for unknown, incomplete or incompatible options. Repeating an option is allowed.
-    pub(super) fn parse(args: Args<'_, 'b>, from: usize, syntax: Syntax) -> Result<Options<'b>, Error> {
-        let mut o = Options { condition: None, get: false, lifetime: Lifetime::Default };
+    pub(super) fn parse(
+        ctx: &Ctx<'_>,
+        args: Args<'_, 'b>,
+        from: usize,
+        syntax: Syntax,
+    ) -> Result<Options<'b>, Error> {
+        let mut o = Options {
+            condition: None,
+            get: false,
+            lifetime: Lifetime::Default,
+            is_replayed: ctx.caller.replays(),
+        };
         let mut i = from;
         while let Some(word) = args.get(i) {
             let next = args.get(i + 1);
@@ -54,7 +66,8 @@ impl<'b> Options<'b> {
     /// Parses a condition or `GET`. Returns false if it is neither or not allowed.
     fn flag(&mut self, word: &[u8], syntax: Syntax) -> bool {
         let condition = |new: Condition<'b>, old: Option<Condition<'b>>| {
-            (syntax != Syntax::GetEx && old.is_none_or(|c| c == new)).then_some(Some(new))
+            (syntax != Syntax::GetEx && (self.is_replayed || old.is_none_or(|c| c == new)))
+                .then_some(Some(new))
         };
         let parsed = if word.eq_ignore_ascii_case(b"NX") {
             condition(Condition::Absent, self.condition)
@@ -85,11 +98,12 @@ impl<'b> Options<'b> {
     /// Parses an option with an argument.
     fn valued(&mut self, word: &[u8], value: &'b [u8], syntax: Syntax) -> bool {
         if let Some(comparison) = Comparison::of_option(word) {
-            let fits = syntax == Syntax::Set && self.condition.is_none();
+            let fits = syntax == Syntax::Set && (self.is_replayed || self.condition.is_none());
             self.condition = Some(Condition::Value(comparison, value));
             return fits;
         }
-        Unit::of_option(word).is_some_and(|unit| self.lifetime.replace(Lifetime::Until(unit, value)))
+        Unit::of_option(word)
+            .is_some_and(|unit| self.lifetime.replace(Lifetime::Until(unit, value)) || self.is_replayed)
     }
 
     /// Returns the expiry time, if one was given.

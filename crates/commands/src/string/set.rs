@@ -91,7 +91,7 @@ fn key_of_set(args: Args<'_, '_>) -> (Range<usize>, &'static KeySpec) {
 }
 
 fn set_with_options(ctx: &mut Ctx<'_>, args: Args<'_, '_>, hash: KeyHash) -> Outcome {
-    let options = Options::parse(args, 3, Syntax::Set)?;
+    let options = Options::parse(ctx, args, 3, Syntax::Set)?;
     let until = options.until(ctx)?;
     let (key, value) = (args.at(1), args.at(2));
     if options.get {
