@@ -108,12 +108,15 @@ impl<'a> Case<'a> {
                 }))
     }
 
-    /// Whether a restart would make this replica of Redis or Valkey copy a server outside of the group.
+    /// Whether a restart would make this replica copy a server outside of the group. Nodes and sentinels of Tanist together
+    /// prevent that.
     pub(crate) fn would_follow_stranger(&self, node: &Node) -> bool {
         let named = node.host().and_then(|host| host.file.as_ref()?.config.replicaof.as_ref());
         let is_member = |name: String| self.deployment.nodes.iter().any(|other| other.member.name == name);
+        let is_protected =
+            node.member.is_tanist() && self.sentinels().all(|sentinel| sentinel.member.is_tanist());
         !node.is_primary
-            && !node.member.is_tanist()
+            && !is_protected
             && named.is_some_and(|named| {
                 Some(named) != node.config.replicaof.as_ref()
                     && !is_member(format!("{}:{}", named.host, named.port))

@@ -70,6 +70,11 @@ fn worst_case_follows_from_the_settings_and_the_placement() {
         ),
         ("node a; +appendonly yes; +appendfsync always", Fault::Process, "nothing, 3.01 s"),
         (
+            "node a; sentinel a; quorum-commit yes; +appendonly yes; +appendfsync everysec",
+            Fault::Power,
+            "4 s of writes, until repaired",
+        ),
+        (
             "shards 3; node a 1; node a 2; node a 3; node b 1; node b 2; node b 3; node c",
             Fault::HostCutOff,
             "writes without limit, 550 ms",
@@ -256,6 +261,42 @@ fn replica_needs_the_password_and_the_permission_of_its_user() {
 }
 
 #[test]
+fn restarted_primary_without_sentinels_must_reach_its_replica() {
+    for (line, expected) in [("protected-mode no", "1 s of writes"), ("protected-mode yes", "all data")] {
+        let replica = format!("bind 10.0.0.2; replicaof 10.0.0.1 6379; save \"\"; {line}");
+        let mut pair = files(&["bind 10.0.0.1; protected-mode no; save \"\"", &replica]).unwrap();
+        pair.nodes.iter_mut().for_each(|node| node.member.program = Program::Tanist);
+        assert!(outcome(&pair, Fault::Process).starts_with(expected), "{line}");
+    }
+}
+
+#[test]
+fn disconnected_replica_has_other_data_unless_its_log_is_a_part_of_the_primary_s() {
+    for (id, end, expected) in [
+        ("new", "90", Lapse::Disconnected),
+        ("old", "50", Lapse::Disconnected),
+        ("old", "70", Lapse::Foreign),
+        ("other", "10", Lapse::Foreign),
+    ] {
+        let mut pair = topology("node a; node b");
+        let primary = [
+            ("master_replid", "new"),
+            ("master_repl_offset", "100"),
+            ("master_replid2", "old"),
+            ("second_repl_offset", "51"),
+        ];
+        let replica =
+            [("master_replid", id), ("master_repl_offset", end), ("role", "slave"), ("db0", "keys=5")];
+        for (node, info) in pair.nodes.iter_mut().zip([primary, replica]) {
+            let info = Fields(info.map(|(name, value)| (name.to_owned(), value.to_owned())).into());
+            node.state = Some(NodeState { info, ..NodeState::default() });
+        }
+        pair.compare_members();
+        assert_eq!(pair.nodes[1].lapse, Some(expected), "{id} {end}");
+    }
+}
+
+#[test]
 fn replica_that_is_cut_off_with_most_sentinels_replaces_a_working_primary() {
     let mut group = topology("abc; sentinel a; sentinel b; sentinel b 26380; +min-replicas-to-write 1");
     group.is_running = true;
@@ -282,6 +323,11 @@ fn replica_that_is_down_or_of_another_server_may_return_first_after_a_power_fail
         loss("quorum-commit yes", |node| node.member.program = Program::Valkey),
         "writes without limit"
     );
+    let has_missed_its_start = |node: &mut tanist_advice::deployment::Node| {
+        std::sync::Arc::make_mut(&mut node.config).quorum_commit = false;
+        node.lapse = Some(Lapse::Disconnected);
+    };
+    assert_eq!(loss("quorum-commit yes", has_missed_its_start), "writes without limit");
     let barred = "quorum-commit yes; member-directive c 6379 replica-priority 0";
     assert_eq!(loss(barred, |node| node.member.program = Program::Valkey), "nothing");
 }

@@ -4,6 +4,7 @@ use std::fs;
 use std::net::{IpAddr, UdpSocket};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, UNIX_EPOCH};
 
 use rustix::fs::{FsWord, StatVfsMountFlags, statfs, statvfs};
 use tanist_advice::deployment::{Fields, Member, NodeHost, Program, read_node_file};
@@ -122,28 +123,33 @@ pub(super) fn of_node(member: &Member, info: &Fields, config: &ServerConfig) -> 
         .filter(|path| path.is_file())
         .and_then(|path| durable::read_text(&path).ok());
     let base = ConfigDir::of(Some(Path::new(name)), text.as_deref().unwrap_or_default());
-    let mut include =
-        |pattern: &str| ConfigDir::default().include(&process.path(&base.resolve(pattern)).to_string_lossy());
+    // Where a relative path has started is not known.
+    let mut has_relative_include = false;
+    let mut include = |pattern: &str| {
+        let path = base.resolve(pattern);
+        has_relative_include |= !path.starts_with('/');
+        ConfigDir::default().include(&process.path(&path).to_string_lossy())
+    };
     let read = text.as_ref().map(|text| read_node_file(name, text, &mut include));
     let is_missing = !name.is_empty() && process.path(name).try_exists().is_ok_and(|exists| !exists);
-    let is_refused = is_missing || read.as_ref().is_some_and(Result::is_err);
-    let age = fs::metadata(process.path(name))
-        .and_then(|file| file.modified())
-        .ok()
-        .and_then(|at| at.elapsed().ok());
+    let is_refused = is_missing || !has_relative_include && read.as_ref().is_some_and(Result::is_err);
+    // A file that a package or `cp -p` has put there can have an old time of modification.
+    let changed = fs::metadata(process.path(name)).ok().and_then(|file| u64::try_from(file.ctime()).ok());
+    let age = changed.and_then(|seconds| (UNIX_EPOCH + Duration::from_secs(seconds)).elapsed().ok());
     let is_in_memory = |path: &str| statfs(process.path(path)).is_ok_and(|disk| disk.f_type == TMPFS);
     let (mut file, has_unknown) = read.and_then(Result::ok).unzip();
     if let Some(file) = &mut file {
         info.start_options(true).for_each(|name| apply_option(file, name, config));
     }
-    // Where a relative path has started is not known.
     let named_dir =
         file.as_ref().filter(|file| file.seen.contains_key("dir")).map(|file| base.resolve(&file.config.dir));
+    let named_dir = named_dir.filter(|dir| dir.starts_with('/'));
     let identity = |path: &str| fs::metadata(process.path(path)).ok().map(|dir| (dir.dev(), dir.ino()));
     let setting = |path| fs::read_to_string(path).unwrap_or_default();
     Some(NodeHost {
+        names_its_dir: named_dir.is_some(),
         file,
-        has_left_dir: named_dir.is_some_and(|dir| dir.starts_with('/') && identity(&dir) != identity(".")),
+        has_left_dir: named_dir.is_some_and(|dir| identity(&dir) != identity(".")),
         dir_id: identity("."),
         has_read_only_dir: process.obstacle_to_writing(&process.path(".")).is_some(),
         has_snapshot: process.path(&config.dbfilename).exists(),

@@ -123,6 +123,13 @@ impl Node {
         !is_local || self.member.host == member.host || is_loopback(&member.host)
     }
 
+    /// Whether this replica would let its restarted primary connect and log in.
+    pub(crate) fn admits_former(&self, primary: &Node) -> bool {
+        let ServerConfig { masteruser, masterauth, .. } = &*primary.config;
+        self.listens_to(&primary.member)
+            && (primary.has_own_disk && masterauth.is_empty() || !self.refuses(masteruser, masterauth))
+    }
+
     /// Whether a member may reach this node at an address. A host name can stand for any host.
     fn is_at(&self, host: &str, port: u16, is_tls: bool, from: &Member) -> bool {
         let own = &self.config;

@@ -237,8 +237,17 @@ impl Node {
         !self.member.is_up()
             || deployment.is_cluster
             || self.config.replica_priority > 0
+            || self.would_revert("replica-priority")
+            || self.may_start_with_priority()
             || self.member.is_tanist()
                 && deployment.sentinels.iter().any(|sentinel| sentinel.member.is_tanist())
+    }
+
+    /// Whether its file would end a `replica-priority 0` that has not come from the command line.
+    fn may_start_with_priority(&self) -> bool {
+        let was_changed = self.state.as_ref().is_some_and(NodeState::was_reconfigured);
+        let file = self.host().and_then(|host| host.file.as_ref());
+        (was_changed || self.has_only_its_file()) && file.is_some_and(|file| file.config.replica_priority > 0)
     }
 
     /// Whether it relies on snapshots, and would look for one of another name after a restart.

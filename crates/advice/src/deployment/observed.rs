@@ -48,6 +48,8 @@ pub struct NodeHost {
     pub file: Option<Loaded>,
     /// Whether that file names another `dir` than the one that it uses.
     pub has_left_dir: bool,
+    /// Whether its file says where `dir` is, wherever the process is started.
+    pub names_its_dir: bool,
     /// The device and the inode of its `dir`.
     pub dir_id: Option<(u64, u64)>,
     /// Whether it cannot create files there.

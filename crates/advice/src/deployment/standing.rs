@@ -26,7 +26,7 @@ pub enum Lapse {
     Barred,
     /// It follows another replica.
     Chained,
-    /// It follows a server that has other data.
+    /// It follows a server that has other data, or has no link and writes that its primary lacks.
     Foreign,
     /// It is no member of its primary's quorum commit.
     Outsider,
@@ -92,14 +92,26 @@ impl Deployment {
     }
 }
 
+/// Whether the log of a primary contains that of a replica.
+fn is_prefix(replica: &Fields, primary: &Fields) -> bool {
+    [("master_replid", "master_repl_offset"), ("master_replid2", "second_repl_offset")].iter().any(
+        |(id, end)| {
+            primary.text(id) == replica.text("master_replid")
+                && primary.number(end) >= replica.number("master_repl_offset")
+        },
+    )
+}
+
 fn lapse(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<Lapse> {
     let own = &node.state.as_ref()?.info;
     if own.text("role") == "master" && own.text("tanist_role") != "idle" {
         return Some(Lapse::Primary);
-    } else if own.text("master_link_status") != "up" {
-        return Some(Lapse::Disconnected);
     }
     let theirs = primary.state.as_ref().map(|state| &state.info);
+    if own.text("master_link_status") != "up" {
+        let has_other_data = own.total("keys") > 0 && theirs.is_some_and(|theirs| !is_prefix(own, theirs));
+        return Some(if has_other_data { Lapse::Foreign } else { Lapse::Disconnected });
+    }
     let has_its_log = |theirs: &Fields| {
         [theirs.text("master_replid"), theirs.text("master_replid2")].contains(&own.text("master_replid"))
     };

@@ -74,6 +74,8 @@ fn doubt_about_start(node: &Node) -> Option<&'static str> {
     let file = host.and_then(|host| host.file.as_ref());
     let may_move = was_changed && config.enable_protected_configs != ProtectedAction::No;
     let unsaved = state.info.number("rdb_changes_since_last_save");
+    let has_uncertain_dir = file.is_some_and(|file| !file.config.dir.starts_with('/'))
+        && host.is_some_and(|host| !host.names_its_dir);
     let reverts = |name| node.would_revert(name);
     if reverts("appendonly") || reverts("dir") || reverts("dbfilename") && !config.appendonly {
         Some("its command line names other files than those that it writes")
@@ -96,11 +98,9 @@ fn doubt_about_start(node: &Node) -> Option<&'static str> {
         Some("its configuration file is missing or has an invalid line, so it would not start")
     } else if config.appendonly && host.is_some_and(|host| host.lacks_append_only_file) {
         Some("the append-only file that it writes is not in its dir")
-    } else if may_move && file.is_some_and(|file| !file.config.dir.starts_with('/')) {
+    } else if may_move && has_uncertain_dir {
         Some("CONFIG SET may have changed its dir, which is not absolute in its configuration file")
-    } else if host.is_some_and(|host| host.has_newer_file)
-        && file.is_some_and(|file| !file.config.dir.starts_with('/'))
-    {
+    } else if host.is_some_and(|host| host.has_newer_file) && has_uncertain_dir {
         Some("its configuration file has changed since its start, and has no absolute dir")
     } else if was_changed && state.info.text("config_file").is_empty() {
         Some("it has received CONFIG SET, and has no configuration file that keeps the result")

@@ -125,6 +125,19 @@ impl<'a> Scene<'_, 'a> {
         !self.case.is_only_tanist() || self.primary.host().is_some_and(|host| host.has_read_only_dir)
     }
 
+    /// Whether a restarted primary without sentinels can get its data from a replica. It gives up after a minute.
+    fn can_copy_back(&self) -> bool {
+        let deployment = self.case.deployment;
+        deployment.is_cluster
+            || !deployment.sentinels.is_empty()
+            || self.survivors().any(|replica| replica.admits_former(self.primary))
+    }
+
+    /// Whether a restarted node may need a vote. That of a single one counts only with quorum commit and sentinels.
+    fn holds_elections(&self) -> bool {
+        self.members().0 > 1 || self.has_quorum_commit() && !self.case.deployment.sentinels.is_empty()
+    }
+
     /// Returns the nodes that the fault leaves, and that have the data.
     pub(super) fn survivors(&self) -> impl Iterator<Item = &'a Node> {
         self.nodes.iter().copied().filter(|node| node.is_in_sync() && !self.hits(&node.member))
@@ -256,7 +269,7 @@ impl<'a> Scene<'_, 'a> {
             _ if has_copy && self.has_quorum_commit() && members.saturating_sub(left) <= members / 2 => {
                 (Loss::None, "a remaining node has every acknowledged write".to_owned())
             }
-            Fault::Process if has_copy && !self.restarts_unchecked() => self.lag(),
+            Fault::Process if has_copy && !self.restarts_unchecked() && self.can_copy_back() => self.lag(),
             Fault::Process if has_copy => self.restart_before_failover(),
             Fault::Process => {
                 let (loss, why) = files::loss(self.case, self.primary, false);
@@ -267,7 +280,7 @@ impl<'a> Scene<'_, 'a> {
         };
         let lacks_vote = self.needs_majority()
             && self.keeps_majority().is_err()
-            && members > 1
+            && self.holds_elections()
             && !self.primary.syncs_each_write();
         let downtime = match lacks_vote && self.fault == Fault::Process {
             _ if self.lacks_electors() => (Downtime::UntilRepair, why.clone()),
@@ -297,8 +310,13 @@ impl<'a> Scene<'_, 'a> {
             let lacks_writes = !node.member.is_up()
                 || self.case.would_follow_stranger(node)
                 || matches!(node.lapse, Some(Lapse::Disconnected | Lapse::Foreign));
-            // The members of quorum commit elect none of their own with old data, but any sentinel promotes another server.
-            let may_win = if self.has_quorum_commit() { !node.member.is_tanist() } else { lacks_writes };
+            // The members of quorum commit elect none of their own with old data, but any sentinel promotes a node that does
+            // not know of them.
+            let may_win = match self.has_quorum_commit() {
+                true if !node.member.is_up() => self.nodes.len() > members,
+                true => !node.member.is_tanist() || lacks_writes && !node.config.quorum_commit,
+                false => lacks_writes,
+            };
             may_win && node.is_last_resort(self.case.deployment)
         };
         if let Some(stale) = self.nodes.iter().find(is_stale) {
@@ -315,7 +333,7 @@ impl<'a> Scene<'_, 'a> {
                 > members / 2;
         let downtime = if self.lacks_electors() {
             (Downtime::UntilRepair, "the members of quorum commit wait for a sentinel of Tanist".to_owned())
-        } else if is_replicated && self.needs_majority() && !has_votes {
+        } else if self.holds_elections() && self.needs_majority() && !has_votes {
             let why = "without quorum commit and appendfsync always, no node can prove that it has all writes; the group waits for an operator";
             (Downtime::UntilRepair, why.to_owned())
         } else {

@@ -163,6 +163,9 @@ fn isolated_primary(case: &Case<'_>, found: &mut Found) {
             true if case.deployment.sentinels.is_empty() => Fix::text(
                 "Add three sentinels first, without which a group with quorum commit does not recover from a crash. Then turn that on.",
             ),
+            true if !case.deployment.nodes.iter().all(Node::is_in_sync) => Fix::text(
+                "Bring all replicas in sync first, so that each of them becomes a member. Then turn on quorum commit.",
+            ),
             true if case.deployment.is_running => Fix::text(
                 "Send the primary `CONFIG SET quorum-commit yes`, and then every node `CONFIG REWRITE`.",
             ),
@@ -196,7 +199,7 @@ fn append_only_not_active(case: &Case<'_>, found: &mut Found) {
                 &node.member,
                 severity,
                 "its file has appendonly yes, but aof_enabled is 0", Fix::text(
-                "If the node has the current data, send `CONFIG SET appendonly yes`, which replaces any append-only file. If \
+                "If the node has the current data, and no other node uses its `dir`, send `CONFIG SET appendonly yes`, which replaces any append-only file. If \
                  that file has the data instead, back it up and restart the node.",
             ),
             );

@@ -89,6 +89,16 @@ fn node_down(case: &Case<'_>, found: &mut Found) {
     }
 }
 
+/// Returns a fix that could connect one of these nodes to its primary, unless that would delete data which only it has.
+fn unless_foreign(nodes: &[&Node], fix: Fix) -> Fix {
+    match nodes.iter().any(|node| node.lapse == Some(Lapse::Foreign)) {
+        true => Fix::text(
+            "A replica has other data than its primary, and deletes it when it connects. Resolve `node-down` first.",
+        ),
+        false => fix,
+    }
+}
+
 /// Returns how to bring back a node that is down. Without quorum commit, its data or that of its replicas may be lost.
 fn return_of(case: &Case<'_>, node: &Node) -> Fix {
     let replicas =
@@ -101,11 +111,11 @@ fn return_of(case: &Case<'_>, node: &Node) -> Fix {
     };
     if node.lapse == Some(Lapse::Outsider) && !node.member.is_tanist() {
         Fix::text(
-            "Give it `replica-priority 0`, so that it is never promoted, or replace it by a Tanist node.",
+            "Give it `replica-priority 0`, also in its file, so that it is never promoted, or replace it by a Tanist node.",
         )
     } else if node.lapse == Some(Lapse::Foreign) {
         Fix::text(
-            "Find out why it has other data. If the group needs none of that, send it `REPLICAOF` with the address of the primary.",
+            "Find out why it has other data, and back that up: it deletes it when it reaches the primary. If the group needs none of it, restore its link, or send it `REPLICAOF` with the address of the primary.",
         )
     } else if !node.is_primary
         || replicas().next().is_none()
@@ -148,7 +158,7 @@ fn no_successor(case: &Case<'_>, found: &mut Found) {
         let obstacle =
             |node: &&Node| Some(format!("{} {}", node.member.name, node.why_not_promoted(case.deployment)?));
         if let Some(obstacles) = shard[1..].iter().map(obstacle).collect::<Option<Vec<_>>>() {
-            found.at(&shard[0].member, Critical, obstacles.join("; "), Fix::Remedy);
+            found.at(&shard[0].member, Critical, obstacles.join("; "), unless_foreign(shard, Fix::Remedy));
         }
     }
 }
@@ -174,7 +184,7 @@ fn cannot_rejoin(case: &Case<'_>, found: &mut Found) {
                 &node.member,
                 Critical,
                 format!("other nodes require a password, but {evidence}"),
-                Fix::set("masterauth", "PASSWORD"),
+                unless_foreign(&[node], Fix::set("masterauth", "PASSWORD")),
             );
         }
     }
@@ -238,6 +248,9 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
                 let evidence = format!("{name} is '{here}', but '{there}' on {role}");
                 let fix = match name {
                     "databases" => Fix::Text(format!("Set `databases {there}` in its file, and restart it.")),
+                    "min-replicas-to-write" if !replica.is_in_sync() => Fix::text(
+                        "Restore the link of the replica first, without which the primary could refuse writes.",
+                    ),
                     _ => Fix::Set(name, there),
                 };
                 found.at(&node.member, Warning, evidence, fix);
