@@ -121,7 +121,7 @@ impl Convergence {
         let is_gone = |node: &&Listed| {
             !ids.contains(&*node.id) && (is_dispensable(survey, node) || survey.is_stranded(node))
         };
-        if let Some(gone) = survey.map.nodes().iter().find(is_gone) {
+        if let Some(gone) = survey.map.nodes().iter().filter(is_gone).min_by_key(|node| survey.offset(node)) {
             return Ok(vec![Step::Remove(planner.site(gone))]);
         }
         if survey.map.unassigned() > 0 {

@@ -4,7 +4,7 @@
 use std::thread::sleep;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 
 use super::placement::Site;
 use super::steps::Worker;
@@ -78,23 +78,27 @@ impl Worker {
             survey.map.node(id).is_none_or(is_unchanged),
             "the shard of {address} has another primary now"
         );
-        match primary(survey, before).filter(|leader| !leader.slots.is_empty()) {
-            // Without a working disk it could not store that it has left, but it cannot be elected either.
-            Some(leader) if replies && survey.disk_note(before).is_none() => {
-                self.withdraw(survey, (before, leader), || self.leave_shard(address))?
-            }
-            Some(leader) => {
-                ensure!(survey.is_undisputed(leader), "{address} may be needed to replace {}", leader.address)
-            }
-            None => {}
-        }
         let is_other = |other: &&Listed| other.id != *id && other.primary.is_none() && survey.replies(other);
         let others = survey.map.nodes().iter().filter(is_other);
         // With quorum commit, its own primary replies only when the witnesses have noticed the change.
         let rank =
             |other: &&Listed| (survey.file_note(other).is_some(), before.primary.as_ref() == Some(&other.id));
         let receiver = others.min_by_key(rank).context("no primary replies")?;
-        self.send(&receiver.address, &["CLUSTER", "FORGET", id])?;
+        let forget = || self.send(&receiver.address, &["CLUSTER", "FORGET", id]).map(drop);
+        match primary(survey, before).filter(|leader| !leader.slots.is_empty()) {
+            // Without a working disk it could not store that it has left.
+            Some(leader) if survey.disk_note(before).is_some() => {
+                self.withdraw(survey, (before, leader), forget)?
+            }
+            Some(leader) if replies => {
+                self.withdraw(survey, (before, leader), || self.leave_shard(address))?;
+                forget()?;
+            }
+            Some(leader) if !survey.is_undisputed(leader) => {
+                bail!("{address} may be needed to replace {}", leader.address)
+            }
+            _ => forget()?,
+        }
         self.wait(|survey| survey.listing(id).map(|other| format!("{other} still lists {address}"))).map(drop)
     }
 

@@ -1,7 +1,8 @@
 //! Takes a replica out of its shard. It deletes its copy at that moment, so the other nodes must have all that it has
 //! acknowledged.
 
-use std::thread::sleep;
+use std::sync::mpsc::{self, RecvTimeoutError::Timeout};
+use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -11,8 +12,10 @@ use super::steps::{INTERRUPTED, Worker};
 use crate::client::{Client, Lookup};
 use crate::cluster::{Listed, Survey};
 
-/// The longest pause of the writes to a shard. It ends by itself if this process is killed.
+/// A pause of the writes to a shard ends after this time unless it is renewed, so also if this process is killed.
 const PAUSE: Duration = Duration::from_secs(1);
+/// It is renewed this often while the leaving node has not replied.
+const RENEWALS: usize = 25;
 /// Writes are paused only if the other replicas lag by less than this, which leaves the rest of the pause to the command.
 const NEAR: Duration = Duration::from_millis(200);
 const POLL: Duration = Duration::from_millis(2);
@@ -30,6 +33,35 @@ impl Remaining {
         let leads = info.text("role") == "master" && info.text("tanist_role") != "idle";
         ensure!(leads, "{address} is no longer the primary");
         Ok(info.number("master_repl_offset"))
+    }
+
+    fn pause(&mut self) -> Result<()> {
+        let (address, client) = &mut self.primary;
+        let reply = client.request(&["CLIENT", "PAUSE", &PAUSE.as_millis().to_string(), "WRITE"]);
+        reply.map(drop).with_context(|| format!("{address} must allow CLIENT PAUSE"))
+    }
+
+    /// Runs `leave` if the replicas catch up in a pause of the writes, of which the leaving node could otherwise acknowledge
+    /// more than they have. Returns a replica that does not.
+    fn leave_in_pause(&mut self, leave: &(impl Fn() -> Result<()> + Sync)) -> Result<Option<String>> {
+        self.pause()?;
+        let result = self.lagging_after(NEAR).and_then(|lagging| {
+            if lagging.is_some() {
+                return Ok(lagging);
+            }
+            let (done, end) = mpsc::channel::<()>();
+            thread::scope(|scope| {
+                let primary = &mut *self;
+                scope.spawn(move || {
+                    (0..RENEWALS).all(|_| end.recv_timeout(NEAR) == Err(Timeout) && primary.pause().is_ok())
+                });
+                let result = leave();
+                drop(done);
+                result.map(|()| None)
+            })
+        });
+        let _ = self.primary.1.call(&["CLIENT", "UNPAUSE"]);
+        result
     }
 
     /// Returns a replica that does not get the present log of the primary within this time.
@@ -58,7 +90,7 @@ impl Worker {
         &self,
         survey: &Survey,
         (node, primary): (&Listed, &Listed),
-        leave: impl Fn() -> Result<()>,
+        leave: impl Fn() -> Result<()> + Sync,
     ) -> Result<()> {
         let stays = || format!("{} stays in its shard", node.address);
         ensure!(
@@ -75,20 +107,7 @@ impl Worker {
         loop {
             let mut lagging = remaining.lagging_after(NEAR).with_context(stays)?;
             if lagging.is_none() {
-                // Otherwise only the leaving node could acknowledge the next write.
-                let millis = PAUSE.as_millis().to_string();
-                remaining
-                    .primary
-                    .1
-                    .request(&["CLIENT", "PAUSE", &millis, "WRITE"])
-                    .context("CLIENT PAUSE")?;
-                let result =
-                    remaining.lagging_after(NEAR).with_context(stays).and_then(|lagging| match lagging {
-                        None => leave().map(|()| None),
-                        lagging => Ok(lagging),
-                    });
-                let _ = remaining.primary.1.call(&["CLIENT", "UNPAUSE"]);
-                lagging = result?;
+                lagging = remaining.leave_in_pause(&leave)?;
             }
             let Some(address) = lagging else { return Ok(()) };
             ensure!(!self.is_stopped(), INTERRUPTED);
@@ -100,12 +119,20 @@ impl Worker {
         }
     }
 
-    /// Leaves out a replica that is down or cut off only if the leaving one is no better.
+    /// Leaves out a replica without a link only if it has failed, or the leaving one has no link either and no more data.
     fn remaining(&self, survey: &Survey, leaving: &Listed, primary: &Listed) -> Result<Remaining> {
-        let connect = |node: &Listed| anyhow::Ok((node.address.clone(), self.connect(&node.address)?));
-        let others = survey.map.replicas(primary).filter(|other| other.id != leaving.id);
+        let connect =
+            |node: &Listed| anyhow::Ok((node.address.clone(), self.cluster.account.connect(&node.address)?));
+        let counts = |other: &&Listed| match survey.replies(other) {
+            true => {
+                survey.has_keys_of_shard(other)
+                    || survey.has_keys_of_shard(leaving)
+                    || survey.offset(other) < survey.offset(leaving)
+            }
+            false => !other.is_failing,
+        };
         let others: Vec<&Listed> =
-            others.filter(|other| !survey.is_stranded(leaving) || survey.has_keys_of_shard(other)).collect();
+            survey.map.replicas(primary).filter(|other| other.id != leaving.id).filter(counts).collect();
         let failing = others.iter().find_map(|other| Some((&other.address, survey.file_note(other)?)));
         if let Some((address, why)) = failing {
             ensure!(

@@ -137,25 +137,10 @@ fn ranks(len: usize, from: i64, to: i64) -> Range<usize> {
     if from > to || from >= len { 0..0 } else { from as usize..to as usize + 1 }
 }
 
-/// Parses a number; overflow gives infinity, underflow zero.
+/// Parses a decimal number; overflow gives infinity, underflow zero.
 fn parse_unbounded(text: &[u8]) -> Option<f64> {
-    let text = std::str::from_utf8(text).ok()?;
-    let number: f64 = text.parse().ok().or_else(|| parse_hexadecimal(&text.to_ascii_lowercase()))?;
+    let number: f64 = std::str::from_utf8(text).ok()?.parse().ok()?;
     (!number.is_nan()).then_some(number)
-}
-
-/// Parses a number such as `-0x1.8p3`, with up to 32 digits. Redis accepts these, and logs them unchanged.
-fn parse_hexadecimal(text: &str) -> Option<f64> {
-    let rest = text.strip_prefix(['+', '-']).unwrap_or(text).strip_prefix("0x")?;
-    let (digits, exponent) = rest.split_once('p').unwrap_or((rest, "0"));
-    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-    let digits = Some([whole, fraction].concat()).filter(|digits| !digits.starts_with('+'))?;
-    let mantissa = u128::from_str_radix(&digits, 16).ok()? as f64;
-    let exponent =
-        i32::from(exponent.parse::<i16>().ok()?) - 4 * i32::from(u8::try_from(fraction.len()).ok()?);
-    // One factor could overflow although the product does not.
-    let number = mantissa * 2f64.powi(exponent / 2) * 2f64.powi(exponent - exponent / 2);
-    Some(if text.starts_with('-') { -number } else { number })
 }
 
 /// Fast path for scores of up to 15 digits, which a double represents exactly.
@@ -183,7 +168,7 @@ pub fn parse_double(text: &[u8]) -> Option<f64> {
     let number = parse_unbounded(text)?;
     let digits = text.iter().any(u8::is_ascii_digit);
     let names_infinity = !digits && number.is_infinite();
-    let mantissa = text.split(|b| matches!(b | 0x20, b'e' | b'p')).next().unwrap_or(text);
+    let mantissa = text.split(|b| matches!(b | 0x20, b'e')).next().unwrap_or(text);
     let nonzero = mantissa.iter().any(|b| matches!(b, b'1'..=b'9'));
     let underflow = number == 0.0 && nonzero;
     ((number.is_finite() || names_infinity) && !underflow).then_some(number)
@@ -216,19 +201,13 @@ mod tests {
             ("Infinity", f64::INFINITY),
             ("0e5", 0.0),
             ("007", 7.0),
-            ("0x10", 16.0),
-            ("-0X1.8P3", -12.0),
-            ("0x0p5", 0.0),
             ("999999999999999", 999_999_999_999_999.0),
             ("9007199254740993", 9_007_199_254_740_992.0),
         ] {
             assert_eq!(parse_double(text.as_bytes()), Some(number), "{text}");
         }
         assert!(parse_double(b"-0").is_some_and(f64::is_sign_negative));
-        for text in [
-            "", " 1", "1 ", "nan", "1e400", "1e-400", "abc", "0x", "0x+1", "0x1p", "0x1p9999", "--1", "12:",
-            "1/2",
-        ] {
+        for text in ["", " 1", "1 ", "nan", "1e400", "1e-400", "abc", "0x10", "--1", "12:", "1/2"] {
             assert_eq!(parse_double(text.as_bytes()), None, "{text}");
         }
     }
