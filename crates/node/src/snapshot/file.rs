@@ -240,13 +240,8 @@ impl Saving {
     /// save must be cancelled, as in Redis: its file would restore the deleted data after a restart.
     #[must_use]
     pub(crate) fn note_flush(&mut self, config: &ServerConfig) -> bool {
-        self.schedule(config);
-        self.is_in_background()
-    }
-
-    /// Lets a save begin as soon as possible, if there are save points.
-    pub(crate) fn schedule(&mut self, config: &ServerConfig) {
         self.scheduled |= !config.save.is_empty();
+        self.is_in_background()
     }
 
     /// Requests a save after keys have moved, if there are save points.

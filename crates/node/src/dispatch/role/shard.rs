@@ -77,9 +77,7 @@ impl Node {
             _ if is_migrated && place.primary == Primary::Own => {
                 self.lead_unelected(now, outs);
                 // The snapshot of Redis may have no position, with which it would lose the election after a crash.
-                if !self.config.appendonly {
-                    self.saving.schedule(&self.config);
-                }
+                self.saving.scheduled |= !self.config.appendonly;
             }
             role => {
                 if self.repl.election.origin() != Origin::Group && place.primary == Primary::Own {
