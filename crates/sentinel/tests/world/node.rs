@@ -11,6 +11,8 @@ pub(crate) struct Node {
     /// Address of its primary, `host:port`.
     pub(crate) follows: String,
     pub(crate) link: bool,
+    /// Seconds since it has lost its link; `None` if it never had one.
+    pub(crate) down_for: Option<u32>,
     pub(crate) offset: u64,
     pub(crate) epoch: u64,
     pub(crate) promised: u64,
@@ -84,6 +86,7 @@ impl Node {
             run: long_id(id),
             follows: String::new(),
             link: false,
+            down_for: None,
             offset: 100,
             epoch: 0,
             promised: 0,
@@ -325,6 +328,7 @@ impl Node {
                 if self.link { "up" } else { "down" }
             ));
         }
+        out.extend(self.down_for.map(|seconds| format!("master_link_down_since_seconds:{seconds}\r\n")));
         out.push_str(&format!("slave_repl_offset:{}\r\nslave_priority:{}\r\n", self.offset, self.priority));
         out.push_str(&format!("master_repl_offset:{}\r\n", self.offset));
         out.extend(self.log.iter().map(|id| format!("master_replid:{id}\r\n")));

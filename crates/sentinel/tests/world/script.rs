@@ -110,6 +110,7 @@ impl World {
                     n.follows = value.into();
                     n.link = true;
                 }
+                "down-for" => n.down_for = value.parse().ok(),
                 "link" => n.link = value == "up",
                 "offset" => n.offset = value.parse().expect("a number"),
                 "epoch" => n.epoch = value.parse().expect("a number"),

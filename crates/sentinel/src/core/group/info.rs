@@ -110,9 +110,14 @@ impl NodeInfo {
         !self.link_up && self.offset() <= 1
     }
 
-    /// Whether a replica is empty because it has never got the data of its primary.
+    /// Whether a replica of Redis or Valkey has not been in sync since its start, so that its data can be of any age.
+    pub(crate) fn has_never_synced(&self) -> bool {
+        self.tanist_version.is_none() && !self.link_up && self.link_down_secs < 0
+    }
+
+    /// Whether it is empty for that reason.
     pub(crate) fn awaits_first_copy(&self) -> bool {
-        self.lacks_log() && self.link_down_secs < 0 && !self.has_keys
+        self.has_never_synced() && self.lacks_log() && !self.has_keys
     }
 
     /// Returns the replication offset to compare nodes by: processed by a replica, or produced by a primary.
