@@ -203,9 +203,9 @@ impl List {
         let removed = match self.0.get_mut() {
             Kind::Compact(pack) => remove_in(pack, needle, max, count < 0),
             Kind::Large(large) if count < 0 => {
-                remove_in_nodes(large, (0..large.node_count()).rev(), needle, max, true)
+                remove_in_nodes(large, (0..large.node_count()).rev(), needle, max, true, policy)
             }
-            Kind::Large(large) => remove_in_nodes(large, 0..large.node_count(), needle, max, false),
+            Kind::Large(large) => remove_in_nodes(large, 0..large.node_count(), needle, max, false, policy),
             Kind::Other(_) => 0,
         };
         if removed > 0 {
@@ -275,6 +275,7 @@ fn remove_in_nodes(
     needle: Needle<'_>,
     max: usize,
     backwards: bool,
+    policy: &EncodingPolicy,
 ) -> usize {
     let (mut removed, mut removed_nodes) = (0, 0);
     for at in order {
@@ -295,6 +296,8 @@ fn remove_in_nodes(
             removed += 1;
         }
         removed_nodes += before - large.node_count();
+        // The whole list may not fit into memory while it is expanded.
+        large.settle(policy.list_depth as usize);
     }
     removed
 }

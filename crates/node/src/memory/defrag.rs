@@ -65,10 +65,12 @@ impl Defrag {
     pub(crate) fn note(&mut self, config: &ServerConfig, allocator: &Allocator) {
         let (now, margin) = (unused(allocator), unused(allocator) / 10);
         match self {
-            Defrag::Idle { futile } => *futile = (*futile).min(now + margin),
+            // Deletions during that pass may have hidden its gain, so another one follows after some minutes.
+            Defrag::Idle { futile } => *futile = (*futile - *futile / 2000).min(now + margin),
             Defrag::Running(pass) => pass.effort = pass.effort.max(effort(config, allocator).unwrap_or(0)),
             Defrag::Ended { unused } => {
-                *self = Defrag::Idle { futile: if now + margin > *unused { now + margin } else { 0 } };
+                let is_unchanged = now.abs_diff(*unused) < margin;
+                *self = Defrag::Idle { futile: if is_unchanged { now + margin } else { 0 } };
             }
         }
     }
@@ -123,7 +125,11 @@ impl Defrag {
             let now = clock.read();
             if has_ended {
                 stats.time += now.since(pass.since);
-                *self = Defrag::Ended { unused: pass.unused };
+                *self = if config.activedefrag {
+                    Defrag::Ended { unused: pass.unused }
+                } else {
+                    Defrag::default()
+                };
                 return None;
             } else if now.since(start) >= limit {
                 let effort = pass.effort.clamp(1, config.active_defrag_cycle_max.into());
@@ -174,5 +180,7 @@ mod tests {
             [&[300][..], &[490], &[490, 520], &[490, 560], &[490, 0, 200]].map(due_after),
             [true, false, false, true, true]
         );
+        assert!(due_after(&[900]), "more keys were deleted meanwhile");
+        assert!(!due_after(&[490; 100]) && due_after(&[490; 300]));
     }
 }
