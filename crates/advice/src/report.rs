@@ -52,7 +52,12 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
     let mut findings: Vec<(&Rule, Finding)> = Rule::all()
         .flat_map(|rule| rule.apply(&case).into_iter().map(move |finding| (rule, finding)))
         .collect();
-    findings.sort_by_key(|(_, finding)| Reverse(finding.severity));
+    // Many fixes would connect such a replica.
+    let guards_keys = |finding: &Finding| {
+        let mut nodes = deployment.nodes.iter().filter(|node| node.has_other_keys());
+        finding.rule == "node-down" && nodes.any(|node| finding.members.contains(&node.member.name))
+    };
+    findings.sort_by_cached_key(|(_, finding)| Reverse((finding.severity, guards_keys(finding))));
     let successor = |node: &crate::deployment::Node| {
         let is_spoilt = |(rule, finding): &&(&Rule, Finding)| {
             rule.spoils_replica

@@ -9,6 +9,7 @@ use tanist_protocol::info;
 
 use super::host;
 use crate::client::{self, Client, Lookup, items, text};
+use crate::diagnosis::has_disk_fault;
 use crate::sentinels;
 
 /// Every sentinel announces itself within this time.
@@ -26,6 +27,7 @@ pub(super) fn read(
     let primary = groups.into_iter().find(|group| group.text("name") == name).unwrap_or_default();
     let mut watch = Watch { primary: address(&primary), ..Watch::default() };
     primary.iter().for_each(|(name, value)| watch.set(name, value));
+    let replicas = primary.number("num-slaves");
     let nodes =
         [primary].into_iter().chain(sentinels::members(client, "REPLICAS", &name)?).map(|node| (node, false));
     let all =
@@ -35,9 +37,14 @@ pub(super) fn read(
         is_sentinel,
         is_unusable: !sentinels::is_usable(&it),
     });
-    let state = SentinelState { listed: listed.collect(), file_problem: host::file_problem(&member, info) };
+    let obstacle = has_disk_fault(&info.0)
+        .then_some("cannot store their votes, because their disks are full or read-only");
+    let file_problem = host::file_problem(&member, info).or_else(|| {
+        obstacle.map(|_| format!("{} is on a disk that is full or has failed", info.text("config_file")))
+    });
+    let state = SentinelState { listed: listed.collect(), replicas, file_problem };
     let (id, is_open) = (sentinels::id(client).unwrap_or_default(), is_open(client, &member, info));
-    Ok((Sentinel { member, watch, id, is_open, state: Some(state), ..Sentinel::default() }, name))
+    Ok((Sentinel { member, watch, id, is_open, obstacle, state: Some(state), ..Sentinel::default() }, name))
 }
 
 fn address(member: &client::Fields) -> String {

@@ -127,6 +127,7 @@ impl Node {
     pub(crate) fn admits_former(&self, primary: &Node) -> bool {
         let ServerConfig { masteruser, masterauth, .. } = &*primary.config;
         self.listens_to(&primary.member)
+            && !self.denies_replication(if masteruser.is_empty() { "default" } else { masteruser })
             && (primary.has_own_disk && masterauth.is_empty() || !self.refuses(masteruser, masterauth))
     }
 

@@ -243,6 +243,19 @@ impl Node {
                 && deployment.sentinels.iter().any(|sentinel| sentinel.member.is_tanist())
     }
 
+    /// Whether it is a replica with keys that its primary may lack. It deletes them when it connects.
+    pub(crate) fn has_other_keys(&self) -> bool {
+        self.lapse == Some(Lapse::Foreign)
+            && self.state.as_ref().is_some_and(|state| state.info.total("keys") > 0)
+    }
+
+    /// Whether its log has the members of quorum commit. A replica may show the directive without that.
+    pub(crate) fn knows_quorum_commit(&self) -> bool {
+        self.state
+            .as_ref()
+            .map_or(self.config.quorum_commit, |state| state.info.number("tanist_quorum_members") > 0)
+    }
+
     /// Whether its file would end a `replica-priority 0` that has not come from the command line.
     fn may_start_with_priority(&self) -> bool {
         let was_changed = self.state.as_ref().is_some_and(NodeState::was_reconfigured);

@@ -77,6 +77,8 @@ pub struct NodeHost {
 pub struct SentinelState {
     /// The primary, the replicas and the other sentinels in its lists.
     pub listed: Vec<Listed>,
+    /// The number of replicas that it monitors, including those that it does not list.
+    pub replicas: usize,
     /// Why it cannot replace its file. Only its host shows that.
     pub file_problem: Option<String>,
 }

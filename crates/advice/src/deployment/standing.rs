@@ -67,7 +67,7 @@ impl Deployment {
             let usable = |state: &&super::SentinelState| {
                 state.listed.iter().any(|listed| listed.name == node.member.name && !listed.is_unusable)
             };
-            (lapse, 2 * views.clone().filter(usable).count() < views.count())
+            (lapse, node.config.replica_announced && 2 * views.clone().filter(usable).count() < views.count())
         };
         let all: Vec<_> = self.nodes.iter().map(standing).collect();
         self.nodes.iter_mut().zip(all).for_each(|(node, standing)| (node.lapse, node.is_unseen) = standing);
@@ -109,7 +109,9 @@ fn lapse(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<Lapse
     }
     let theirs = primary.state.as_ref().map(|state| &state.info);
     if own.text("master_link_status") != "up" {
-        let has_other_data = own.total("keys") > 0 && theirs.is_some_and(|theirs| !is_prefix(own, theirs));
+        // Redis reports offset 1 before its first sync.
+        let has_log = own.total("keys") > 0 || own.number("master_repl_offset") > 1;
+        let has_other_data = has_log && theirs.is_some_and(|theirs| !is_prefix(own, theirs));
         return Some(if has_other_data { Lapse::Foreign } else { Lapse::Disconnected });
     }
     let has_its_log = |theirs: &Fields| {

@@ -314,7 +314,7 @@ impl<'a> Scene<'_, 'a> {
             // not know of them.
             let may_win = match self.has_quorum_commit() {
                 true if !node.member.is_up() => self.nodes.len() > members,
-                true => !node.member.is_tanist() || lacks_writes && !node.config.quorum_commit,
+                true => !node.member.is_tanist() || lacks_writes && !node.knows_quorum_commit(),
                 false => lacks_writes,
             };
             may_win && node.is_last_resort(self.case.deployment)
@@ -325,6 +325,12 @@ impl<'a> Scene<'_, 'a> {
                 stale.member.name
             );
             loss = worse(loss, (Loss::Unlimited, why));
+        }
+        let monitored =
+            self.case.sentinels().filter_map(|sentinel| Some(1 + sentinel.state.as_ref()?.replicas)).max();
+        if monitored > Some(self.nodes.len()) && !self.has_quorum_commit() {
+            let why = "a replica that the sentinels do not list, as with replica-announced no, returns first with old data";
+            loss = worse(loss, (Loss::Unlimited, why.to_owned()));
         }
         let has_votes = self.has_quorum_commit()
             && running()

@@ -214,7 +214,10 @@ fn saving_fails(case: &Case<'_>, found: &mut Found) {
         for field in fields.into_iter().filter(is_used).filter(|field| info.text(field) == "err") {
             found.at(&node.member, Critical, format!("{field} is err"), Fix::Remedy);
         }
-        if node.host().is_some_and(|host| host.has_read_only_dir) {
+        if info.text("tanist_disk_state") == "state-failed" || info.text("tanist_disk_free") == "0" {
+            let fix = Fix::text("Free some space in its `dir`, or make that writable again.");
+            found.at(&node.member, Critical, "it could not store a new role", fix);
+        } else if node.host().is_some_and(|host| host.has_read_only_dir) {
             let needs_files =
                 node.member.is_tanist() || node.config.appendonly || !node.config.save.is_empty();
             found.at(

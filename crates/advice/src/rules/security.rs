@@ -40,9 +40,12 @@ fn open(case: &Case<'_>, found: &mut Found) {
                 "protected-mode is no, bind is '{}', and the user default has no password",
                 node.setting("bind")
             );
-            let fix = Fix::text(
-                "Send every node `CONFIG SET masterauth PASSWORD requirepass PASSWORD` and `CONFIG REWRITE`, and give the password to the sentinels and clients.",
-            );
+            let has_own_user =
+                case.configured().any(|node| !["", "default"].contains(&&*node.config.masteruser));
+            let fix = Fix::Text(format!(
+                "Send every node `CONFIG SET {}requirepass PASSWORD` and `CONFIG REWRITE`, and give the password to the sentinels and clients.",
+                if has_own_user { "" } else { "masterauth PASSWORD " }
+            ));
             found.at(&node.member, Critical, evidence, fix);
         }
     }

@@ -81,7 +81,11 @@ fn node_down(case: &Case<'_>, found: &mut Found) {
         if let Some(evidence) = node.member.failure.clone().or(lapse) {
             found.at(
                 &node.member,
-                if node.is_primary { Critical } else { Warning.only_if(!is_intended) },
+                if node.is_primary || node.has_other_keys() {
+                    Critical
+                } else {
+                    Warning.only_if(!is_intended)
+                },
                 evidence,
                 return_of(case, node),
             );
@@ -174,8 +178,10 @@ fn cannot_rejoin(case: &Case<'_>, found: &mut Found) {
                 && other.config.masteruser == *user
                 && other.config.masterauth != *own
         };
-        let objects =
-            |other: &Node| if user.is_empty() { other.refuses(user, own) } else { shows_other(other) };
+        let objects = |other: &Node| {
+            let is_known = user.is_empty() || other.state.is_some();
+            is_known && other.refuses(user, own) || !user.is_empty() && shows_other(other)
+        };
         let mut others = case.shards.iter().filter(|shard| shard[0].shard == node.shard).flatten();
         if others.any(|other| !std::ptr::eq(*other, node) && other.member.is_up() && objects(other)) {
             let evidence =
@@ -278,12 +284,28 @@ fn safety(node: &Node, name: &str) -> u64 {
 
 fn command_missing(case: &Case<'_>, found: &mut Found) {
     let has_sentinels = !case.deployment.sentinels.is_empty();
-    for node in case.shards.iter().filter(|shard| shard.len() > 1).flatten() {
+    let replicated = case.shards.iter().filter(|shard| shard.len() > 1);
+    for (shard, node) in replicated.flat_map(|shard| shard.iter().map(move |node| (shard, node))) {
+        let is_classic = case.sentinels().any(|sentinel| !sentinel.member.is_tanist());
         let of_sentinels: &[&str] = match node.member.is_tanist() {
-            true => &["tanist"],
-            false if has_sentinels => &["slaveof", "config", "client"],
-            false => &[],
+            true if !is_classic => &["tanist"],
+            _ if has_sentinels => &["slaveof", "config", "client"],
+            _ => &[],
         };
+        let user = |other: &&Node| Some(other.config.masteruser.clone()).filter(|user| !user.is_empty());
+        let users = shard.iter().filter(|other| other.state.is_some() && !other.is_config_hidden).map(user);
+        let denied = users
+            .map(|user| user.unwrap_or_else(|| "default".to_owned()))
+            .find(|user| node.denies_replication(user));
+        if let Some(user) = denied {
+            let fix = Fix::Text(format!("Send `ACL SETUSER {user} +psync +replconf +ping`, and save it."));
+            found.at(
+                &node.member,
+                Critical,
+                format!("the user {user} of the replicas may not replicate"),
+                fix,
+            );
+        }
         let renamed = node.config.lists.renames.iter().map(|rename| rename.old.to_ascii_lowercase());
         let is_known =
             |name: &String| has_sentinels && case.sentinels().all(|sentinel| sentinel.renamed.contains(name));
