@@ -466,8 +466,8 @@ fn acl_file_is_saved_and_loaded() {
 fn config_set_port_opens_the_port_or_fails() {
     let server = Server::start("port", &["--bind", "127.0.0.1", "--enable-protected-configs", "yes"]);
     let mut c = server.connect();
-    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let port = taken.local_addr().unwrap().port();
+    let port = ports::free_block(1).unwrap();
+    let taken = std::net::TcpListener::bind(ports::local(port)).unwrap();
     assert_eq!(
         c.command(&format!("CONFIG SET port {port}")),
         "ERR CONFIG SET failed (possibly related to argument 'port') - Unable to listen on this port. Check server logs."
@@ -479,7 +479,8 @@ fn config_set_port_opens_the_port_or_fails() {
     assert_eq!(c.command("SAVE"), "OK");
     assert!(server.dir.join("dump.rdb").exists(), "a refused change leaves the directory as it was");
     drop(taken);
-    assert_eq!(c.command(&format!("CONFIG SET port {port}")), "OK");
+    // A process that another test is starting holds a copy of the socket for a moment.
+    tanist_lab::wait_until("the port", || c.command(&format!("CONFIG SET port {port}")) == "OK");
     assert_eq!(Client::connect(ports::local(port), TIMEOUT).unwrap().call_line("PING").unwrap(), "PONG");
     assert!(c.command("INFO server").contains(&format!("tcp_port:{port}\r\n")));
 }
