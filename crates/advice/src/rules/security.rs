@@ -42,10 +42,14 @@ fn open(case: &Case<'_>, found: &mut Found) {
             );
             let has_own_user =
                 case.configured().any(|node| !["", "default"].contains(&&*node.config.masteruser));
-            let fix = Fix::Text(format!(
-                "Send every node `CONFIG SET {}requirepass PASSWORD` and `CONFIG REWRITE`, and give the password to the sentinels and clients.",
-                if has_own_user { "" } else { "masterauth PASSWORD " }
-            ));
+            let fix = Fix::text(match has_own_user {
+                true => {
+                    "Give the user `default` of every node a password with `requirepass`, and give that to the sentinels and clients."
+                }
+                false => {
+                    "Send every node `CONFIG SET masterauth PASSWORD requirepass PASSWORD` and `CONFIG REWRITE`, and give the password to the sentinels and clients."
+                }
+            });
             found.at(&node.member, Critical, evidence, fix);
         }
     }
