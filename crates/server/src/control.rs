@@ -27,6 +27,8 @@ use tokio::task::JoinHandle;
 /// A change of the configuration.
 #[derive(Debug)]
 pub(crate) enum Change {
+    /// The process is about to end, and waits for this reply.
+    ClosePorts(tokio::sync::oneshot::Sender<()>),
     /// Already in effect in the node: update the process.
     Follow(Box<ServerConfig>),
     /// Not in effect yet: apply it to the process first, or return an error to the client.
@@ -34,6 +36,7 @@ pub(crate) enum Change {
 }
 
 /// Sends changes to the task.
+#[derive(Clone)]
 pub(crate) struct Control {
     changes: UnboundedSender<Change>,
 }
@@ -45,6 +48,13 @@ impl Control {
     pub(crate) fn new() -> (Control, Changes) {
         let (changes, receiver) = unbounded_channel();
         (Control { changes }, Changes(receiver))
+    }
+
+    /// Returns when the TCP ports refuse connections.
+    pub(crate) async fn close_ports(&self) {
+        let (done, closed) = tokio::sync::oneshot::channel();
+        self.send(Change::ClosePorts(done));
+        let _ = closed.await;
     }
 
     pub(crate) fn send(&self, change: Change) {
@@ -74,14 +84,19 @@ impl Listeners {
         }
     }
 
-    /// Replaces the TCP listeners. The old sockets are closed first, since the new addresses may overlap; if the new
-    /// ones cannot be opened, the old ones are opened again.
-    async fn rebind(&mut self, new: &ServerConfig, old: &ServerConfig) -> Result<(), ()> {
+    /// Closes the TCP listeners.
+    async fn close(&mut self) {
         for task in self.tcp.drain(..) {
             task.abort();
             // The socket is closed when the task has ended.
             let _ = task.await;
         }
+    }
+
+    /// Replaces the TCP listeners. The old sockets are closed first, since the new addresses may overlap; if the new
+    /// ones cannot be opened, the old ones are opened again.
+    async fn rebind(&mut self, new: &ServerConfig, old: &ServerConfig) -> Result<(), ()> {
+        self.close().await;
         let opened = self.listen(new);
         if opened.is_err() && self.listen(old).is_err() {
             tracing::warn!(
@@ -146,6 +161,10 @@ pub(crate) async fn run(
         shared.with_node(|node, _, _| oom.follow(node.config(), node.is_replica()));
         tokio::select! {
             change = changes.0.recv() => match change {
+                Some(Change::ClosePorts(done)) => {
+                    listeners.close().await;
+                    let _ = done.send(());
+                }
                 Some(Change::Follow(config)) => {
                     follow(&log, &config, &current);
                     shared.files().mark_snapshot(&config);

@@ -254,7 +254,7 @@ fn serve(
         disk,
         files,
         primary: primary.clone(),
-        control,
+        control: control.clone(),
         migrate: migrate_requests,
         bus,
     };
@@ -317,6 +317,8 @@ fn serve(
             status = wait_for_end(&shared, &mut signals, supervisor) => status,
             () = service_status::run(&shared, supervisor, &launcher_alarm) => 1,
         };
+        // A client whose connection ends must not get a new one.
+        control.close_ports().await;
         // systemd keeps showing the last status.
         if shared.with_node(|node, _, _| node.repeats_shutdown()) {
             supervisor.status("Stopped");
