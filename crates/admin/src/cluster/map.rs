@@ -22,6 +22,8 @@ pub struct Listed {
     pub is_own: bool,
     /// Whether the owner of the map suspects it.
     pub is_failing: bool,
+    /// Whether it has the flag `nofailover`.
+    pub stays_replica: bool,
     /// For a replica, the id of its primary.
     pub primary: Option<String>,
     /// Its slots, ascending.
@@ -56,6 +58,7 @@ impl Listed {
             bus_port: bus_port.parse().unwrap_or_default(),
             is_own,
             is_failing: has(&["fail", "fail?"]),
+            stays_replica: has(&["nofailover"]),
             primary: has(&["slave", "replica"]).then(|| (*primary).to_owned()),
             slots: slots.iter().filter_map(range).collect(),
             is_moving: slots.iter().any(|slot| slot.starts_with('[')),

@@ -6,7 +6,7 @@ use std::io;
 
 use tanist_metrics::QuorumStatus;
 use tanist_metrics::status::{GroupStatus, MoveStatus, NodeStatus};
-use tanist_protocol::{MAX_WITNESSES, info};
+use tanist_protocol::{DiskCondition, MAX_WITNESSES, info};
 use tanist_types::SlotSet;
 
 use super::map::{Listed, Map};
@@ -288,11 +288,21 @@ impl Survey {
         (self.reading(node)?.files == Files::Failing).then(|| "cannot write its append-only file".to_owned())
     }
 
-    /// Like [`Survey::file_note`], but also for a node that only saves snapshots.
+    /// Returns the rest of a sentence about a node that could not acknowledge writes for quorum commit, or store a new role.
+    pub(crate) fn stall_note(&self, node: &Listed) -> Option<String> {
+        let note = match DiskCondition::parse(self.reading(node)?.info.text("tanist_disk_state")) {
+            Some(DiskCondition::Slow) => Some("has a disk that is slow or hangs"),
+            Some(DiskCondition::StateFailed) => Some("cannot write its state file"),
+            _ => None,
+        };
+        self.file_note(node).or(note.map(str::to_owned))
+    }
+
+    /// Returns the rest of a sentence about any trouble with the disk of a node.
     pub(crate) fn disk_note(&self, node: &Listed) -> Option<String> {
         let unsaved =
             (self.reading(node)?.files == Files::Unsaved).then(|| "cannot save a snapshot".to_owned());
-        unsaved.or_else(|| self.file_note(node))
+        self.stall_note(node).or(unsaved)
     }
 
     /// Returns the end of a node's log; zero if it has not replied.
@@ -368,7 +378,7 @@ impl Survey {
     pub fn findings(&self) -> Findings {
         let mut findings =
             Findings { missing: self.disagreement().into_iter().collect(), ..Findings::default() };
-        let of_files = |node: &Listed| Some(format!("{} {}", node.address, self.file_note(node)?));
+        let of_files = |node: &Listed| Some(format!("{} {}", node.address, self.disk_note(node)?));
         findings.missing.extend(self.map.nodes().iter().find_map(of_files));
         let hosts: BTreeSet<&str> = self.map.nodes().iter().map(Listed::host).collect();
         for primary in self.map.owners() {
@@ -410,6 +420,14 @@ impl Survey {
                 .push("with two hosts, the loss of one can leave no majority. Add a third".to_owned());
         }
         findings.warnings.extend(self.open_slots());
+        for primary in self.map.owners().filter(|primary| self.map.replicas(primary).next().is_some()) {
+            if self.map.replicas(primary).all(|replica| replica.stays_replica) {
+                let address = &primary.address;
+                findings.warnings.push(format!(
+                    "no replica of {address} would replace it automatically; they have the flag nofailover"
+                ));
+            }
+        }
         let commits: BTreeSet<bool> = self
             .map
             .owners()
@@ -435,7 +453,7 @@ impl Survey {
                 .zip(self.reading(node))
                 .filter(|_| node.id != primary.id)
                 .map(|(end, own)| end.saturating_sub(own.offset())),
-            note: self.note(node).or_else(|| self.file_note(node)).unwrap_or_default(),
+            note: self.note(node).or_else(|| self.disk_note(node)).unwrap_or_default(),
         };
         GroupStatus {
             name: primary.shard_name(),

@@ -133,7 +133,7 @@ impl Worker {
         };
         let others: Vec<&Listed> =
             survey.map.replicas(primary).filter(|other| other.id != leaving.id).filter(counts).collect();
-        let failing = others.iter().find_map(|other| Some((&other.address, survey.file_note(other)?)));
+        let failing = others.iter().find_map(|other| Some((&other.address, survey.stall_note(other)?)));
         if let Some((address, why)) = failing {
             ensure!(
                 !survey.has_quorum_commit(primary) || survey.is_stranded(leaving),
