@@ -73,7 +73,8 @@ impl Repl {
         // own, so it is kept. A log that is being loaded may be at an earlier list of members. After data was
         // deleted for a full resync, the next process would load the former log.
         let stored = self.election.durable();
-        let (end, mut lineage) = match self.is_resuming() || log.is_starting || self.copy.erased.is_some() {
+        let keeps_stored = self.is_resuming() || log.is_starting || self.copy.erased.is_some();
+        let (end, mut lineage) = match keeps_stored || stored.is_behind(&log.lineage) {
             true => (stored.end, stored.lineage.clone()),
             false => (log.end(), log.lineage.clone()),
         };

@@ -102,6 +102,26 @@ fn replica_with_a_snapshot_of_its_own_group_gets_the_epoch_back() {
     assert_same_log(&mut c, "5");
 }
 
+/// A replica applies the stream of a new primary while its state file is still being written.
+#[test]
+fn files_that_are_ahead_of_the_state_file_keep_their_epoch_through_several_crashes() {
+    let mut c = Group::replicated(2);
+    elect(&mut c, 0, 4);
+    assert!(c.run(1, &format!("TANIST FENCE g 5 {} 0", leader("1"))).contains("promised-epoch 5"));
+    let earlier = c.members[1].states.clone();
+    elect(&mut c, 0, 6);
+    c.fill(0, "a", 3);
+    assert_eq!(c.run(1, "SAVE"), "OK");
+    (0..2).for_each(|i| c.stop(i));
+    c.members[1].states = earlier;
+    for seed in 8..11 {
+        c.start(1, seed);
+        c.advance_ms(100);
+        assert_eq!(c.field(1, "last-epoch"), "6");
+        c.stop(1);
+    }
+}
+
 /// Valkey keeps the snapshot of a full resync as the base file, and leaves parts of the log out of the later files.
 #[test]
 fn commands_of_another_server_do_not_continue_the_position_of_its_base_file() {

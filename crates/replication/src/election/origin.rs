@@ -28,6 +28,16 @@ impl PersistentState {
         // No group begins with members. A node that has lost its state file keeps their epoch, by which they recognise it.
         loaded.members().is_none().then_some(epoch)
     }
+
+    /// R4: returns whether a log continues the stored one with an epoch that is not accepted yet, because the data files were
+    /// ahead of the state file at a crash. If it were stored now, [`Self::epoch_of`] would take it for another group's.
+    #[must_use]
+    pub fn is_behind(&self, log: &Lineage) -> bool {
+        let stored = self.lineage.current();
+        (stored.epoch..log.current().epoch).contains(&self.accepted)
+            && log.segments().contains(&stored)
+            && log.members().is_none()
+    }
 }
 
 impl ElectionState {
