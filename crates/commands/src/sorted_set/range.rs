@@ -106,17 +106,17 @@ impl<'b> Query<'b> {
     ) -> Result<Query<'b>, Error> {
         let (mut kind, mut reverse) = (by.unwrap_or(By::Rank), direction.unwrap_or(false));
         let (mut limit, mut scores) = (None, false);
-        let (may_have_scores, replays) = (purpose == Purpose::Reply, purpose == Purpose::Replay);
+        let (may_have_scores, may_repeat) = (purpose == Purpose::Reply, purpose != Purpose::Store);
         let mut i = at + 2;
         while let Some(word) = args.get(i) {
             let is = |name: &[u8]| word.eq_ignore_ascii_case(name);
-            let may_choose = by.is_none() && (replays || kind == By::Rank);
+            let may_choose = by.is_none() && (may_repeat || kind == By::Rank);
             if may_have_scores && is(b"WITHSCORES") {
                 scores = true;
             } else if is(b"LIMIT") && args.len() - i > 2 {
                 limit = Some((parse_int(args.at(i + 1))?, parse_int(args.at(i + 2))?));
                 i += 2;
-            } else if direction.is_none() && (replays || !reverse) && is(b"REV") {
+            } else if direction.is_none() && (may_repeat || !reverse) && is(b"REV") {
                 reverse = true;
             } else if may_choose && is(b"BYLEX") {
                 kind = By::Lex;
