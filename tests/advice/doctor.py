@@ -221,6 +221,31 @@ def wrong_password(site):
     site.everywhere("CLIENT KILL TYPE normal")
 
 
+@case("sentinel-cannot-log-in", tanist=True)
+def password_that_only_an_old_connection_hides(site):
+    site.everywhere("ACL SETUSER sentinel on >old allchannels +@all")
+    for sentinel in site.sentinels:
+        sentinel.order("SENTINEL SET g auth-user sentinel auth-pass old")
+    wait("the new logins", lambda: all(node.call("CLIENT", "LIST").count("user=sentinel") >= 3 for node in site.nodes), TIMEOUT)
+    site.everywhere(f"ACL SETUSER sentinel <old >{PASSWORD}")
+
+
+@case("node-down", tanist=True, is_fixed=False)
+def replica_with_the_only_copy(site):
+    """It is the first finding, because the fixes of others would connect it."""
+    replica = site.nodes[2]
+    replica.order("CONFIG SET replica-read-only no masterauth wrong min-replicas-to-write 0")
+    replica.order("REPLICAOF NO ONE")
+    replica.order("SET only here")
+    replica.order(f"REPLICAOF {site.host(0)} 6379")
+    wait("the first finding", lambda: [(one["rule"], one["severity"]) for one in site.report()["findings"][:1]] == [("node-down", "critical")], TIMEOUT)
+
+
+@case("failover-command-missing", tanist=True)
+def user_of_the_replicas_may_not_replicate(site):
+    site.everywhere("ACL SETUSER default -psync")
+
+
 @case("not-one-primary", tanist=True)
 def promoted_by_hand(site):
     for sentinel in site.sentinels[1:]:

@@ -80,7 +80,7 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
         }),
         faults: case.predictions().to_vec(),
         replicas: deployment.nodes.iter().filter(|node| !node.is_primary).map(successor).collect(),
-        unchecked: deployment.gaps.iter().cloned().chain(unseen(&case)).collect(),
+        unchecked: deployment.gaps.iter().cloned().chain(unseen(&case)).chain(unseen_logins(&case)).collect(),
         findings: findings.into_iter().map(|(_, finding)| finding).collect(),
     }
 }
@@ -117,5 +117,14 @@ fn unseen(case: &Case<'_>) -> Option<String> {
     (elsewhere > 0).then(|| {
         let (nodes, rules) = (crate::units::counted(elsewhere, "node"), names(|source| source == Source::Host));
         format!("The files and the hosts of {nodes}. Run the command there, as their user, for these rules: {rules}.")
+    })
+}
+
+/// A sentinel keeps its connections when the nodes get another password, so only its file shows whether it has that one.
+fn unseen_logins(case: &Case<'_>) -> Option<String> {
+    let unknown = case.sentinels().filter(|sentinel| sentinel.node_login.is_none()).count();
+    (unknown > 0 && case.running().any(|(node, _)| !node.admits_anybody())).then(|| {
+        let sentinels = crate::units::counted(unknown, "sentinel");
+        format!("Whether {sentinels} could log in to the nodes again. Run the command there, as their user.")
     })
 }

@@ -147,6 +147,23 @@ fn sentinels_that_cannot_form_a_majority_promote_no_replica() {
 }
 
 #[test]
+fn restarted_primary_may_wait_for_members_that_are_down() {
+    let waits = |lines: &str, quorum: &str, is_node_down: bool| {
+        let mut group = topology(lines);
+        group.is_running = true;
+        group.sentinels.iter_mut().for_each(|sentinel| sentinel.watch.set("quorum", quorum));
+        group.sentinels[2].member.failure = Some("refused".to_owned());
+        if is_node_down {
+            group.sentinels.clear();
+            group.nodes[2].member.failure = Some("refused".to_owned());
+        }
+        outcome(&group, Fault::Process).ends_with("until repaired")
+    };
+    assert_eq!([waits("abc", "2", false), waits("abc", "3", false)], [false, true]);
+    assert_eq!([waits("abc", "2", true), waits("abc; +primary-resume-timeout 0", "2", true)], [false, true]);
+}
+
+#[test]
 fn save_point_that_a_quiet_time_does_not_reach_limits_no_loss() {
     assert_eq!(outcome(&files(&["save 2 1000"]).unwrap(), Fault::Process), "writes without limit, 3.01 s");
 }

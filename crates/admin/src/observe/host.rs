@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use rustix::fs::{FsWord, StatVfsMountFlags, statfs, statvfs};
-use tanist_advice::deployment::{Fields, Member, NodeHost, Program, read_node_file};
+use tanist_advice::deployment::{Fields, Member, MemberFile, NodeHost, Program, read_node_file};
 use tanist_advice::units::Bytes;
 use tanist_aof::{Manifest, manifest_name};
 use tanist_config::{Loaded, ServerConfig};
@@ -173,4 +173,12 @@ pub(super) fn file_problem(member: &Member, info: &Fields) -> Option<String> {
     let problem = process.obstacle_to_writing(process.path(name).parent()?);
     let problem = problem.or(is_mounted.then_some("is mounted by itself, so it cannot be replaced"))?;
     Some(format!("{name} {problem}"))
+}
+
+/// Returns the user and the password for the nodes from the file of a sentinel on this host.
+pub(super) fn node_login(member: &Member, info: &Fields, group: &str) -> Option<(String, String)> {
+    let (process, name) = (Process::of(member, info)?, info.text("config_file"));
+    let text = durable::read_text(&Some(process.path(name)).filter(|path| path.is_file())?).ok()?;
+    // A sentinel writes the settings of its groups to this file, also those that came from an included one.
+    MemberFile::parse(name, &text, &mut |_| Ok(Vec::new())).ok()?.node_login(group)
 }

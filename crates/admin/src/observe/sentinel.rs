@@ -42,9 +42,12 @@ pub(super) fn read(
     let file_problem = host::file_problem(&member, info).or_else(|| {
         obstacle.map(|_| format!("{} is on a disk that is full or has failed", info.text("config_file")))
     });
+    // A file that it cannot replace may be outdated.
+    let node_login = host::node_login(&member, info, &name).filter(|_| file_problem.is_none());
     let state = SentinelState { listed: listed.collect(), replicas, file_problem };
     let (id, is_open) = (sentinels::id(client).unwrap_or_default(), is_open(client, &member, info));
-    Ok((Sentinel { member, watch, id, is_open, obstacle, state: Some(state), ..Sentinel::default() }, name))
+    let state = Some(state);
+    Ok((Sentinel { member, watch, id, is_open, node_login, obstacle, state, ..Sentinel::default() }, name))
 }
 
 fn address(member: &client::Fields) -> String {

@@ -163,6 +163,13 @@ impl MemberFile {
         (!sentinel.watch.primary.is_empty()).then_some(sentinel)
     }
 
+    /// Returns the user and the password with which a sentinel logs in to the nodes of a group, if the file has a password.
+    #[must_use]
+    pub fn node_login(&self, group: &str) -> Option<(String, String)> {
+        let sentinel = self.sentinel(Member::default(), group, &Loaded::default())?;
+        sentinel.node_login.filter(|(_, password)| !password.is_empty())
+    }
+
     /// Returns the host that the user has named, or else the only address that the file shows.
     fn known_host(&self, config: &ServerConfig) -> Option<String> {
         let announced =

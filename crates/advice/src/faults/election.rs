@@ -144,6 +144,23 @@ impl<'a> Scene<'_, 'a> {
         Err(steps.into_iter().flatten().collect::<Vec<_>>().join("; "))
     }
 
+    /// Returns why a primary of Tanist that restarts without a failover does not get its role back.
+    pub(super) fn obstacle_to_resuming(&self) -> Option<&'static str> {
+        let deployment = self.case.deployment;
+        if deployment.is_cluster || self.nodes.len() < 2 || !self.primary.member.is_tanist() {
+            return None;
+        }
+        let replying = self.case.sentinels().filter(|sentinel| sentinel.member.is_tanist()).count();
+        if replying >= majority(deployment.sentinels.len()) {
+            return self.by_sentinels().err().map(|_| "it restarts, and waits for the sentinels to elect it");
+        }
+        let is_one_silent = self.nodes.iter().any(|node| !node.member.is_up())
+            || 2 * self.case.sentinels().count() <= deployment.sentinels.len()
+                && !deployment.sentinels.is_empty();
+        (self.primary.config.primary_resume_timeout == 0 && is_one_silent)
+            .then_some("it restarts, and with primary-resume-timeout 0 waits for the members that are down")
+    }
+
     fn by_sentinels(&self) -> Result<Duration, String> {
         let voters: Vec<&Member> =
             self.case.deployment.sentinels.iter().map(|sentinel| &sentinel.member).collect();

@@ -72,12 +72,10 @@ impl<'a> Scene<'_, 'a> {
         self.has_quorum_commit()
             && self.members().0 > 1
             && !self.case.deployment.is_cluster
-            && self
-                .case
-                .deployment
-                .sentinels
-                .iter()
-                .all(|sentinel| sentinel.member.is_up() && !sentinel.member.is_tanist())
+            && self.case.deployment.sentinels.iter().all(|sentinel| {
+                sentinel.member.is_up()
+                    && (!sentinel.member.is_tanist() || sentinel.is_refused_by(self.primary))
+            })
     }
 
     /// Returns the loss if the sentinels that are cut off promote a replica beside them, while the primary continues.
@@ -288,7 +286,10 @@ impl<'a> Scene<'_, 'a> {
                 Downtime::UntilRepair,
                 format!("{why}; it restarts without a vote; the group waits for an operator"),
             ),
-            false => self.until_return(why.clone()),
+            false => match self.obstacle_to_resuming().filter(|_| self.fault == Fault::Process) {
+                Some(obstacle) => (Downtime::UntilRepair, format!("{why}; {obstacle}")),
+                None => self.until_return(why.clone()),
+            },
         };
         Effect { loss: (loss, format!("{why}; {rest}")), downtime }
     }
@@ -338,7 +339,8 @@ impl<'a> Scene<'_, 'a> {
                 .count()
                 > members / 2;
         let downtime = if self.lacks_electors() {
-            (Downtime::UntilRepair, "the members of quorum commit wait for a sentinel of Tanist".to_owned())
+            let why = "the members of quorum commit wait for a sentinel of Tanist that can log in to them";
+            (Downtime::UntilRepair, why.to_owned())
         } else if self.holds_elections() && self.needs_majority() && !has_votes {
             let why = "without quorum commit and appendfsync always, no node can prove that it has all writes; the group waits for an operator";
             (Downtime::UntilRepair, why.to_owned())
