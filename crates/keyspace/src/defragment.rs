@@ -68,7 +68,10 @@ impl DefragPass {
 
 /// Moves what an entry has outside of its own allocation. Returns where to continue.
 fn move_value(entry: &mut EntryMut<'_>, from: u64, mover: &mut Mover) -> Option<u64> {
-    entry.with_long(|bytes| mover.vec(bytes));
+    // A shared string has its own pages.
+    if entry.entry().is_long() {
+        entry.with_long(|bytes| mover.vec(bytes));
+    }
     None.or_else(|| entry.collection_mut::<List>()?.defragment(from, mover))
         .or_else(|| entry.collection_mut::<Set>()?.defragment(from, mover))
         .or_else(|| entry.collection_mut::<Hash>()?.defragment(from, mover))

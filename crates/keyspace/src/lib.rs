@@ -40,5 +40,5 @@ pub use masks::Masks;
 pub use object::{Object, Typed};
 pub use snapshot::{CollectionHead, CollectionInfo, Piece, SnapshotPart, SnapshotProgress};
 pub use tanist_collections::{self as collections, Collection, EncodingPolicy, KeyHash};
-pub use value::{Encoding, StrRef, StrValue, ValueRef, parse_int};
+pub use value::{Encoding, MIN_SHARED, SharedStr, StrRef, StrValue, ValueRef, parse_int};
 pub use write::{Change, DbMut, Edit, Edited, Expiry, Missing, Replaced};

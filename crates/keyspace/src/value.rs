@@ -1,10 +1,49 @@
 //! String values with Redis' encodings, and references to stored values.
 
+use bytes::Bytes;
 pub use tanist_collections::{Encoding, parse_int};
-use tanist_collections::{Hash, List, Prefetch, Set, SortedSet, Stream};
+use tanist_collections::{Hash, List, Prefetch, Set, SortedSet, Stream, size_class};
 
 /// The longest string in bytes that Redis reports as `embstr`.
 const MAX_EMBSTR: usize = 44;
+
+/// Strings of this length in bytes are stored so that others can refer to them, until they are changed in place.
+pub const MIN_SHARED: usize = 64 << 10;
+
+/// A large string that the log and replies can refer to.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct SharedStr {
+    bytes: Bytes,
+    /// What it takes from the allocator.
+    pub(crate) allocated: usize,
+}
+
+impl SharedStr {
+    /// `bytes` is in an allocation of `capacity` bytes.
+    #[must_use]
+    pub fn new(bytes: Bytes, capacity: usize) -> SharedStr {
+        SharedStr { bytes, allocated: size_class(capacity) }
+    }
+
+    /// The string.
+    #[must_use]
+    pub fn bytes(&self) -> &Bytes {
+        &self.bytes
+    }
+}
+
+impl From<Vec<u8>> for SharedStr {
+    fn from(bytes: Vec<u8>) -> SharedStr {
+        let capacity = bytes.capacity();
+        SharedStr::new(bytes.into(), capacity)
+    }
+}
+
+impl From<SharedStr> for Bytes {
+    fn from(string: SharedStr) -> Bytes {
+        string.bytes
+    }
+}
 
 /// A string value to store.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -15,6 +54,8 @@ pub enum StrValue<'a> {
     Text(&'a [u8]),
     /// Reported as `raw` whatever its length and text: the result of a command that modifies strings.
     Raw(&'a [u8]),
+    /// A large string, which is not copied.
+    Shared(&'a SharedStr),
     /// An integer.
     Int(i64),
 }
@@ -111,7 +152,7 @@ impl<'a> StrValue<'a> {
                 Some(n) => StrValue::Int(n),
                 None => self,
             },
-            StrValue::Text(_) | StrValue::Raw(_) | StrValue::Int(_) => self,
+            StrValue::Text(_) | StrValue::Raw(_) | StrValue::Shared(_) | StrValue::Int(_) => self,
         }
     }
 }

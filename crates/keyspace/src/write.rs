@@ -8,7 +8,7 @@ use crate::keyspace::CreatedKeys;
 use crate::object::{Object, Typed};
 use crate::snapshot::{self, DbSlot, Snapshot};
 use crate::store::{Slot, Store};
-use crate::value::{StrRef, StrValue, ValueRef};
+use crate::value::{MIN_SHARED, StrRef, StrValue, ValueRef};
 use tanist_collections::{EncodingPolicy, KeyHash, size_class};
 use tanist_types::{DbIndex, UnixMs};
 
@@ -134,6 +134,9 @@ impl DbMut<'_> {
     /// Like [`DbMut::set`] with [`StrValue::Raw`], but a long string is not copied.
     pub fn set_owned(&mut self, key: &[u8], h: KeyHash, bytes: Vec<u8>, expiry: Expiry) -> Replaced {
         match bytes.len() > MAX_INLINE_STRING && size_class(bytes.capacity()) == size_class(bytes.len()) {
+            true if bytes.len() >= MIN_SHARED => {
+                self.put(key, h, Form::Shared(Box::new(bytes.into())), expiry)
+            }
             true => self.put(key, h, Form::Long(bytes), expiry),
             false => self.put(key, h, Form::Modified(&bytes), expiry),
         }

@@ -3,6 +3,7 @@
 use crate::clients::Clients;
 use crate::clients::acl::AccessRequest;
 use crate::clients::blocking::Wait;
+use crate::clients::session::ReplyMode;
 use crate::clients::session::{Session, Waiting};
 use crate::clients::tracking::ChangedBy;
 use crate::command::Command;
@@ -16,6 +17,7 @@ use crate::snapshot::Saving;
 use crate::table::CommandTable;
 use tanist_commands::Environment;
 use tanist_config::ServerConfig;
+use tanist_keyspace::SharedStr;
 use tanist_resp::Args;
 use tanist_types::DbIndex;
 
@@ -55,6 +57,19 @@ impl Environment for NodeEnvironment<'_> {
 
     fn skips_checksums(&self) -> bool {
         self.skips_checksums
+    }
+
+    fn share_argument(&self, argument: &[u8]) -> Option<SharedStr> {
+        self.log.request.share(argument)
+    }
+
+    fn insert_reply(&mut self, out: &mut Vec<u8>, string: SharedStr) {
+        let replies = &mut self.clients.shared_replies;
+        if replies.receiver == Some(self.session.id) && self.session.reply_mode == ReplyMode::On {
+            replies.inserts.push(out, string.into());
+        } else {
+            out.extend_from_slice(string.bytes());
+        }
     }
 
     fn reply_limit(&self) -> usize {

@@ -39,6 +39,7 @@ mod node;
 mod output;
 mod replication;
 mod scripting;
+mod sharing;
 mod shell;
 mod shutdown;
 mod snapshot;
@@ -73,7 +74,7 @@ pub use snapshot::{
 };
 pub use tanist_aof::{BaseFormat, FileEntry, Manifest};
 pub use tanist_cluster::{Ends, LinkId, MAX_FILE_SIZE as MAX_CLUSTER_FILE_SIZE};
-pub use tanist_keyspace::Garbage;
+pub use tanist_keyspace::{Garbage, MIN_SHARED};
 pub use tanist_replication::{
     Address, DurableRole, PersistentState, StateFileError, decode_state, encode_state,
 };

@@ -153,6 +153,13 @@ impl Backlog {
         }
     }
 
+    /// Like [`Backlog::append`], for a large string, which is not copied.
+    pub fn append_shared(&mut self, string: &bytes::Bytes) {
+        if let Some(blocks) = &mut self.blocks {
+            blocks.append_shared(string);
+        }
+    }
+
     /// Returns whether [`trim`](Backlog::trim) is due.
     #[inline]
     #[must_use]

@@ -93,6 +93,11 @@ impl<'a> Reply<'a> {
         encode::bulk(self.out, data);
     }
 
+    /// Writes the first line of a bulk string. Its bytes and CR LF must follow.
+    pub fn bulk_header(&mut self, len: usize) {
+        encode::header(self.out, b'$', len as u64);
+    }
+
     /// Writes a bulk string of UTF-8 text.
     pub fn bulk_str(&mut self, text: &str) {
         encode::bulk(self.out, text.as_bytes());

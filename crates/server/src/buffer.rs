@@ -1,8 +1,11 @@
 //! Read buffer of a connection, with the parser.
 //!
 //! Each I/O thread has a small pool of them and lends one to a connection that has data to read, so idle connections
-//! hold none. The memory is initialised only once; `filled` marks the end of the data.
-use std::cell::Cell;
+//! hold none. A command with a large argument gets an allocation of its own size, which the node may keep.
+
+use bytes::buf::Limit;
+use bytes::{BufMut as _, Bytes};
+use tanist_node::MIN_SHARED;
 use tanist_resp::{Batch, Limits, Progress, ProtocolError};
 
 /// Initial capacity in bytes: a pipeline of hundreds of small commands.
@@ -11,19 +14,18 @@ pub(crate) const INITIAL_CAPACITY: usize = 64 * 1024;
 const MAX_POOLED: usize = 256 * 1024;
 /// A large argument announces its length. The buffer grows to that length, but at most to this multiple of the bytes
 /// received.
-const GROWTH_FACTOR: usize = 4;
+const GROWTH_FACTOR: usize = 32;
 /// Minimum free space for a read.
 const MIN_READ_SPACE: usize = 16 * 1024;
+/// Space for the options that follow a large argument, in bytes.
+const OPTIONS: usize = 256;
 
 /// A read buffer and its parser.
 #[derive(Debug)]
 pub(crate) struct Buffer {
+    /// Those from `start` on have been read and not executed yet.
     bytes: Vec<u8>,
-    /// Its own memory while `bytes` is a larger one from [`Buffer::grow_into`].
-    own: Vec<u8>,
-    /// The bytes `start..filled` have been read and not executed yet.
     start: usize,
-    filled: usize,
     pub(crate) batch: Batch,
     /// Length in bytes of the parsed commands.
     parsed: usize,
@@ -31,19 +33,12 @@ pub(crate) struct Buffer {
 
 impl Buffer {
     pub(crate) fn new() -> Buffer {
-        Buffer {
-            bytes: vec![0; INITIAL_CAPACITY],
-            own: Vec::new(),
-            start: 0,
-            filled: 0,
-            batch: Batch::new(),
-            parsed: 0,
-        }
+        Buffer { bytes: Vec::with_capacity(INITIAL_CAPACITY), start: 0, batch: Batch::new(), parsed: 0 }
     }
 
     /// Number of bytes not executed yet.
     pub(crate) fn len(&self) -> usize {
-        self.filled - self.start
+        self.bytes.len() - self.start
     }
 
     /// Number of bytes not parsed yet. Parsed arguments of an incomplete command are not counted.
@@ -53,7 +48,11 @@ impl Buffer {
 
     /// Size of the buffer in bytes.
     pub(crate) fn capacity(&self) -> usize {
-        self.bytes.len()
+        self.bytes.capacity()
+    }
+
+    fn free(&self) -> usize {
+        self.capacity() - self.bytes.len()
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -67,66 +66,63 @@ impl Buffer {
 
     /// The bytes not executed yet; the parser's positions refer to them.
     pub(crate) fn waiting(&self) -> &[u8] {
-        &self.bytes[self.start..self.filled]
+        &self.bytes[self.start..]
     }
 
     /// Copies back bytes that were stored outside of the buffer.
     pub(crate) fn restore(&mut self, stashed: &[u8]) {
         debug_assert!(self.is_empty() && stashed.len() <= INITIAL_CAPACITY);
-        self.bytes[..stashed.len()].copy_from_slice(stashed);
-        (self.start, self.filled) = (0, stashed.len());
+        self.start = 0;
+        stashed.clone_into(&mut self.bytes);
     }
 
-    /// Continues in `spare` if the buffer is full, and the announced argument fits that without wasting most of it.
-    pub(crate) fn grow_into(&mut self, spare: &Cell<Vec<u8>>) {
-        let needed = self.batch.bytes_needed();
-        if self.bytes.len() - self.filled >= MIN_READ_SPACE || needed <= self.bytes.len() {
+    /// Returns the end of the buffer, for a read of at most `max` bytes. Moves the data or grows the buffer if there is too
+    /// little space.
+    pub(crate) fn read_space(&mut self, max: usize) -> Limit<&mut Vec<u8>> {
+        let (needed, len) = (self.batch.bytes_needed(), self.len());
+        // Only the first argument that is large: a command with many would be moved for each.
+        let is_large = needed.saturating_sub(self.batch.bytes_parsed()) >= MIN_SHARED
+            && self.batch.bytes_parsed() < MIN_SHARED;
+        if self.start > 0 && (is_large || self.is_empty() || self.free() < MIN_READ_SPACE) {
+            self.bytes.drain(..std::mem::take(&mut self.start));
+        }
+        // Only when a part of it has been received, so that announcements alone take no memory.
+        let allowed = (needed + OPTIONS).min(GROWTH_FACTOR * len);
+        let is_short = self.free() < MIN_READ_SPACE;
+        if is_large && (allowed == needed + OPTIONS || is_short && allowed > self.capacity()) && len < needed
+        {
+            self.bytes.reserve_exact(allowed - len);
+            self.bytes.shrink_to(allowed);
+        } else if self.free() == 0 || is_short && self.start + needed <= self.bytes.len() {
+            self.bytes.reserve_exact(self.capacity().max(needed.min(allowed).saturating_sub(len)));
+        }
+        let space = self.free().min(max);
+        (&mut self.bytes).limit(space)
+    }
+
+    /// Calls `run` with the parsed commands and their bytes. If those fill an allocation of their own, it also gets that, and
+    /// may keep it. It returns whether the commands have ended.
+    #[inline]
+    pub(crate) fn lend(&mut self, run: impl FnOnce(&Batch, &[u8], Option<Bytes>) -> bool) {
+        if self.parsed < MIN_SHARED || self.capacity() - self.parsed > OPTIONS {
+            if run(&self.batch, self.waiting(), None) {
+                self.drop_parsed();
+            }
             return;
         }
-        let mut larger = spare.take();
-        if !(needed..needed.saturating_mul(GROWTH_FACTOR)).contains(&larger.len()) {
-            return spare.set(larger);
+        let request = Bytes::from(std::mem::take(&mut self.bytes));
+        if run(&self.batch, &request[self.start..], Some(request.clone())) {
+            self.drop_parsed();
+            self.bytes.reserve_exact(INITIAL_CAPACITY);
+            self.bytes.extend_from_slice(&request[std::mem::take(&mut self.start)..]);
+        } else {
+            self.bytes = request.into();
         }
-        larger[..self.len()].copy_from_slice(self.waiting());
-        (self.start, self.filled) = (0, self.len());
-        self.own = std::mem::replace(&mut self.bytes, larger);
-    }
-
-    /// Takes the memory out of a buffer that is no longer used, if it is too large for the pool.
-    pub(crate) fn take_large(&mut self) -> Option<Vec<u8>> {
-        (self.bytes.len() > MAX_POOLED)
-            .then(|| std::mem::replace(&mut self.bytes, std::mem::take(&mut self.own)))
-    }
-
-    /// Returns free space for the next read, at most `max` bytes. Moves the data or grows the buffer if there is too
-    /// little.
-    pub(crate) fn read_space(&mut self, max: usize) -> &mut [u8] {
-        if self.start > 0 && (self.is_empty() || self.bytes.len() - self.filled < MIN_READ_SPACE) {
-            self.bytes.copy_within(self.start..self.filled, 0);
-            self.filled -= self.start;
-            self.start = 0;
-        }
-        // Grow to the announced length of a large argument once part of it has been received, and not further, so that
-        // many clients with one such argument each do not waste memory.
-        let needed_end = self.start + self.batch.bytes_needed().min(GROWTH_FACTOR * self.filled);
-        let free = self.bytes.len() - self.filled;
-        if free < MIN_READ_SPACE && self.bytes.len() < needed_end {
-            self.bytes.resize(needed_end, 0);
-        } else if free == 0 || free < MIN_READ_SPACE && needed_end <= self.filled {
-            self.bytes.resize(self.bytes.len() * 2, 0);
-        }
-        let end = self.bytes.len().min(self.filled.saturating_add(max));
-        &mut self.bytes[self.filled..end]
-    }
-
-    /// Adds the `n` bytes that were read into [`Buffer::read_space`].
-    pub(crate) fn commit_read(&mut self, n: usize) {
-        self.filled += n;
     }
 
     /// Parses up to `max` commands.
     pub(crate) fn parse(&mut self, limits: &Limits, max: usize) -> Result<Progress, ProtocolError> {
-        let progress = self.batch.parse(&self.bytes[self.start..self.filled], limits, max)?;
+        let progress = self.batch.parse(&self.bytes[self.start..], limits, max)?;
         self.parsed = progress.consumed;
         Ok(progress)
     }
@@ -140,7 +136,8 @@ impl Buffer {
 
     /// Resets the buffer for another connection.
     pub(crate) fn clear(&mut self) {
-        (self.start, self.filled, self.parsed) = (0, 0, 0);
+        (self.start, self.parsed) = (0, 0);
+        self.bytes.clear();
         self.batch.clear();
         if self.batch.is_mid_command() {
             self.batch.reset();
@@ -149,12 +146,7 @@ impl Buffer {
 
     /// Whether it is small enough for the pool.
     pub(crate) fn is_poolable(&self) -> bool {
-        (INITIAL_CAPACITY..=MAX_POOLED).contains(&self.bytes.len()) && self.batch.memory() <= MAX_POOLED
-    }
-
-    #[cfg(test)]
-    fn range(&self) -> std::ops::Range<usize> {
-        self.start..self.filled
+        (INITIAL_CAPACITY..=MAX_POOLED).contains(&self.capacity()) && self.batch.memory() <= MAX_POOLED
     }
 }
 
@@ -165,10 +157,9 @@ mod tests {
     fn feed(buffer: &mut Buffer, bytes: &[u8]) {
         let mut rest = bytes;
         while !rest.is_empty() {
-            let space = buffer.read_space(usize::MAX);
-            let n = space.len().min(rest.len());
-            space[..n].copy_from_slice(&rest[..n]);
-            buffer.commit_read(n);
+            let mut space = buffer.read_space(usize::MAX);
+            let n = space.remaining_mut().min(rest.len());
+            space.put_slice(&rest[..n]);
             rest = &rest[n..];
         }
     }
@@ -189,7 +180,7 @@ mod tests {
             buffer.drop_parsed();
         }
         assert_eq!((fed, seen), (command.len() * 500, 500));
-        assert!(buffer.is_empty() && buffer.is_poolable(), "{:?}", buffer.range());
+        assert!(buffer.is_empty() && buffer.is_poolable());
     }
 
     #[test]
@@ -198,7 +189,7 @@ mod tests {
         feed(&mut buffer, b"*2\r\n$3\r\nGET\r\n$100000000\r\n");
         buffer.parse(&Limits::default(), 64).unwrap();
         buffer.read_space(usize::MAX);
-        assert!(buffer.bytes.len() < 1 << 20, "an announced length alone allocates nothing");
+        assert!(buffer.capacity() < 1 << 20, "an announced length alone allocates nothing");
         feed(&mut buffer, &vec![b'x'; 10_000_000]);
         buffer.parse(&Limits::default(), 64).unwrap();
         assert!(!buffer.is_poolable());
@@ -218,11 +209,31 @@ mod tests {
             assert_eq!(buffer.awaits_large_arg(), buffer.len() + MIN_READ_SPACE < head + 300_002);
         }
         assert_eq!((buffer.len(), buffer.unread()), (head + 300_000, 300_000));
-        assert_eq!(buffer.capacity(), head + 300_002);
+        assert_eq!(buffer.capacity(), head + 300_002 + OPTIONS);
         feed(&mut buffer, b"\r\nPING\r\n");
         assert_eq!(buffer.parse(&Limits::default(), 64).unwrap().commands, 2);
         buffer.drop_parsed();
         assert!(buffer.is_empty() && buffer.unread() == 0 && !buffer.awaits_large_arg());
+    }
+
+    #[test]
+    fn large_command_is_lent_with_its_own_allocation() {
+        let mut buffer = Buffer::new();
+        for len in [MIN_SHARED, 300_000, 5_000_000] {
+            let head = format!("PING\r\n*3\r\n$3\r\nSET\r\n${len}\r\n");
+            let input = [head.as_bytes(), &vec![b'x'; len], b"\r\n$2\r\nNX\r\n"].concat().repeat(2);
+            let (mut rest, mut kept) = (&input[..], Vec::new());
+            while !rest.is_empty() {
+                let mut space = buffer.read_space(1 << 20);
+                space.put_slice(rest.split_off(..space.remaining_mut().min(rest.len())).unwrap());
+                buffer.parse(&Limits::default(), 64).unwrap();
+                buffer.lend(|batch, bytes, request| {
+                    kept.extend(request.map(|request| request.slice_ref(batch.args(0, bytes).at(1)).len()));
+                    true
+                });
+            }
+            assert!(kept == [len; 2] && buffer.is_empty() && buffer.is_poolable(), "{len}: {kept:?}");
+        }
     }
 
     #[test]

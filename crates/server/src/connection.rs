@@ -7,17 +7,19 @@
 use crate::buffer::Buffer;
 use crate::debugging::Link;
 use crate::io::IoThread;
+use crate::outbox::{MAX_SLICES, Outbox};
 use crate::shared_node::NewSession;
 use crate::stream::yield_to_io;
 use std::cell::{Cell, RefCell};
-use std::io;
-use std::pin::Pin;
+use std::io::{self, IoSlice};
+use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 use tanist_node::{BatchResult, Next, SessionId};
-use tanist_resp::{Limits, ProtocolError};
+use tanist_resp::{Batch, Inserts, Limits, ProtocolError};
 use tanist_runtime::listen::describe;
 use tanist_runtime::stream::Stream;
+use tokio::io::AsyncReadExt as _;
 
 /// Maximum number of commands per batch, that is per lock of the node.
 const MAX_BATCH: usize = 128;
@@ -36,7 +38,7 @@ const MAX_STASHED: usize = 4096;
 #[derive(Debug, Default)]
 pub(crate) struct Handle {
     /// Output from other sources than the connection's own batches.
-    inbox: RefCell<Vec<u8>>,
+    inbox: RefCell<Outbox>,
     resumed: Cell<bool>,
     /// Notify the node when all output has been sent.
     notify_when_drained: Cell<bool>,
@@ -61,13 +63,7 @@ impl Handle {
     /// Appends to the connection's output.
     pub(crate) fn send(&self, bytes: bytes::Bytes) {
         if !self.is_aborted() {
-            let mut inbox = self.inbox.borrow_mut();
-            if inbox.is_empty() && inbox.capacity() < bytes.len() {
-                // This copies only bytes that other sessions share.
-                *inbox = bytes.into();
-            } else {
-                inbox.extend_from_slice(&bytes);
-            }
+            self.inbox.borrow_mut().push(bytes);
             self.wake();
         }
     }
@@ -138,9 +134,8 @@ pub(crate) struct Connection {
     stream: Stream,
     must_authenticate: bool,
     input: Input,
-    /// Output that the socket has not accepted yet; `written` bytes of it have been sent.
-    output: Vec<u8>,
-    written: usize,
+    /// Output that the socket has not accepted yet.
+    output: Outbox,
     /// Buffer usage last reported to the node.
     reported: BufferUsage,
     /// The last poll stopped at its limit although complete commands may be buffered.
@@ -224,8 +219,7 @@ impl Connection {
             stream,
             must_authenticate: new_session.must_authenticate,
             input: Input::Nothing,
-            output: Vec::new(),
-            written: 0,
+            output: Outbox::default(),
             reported: BufferUsage::default(),
             has_more: false,
             successor: None,
@@ -239,7 +233,7 @@ impl Connection {
         self.flush(cx)?;
         if self.output.is_empty() {
             // An idle connection needs no buffer.
-            self.output = Vec::new();
+            self.output = Outbox::default();
         }
         if self.is_sent() && self.handle.notify_when_drained.take() {
             // Request only one snapshot piece per poll, since a fast replica would keep the thread busy. The node's
@@ -313,8 +307,7 @@ impl Connection {
                 yield_to_io(cx);
                 break;
             }
-            buffer.grow_into(&self.io.large.input);
-            let read = self.stream.poll_read(cx, buffer.read_space(READ_AHEAD));
+            let read = pin!(self.stream.read_buf(&mut buffer.read_space(READ_AHEAD))).poll(cx);
             if self.handle.in_handshake.get() {
                 self.follow_handshake(&read);
             }
@@ -333,10 +326,7 @@ impl Connection {
                     break;
                 }
                 Poll::Ready(Ok(0) | Err(_)) => return Err(Closed),
-                Poll::Ready(Ok(n)) => {
-                    buffer.commit_read(n);
-                    received += n;
-                }
+                Poll::Ready(Ok(n)) => received += n,
             }
             if buffer.len() > self.io.shared.settings().query_buffer() {
                 let exceeded = tanist_node::Input::QueryBufferExceeded(self.session);
@@ -412,11 +402,11 @@ impl Connection {
         buffer: &mut Buffer,
         resume_from: Option<usize>,
     ) -> Result<Option<usize>, Closed> {
-        let mut out = self.io.borrow_reply_buffer();
+        let mut out = self.io.reply_buffer.take();
         let halted = self.run(buffer, resume_from, &mut out);
         self.io.write_log_soon();
         let written = self.write(cx, &out);
-        self.io.return_reply_buffer(out);
+        self.io.reply_buffer.put_back(out);
         written.map(|()| halted)
     }
 
@@ -444,9 +434,13 @@ impl Connection {
                 }
             }
             let from = resume_from.take().unwrap_or(0);
-            let result = self.run_batch(buffer, from, out);
+            let mut result = BatchResult { done: from, next: Next::Close };
+            buffer.lend(|batch, waiting, request| {
+                result = self.run_batch((batch, waiting, request), from, out);
+                result.next == Next::Continue
+            });
             match result.next {
-                Next::Continue => buffer.drop_parsed(),
+                Next::Continue => {}
                 Next::Wait => return Some(result.done),
                 Next::Close => {
                     self.handle.request_close(Closing::Flush);
@@ -464,28 +458,36 @@ impl Connection {
     }
 
     /// Runs a batch in the node.
-    fn run_batch(&mut self, buffer: &Buffer, from: usize, out: &mut Vec<u8>) -> BatchResult {
-        let Connection { io, handle, session, stream, must_authenticate, reported, successor, .. } = self;
+    fn run_batch(
+        &mut self,
+        (batch, waiting, request): (&Batch, &[u8], Option<bytes::Bytes>),
+        from: usize,
+        out: &mut Vec<u8>,
+    ) -> BatchResult {
+        let Connection {
+            io, handle, session, stream, must_authenticate, reported, successor, output, ..
+        } = self;
         let link = Link::new(&io.shared, stream);
         let mut begin = 0;
-        let result = io.shared.run_batch(|node, now, outs| {
+        let (result, inserts) = io.shared.run_batch(|node, now, outs| {
             // Output that was sent to this connection earlier must precede the replies of this batch.
             io.deliver();
-            append(out, handle.inbox.take());
+            follow_with_inbox(handle, output, out);
             if handle.is_aborted() {
-                return BatchResult { done: from, next: Next::Close };
+                return (BatchResult { done: from, next: Next::Close }, Inserts::default());
             }
             begin = out.len();
-            let waiting = buffer.waiting();
-            let result = node.run(now, *session, &buffer.batch, waiting, from, out, outs, &link);
+            let (result, inserts) = node.share_strings(*session, request, |node| {
+                node.run(now, *session, batch, waiting, from, out, outs, &link)
+            });
             // The node has counted this input itself, so it needs no report.
-            let done = if result.next == Next::Continue { buffer.batch.consumed() } else { 0 };
-            let remaining = (waiting.len() - done).saturating_sub(buffer.batch.bytes_parsed());
+            let done = if result.next == Next::Continue { batch.consumed() } else { 0 };
+            let remaining = (waiting.len() - done).saturating_sub(batch.bytes_parsed());
             reported.unread = if remaining > MAX_STASHED { remaining } else { 0 };
             if *must_authenticate {
                 *must_authenticate = !node.is_authenticated(*session);
             }
-            result
+            (result, inserts)
         });
         match link.successor() {
             None => {}
@@ -496,6 +498,9 @@ impl Connection {
             }
             // If the node holds the reply, the next heartbeat moves the connection.
             Some(Successor::Heartbeats) => *successor = (out.len() > begin).then_some(Successor::Heartbeats),
+        }
+        if !inserts.is_empty() {
+            output.take_replies(out, &inserts);
         }
         result
     }
@@ -519,7 +524,7 @@ impl Connection {
     fn reject(&mut self, error: ProtocolError, out: &mut Vec<u8>) {
         tracing::debug!("The client id={} has sent malformed input: {error}", self.session.0);
         self.end_input(tanist_node::Input::Malformed(self.session, error));
-        append(out, self.handle.inbox.take());
+        follow_with_inbox(&self.handle, &mut self.output, out);
     }
 
     /// Writes the replies of a batch, after earlier output.
@@ -533,19 +538,26 @@ impl Connection {
                 }
             }
         }
-        if out.is_empty() {
+        if out.is_empty() && self.output.is_empty() {
             return Ok(());
         }
-        self.output.extend_from_slice(out);
+        self.output.extend(out);
+        self.flush(cx)?;
         self.report_buffered(self.reported);
         if self.handle.is_aborted() { Err(Closed) } else { Ok(()) }
     }
 
     /// Writes pending output. If the socket does not accept all of it, it wakes the task later.
     fn flush(&mut self, cx: &mut Context<'_>) -> Result<(), Closed> {
-        while self.written < self.output.len() {
-            match self.stream.poll_write(cx, &self.output[self.written..]) {
-                Poll::Ready(Ok(n)) => self.written += n,
+        while !self.output.is_empty() {
+            let written = match self.output.as_small() {
+                Some(bytes) => self.stream.poll_write(cx, bytes),
+                None => self
+                    .stream
+                    .poll_write_pieces(cx, self.output.slices(&mut [IoSlice::new(&[]); MAX_SLICES])),
+            };
+            match written {
+                Poll::Ready(Ok(n)) => self.output.advance(n),
                 Poll::Ready(Err(_)) => return Err(Closed),
                 Poll::Pending => break,
             }
@@ -555,26 +567,18 @@ impl Connection {
         {
             return Err(Closed);
         }
-        if self.written == self.output.len() {
-            self.output.clear();
-            self.output.shrink_to(MAX_STASHED);
-            self.written = 0;
-        } else if self.written > self.output.len() / 2 {
-            self.output.drain(..self.written);
-            self.written = 0;
-        }
         Ok(())
     }
 
     /// Appends the inbox to the output.
     fn take_inbox(&mut self) {
-        append(&mut self.output, self.handle.inbox.take());
+        self.output.append(self.handle.inbox.take());
     }
 
     /// Reports the buffer usage to the node if it has changed. The node may close the connection because of it
     /// (`client-output-buffer-limit`).
     fn report_buffered(&mut self, usage: BufferUsage) {
-        let unsent = self.output.len() - self.written;
+        let unsent = self.output.len();
         let reported = BufferUsage { unsent, ..usage };
         if std::mem::replace(&mut self.reported, reported) == reported {
             return;
@@ -586,12 +590,19 @@ impl Connection {
     }
 }
 
-/// Appends `more`; moves it if `bytes` is empty.
-fn append(bytes: &mut Vec<u8>, more: Vec<u8>) {
-    if bytes.is_empty() && bytes.capacity() < more.capacity() {
-        *bytes = more;
-    } else {
-        bytes.extend_from_slice(&more);
+/// Puts the inbox behind the replies so far, which follow `output`.
+#[inline]
+fn follow_with_inbox(handle: &Handle, output: &mut Outbox, replies: &mut Vec<u8>) {
+    if handle.inbox.borrow().is_empty() {
+        return;
+    }
+    let inbox = handle.inbox.take();
+    match inbox.as_small() {
+        Some(bytes) => replies.extend_from_slice(bytes),
+        None => {
+            output.take_replies(replies, &Inserts::default());
+            output.append(inbox);
+        }
     }
 }
 
@@ -617,7 +628,7 @@ mod tests {
         handle.send("+OK".into());
         handle.close(false);
         handle.send("-UNBLOCKED".into());
-        assert_eq!(handle.inbox.take(), b"+OK");
+        assert_eq!(handle.inbox.take().as_small(), Some(&b"+OK"[..]));
     }
 
     #[test]

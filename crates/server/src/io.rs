@@ -2,8 +2,8 @@
 
 use crate::buffer::Buffer;
 use crate::connection::{Connection, Handle, Successor};
-use crate::large_buffers::LargeBuffers;
 use crate::mailbox::Mail;
+use crate::reply_buffer::ReplyBuffer;
 use crate::shared_node::{SharedNode, ThreadIndex};
 use crate::stream::Arrival;
 use hashbrown::HashMap;
@@ -26,9 +26,7 @@ pub(crate) struct IoThread {
     /// Pool of read buffers.
     #[allow(clippy::vec_box, reason = "buffers move between connections as they are")]
     buffer_pool: RefCell<Vec<Box<Buffer>>>,
-    /// Buffer in which replies are encoded.
-    reply_buffer: Cell<Vec<u8>>,
-    pub(crate) large: LargeBuffers,
+    pub(crate) reply_buffer: ReplyBuffer,
     has_unwritten_log: Notify,
     /// Clients that connected with TLS lately, and when.
     handshakes: RefCell<VecDeque<(Instant, Rc<Handle>)>>,
@@ -48,8 +46,6 @@ const MAX_REFUSALS: usize = 8;
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of pooled read buffers.
 const MAX_POOLED_BUFFERS: usize = 4;
-/// A larger reply buffer is kept only for a short time, in bytes.
-const MAX_REPLY_BUFFER: usize = 256 * 1024;
 
 impl IoThread {
     pub(crate) fn new(thread: ThreadIndex, shared: Arc<SharedNode>) -> IoThread {
@@ -58,8 +54,7 @@ impl IoThread {
             shared,
             handles: RefCell::default(),
             buffer_pool: RefCell::default(),
-            reply_buffer: Cell::new(Vec::with_capacity(64 * 1024)),
-            large: LargeBuffers::default(),
+            reply_buffer: ReplyBuffer::default(),
             has_unwritten_log: Notify::new(),
             handshakes: RefCell::default(),
             handshake_began: Notify::new(),
@@ -77,29 +72,9 @@ impl IoThread {
     /// Returns a read buffer to the pool.
     pub(crate) fn return_buffer(&self, mut buffer: Box<Buffer>) {
         let mut buffer_pool = self.buffer_pool.borrow_mut();
-        if let Some(bytes) = buffer.take_large() {
-            self.large.keep_input(bytes);
-        }
         if buffer_pool.len() < MAX_POOLED_BUFFERS && buffer.is_poolable() {
             buffer.clear();
             buffer_pool.push(buffer);
-        }
-    }
-
-    /// Takes the reply buffer; it is empty.
-    pub(crate) fn borrow_reply_buffer(&self) -> Vec<u8> {
-        Some(self.reply_buffer.take())
-            .filter(|buffer| buffer.capacity() > 0)
-            .unwrap_or_else(|| self.large.reply.take())
-    }
-
-    /// Returns the reply buffer.
-    pub(crate) fn return_reply_buffer(&self, mut reply_buffer: Vec<u8>) {
-        reply_buffer.clear();
-        if reply_buffer.capacity() <= MAX_REPLY_BUFFER {
-            self.reply_buffer.set(reply_buffer);
-        } else {
-            self.large.keep_reply(reply_buffer);
         }
     }
 
@@ -225,7 +200,7 @@ pub(crate) async fn run(io: Rc<IoThread>) {
         Err(error) => tracing::warn!("No timer for TLS handshakes: {error}"),
     }
     if let (Ok(alarm), io) = (KernelTimer::new(), io.clone()) {
-        tokio::task::spawn_local(async move { io.large.expire(alarm).await });
+        tokio::task::spawn_local(async move { io.reply_buffer.expire(alarm).await });
     }
     loop {
         io.shared.mailbox(io.thread).woken().await;

@@ -228,6 +228,36 @@ fn large_value_is_stored_and_returned() {
     assert_eq!(client.call(&[b"GET", b"k"]), Value::Bulk(value));
 }
 
+/// A reply that waits for the client keeps the value that it had, and so does the log.
+#[test]
+fn pipeline_of_large_values_reaches_the_client_and_the_file() {
+    let value =
+        |round: usize| -> Vec<u8> { (0..65_000 + round * 23_456).map(|n| (n % 251 + round) as u8).collect() };
+    for appendonly in ["no", "yes"] {
+        let args = ["--appendonly", appendonly, "--io-threads", "2"];
+        let mut server = Server::start("large-pipeline", &args);
+        let (mut client, mut commands) = (server.connect(), Vec::new());
+        for round in 0..40 {
+            encode_command(&mut commands, &[b"SET", b"k", &value(round), b"EX", b"1000"]);
+            commands.extend_from_slice(b"MGET k none k\r\nSETRANGE k 0 x\r\nWAIT 0 0\r\n");
+        }
+        client.send(&commands);
+        for round in 0..40 {
+            let string = Value::Bulk(value(round));
+            assert!(
+                client.read().is_ok()
+                    && client.read() == Value::Array(vec![string.clone(), Value::Null, string])
+            );
+            assert_eq!(
+                [client.read().as_int(), client.read().as_int()],
+                [Some(value(round).len() as i64), Some(0)]
+            );
+        }
+        let stored = Server::start_in(server.stop(), &args).connect().call(&[b"GET", b"k"]);
+        assert!(stored == Value::Bulk([b"x", &value(39)[1..]].concat()));
+    }
+}
+
 #[test]
 fn protocol_error_follows_the_replies_that_wait_for_the_disk() {
     for appendfsync in ["always", "everysec"] {

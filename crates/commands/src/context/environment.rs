@@ -2,6 +2,7 @@
 
 use crate::blocking::Wait;
 use crate::command::Command;
+use tanist_keyspace::SharedStr;
 use tanist_resp::Args;
 use tanist_types::DbIndex;
 
@@ -26,6 +27,13 @@ pub trait Environment {
 
     /// Number of reply bytes after which the caller is closed.
     fn reply_limit(&self) -> usize;
+
+    /// Returns a reference to a large argument, if its memory may outlive the request.
+    fn share_argument(&self, argument: &[u8]) -> Option<SharedStr>;
+
+    /// Appends a stored string to the caller's replies, by reference if possible. Only for a command outside of
+    /// transactions and scripts that cannot fail any more.
+    fn insert_reply(&mut self, out: &mut Vec<u8>, string: SharedStr);
 
     /// Whether the caller's user may read keys that are not among the arguments, in this one of `databases`.
     fn reads_every_key(&self, command: &'static Command, args: Args<'_, '_>, databases: u16) -> bool;

@@ -1,7 +1,7 @@
 //! `GET` and its variants, `STRLEN`.
 
 use super::options::{Options, Syntax};
-use super::{reply_found, str_of};
+use super::{reply_found, reply_value, str_of};
 use crate::lifetime::Lifetime;
 use crate::prelude::*;
 use tanist_keyspace::StrValue;
@@ -35,7 +35,7 @@ pub(super) const COMMANDS: &[TableEntry] = &[
 /// `GET key`
 fn get(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let hash = ctx.hash(args, 1);
-    ctx.read(args.at(1), hash, reply_found)
+    reply_value(ctx, args.at(1), hash)
 }
 
 /// `STRLEN key`

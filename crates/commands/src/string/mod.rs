@@ -11,7 +11,7 @@ mod range;
 mod set;
 
 use crate::prelude::*;
-use tanist_keyspace::{StrRef, StrValue};
+use tanist_keyspace::{MIN_SHARED, StrRef, StrValue};
 
 pub(crate) const FILES: &[&[TableEntry]] = &[
     comparison::COMMANDS,
@@ -54,6 +54,29 @@ fn reply_found(found: Option<Entry<'_>>, reply: &mut Reply<'_>) -> Outcome {
     Ok(())
 }
 
+/// Like [`reply_found`] for a read, which does not copy a large string. Returns the error for a value of another type.
+#[inline]
+fn reply_value(ctx: &mut Ctx<'_>, key: &[u8], hash: KeyHash) -> Outcome {
+    let may_share = !ctx.caller.in_transaction;
+    let large = ctx.read(key, hash, |found, reply| match found.and_then(|entry| entry.shared()) {
+        Some(string) if may_share => Ok(Some(Box::new(string.clone()))),
+        _ => reply_found(found, reply).map(|()| None),
+    })?;
+    if let Some(string) = large {
+        ctx.reply().bulk_header(string.bytes().len());
+        ctx.env.insert_reply(ctx.out, *string);
+        ctx.reply().raw(b"\r\n");
+    }
+    Ok(())
+}
+
+/// Calls `store` with an argument as a value. A large one stays in the memory of its request.
+#[inline]
+fn with_value<R>(ctx: &mut Ctx<'_>, value: &[u8], store: impl FnOnce(&mut Ctx<'_>, StrValue<'_>) -> R) -> R {
+    let shared = if value.len() < MIN_SHARED { None } else { ctx.env.share_argument(value) };
+    store(ctx, shared.as_ref().map_or(StrValue::Bytes(value), StrValue::Shared))
+}
+
 /// Sets a string, replacing any value, and reports it.
 #[inline]
 fn put(ctx: &mut Ctx<'_>, key: &[u8], hash: KeyHash, value: &[u8], expiry: Expiry) {
@@ -68,7 +91,7 @@ fn overwrite(ctx: &mut Ctx<'_>, key: &[u8], hash: KeyHash, value: &[u8], expiry:
     if expiry == Expiry::Keep || !ctx.events.is_empty() {
         return overwrite_after_lookup(ctx, key, hash, value, expiry);
     }
-    ctx.db_mut().set(key, hash, StrValue::Bytes(value), expiry);
+    with_value(ctx, value, |ctx, value| ctx.db_mut().set(key, hash, value, expiry));
 }
 
 #[inline(never)]
@@ -76,7 +99,7 @@ fn overwrite_after_lookup(ctx: &mut Ctx<'_>, key: &[u8], hash: KeyHash, value: &
     if expiry == Expiry::Keep || ctx.notifies(b'x') {
         ctx.expire_if_due(key, hash);
     }
-    ctx.replace(key, |ctx| ctx.db_mut().set(key, hash, StrValue::Bytes(value), expiry));
+    with_value(ctx, value, |ctx, value| ctx.replace(key, |ctx| ctx.db_mut().set(key, hash, value, expiry)));
 }
 
 /// Marks `key` as changed and publishes the events of a `SET`.

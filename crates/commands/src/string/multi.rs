@@ -1,7 +1,7 @@
 //! `MGET`, `MSET`, `MSETNX`, `MSETEX`.
 
 use super::options::{Condition, Options, Syntax};
-use super::{put, reply_str, str_of};
+use super::{put, reply_value};
 use crate::prelude::*;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
@@ -38,10 +38,9 @@ pub(super) const COMMANDS: &[TableEntry] = &[
 fn mget(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.reply().array(args.len() - 1);
     ctx.each_key(args, 1..args.len(), |ctx, i, hash| {
-        ctx.read(args.at(i), hash, |found, reply| match found.map(str_of) {
-            Some(Ok(value)) => reply_str(reply, value),
-            _ => reply.null(),
-        });
+        if reply_value(ctx, args.at(i), hash).is_err() {
+            ctx.reply().null();
+        }
     });
     Ok(())
 }

@@ -2,11 +2,10 @@
 
 use super::comparison::{Comparison, IFDEQ, IFDNE, IFNE};
 use super::options::{Condition, Options, Syntax};
-use super::{log_value, overwrite, put, reply_found, report_set, str_of};
+use super::{log_value, overwrite, put, reply_found, report_set, str_of, with_value};
 use crate::lifetime::Unit;
 use crate::prelude::*;
 use std::ops::Range;
-use tanist_keyspace::StrValue;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("set", -3, Family::String, set, &[WRITE, DENYOOM])
@@ -102,13 +101,15 @@ fn set_with_options(ctx: &mut Ctx<'_>, args: Args<'_, '_>, hash: KeyHash) -> Out
     let mut checked = Ok((true, false));
     if options.condition.is_some() || already_expired {
         let old = ctx.replaced(ctx.db_index(), key);
-        ctx.update(key, hash, |found| {
-            checked =
-                condition_met(options.condition, found).map(|condition_met| (condition_met, found.is_some()));
-            match checked {
-                Ok((true, _)) if !already_expired => Change::Set(StrValue::Bytes(value), expiry),
-                _ => Change::Leave,
-            }
+        with_value(ctx, value, |ctx, value| {
+            ctx.update(key, hash, |found| {
+                checked = condition_met(options.condition, found)
+                    .map(|condition_met| (condition_met, found.is_some()));
+                match checked {
+                    Ok((true, _)) if !already_expired => Change::Set(value, expiry),
+                    _ => Change::Leave,
+                }
+            })
         });
         if matches!(checked, Ok((true, _))) && !already_expired {
             ctx.report_replaced(ctx.db_index(), key, old);
@@ -177,9 +178,11 @@ fn set_for(ctx: &mut Ctx<'_>, args: Args<'_, '_>, unit: Unit) -> Outcome {
 fn setnx(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
     let mut absent = false;
-    ctx.update(key, hash, |found| {
-        absent = found.is_none();
-        if absent { Change::Set(StrValue::Bytes(args.at(2)), Expiry::Clear) } else { Change::Leave }
+    with_value(ctx, args.at(2), |ctx, value| {
+        ctx.update(key, hash, |found| {
+            absent = found.is_none();
+            if absent { Change::Set(value, Expiry::Clear) } else { Change::Leave }
+        })
     });
     if absent {
         report_set(ctx, key, Expiry::Clear);

@@ -1,7 +1,7 @@
 //! Memory layout of entries by kind, and the forms in which values are stored. See [`super`].
 
 use crate::object::Object;
-use crate::value::{Encoding, StrValue, of_len};
+use crate::value::{Encoding, MIN_SHARED, SharedStr, StrValue, of_len};
 use tanist_collections::size_class;
 
 /// The longest string in bytes that is stored in the entry's own allocation.
@@ -14,11 +14,12 @@ pub(super) const INT: u8 = 0;
 pub(super) const EMBSTR: u8 = 1;
 pub(super) const SHORT: u8 = 2;
 pub(super) const LONG: u8 = 3;
-pub(crate) const LIST: u8 = 4;
-pub(crate) const SET: u8 = 5;
-pub(crate) const HASH: u8 = 6;
-pub(crate) const SORTED_SET: u8 = 7;
-pub(crate) const STREAM: u8 = 8;
+pub(super) const SHARED: u8 = 4;
+pub(crate) const LIST: u8 = 5;
+pub(crate) const SET: u8 = 6;
+pub(crate) const HASH: u8 = 7;
+pub(crate) const SORTED_SET: u8 = 8;
+pub(crate) const STREAM: u8 = 9;
 pub(super) const HAS_EXPIRY: u8 = 0b01_0000;
 /// The key length has four bytes instead of one. Always set for collections, which aligns them.
 pub(super) const WIDE: u8 = 0b10_0000;
@@ -46,7 +47,7 @@ pub(super) const fn expiry_at(kind: u8) -> usize {
         + match kind & REPR {
             INT => 8,
             EMBSTR | SHORT => 2,
-            LONG => 24,
+            LONG | SHARED => 24,
             // The collection's pointer.
             _ => 8,
         }
@@ -62,6 +63,8 @@ pub(crate) enum Form<'a> {
     Modified(&'a [u8]),
     /// A long string with its own allocation.
     Long(Vec<u8>),
+    /// A large string that others can refer to.
+    Shared(Box<SharedStr>),
     /// A collection.
     Object(Object),
 }
@@ -74,6 +77,7 @@ impl<'a> Form<'a> {
             StrValue::Int(n) => Form::Int(n),
             StrValue::Bytes(bytes) | StrValue::Text(bytes) => Form::Whole(bytes),
             StrValue::Raw(bytes) => Form::Modified(bytes),
+            StrValue::Shared(string) => Form::Shared(Box::new(string.clone())),
         }
     }
 
@@ -81,11 +85,13 @@ impl<'a> Form<'a> {
     pub(super) fn repr(&self) -> u8 {
         match self {
             Form::Int(_) => INT,
+            Form::Whole(bytes) if bytes.len() >= MIN_SHARED => SHARED,
             Form::Whole(bytes) if bytes.len() > MAX_INLINE_STRING => LONG,
             Form::Whole(bytes) if of_len(bytes.len()) == Encoding::Embstr => EMBSTR,
             Form::Modified(bytes) if bytes.len() > MAX_INLINE_STRING => LONG,
             Form::Whole(_) | Form::Modified(_) => SHORT,
             Form::Long(_) => LONG,
+            Form::Shared(_) => SHARED,
             Form::Object(object) => repr_of(object),
         }
     }

@@ -5,7 +5,7 @@
 //!        1   access bits (LRU clock or LFU counter), 3 bytes
 //!        4   key length: 1 byte, or 4 when wide
 //!            integer: 8 bytes │ short string: its length, 2 bytes │ long string: pointer, length, capacity │
-//!            collection: its pointer, 8 bytes
+//!            shared string: pointer, length, owner │ collection: its pointer, 8 bytes
 //!            expiry, 8 bytes, if there is one
 //!            key
 //!            short string
@@ -25,9 +25,9 @@ mod owned;
 
 use crate::access::Access;
 use crate::object::with_collection;
-use crate::value::{Encoding, StrRef, ValueRef};
+use crate::value::{Encoding, SharedStr, StrRef, ValueRef};
 use layout::{
-    EMBSTR, HAS_EXPIRY, INT, KEY_AT, KINDS, LONG, REPR, SHORT, WIDE, expiry_at, field_at, is_object,
+    EMBSTR, HAS_EXPIRY, INT, KEY_AT, KINDS, LONG, REPR, SHARED, SHORT, WIDE, expiry_at, field_at, is_object,
 };
 pub(crate) use layout::{Form, HASH, LIST, MAX_INLINE_STRING, SET, SORTED_SET, STREAM};
 pub(crate) use owned::EntryMut;
@@ -77,6 +77,15 @@ impl EntryPtr {
     pub(crate) unsafe fn into_owned(self) -> OwnedEntry {
         OwnedEntry { ptr: self.0 }
     }
+}
+
+/// The fields of a string with its own allocation. `owner` is the capacity of a long string, or the box of a shared one.
+#[derive(Clone, Copy)]
+#[repr(C)]
+struct External<T> {
+    data: *const u8,
+    len: usize,
+    owner: T,
 }
 
 /// One key with its value.
@@ -176,9 +185,9 @@ impl<'a> Entry<'a> {
         ValueRef::Str(match kind & REPR {
             // SAFETY: an integer has eight bytes there.
             INT => StrRef::Int(unsafe { self.field(at) }),
-            // SAFETY: a long string has these fields there, and the vector lives until the entry is changed.
-            LONG => StrRef::Bytes(unsafe {
-                let (data, len, _) = self.field::<(*const u8, usize, usize)>(at);
+            // SAFETY: both kinds begin with these fields, and the bytes live until the entry is changed.
+            LONG | SHARED => StrRef::Bytes(unsafe {
+                let External { data, len, .. } = self.field::<External<usize>>(at);
                 std::slice::from_raw_parts(data, len)
             }),
             _ => {
@@ -240,12 +249,22 @@ impl<'a> Entry<'a> {
         match self.kind() & REPR {
             INT => Encoding::Int,
             EMBSTR => Encoding::Embstr,
-            SHORT | LONG => Encoding::Raw,
+            SHORT | LONG | SHARED => Encoding::Raw,
             _ => with_collection!(self.value(), value => value.encoding(), else Encoding::Raw),
         }
     }
 
-    /// Whether the value is a string with its own allocation.
+    /// The value, if it is a string that others can refer to.
+    #[inline]
+    #[must_use]
+    pub fn shared(&self) -> Option<&'a SharedStr> {
+        let kind = self.kind();
+        // SAFETY: a shared string has these fields there, and its box lives until the entry is changed.
+        (kind & REPR == SHARED)
+            .then(|| unsafe { &*self.field::<External<*mut SharedStr>>(field_at(kind)).owner })
+    }
+
+    /// Whether the value is a string with an allocation that only the entry has.
     pub(crate) fn is_long(&self) -> bool {
         self.kind() & REPR == LONG
     }
@@ -276,9 +295,11 @@ impl<'a> Entry<'a> {
         if is_object(kind) {
             return with_collection!(self.value(), value => value.allocated(), else 0);
         }
+        if let Some(string) = self.shared() {
+            return string.allocated;
+        }
         // SAFETY: a long string has these fields there.
-        let (_, _, capacity) = unsafe { self.field::<(*const u8, usize, usize)>(field_at(kind)) };
-        size_class(capacity)
+        size_class(unsafe { self.field::<External<usize>>(field_at(kind)) }.owner)
     }
 
     /// The LRU or LFU bits.

@@ -2,12 +2,13 @@
 
 use super::layout::{
     EMBSTR, Form, HAS_EXPIRY, HASH, INT, KEY_AT, KINDS, LIST, LONG, MAX_INLINE_STRING, MAX_KEY, REPR, SET,
-    SHORT, SORTED_SET, STREAM, WIDE, expiry_at, field_at, is_object, kind_of, to_long,
+    SHARED, SHORT, SORTED_SET, STREAM, WIDE, expiry_at, field_at, is_object, kind_of, to_long,
 };
-use super::{Entry, EntryPtr};
+use super::{Entry, EntryPtr, External};
 use crate::access::Access;
 use crate::object::{Object, Typed, with_collection};
-use crate::value::{Encoding, StrRef, ValueRef, of_len};
+use crate::value::{Encoding, SharedStr, StrRef, StrValue, ValueRef, of_len};
+use bytes::Bytes;
 use std::alloc::{Layout, alloc, dealloc, handle_alloc_error};
 use std::mem::ManuallyDrop;
 use std::ptr::NonNull;
@@ -115,11 +116,15 @@ impl OwnedEntry {
             }
             match form {
                 Form::Int(n) => self.ptr.add(field).cast::<i64>().write_unaligned(n),
-                Form::Whole(bytes) | Form::Modified(bytes) if kind & REPR != LONG => {
+                Form::Whole(bytes) | Form::Modified(bytes) if kind & REPR < LONG => {
                     self.ptr.add(field).cast::<u16>().write_unaligned(bytes.len() as u16);
                     let at = usize::from(KEY_AT[usize::from(kind)]) + key_len;
                     self.ptr.add(at).copy_from_nonoverlapping(NonNull::from(bytes).cast(), bytes.len());
                 }
+                Form::Whole(bytes) if kind & REPR == SHARED => {
+                    self.write_shared(field, Box::new(to_long(bytes).into()))
+                }
+                Form::Shared(string) => self.write_shared(field, string),
                 Form::Whole(bytes) | Form::Modified(bytes) => self.write_long(field, to_long(bytes)),
                 Form::Long(vec) => self.write_long(field, vec),
                 Form::Object(object) => self.write_object(object),
@@ -132,9 +137,37 @@ impl OwnedEntry {
     unsafe fn write_long(&mut self, field: usize, vec: Vec<u8>) {
         let mut vec = ManuallyDrop::new(vec);
         // Taken as a mutable pointer, because the vector is rebuilt from it.
-        let parts = (vec.as_mut_ptr().cast_const(), vec.len(), vec.capacity());
+        let parts = External { data: vec.as_mut_ptr().cast_const(), len: vec.len(), owner: vec.capacity() };
         // SAFETY: the caller guarantees the field.
-        unsafe { self.ptr.add(field).cast::<(*const u8, usize, usize)>().write_unaligned(parts) }
+        unsafe { self.ptr.add(field).cast().write_unaligned(parts) }
+    }
+
+    /// # Safety
+    /// The kind is a shared string with its fields at `field`; their old content is not used again.
+    unsafe fn write_shared(&mut self, field: usize, string: Box<SharedStr>) {
+        let (data, len) = (string.bytes().as_ptr(), string.bytes().len());
+        // SAFETY: the caller guarantees the field.
+        unsafe {
+            self.ptr.add(field).cast().write_unaligned(External { data, len, owner: Box::into_raw(string) })
+        }
+    }
+
+    /// Moves the shared string out, if there is one, and leaves an empty long string.
+    fn take_shared(&mut self) -> Option<Box<SharedStr>> {
+        let entry = self.entry();
+        let (kind, field) = (entry.kind(), field_at(entry.kind()));
+        if kind & REPR != SHARED {
+            return None;
+        }
+        let header = entry.access().bits() << 8 | u32::from(kind & !REPR | LONG);
+        // SAFETY: `write_shared` took the owner from a box. It is overwritten right away by a long string, which has the
+        // same size.
+        unsafe {
+            let string = Box::from_raw(entry.field::<External<*mut SharedStr>>(field).owner);
+            self.ptr.cast::<u32>().write(header);
+            self.write_long(field, Vec::new());
+            Some(string)
+        }
     }
 
     /// # Safety
@@ -202,8 +235,8 @@ impl OwnedEntry {
         (kind & REPR == LONG).then(|| {
             // SAFETY: `write_long` took these fields from a vector, and they are used only once.
             unsafe {
-                let (data, len, capacity) = entry.field::<(*const u8, usize, usize)>(field_at(kind));
-                Vec::from_raw_parts(data.cast_mut(), len, capacity)
+                let External { data, len, owner } = entry.field::<External<usize>>(field_at(kind));
+                Vec::from_raw_parts(data.cast_mut(), len, owner)
             }
         })
     }
@@ -259,8 +292,8 @@ impl OwnedEntry {
         // SAFETY: both layouts fit the allocation, so the key can move within it before the rest is written.
         // The old long string is moved out before it is overwritten.
         unsafe {
-            if old & REPR == LONG {
-                drop(self.take_long());
+            if old & REPR >= LONG {
+                drop((self.take_shared(), self.take_long()));
             }
             if from != to {
                 self.ptr.add(from).copy_to(self.ptr.add(to), key_len);
@@ -312,10 +345,14 @@ impl OwnedEntry {
         true
     }
 
-    /// Calls `change` with the long string, if the value is one.
+    /// Calls `change` with the long string, if the value is one. A shared string becomes one, and is copied if others
+    /// still refer to it.
     pub(crate) fn with_long<R>(&mut self, change: impl FnOnce(&mut Vec<u8>) -> R) -> Option<R> {
-        // SAFETY: the fields are overwritten right away, by an empty vector in case `change` panics.
-        let mut vec = unsafe { self.take_long() }?;
+        let mut vec = match self.take_shared() {
+            Some(string) => Bytes::from(*string).into(),
+            // SAFETY: the fields are overwritten right away, by an empty vector in case `change` panics.
+            None => unsafe { self.take_long() }?,
+        };
         let field = field_at(self.entry().kind());
         // SAFETY: the kind is a long string, and its fields were moved out above.
         unsafe { self.write_long(field, Vec::new()) };
@@ -372,7 +409,7 @@ impl OwnedEntry {
         if let Some(object) = self.take_object() {
             return Some(Form::Object(object));
         }
-        self.with_long(std::mem::take).map(Form::Long)
+        self.take_shared().map(Form::Shared).or_else(|| self.with_long(std::mem::take).map(Form::Long))
     }
 
     /// Returns the same entry with another expiry. A collection or long string is moved, and this entry left
@@ -403,7 +440,9 @@ impl Entry<'_> {
         let form = match self.value() {
             ValueRef::Str(StrRef::Int(n)) => Form::Int(n),
             ValueRef::Str(StrRef::Bytes(bytes)) if self.encoding() == Encoding::Embstr => Form::Whole(bytes),
-            ValueRef::Str(StrRef::Bytes(bytes)) => Form::Modified(bytes),
+            ValueRef::Str(StrRef::Bytes(bytes)) => {
+                self.shared().map_or(Form::Modified(bytes), |string| Form::of(StrValue::Shared(string)))
+            }
             collection => {
                 with_collection!(collection, value => Form::Object(value.clone().into()), else Form::Int(0))
             }

@@ -16,8 +16,8 @@ fn form(text: &[u8], modified: bool) -> Form<'_> {
 fn every_layout_can_overwrite_every_other() {
     let keys = if cfg!(miri) { &[1, 255, 300][..] } else { &[0, 1, 16, 255, 256, 3_000] };
     let keys: Vec<Vec<u8>> = keys.iter().map(|&len| vec![b'k'; len]).collect();
-    let values =
-        [0, 1, 8, 44, 45, MAX_INLINE_STRING, MAX_INLINE_STRING + 1, 10_000].map(|len| vec![b'v'; len]);
+    let values = [0, 1, 8, 44, 45, MAX_INLINE_STRING, MAX_INLINE_STRING + 1, 10_000, crate::MIN_SHARED]
+        .map(|len| vec![b'v'; len]);
     let mut values: Vec<&[u8]> = values.iter().map(Vec::as_slice).collect();
     values.extend([&b"0"[..], b"-1", b"9223372036854775807"]);
     let access = Access::from_bits(0x12_3456);
@@ -111,4 +111,19 @@ fn random_strings_are_intact_after_changes() {
         let moved = entry.with_key(&first);
         assert_eq!((moved.entry().key(), text(moved.entry())), (first.as_slice(), second));
     }
+}
+
+#[test]
+fn shared_string_is_copied_only_when_it_is_changed() {
+    let string = SharedStr::from(vec![b'v'; crate::MIN_SHARED]);
+    let address = |entry: &OwnedEntry| entry.entry().shared().map(|own| own.bytes().as_ptr());
+    let mut entry = OwnedEntry::new(b"k", Form::of(StrValue::Shared(&string)), None, Access::from_bits(7));
+    let moved = entry.with_expiry(Some(UnixMs(1))).with_key(b"other");
+    let mut copy = moved.entry().duplicate();
+    assert_eq!([address(&moved), address(&copy)], [Some(string.bytes().as_ptr()); 2]);
+    copy.with_long(|bytes| bytes[0] = b'x');
+    assert_eq!([&text(moved.entry())[..2], &text(copy.entry())[..2]], [b"vv", b"xv"]);
+    assert_eq!((copy.entry().access().bits(), copy.entry().expiry()), (7, Some(UnixMs(1))));
+    drop(moved);
+    assert!(string.bytes().is_unique());
 }

@@ -59,6 +59,7 @@ pub(crate) struct Clients {
     /// Reply bytes that the running batch may produce; beyond it the client is closed and gets none of them.
     /// `usize::MAX` outside of a batch: nothing is enforced.
     pub(crate) batch_reply_limit: usize,
+    pub(crate) shared_replies: crate::sharing::SharedReplies,
     /// When the last warning about an HTTP client was logged.
     last_http_warning: Option<Mono>,
 }
@@ -93,6 +94,7 @@ impl Clients {
             pause: None,
             after_reply: Vec::new(),
             batch_reply_limit: usize::MAX,
+            shared_replies: crate::sharing::SharedReplies::default(),
             last_http_warning: None,
         }
     }

@@ -266,7 +266,11 @@ fn relay(ctx: &mut Ctx<'_>, args: Args<'_, '_>) {
     if ctx.node.log.records_changes() && !ctx.node.is_log_frozen() && !is_paused {
         ctx.node.log.rewritten = true;
         // Messages belong to no database, but Redis logs a `SELECT` of the sender's.
-        ctx.node.log.effects.add(ctx.session.db, &[args.at(0), args.at(1), args.at(2)]);
+        ctx.node.log.effects.add(
+            ctx.session.db,
+            &[args.at(0), args.at(1), args.at(2)],
+            &ctx.node.log.request,
+        );
     }
 }
 

@@ -38,7 +38,7 @@ impl Node {
         }
         let timed = self.stats.thresholds.time_all || self.table.is_timed(index);
         let before = if timed { run.watch.read() } else { run.now.mono };
-        let start = run.out.len();
+        let (start, inserted) = (run.out.len(), self.clients.shared_replies.inserts.bytes());
         let db = session.db;
         session.uses_data |= command.flags.has(Flags::READONLY.and(Flags::WRITE));
         let stalled_before = self.stats.stalled;
@@ -79,7 +79,7 @@ impl Node {
         self.stats.dirty_since_save += changes.count;
         self.log.changes += changes.count;
         if changes.count > 0 && !changes.is_rewritten && self.log.records_changes() {
-            self.log.effects.add_verbatim(db, args);
+            self.log.effects.add_verbatim(db, args, &self.log.request);
         }
         if changes.count > 0 && !session.is_primary() && self.is_replica() {
             self.memory.local_expiries.note_write(&self.data, db, command, args);
@@ -94,7 +94,8 @@ impl Node {
         let (earlier_cost, sent) = earlier.unzip();
         let args = sent.as_ref().map_or(args, OwnedArgs::as_args);
         let replied =
-            if session.reply_mode == ReplyMode::On { run.out.len().saturating_sub(start) } else { 0 };
+            (run.out.len() + self.clients.shared_replies.inserts.bytes()).saturating_sub(start + inserted);
+        let replied = if session.reply_mode == ReplyMode::On { replied } else { 0 };
         let sizes = (args.raw().map_or(0, <[u8]>::len), replied);
         if !blocks && (sizes.0 > self.stats.thresholds.request || sizes.1 > self.stats.thresholds.reply) {
             self.stats.log_large(&self.config, run.now, session.as_caller(), command, args, sizes);

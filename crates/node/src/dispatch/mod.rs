@@ -42,11 +42,12 @@ use crate::clients::buffers::{close_for_large_replies, reply_limit};
 use crate::clients::session::{ReplyMode, Session, SessionId, SessionKind, apply_reply_mode};
 use crate::command::{Command, Family, Flags};
 use crate::commit::BatchReply;
-use crate::context::Ctx;
+use crate::context::{Ctx, Handler};
 use crate::error::Error;
 use crate::input::{BatchResult, Next, Stopwatch};
 use crate::node::Node;
 use crate::output::{Output, Outputs};
+use crate::table::CommandIndex;
 use checks::{Conditions, Verdict};
 use queue::is_queued;
 use std::time::Duration;
@@ -116,7 +117,7 @@ impl Node {
         self.stats.count_cycle(end.since(now.mono));
         self.update_fast_cost(&run, end);
         let waits_for_replies = run.waits_for_replies;
-        let written = (run.out.len() - begin) as u64;
+        let written = (run.out.len() - begin + self.clients.shared_replies.inserts.bytes()) as u64;
         session.bytes_out += written;
         if result.next == Next::Continue {
             session.query_buffer = buf.len().saturating_sub(batch.consumed() + batch.bytes_parsed());
@@ -126,6 +127,7 @@ impl Node {
         if has_written && self.commit.abandons(session.last_write) {
             // A transaction has ended the role under which it wrote.
             out.truncate(begin);
+            self.clients.shared_replies.inserts.clear();
             result.next = Next::Close;
         }
         self.clients.sessions.put_back(session);
@@ -133,6 +135,7 @@ impl Node {
         self.clients.count_client(id, now.mono, &mut self.stats, outs);
         let at = self.positions();
         if !self.commit.is_open(at) {
+            self.clients.shared_replies.inserts.copy_into(out);
             self.commit.close_void(&mut self.clients.sessions, sent, outs);
             let reply = BatchReply { session: id, out, begin, next: result.next, has_written };
             result.next = self.commit.hold_reply(at, reply, &mut self.clients, now.mono, watch);
@@ -177,14 +180,20 @@ impl Node {
                 if session.waiting.is_some() {
                     return BatchResult { done, next: Next::Wait };
                 }
+                if !self.clients.shared_replies.inserts.is_empty() && !self.is_data_command(prepared.index) {
+                    // It may pass the earlier replies on, as to a debugger.
+                    self.clients.shared_replies.inserts.copy_into(run.out);
+                }
                 let args = batch.args(done, buf);
                 if !self.command(run, session, args, *prepared) {
                     return BatchResult { done, next: Next::Wait };
                 }
                 done += 1;
                 // The limit that was in effect while the command ran.
-                if run.out.len() - begin >= self.clients.batch_reply_limit {
-                    run.out.truncate(begin);
+                let inserts = &mut self.clients.shared_replies.inserts;
+                if run.out.len() - begin + inserts.bytes() >= self.clients.batch_reply_limit {
+                    inserts.clear();
+                    run.out.truncate(run.began.0);
                     close_for_large_replies(session, run.now.mono, &mut self.stats, run.outs);
                 }
                 if session.kind != kind {
@@ -201,6 +210,10 @@ impl Node {
         }
         let next = if session.waiting.is_some() { Next::Wait } else { Next::Continue };
         BatchResult { done, next }
+    }
+
+    fn is_data_command(&self, index: Option<CommandIndex>) -> bool {
+        matches!(index.and_then(|index| self.handlers[index.slot()]), Some(Handler::Data(_)))
     }
 
     /// Runs, queues or rejects one command. Returns `false` if it must wait and has not run.

@@ -4,7 +4,8 @@
 //! are wrapped in `MULTI` and `EXEC` and appended as one entry; a single effect is not wrapped. Effects are
 //! deterministic: absolute expiry times, chosen members, no randomness.
 
-use tanist_resp::{Args, encode_command};
+use crate::sharing::SharedRequest;
+use tanist_resp::{Args, Inserts, Piece, Proto, Reply, encode_command};
 use tanist_types::DbIndex;
 
 /// Effects of the running command or transaction.
@@ -12,6 +13,8 @@ use tanist_types::DbIndex;
 pub(crate) struct Effects {
     /// Encoded commands, with a `SELECT` before each change of database except the first.
     bytes: Vec<u8>,
+    /// The large strings that `bytes` lacks.
+    inserts: Inserts,
     count: usize,
     first_db: Option<DbIndex>,
     last_db: Option<DbIndex>,
@@ -35,18 +38,34 @@ impl Effects {
     }
 
     /// Adds a command as received.
-    pub(crate) fn add_verbatim(&mut self, db: DbIndex, args: Args<'_, '_>) {
+    pub(crate) fn add_verbatim(&mut self, db: DbIndex, args: Args<'_, '_>, request: &SharedRequest) {
         if self.accepts_change() {
             self.select(db);
             self.count += 1;
-            args.encode_to(&mut self.bytes);
+            match args.raw().and_then(|raw| request.share(raw)) {
+                Some(raw) => self.inserts.push(&self.bytes, raw.into()),
+                None => args.encode_to(&mut self.bytes),
+            }
         }
     }
 
     /// Adds a command built by the node.
-    pub(crate) fn add(&mut self, db: DbIndex, args: &[&[u8]]) {
-        if self.accepts_change() {
-            self.add_removal(db, args);
+    pub(crate) fn add(&mut self, db: DbIndex, args: &[&[u8]], request: &SharedRequest) {
+        if !self.accepts_change() {
+            return;
+        }
+        self.select(db);
+        self.count += 1;
+        Reply::new(&mut self.bytes, Proto::Resp2).array(args.len());
+        for arg in args {
+            let mut encoder = Reply::new(&mut self.bytes, Proto::Resp2);
+            let Some(string) = request.share(arg) else {
+                encoder.bulk(arg);
+                continue;
+            };
+            encoder.bulk_header(arg.len());
+            self.inserts.push(&self.bytes, string.into());
+            self.bytes.extend_from_slice(b"\r\n");
         }
     }
 
@@ -89,7 +108,7 @@ impl Effects {
     pub(crate) fn take_entry(
         &mut self,
         selected: Option<DbIndex>,
-        mut append: impl FnMut(&[u8]),
+        mut append: impl FnMut(Piece<'_>),
     ) -> Option<DbIndex> {
         if self.count == 0 {
             return selected;
@@ -99,14 +118,14 @@ impl Effects {
         {
             let mut select = Vec::new();
             encode_select(&mut select, db);
-            append(&select);
+            append(Piece::Plain(&select));
         }
         if self.count > 1 {
-            append(b"*1\r\n$5\r\nMULTI\r\n");
-            append(&self.bytes);
-            append(b"*1\r\n$4\r\nEXEC\r\n");
-        } else {
-            append(&self.bytes);
+            append(Piece::Plain(b"*1\r\n$5\r\nMULTI\r\n"));
+        }
+        self.inserts.for_each_piece(&self.bytes, &mut append);
+        if self.count > 1 {
+            append(Piece::Plain(b"*1\r\n$4\r\nEXEC\r\n"));
         }
         let end = self.last_db.or(selected);
         self.clear();
@@ -116,6 +135,7 @@ impl Effects {
     /// Discards the effects.
     pub(crate) fn clear(&mut self) {
         self.bytes.clear();
+        self.inserts.clear();
         self.count = 0;
         self.first_db = None;
         self.last_db = None;
@@ -133,7 +153,7 @@ mod tests {
 
     fn entry(effects: &mut Effects, selected: Option<DbIndex>) -> (String, Option<DbIndex>) {
         let mut log = Vec::new();
-        let end = effects.take_entry(selected, |piece| log.extend_from_slice(piece));
+        let end = effects.take_entry(selected, |piece| log.extend_from_slice(piece.bytes()));
         let words: Vec<String> = String::from_utf8_lossy(&log)
             .split("\r\n")
             .filter(|w| !w.is_empty() && !w.starts_with(['*', '$']))
@@ -145,7 +165,7 @@ mod tests {
     #[test]
     fn single_effect_is_not_wrapped() {
         let mut e = Effects::default();
-        e.add(DbIndex(0), &[b"DEL", b"a"]);
+        e.add(DbIndex(0), &[b"DEL", b"a"], &SharedRequest::default());
         assert_eq!(entry(&mut e, Some(DbIndex(0))), ("DEL a".into(), Some(DbIndex(0))));
         assert!(e.is_empty());
     }
@@ -153,17 +173,17 @@ mod tests {
     #[test]
     fn select_is_added_if_the_database_differs() {
         let mut e = Effects::default();
-        e.add(DbIndex(3), &[b"DEL", b"a"]);
+        e.add(DbIndex(3), &[b"DEL", b"a"], &SharedRequest::default());
         assert_eq!(entry(&mut e, Some(DbIndex(0))), ("SELECT 3 DEL a".into(), Some(DbIndex(3))));
-        e.add(DbIndex(3), &[b"DEL", b"b"]);
+        e.add(DbIndex(3), &[b"DEL", b"b"], &SharedRequest::default());
         assert_eq!(entry(&mut e, None), ("SELECT 3 DEL b".into(), Some(DbIndex(3))));
     }
 
     #[test]
     fn several_effects_are_wrapped_in_multi() {
         let mut e = Effects::default();
-        e.add(DbIndex(1), &[b"DEL", b"a"]);
-        e.add(DbIndex(2), &[b"DEL", b"b"]);
+        e.add(DbIndex(1), &[b"DEL", b"a"], &SharedRequest::default());
+        e.add(DbIndex(2), &[b"DEL", b"b"], &SharedRequest::default());
         let (text, end) = entry(&mut e, Some(DbIndex(1)));
         assert_eq!(text, "MULTI DEL a SELECT 2 DEL b EXEC");
         assert_eq!(end, Some(DbIndex(2)));

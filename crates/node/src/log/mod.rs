@@ -17,11 +17,13 @@ mod presence;
 pub(crate) mod rewrite;
 pub(crate) mod written;
 
+use crate::sharing::SharedRequest;
 use effects::Effects;
 use file::AppendOnlyFile;
 use load::FileLoad;
 use rewrite::Rewrites;
 use tanist_replication::{AckRequest, Backlog, Lineage, LogEnd, Marker, Members, Segment};
+use tanist_resp::Piece;
 use tanist_types::{DbIndex, Epoch, LogPos, Mono, ReplId};
 
 /// The log, and the entry that is being built.
@@ -36,6 +38,8 @@ pub(crate) struct Log {
     pub(crate) selected: Option<DbIndex>,
     /// Effects of the running command or transaction.
     pub(crate) effects: Effects,
+    /// What they may refer to.
+    pub(crate) request: SharedRequest,
     /// Number of changes made by the running command.
     pub(crate) dirty: u64,
     /// Number of changes made by the commands that have ended.
@@ -67,6 +71,7 @@ impl Log {
             configured_at: LogPos::ZERO,
             selected: None,
             effects: Effects::default(),
+            request: SharedRequest::default(),
             dirty: 0,
             changes: 0,
             rewritten: false,
@@ -140,13 +145,21 @@ impl Log {
     /// Appends whole entries: data, heartbeats and markers.
     #[inline]
     pub(crate) fn append(&mut self, entries: &[u8]) {
-        self.backlog.append(entries);
+        self.append_piece(Piece::Plain(entries));
+    }
+
+    #[inline]
+    fn append_piece(&mut self, piece: Piece<'_>) {
+        match piece {
+            Piece::Plain(bytes) => self.backlog.append(bytes),
+            Piece::Shared(string) => self.backlog.append_shared(string),
+        }
         if let Some(tap) = &mut self.tap {
-            tap.extend_from_slice(entries);
+            tap.extend_from_slice(piece.bytes());
         }
         #[cfg(test)]
         if let Some(recorded) = &mut self.recorded {
-            recorded.extend_from_slice(entries);
+            recorded.extend_from_slice(piece.bytes());
         }
     }
 
@@ -198,7 +211,7 @@ impl Log {
     /// Adds an effect to the entry that is being built.
     pub(crate) fn add_effect(&mut self, db: DbIndex, args: &[&[u8]]) {
         if self.records_changes() {
-            self.effects.add(db, args);
+            self.effects.add(db, args, &self.request);
         }
     }
 
@@ -216,7 +229,7 @@ impl Log {
             return;
         }
         let mut effects = std::mem::take(&mut self.effects);
-        self.selected = effects.take_entry(self.selected, |piece| self.append(piece));
+        self.selected = effects.take_entry(self.selected, |piece| self.append_piece(piece));
         // Keeps the allocation.
         self.effects = effects;
     }

@@ -250,7 +250,7 @@ impl Scripting {
                 SuspendedWork::Migrate(_) => true,
             };
             if is_replicated {
-                suspended.effects.add(db, args);
+                suspended.effects.add(db, args, &crate::sharing::SharedRequest::default());
             }
         }
     }

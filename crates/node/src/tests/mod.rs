@@ -51,6 +51,7 @@ mod saving;
 mod scripting;
 mod seeded;
 mod sets;
+mod sharing;
 mod shutdown;
 mod snapshots;
 mod sort;

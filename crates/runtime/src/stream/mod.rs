@@ -144,6 +144,21 @@ impl Stream {
         AsyncWrite::poll_write(Pin::new(self), cx, bytes)
     }
 
+    /// Like [`Stream::poll_write`], for several pieces.
+    pub fn poll_write_pieces(
+        &mut self,
+        cx: &mut Context<'_>,
+        pieces: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        ready!(self.poll_handshake(cx))?;
+        match self {
+            Stream::Tcp(stream) => Pin::new(stream).poll_write_vectored(cx, pieces),
+            Stream::Unix(stream) => Pin::new(stream).poll_write_vectored(cx, pieces),
+            Stream::Tls(stream) => Pin::new(&mut **stream).poll_write_vectored(cx, pieces),
+            Stream::Accepting(_) => unreachable!("the handshake has ended"),
+        }
+    }
+
     /// Whether encrypted data waits to be written to the socket.
     #[inline]
     #[must_use]
