@@ -3,17 +3,15 @@
 //! The offsets are read after the primary went down and, if its process is gone, after each replica has
 //! noticed that: only then has a replica processed everything that it received.
 
+use super::returning::Failed;
 use super::{Abort, Kind, Phase};
-use crate::core::group::{DataNode, Group, NodeInfo, NodeIx, Role};
+use crate::core::group::{Group, NodeIx, Role};
 use crate::core::links::{Addr, Awaiting};
 use crate::core::monitor::takes_part;
 use crate::core::{Sentinel, timing};
 use std::cmp::Reverse;
 use std::time::Duration;
 use tanist_types::{Mono, RunId};
-
-/// Seconds by which the loss of a replica's link may precede the failure of its primary, and still be caused by it.
-const LINK_SLACK: i64 = 2;
 
 impl Sentinel {
     /// Chooses the target of a switchover by the last `INFO` of the replicas, and pauses writes for it.
@@ -63,7 +61,7 @@ impl Sentinel {
             return false;
         }
         let choice = choose(g, self.me, since, now);
-        if choice.is_none() && may_resume(g, since) {
+        if choice.is_none() && Failed::of(g, now).may_resume(since, now) {
             self.send_transaction(g, g.primary, None, Awaiting::Ignored);
         }
         if self.set_target(g, choice) {
@@ -104,43 +102,23 @@ impl Sentinel {
 /// Returns Redis' choice: a reachable replica whose priority is not 0 and whose link to the primary was not
 /// down for too long; by priority, then most data, then lowest id.
 fn choose(g: &Group, me: RunId, since: Mono, now: Mono) -> Option<NodeIx> {
-    let down_for = g.primary().detector.down_since().map_or(Duration::ZERO, |at| now.since(at));
-    let limit = g.settings.down_after * 10 + down_for + Duration::from_secs(1);
+    let primary = Failed::of(g, now);
+    let limit = g.settings.down_after * 10 + primary.down_for + Duration::from_secs(1);
     let forced = g.failover.as_ref().is_some_and(|f| matches!(f.kind, Kind::Forced | Kind::AcceptLoss));
-    // A crash is detected at once, but the primary may only be restarting. Redis gives it this time.
-    let is_early = g.settings.fast_crash
-        && (g.primary().is_gone() || g.primary().is_idle())
-        && down_for < g.settings.down_after;
-    let was_out_of_touch = |info: &NodeInfo| {
-        info.has_never_synced()
-            || !info.link_up && info.link_down_secs > down_for.as_secs() as i64 + LINK_SLACK
-    };
     g.replicas()
         .filter(|n| n.is_reachable() && n.poll.is_fresh(since) && takes_part(g, n, me))
         .filter(|n| n.info.role == Some(Role::Replica) && n.info.priority != 0)
         // B7: a Tanist node that has never had the log of the group.
         .filter(|n| forced || n.info.link_up || n.status_of_run().is_none_or(|status| !status.is_newcomer))
         .filter(|n| forced || n.info.link_down_secs < 0 || n.info.link_down_secs as u64 <= limit.as_secs())
-        .filter(|n| forced || !(n.info.awaits_first_copy() || is_early && was_out_of_touch(&n.info)))
+        .filter(|n| forced || !n.info.awaits_first_copy() && primary.yields_to(n))
         .min_by_key(|n| {
             (
-                n.info.lacks_log() || n.info.has_never_synced(),
+                n.info.lacks_log() || n.info.has_never_synced() && !primary.shares_log_with(&n.info),
                 n.info.priority,
                 Reverse(n.info.offset()),
                 n.run_id,
             )
         })
         .map(|n| n.ix)
-}
-
-/// Whether a restarted Tanist primary waits for its role, and has all that its replicas have got from it.
-fn may_resume(g: &Group, since: Mono) -> bool {
-    let primary = g.primary();
-    let is_covered = |n: &DataNode| {
-        let is_older = n.info.awaits_first_copy()
-            || n.info.has_never_synced() && primary.info.has_keys
-            || n.info.offset() <= primary.info.offset();
-        n.is_reachable() && n.poll.is_fresh(since) && n.info.role == Some(Role::Replica) && is_older
-    };
-    primary.is_idle() && primary.may_respond() && !primary.info.loading && g.replicas().all(is_covered)
 }

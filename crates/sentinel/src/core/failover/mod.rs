@@ -23,6 +23,7 @@ mod pick;
 mod prepare;
 mod promote;
 mod repoint;
+mod returning;
 mod state;
 mod stateless;
 mod survey;

@@ -22,6 +22,8 @@ pub(crate) struct DataNode {
     pub(crate) run_since: Mono,
     /// The last run that was seen in the right role: as the primary, or following it.
     pub(crate) confirmed_run: Option<RunId>,
+    /// The last run that was seen with a link to its primary.
+    pub(crate) linked_run: Option<RunId>,
     /// The last Tanist node that was seen here in the right role.
     pub(crate) confirmed_node: Option<NodeId>,
     /// The id under which a list of members, which may be outdated, has named this address.
@@ -89,6 +91,7 @@ impl DataNode {
             run_id: None,
             run_since: now,
             confirmed_run: None,
+            linked_run: None,
             confirmed_node: None,
             listed_as: None,
             cmd: Link::new(now),
@@ -146,6 +149,12 @@ impl DataNode {
     /// Returns whether its process is gone, so that its replicas receive nothing more from it.
     pub(crate) fn is_gone(&self) -> bool {
         self.detector.evidence() == Some(Evidence::Refused)
+    }
+
+    /// Returns whether it counts as down only because it has restarted, or has no role.
+    pub(crate) fn has_returned(&self) -> bool {
+        self.may_respond()
+            && (self.is_idle() || matches!(self.detector.evidence(), Some(Evidence::Rebooted { .. })))
     }
 
     /// Returns whether a response can be expected. An idle or restarted primary counts as down but responds.

@@ -190,6 +190,9 @@ impl Sentinel {
             n.run_id = n.info.run_id;
             n.run_since = now;
         }
+        if n.info.link_up {
+            n.linked_run = n.run_id;
+        }
         self.locate_reported(g, ix);
         if !self.merge_duplicates(g, ix) {
             return;
@@ -270,6 +273,7 @@ impl Sentinel {
         // During a failover, ours or that of the sentinel that has our vote, the old primary is expected to
         // be idle.
         let now = self.now.mono;
+        let was_idle = g.outage.idle_since.is_some();
         g.outage.idle_since = if g.primary().is_idle() { g.outage.idle_since.or(Some(now)) } else { None };
         // A switchover may wait for disks between the vote and the idle state.
         let by_peer = g.outage.idle_since.is_some_and(|at| now.since(at) < timing::PEER_LEADER_GRACE)
@@ -282,6 +286,10 @@ impl Sentinel {
             (true, _) => n.detector.set_evidence(Some(Evidence::Idle)),
             // If it follows another node now, we have not received the hello of that switch yet.
             (false, Some(Evidence::Idle)) if is_primary => n.detector.set_evidence(None),
+            // It has got its role back, so its replicas were asked.
+            (false, Some(Evidence::Rebooted { .. })) if is_primary && was_idle => {
+                n.detector.set_evidence(None)
+            }
             _ => {}
         }
     }

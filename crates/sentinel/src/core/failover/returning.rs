@@ -1,0 +1,82 @@
+//! Groups with Redis or Valkey nodes: what a replica is worth beside a primary that has crashed, and may return.
+//!
+//! We act on a crash at once, and also replace a primary that is back. The sentinels of Redis would see it return, and keep it.
+//! So both need a replica that is known to be no worse.
+
+use crate::core::group::{DataNode, Group, NodeInfo, Role};
+use std::time::Duration;
+use tanist_protocol::PickPolicy;
+use tanist_types::Mono;
+
+/// Seconds by which the loss of a replica's link may precede the failure of its primary, and still be caused by it.
+const LINK_SLACK: i64 = 2;
+/// Time for which a restarted primary waits for the replicas that do not reply.
+const RESUME_WAIT: Duration = Duration::from_secs(3);
+
+/// The primary of a group that is being failed over.
+pub(super) struct Failed<'a> {
+    g: &'a Group,
+    /// For how long it has counted as down.
+    pub(super) down_for: Duration,
+}
+
+impl<'a> Failed<'a> {
+    pub(super) fn of(g: &'a Group, now: Mono) -> Failed<'a> {
+        Failed { g, down_for: g.primary().detector.down_since().map_or(Duration::ZERO, |at| now.since(at)) }
+    }
+
+    fn info(&self) -> &NodeInfo {
+        &self.g.primary().info
+    }
+
+    /// Whether a replica may replace it without an operator.
+    pub(super) fn yields_to(&self, n: &DataNode) -> bool {
+        let primary = self.g.primary();
+        if primary.has_returned() {
+            let has_copied = n.info.link_up && n.info.log_id.is_some() && n.info.log_id == self.info().log_id;
+            self.lacks_data_of(&n.info) || self.was_followed_by(n) && (!has_copied || primary.is_idle())
+        } else {
+            !primary.is_gone() || self.down_for >= self.g.settings.down_after || self.was_followed_by(n)
+        }
+    }
+
+    /// Whether a replica has a log with one of its replication ids.
+    pub(super) fn shares_log_with(&self, replica: &NodeInfo) -> bool {
+        replica.log_id.is_some()
+            && [self.info().log_id, self.info().previous_log_id].contains(&replica.log_id)
+    }
+
+    /// Whether a replica was in sync until the failure.
+    fn was_followed_by(&self, n: &DataNode) -> bool {
+        // A Tanist node counts the time without a link from its start.
+        let has_synced = if n.is_tanist() { n.linked_run == n.run_id } else { !n.info.has_never_synced() };
+        n.info.link_up || has_synced && n.info.link_down_secs <= self.down_for.as_secs() as i64 + LINK_SLACK
+    }
+
+    /// Whether it has loaded less than a replica has.
+    fn lacks_data_of(&self, replica: &NodeInfo) -> bool {
+        let has_more = match self.shares_log_with(replica) {
+            true => replica.offset() > self.info().offset(),
+            false => replica.has_keys && !self.info().has_keys,
+        };
+        has_more && !self.info().loading
+    }
+
+    /// Whether it is a Tanist node that waits for its role, and has all that its replicas are known to have got from it.
+    pub(super) fn may_resume(&self, since: Mono, now: Mono) -> bool {
+        let (g, primary) = (self.g, self.g.primary());
+        let has_waited = g.outage.idle_since.is_some_and(|at| now.since(at) >= RESUME_WAIT);
+        let is_covered = |n: &DataNode| {
+            let is_ahead = self.was_followed_by(n) && n.info.offset() > self.info().offset();
+            match n.is_reachable() {
+                true => {
+                    n.poll.is_fresh(since)
+                        && n.info.role == Some(Role::Replica)
+                        && !(is_ahead || self.lacks_data_of(&n.info))
+                }
+                false => has_waited && g.pick_policy() != PickPolicy::Majority,
+            }
+        };
+        primary.is_idle() && primary.may_respond() && !self.info().loading && g.replicas().all(is_covered)
+    }
+}
