@@ -140,6 +140,12 @@ impl Scanner {
         Some(self.unsynced_from?..self.checked?)
     }
 
+    /// Returns the end of the last block that has begun, if the file has blocks. Tanist writes no commands outside of them.
+    #[must_use]
+    pub fn checked_up_to(&self) -> Option<u64> {
+        self.checked
+    }
+
     /// Returns the offset after the last item.
     #[must_use]
     pub fn position(&self) -> u64 {

@@ -8,6 +8,7 @@ use crate::output::{FileTask, LogLevel, Output, Outputs};
 use crate::replication::{LoadedFile, SavedLog};
 use crate::snapshot::{LoadError, Loaded, Loader, Reload, ReloadKeep, SaveKind, key_delay};
 use std::time::Duration;
+use tanist_replication::DurableRole;
 use tanist_types::{Now, ReplId, UnixMs};
 
 impl Node {
@@ -155,7 +156,9 @@ impl Node {
                 self.log.selected = base.stream_db;
             }
         }
-        while let Some(entry) = load.next_entry()? {
+        let owns_log =
+            self.repl.election.durable().role == DurableRole::Primary && self.config.replicaof.is_none();
+        while let Some(entry) = load.next_entry(owns_log)? {
             match entry {
                 Entry::Commands { applier, batch, bytes, at, ends_history } => {
                     if ends_history {

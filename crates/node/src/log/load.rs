@@ -72,6 +72,8 @@ pub(crate) struct FileLoad {
     /// Whether the log continues from the files.
     is_start: bool,
     position: Position,
+    /// Whether a file so far has had blocks with checksums.
+    has_blocks: bool,
     pub(crate) progress: Progress,
     /// Number of commands applied and keys of finished snapshots.
     entries: u64,
@@ -100,6 +102,7 @@ impl FileLoad {
             part: Part::Head(Vec::new()),
             is_start,
             position: Position::Unknown,
+            has_blocks: false,
             progress,
             entries: 0,
         }
@@ -180,13 +183,21 @@ impl FileLoad {
         }
     }
 
-    /// Returns what comes next after the snapshot, if it is complete.
-    pub(crate) fn next_entry(&mut self) -> Result<Option<Entry<'_>>, FileError> {
+    /// Returns what comes next after the snapshot, if it is complete. Commands that another server has appended
+    /// continue the log only if this node `owns_log`, as its primary. In a replica they would count as the primary's.
+    pub(crate) fn next_entry(&mut self, owns_log: bool) -> Result<Option<Entry<'_>>, FileError> {
         let Part::Commands(scanner) = &mut self.part else { return Ok(None) };
+        let checked = scanner.checked_up_to();
+        self.has_blocks |= checked.is_some();
         Ok(match scanner.next().map_err(FileError::Format)? {
             Some(Item::Commands { batch, bytes, at }) => {
                 self.entries += batch.len() as u64;
-                let ends_history = self.position == Position::OfBase;
+                let is_foreign = self.has_blocks && checked.is_none_or(|end| end < at + bytes.len() as u64);
+                let ends_history = match self.position {
+                    Position::OfBase => true,
+                    Position::Known | Position::Promised => is_foreign && !owns_log,
+                    Position::Unknown => false,
+                };
                 if ends_history {
                     self.position = Position::Unknown;
                 }

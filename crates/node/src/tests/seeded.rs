@@ -139,3 +139,32 @@ fn commands_of_another_server_do_not_continue_the_position_of_its_base_file() {
         assert_eq!(w.node.log.lineage.current().id.to_string() == id, keeps_id);
     }
 }
+
+/// Redis appends to the last file, or to a new one.
+#[test]
+fn commands_after_the_last_block_continue_only_the_log_of_a_primary() {
+    let mut c = Group::replicated(2);
+    assert_eq!([c.run(0, "SET n 1"), c.run(0, "SAVE")], ["OK"; 2]);
+    let (id, base) = (c.field(0, "replid"), c.members[0].dump.clone().expect("a snapshot"));
+    let incr = b"*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n";
+    let mut block = Vec::new();
+    tanist_aof::begin_block(incr.len(), 0, &mut block);
+    block.extend(incr);
+    tanist_aof::seal_block(&mut block);
+    let own = [tanist_aof::FIRST_LINE, &block].concat();
+    for (files, is_replica, keeps_id) in [
+        (vec![own.clone()], true, true),
+        (vec![[&own[..], incr].concat()], true, false),
+        (vec![own.clone(), incr.to_vec()], true, false),
+        (vec![[&own[..], incr].concat()], false, true),
+    ] {
+        let replicaof = is_replica.then(|| tanist_config::PrimaryAddr { host: "h".into(), port: 7000 });
+        let mut w = World::with(ServerConfig { appendonly: true, replicaof, ..ServerConfig::default() });
+        w.node.load_files_begin(0, w.now, &mut w.outs);
+        for file in [&base].into_iter().chain(&files) {
+            w.node.load_file_bytes(w.now, file, &mut w.outs).expect("a valid file");
+            w.node.load_file_end(w.now, false, &mut w.outs).expect("a whole file");
+        }
+        assert_eq!(w.node.log.lineage.current().id.to_string() == id, keeps_id);
+    }
+}
