@@ -161,6 +161,12 @@ impl Cluster {
         Ok(())
     }
 
+    /// Whether a node has been forgotten, and may still be running.
+    #[must_use]
+    pub fn has_bans(&self) -> bool {
+        self.map.bans.values().any(|ban| ban.is_active())
+    }
+
     /// Forgets all other nodes and all slots, on this node only.
     pub fn reset(&mut self, reset: Reset, now: Now) {
         let own = match reset {

@@ -456,7 +456,11 @@ impl Downstream {
     /// Closes the connections of the replicas with a host and port that `matches` selects.
     pub(crate) fn close_at(&mut self, matches: impl Fn(&str, u16) -> bool, outs: &mut Outputs) {
         let selected = self.links.attached().filter(|(_, link)| matches(link.address().0, link.address().1));
-        let links: Vec<LinkId> = selected.map(|(id, _)| id).collect();
+        self.close(selected.map(|(id, _)| id).collect(), outs);
+    }
+
+    /// Closes the connections of these replicas.
+    pub(crate) fn close(&mut self, links: Vec<LinkId>, outs: &mut Outputs) {
         for link in links {
             self.credits.remove(&link);
             self.links.remove(link);

@@ -184,6 +184,9 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
     {
         return Err(Error::fixed(PsyncReply::FOREIGN));
     }
+    if ctx.node.repl.replicas.links.get(link).is_some_and(|link| ctx.node.is_forgotten_replica(&link.info)) {
+        return Err(Error::fixed("ERR this node's cluster does not list the replica; CLUSTER MEET adds it"));
+    }
     if ctx.node.repl.is_clone(link, &ctx.node.log, ctx.now) {
         let name = ctx.node.repl.replicas.replica_name(link);
         ctx.log(

@@ -10,7 +10,7 @@ use crate::output::{LogLevel, Output, Outputs};
 use crate::replication::Files;
 use std::collections::BTreeSet;
 use tanist_cluster::{Member, Place, Primary, group_name};
-use tanist_replication::{DurableRole, Origin};
+use tanist_replication::{DurableRole, Origin, ReplicaInfo};
 use tanist_types::{Epoch, HashSlot, LogPos, Now};
 
 /// What a node does with the data of the shard that it leaves.
@@ -160,7 +160,22 @@ impl Node {
             cluster.core.observe(member, now);
             cluster.mates = cluster.core.mates();
         }
+        let links =
+            self.repl.replicas.links.attached().filter(|(_, link)| self.is_forgotten_replica(&link.info));
+        self.repl.replicas.close(links.map(|(id, _)| id).collect(), outs);
         self.repl.replicas.set_sync_delay(&self.config, self.is_shard_forming());
+    }
+
+    /// Whether a replica claims to be in this shard, but is never elected, so that it must not confirm writes. Quorum commit
+    /// counts only its members, and needs this one until it has removed it.
+    pub(crate) fn is_forgotten_replica(&self, replica: &ReplicaInfo) -> bool {
+        let Some((cluster, id)) = self.cluster.as_ref().zip(replica.id.as_ref()) else { return false };
+        cluster.mates.is_complete
+            && cluster.core.has_bans()
+            && !cluster.mates.ids.contains(&id.node)
+            && id.group.as_deref().and_then(tanist_cluster::shard_of_group).is_some()
+            && !replica.restores
+            && !self.log.has_members()
     }
 
     fn take_place(&mut self, place: &Place, now: Now, outs: &mut Outputs) {
