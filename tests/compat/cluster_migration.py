@@ -102,6 +102,7 @@ def live(program, old, new):
     assert "assign the slots" in run(*command, "--dry-run")
     with writing(old, then=new):
         interrupted = until_question(command)
+        assert "another migration is still writing" in run(*command, "--yes", "--discard-data", status=2)
         interrupted.send_signal(signal.SIGINT)
         require_end(interrupted, 2, "the old cluster continues")
         assert "--discard-data deletes them" in run(*command, "--yes", status=2)

@@ -16,6 +16,8 @@ use crate::diagnosis::Findings;
 const OTHER_ID: &str = "has another id than";
 const REFUSED: &str = "Connection refused";
 
+/// Seconds without a link after which a replica is not expected to get it back by itself.
+const LASTING_LOSS: usize = 30;
 /// What one node reports.
 #[derive(Clone, Debug)]
 pub struct Reading {
@@ -308,6 +310,36 @@ impl Survey {
     /// Returns the end of a node's log; zero if it has not replied.
     pub(crate) fn offset(&self, node: &Listed) -> u64 {
         self.reading(node).map_or(0, Reading::offset)
+    }
+
+    /// Returns up to where a replica is known to have the log of a primary. Its own may have diverged.
+    pub(crate) fn common_offset(&self, node: &Listed, primary: &Listed) -> u64 {
+        let Some((own, primary)) = self.reading(node).zip(self.reading(primary)) else { return 0 };
+        match own.info.text("master_replid") {
+            id if id == primary.info.text("master_replid") => own.offset(),
+            id if id == primary.info.text("master_replid2") => {
+                own.offset().min(primary.info.number("second_repl_offset").saturating_sub(1) as u64)
+            }
+            _ => 0,
+        }
+    }
+
+    /// Whether a primary counts more members for quorum commit than its shard has.
+    pub(crate) fn has_surplus_member(&self, primary: &Listed) -> bool {
+        let quorum = self.reading(primary).and_then(Reading::quorum);
+        quorum.is_some_and(|quorum| quorum.members.len() > 1 + self.map.replicas(primary).count())
+    }
+
+    /// Whether a stranded replica will not be a copy of its shard again soon, or the shard has another one.
+    pub(crate) fn is_lost_cause(&self, node: &Listed) -> bool {
+        let mut replicas =
+            self.map.primary_of(&node.id).into_iter().flat_map(|primary| self.map.replicas(primary));
+        let is_lasting = |own: &Reading| {
+            own.files == Files::Failing || own.info.number("master_link_down_since_seconds") >= LASTING_LOSS
+        };
+        self.is_stranded(node)
+            && (self.reading(node).is_some_and(is_lasting)
+                || replicas.any(|other| self.has_keys_of_shard(other)))
     }
 
     /// A shard with quorum commit survives a failure only when it counts all its nodes, and two of them also witnesses.

@@ -119,7 +119,7 @@ impl Convergence {
         ensure!(nodes.len() == names.len(), "two of the listed nodes are the same one");
         let ids: BTreeSet<&str> = nodes.iter().map(|node| &*node.site().id).collect();
         let is_gone = |node: &&Listed| {
-            !ids.contains(&*node.id) && (is_dispensable(survey, node) || survey.is_stranded(node))
+            !ids.contains(&*node.id) && (is_dispensable(survey, node) || survey.is_lost_cause(node))
         };
         if let Some(gone) = survey.map.nodes().iter().filter(is_gone).min_by_key(|node| survey.offset(node)) {
             return Ok(vec![Step::Remove(planner.site(gone))]);

@@ -4,11 +4,12 @@
 use std::thread::sleep;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 
 use super::placement::Site;
 use super::steps::Worker;
 use crate::cluster::{Listed, Survey};
+use crate::output::print_progress;
 
 /// After a witness has left, a shard changes its list within 5 s, and quorum commit follows within another 2.5 s. It reports
 /// nothing in that time, and could lose its majority if more nodes left.
@@ -37,6 +38,8 @@ impl Worker {
         }
         if replies {
             self.send(&node.address, &["CLUSTER", "RESET", "SOFT"])?;
+        } else {
+            print_progress(format_args!("   {} has not replied, so it keeps its keys", node.address));
         }
         if has_witnesses {
             sleep(WITNESS_REPLACEMENT);
@@ -80,26 +83,28 @@ impl Worker {
         );
         let is_other = |other: &&Listed| other.id != *id && other.primary.is_none() && survey.replies(other);
         let others = survey.map.nodes().iter().filter(is_other);
-        // With quorum commit, its own primary replies only when the witnesses have noticed the change.
-        let rank =
-            |other: &&Listed| (survey.file_note(other).is_some(), before.primary.as_ref() == Some(&other.id));
+        let leader = primary(survey, before).filter(|leader| !leader.slots.is_empty());
+        // Its own primary must stop counting it, but with quorum commit replies only when the witnesses have noticed that.
+        let prefers_own = leader.is_some_and(|leader| !survey.has_quorum_commit(leader));
+        let is_own = |other: &Listed| before.primary.as_ref() == Some(&other.id);
+        let rank = |other: &&Listed| (survey.file_note(other).is_some(), is_own(other) != prefers_own);
         let receiver = others.min_by_key(rank).context("no primary replies")?;
         let forget = || self.send(&receiver.address, &["CLUSTER", "FORGET", id]).map(drop);
-        match primary(survey, before).filter(|leader| !leader.slots.is_empty()) {
-            // Without a working disk it could not store that it has left.
-            Some(leader) if survey.disk_note(before).is_some() => {
-                self.withdraw(survey, (before, leader), forget)?
-            }
-            Some(leader) if replies => {
+        // Without a working disk it could not store that it has left.
+        let can_leave = replies && survey.stall_note(before).is_none();
+        match leader {
+            Some(leader) if can_leave => {
                 self.withdraw(survey, (before, leader), || self.leave_shard(address))?;
                 forget()?;
             }
-            Some(leader) if !survey.is_undisputed(leader) => {
-                bail!("{address} may be needed to replace {}", leader.address)
-            }
-            _ => forget()?,
+            Some(leader) => self.withdraw(survey, (before, leader), forget)?,
+            None => forget()?,
         }
-        self.wait(|survey| survey.listing(id).map(|other| format!("{other} still lists {address}"))).map(drop)
+        self.wait(|survey| survey.listing(id).map(|other| format!("{other} still lists {address}")))?;
+        match leader.filter(|_| replies && !can_leave) {
+            Some(leader) => self.await_independence(survey, (before, leader)),
+            None => Ok(()),
+        }
     }
 
     /// Makes a replica an empty primary. A partition that no node has noticed yet could otherwise have it elected after the

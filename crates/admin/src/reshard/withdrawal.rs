@@ -5,7 +5,7 @@ use std::sync::mpsc::{self, RecvTimeoutError::Timeout};
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 
 use super::placement::Site;
 use super::steps::{INTERRUPTED, Worker};
@@ -119,6 +119,25 @@ impl Worker {
         }
     }
 
+    /// Waits until the shard has all that a forgotten replica has acknowledged. Its primary may have counted it after the pause.
+    pub(super) fn await_independence(
+        &mut self,
+        survey: &Survey,
+        (node, primary): (&Listed, &Listed),
+    ) -> Result<()> {
+        let keeps = || format!("{} is forgotten, but keeps its keys", node.address);
+        let mut remaining = self.remaining(survey, node, primary).with_context(keeps)?;
+        if remaining.replicas.is_empty() {
+            return Ok(());
+        }
+        let why = || format!("{} still counts {} for quorum commit", primary.address, node.address);
+        self.wait(|now| now.has_surplus_member(primary).then(why)).with_context(keeps)?;
+        let lagging = remaining.lagging_after(self.timeout).with_context(keeps)?;
+        lagging.map_or(Ok(()), |address| {
+            Err(anyhow!("{address} lacks some writes of its shard, so {}", keeps()))
+        })
+    }
+
     /// Leaves out a replica without a link only if it has failed, or the leaving one has no link either and no more data.
     fn remaining(&self, survey: &Survey, leaving: &Listed, primary: &Listed) -> Result<Remaining> {
         let connect =
@@ -127,7 +146,8 @@ impl Worker {
             true => {
                 survey.has_keys_of_shard(other)
                     || survey.has_keys_of_shard(leaving)
-                    || survey.offset(other) < survey.offset(leaving)
+                    || !survey.replies(leaving)
+                    || survey.common_offset(other, primary) < survey.offset(leaving)
             }
             false => !other.is_failing,
         };
@@ -136,7 +156,7 @@ impl Worker {
         let failing = others.iter().find_map(|other| Some((&other.address, survey.stall_note(other)?)));
         if let Some((address, why)) = failing {
             ensure!(
-                !survey.has_quorum_commit(primary) || survey.is_stranded(leaving),
+                !survey.has_quorum_commit(primary) || survey.is_stranded(leaving) || !survey.replies(leaving),
                 "{address} {why}, so quorum commit would stop. Repair or remove that node first"
             );
         }

@@ -14,6 +14,7 @@ use super::plan::{Plan, Planner, differences, is_empty};
 use super::steps::{Step, Worker};
 use super::{Answer, BY_MEMORY, Run, carry_out, converge, creation, show};
 use crate::account::Account;
+use crate::client::{Client, text};
 use crate::cluster::{Cluster, Listed, Survey, with_node_port};
 use crate::output::{print_progress, print_result};
 use source::Source;
@@ -67,10 +68,15 @@ impl Migrate {
             Answer::Accepted => {}
             answer => return Ok(answer == Answer::Shown),
         }
-        let map = worker.settle()?.map;
-        for Listed { address, .. } in map.owners().filter(|_| self.discard_data) {
-            worker.send(address, &["FLUSHALL", "SYNC"])?;
-            worker.send(address, &["FUNCTION", "FLUSH"])?;
+        let survey = worker.settle()?;
+        // The question may have been open for long.
+        require_no_import(&worker, &survey)?;
+        for Listed { address, .. } in survey.map.owners() {
+            if self.discard_data {
+                worker.send(address, &["FLUSHALL", "SYNC"])?;
+                worker.send(address, &["FUNCTION", "FLUSH"])?;
+            }
+            require_empty(worker.connect(address)?, address)?;
         }
         carry_out(&plan, &mut worker)?;
         print_progress("copying the data");
@@ -95,6 +101,7 @@ impl Migrate {
         let survey = worker.cluster.survey()?;
         let is_shared = survey.map.nodes().iter().any(|node| source.map.node(&node.id).is_some());
         ensure!(!is_shared, "{} is in the old cluster; name new nodes", self.nodes[0]);
+        require_no_import(worker, &survey)?;
         let mut plan = match survey.map.unassigned() {
             0 => self.rearrange(worker, &survey, &layout)?,
             _ => creation(worker, &self.nodes, &layout)?,
@@ -127,10 +134,9 @@ impl Migrate {
         for address in shards.iter().map(|shard| &shard.primary().address) {
             let mut node = worker.connect(address)?;
             ensure!(node.status()?.is_some(), "{address} is no node of Tanist");
-            ensure!(
-                self.discard_data || is_empty(&mut node)?,
-                "{address} has keys; --discard-data deletes them"
-            );
+            if !self.discard_data {
+                require_empty(node, address)?;
+            }
         }
         for (to, wanted) in shards.iter().zip(layout) {
             for from in
@@ -145,4 +151,28 @@ impl Migrate {
         plan.conclude(&shards, |slots| format!("{} slots", slots.len()));
         Ok(plan)
     }
+}
+
+fn require_empty(mut node: Client, address: &str) -> Result<()> {
+    ensure!(is_empty(&mut node)?, "{address} has keys; --discard-data deletes them");
+    Ok(())
+}
+
+/// Fails if an earlier run is still connected. It would apply each change a second time, also after this one has ended.
+fn require_no_import(worker: &Worker, survey: &Survey) -> Result<()> {
+    for Listed { address, .. } in survey.map.nodes().iter().filter(|node| survey.replies(node)) {
+        let clients = text(&worker.send(address, &["CLIENT", "LIST"])?).unwrap_or_default();
+        for client in clients.lines() {
+            let field =
+                |name| client.split(' ').find_map(|field| field.strip_prefix(name)).unwrap_or_default();
+            ensure!(
+                !field("flags=").contains('I'),
+                "another migration is still writing to {address}, from {}. End that command. If its host is gone, \
+                 send this node `CLIENT KILL ID {}`",
+                field("addr="),
+                field("id=")
+            );
+        }
+    }
+    Ok(())
 }
