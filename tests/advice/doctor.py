@@ -241,6 +241,32 @@ def replica_with_the_only_copy(site):
     wait("the first finding", lambda: [(one["rule"], one["severity"]) for one in site.report()["findings"][:1]] == [("node-down", "critical")], TIMEOUT)
 
 
+@case("node-down", tanist=True)
+def hidden_replica_that_is_down(site):
+    site.nodes[2].order("CONFIG SET replica-announced no")
+    wait("the hidden replica", lambda: all(len(one.call("SENTINEL", "REPLICAS", "g")) == 1 for one in site.sentinels), TIMEOUT)
+    site.nodes[2].stop()
+
+
+@case("node-down", tanist=True)
+def primary_is_the_first_finding_after_an_outage(site):
+    for member in [site.nodes[0], *site.sentinels[1:]][::-1]:
+        member.stop()
+    first, *others = site.report()["findings"]
+    assert first["rule"] == "node-down" and all(one["fix"].startswith("Resolve node-down first") for one in others)
+
+
+@case("memory-limit", tanist=True)
+def store_is_full(site):
+    site.everywhere("CONFIG SET maxmemory 100kb")
+    site.nodes[0].call("DEBUG", "POPULATE", 10000)
+
+
+@case("settings-differ", tanist=True, classic=False)
+def last_resort_would_evict(site):
+    site.nodes[2].order("CONFIG SET replica-priority 0 maxmemory-policy allkeys-lru")
+
+
 @case("failover-command-missing", tanist=True)
 def user_of_the_replicas_may_not_replicate(site):
     site.everywhere("ACL SETUSER default -psync")

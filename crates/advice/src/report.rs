@@ -52,12 +52,12 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
     let mut findings: Vec<(&Rule, Finding)> = Rule::all()
         .flat_map(|rule| rule.apply(&case).into_iter().map(move |finding| (rule, finding)))
         .collect();
-    // Many fixes would connect such a replica.
-    let guards_keys = |finding: &Finding| {
-        let mut nodes = deployment.nodes.iter().filter(|node| node.has_other_keys());
-        finding.rule == "node-down" && nodes.any(|node| finding.members.contains(&node.member.name))
-    };
-    findings.sort_by_cached_key(|(_, finding)| Reverse((finding.severity, guards_keys(finding))));
+    findings.sort_by_key(|(_, finding)| Reverse((finding.severity, finding.guards_data)));
+    if let Some(first) = findings.first().filter(|(_, first)| first.guards_data).map(|(rule, _)| rule.name) {
+        for (_, finding) in findings.iter_mut().filter(|(_, finding)| !finding.guards_data) {
+            finding.fix = format!("Resolve {first} first, or this could delete data. {}", finding.fix);
+        }
+    }
     let successor = |node: &crate::deployment::Node| {
         let is_spoilt = |(rule, finding): &&(&Rule, Finding)| {
             rule.spoils_replica

@@ -126,7 +126,10 @@ impl Node {
     /// Whether this replica would let its restarted primary connect and log in.
     pub(crate) fn admits_former(&self, primary: &Node) -> bool {
         let ServerConfig { masteruser, masterauth, .. } = &*primary.config;
+        let announced =
+            address(&self.config.replica_announce_ip).filter(|ip| Some(*ip) != address(&self.member.host));
         self.listens_to(&primary.member)
+            && announced.is_none_or(|ip| Some(ip) != address(&primary.member.host))
             && !self.denies_replication(if masteruser.is_empty() { "default" } else { masteruser })
             && (primary.has_own_disk && masterauth.is_empty() || !self.refuses(masteruser, masterauth))
     }

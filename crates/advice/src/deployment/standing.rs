@@ -77,6 +77,17 @@ impl Deployment {
         }
     }
 
+    /// Returns the number of replicas that the sentinels can promote, but that no member names.
+    pub(crate) fn unlisted_replicas(&self) -> usize {
+        let unlisted = |state: &super::SentinelState| {
+            (1 + state.replicas)
+                .saturating_sub(state.listed.iter().filter(|listed| !listed.is_sentinel).count())
+        };
+        let most = self.sentinels.iter().filter_map(|sentinel| sentinel.state.as_ref()).map(unlisted).max();
+        let is_found = |node: &&Node| !node.is_primary && !node.config.replica_announced;
+        most.unwrap_or(0).saturating_sub(self.nodes.iter().filter(is_found).count())
+    }
+
     /// Whether a replica has not noticed yet that its primary has closed the link. The primary may list it under another address,
     /// so it must also have too few replicas.
     fn was_dropped(&self, node: &Node) -> bool {

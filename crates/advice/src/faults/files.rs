@@ -64,7 +64,7 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
 }
 
 fn is_in_memory(dir: &str) -> bool {
-    ["/dev/shm", "/run"].iter().any(|top| std::path::Path::new(dir).starts_with(top))
+    ["/dev/shm", "/run", "/var/run"].iter().any(|top| std::path::Path::new(dir).starts_with(top))
 }
 
 /// Returns why the next start of a running node may not load what it writes now.

@@ -17,6 +17,7 @@ const RESTART: Duration = Duration::from_secs(3);
 const FIRST_ELECTION: Duration = Duration::from_secs(4);
 /// Time after which a primary of two data nodes continues without a silent replica.
 const DROP: Duration = Duration::from_millis(2750);
+const UNLISTED: &str = "a replica that the sentinels do not list may be promoted with old data";
 
 /// One fault at one place, with one node as the primary.
 pub(super) struct Scene<'s, 'a> {
@@ -114,6 +115,9 @@ impl<'a> Scene<'_, 'a> {
             Some(Lapse::Foreign) => best.is_none_or(|best| rank(node) <= best),
             _ => false,
         };
+        if self.case.deployment.unlisted_replicas() > 0 && !self.has_quorum_commit() {
+            return Some((Loss::Unlimited, UNLISTED.to_owned()));
+        }
         let stale = self.nodes.iter().find(may_win)?;
         Some((Loss::Unlimited, format!("{} may be promoted with its old data", stale.member.name)))
     }
@@ -327,11 +331,9 @@ impl<'a> Scene<'_, 'a> {
             );
             loss = worse(loss, (Loss::Unlimited, why));
         }
-        let monitored =
-            self.case.sentinels().filter_map(|sentinel| Some(1 + sentinel.state.as_ref()?.replicas)).max();
-        if monitored > Some(self.nodes.len()) && !self.has_quorum_commit() {
-            let why = "a replica that the sentinels do not list, as with replica-announced no, returns first with old data";
-            loss = worse(loss, (Loss::Unlimited, why.to_owned()));
+        let unlisted = self.case.deployment.unlisted_replicas();
+        if unlisted > 0 && (!self.has_quorum_commit() || self.nodes.len() + unlisted > members) {
+            loss = worse(loss, (Loss::Unlimited, UNLISTED.to_owned()));
         }
         let has_votes = self.has_quorum_commit()
             && running()

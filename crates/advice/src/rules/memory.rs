@@ -3,7 +3,7 @@
 use tanist_config::PercentOrBytes;
 use tanist_config::choice::MaxmemoryPolicy;
 
-use super::Severity::{Note, Warning};
+use super::Severity::{Critical, Note, Warning};
 use super::{Fix, Found, Rule, Source};
 use crate::case::Case;
 use crate::deployment::{Node, NodeState};
@@ -72,7 +72,15 @@ fn memory_limit(case: &Case<'_>, found: &mut Found) {
         };
         // The kernel keeps some of a host's memory, so that a limit by its nominal size is slightly higher.
         let exceeds = |amount: u64| memory.filter(|memory| amount as f64 > memory.0 as f64 * (share + 0.05));
-        if limit.0 == 0 {
+        if limit.0 > 0 && !node.evicts() && used >= limit.0 - limit.0 / 50 {
+            let fix = Fix::text("Delete keys, or give all nodes more memory and a higher limit.");
+            found.at(
+                &node.member,
+                Critical,
+                format!("it has used up its maxmemory of {limit}, and refuses writes"),
+                fix,
+            );
+        } else if limit.0 == 0 {
             found.at(&node.member, Warning.only_if(exceeds(used).is_some()), "maxmemory is not set", fix);
         } else if let Some(memory) = exceeds(limit.0) {
             // Tests and drills run a design for larger hosts with little data.

@@ -90,6 +90,9 @@ pub struct Finding {
     pub manual: &'static str,
     /// The requirement that is missed, as options of the command line.
     pub requirement: Option<String>,
+    /// Whether its fix saves data that those of other findings could destroy, so that it comes first.
+    #[serde(skip)]
+    pub guards_data: bool,
 }
 
 /// What ends a finding.
@@ -222,6 +225,7 @@ impl Found {
                 reason,
                 manual,
                 requirement: None,
+                guards_data: false,
             });
         }
         &mut self.all[at]

@@ -86,9 +86,16 @@ fn quorum(case: &Case<'_>, found: &mut Found) {
         case.sentinels().filter(|sentinel| sentinel.watch.quorum > majority(all))
     {
         if watch.quorum >= running {
-            let evidence = format!("the quorum is {}, and {running} sentinels are there", watch.quorum);
+            let evidence =
+                format!("the quorum is {}, with {}", watch.quorum, counted(running, "running sentinel"));
             let severity = if watch.quorum > running { Critical } else { Warning };
-            found.at(member, severity, evidence, Fix::Watch("quorum", majority(all).to_string()));
+            let fix = match all {
+                ..3 => Fix::text(
+                    "Add sentinels, or let them find each other: their user on the nodes needs the channel __sentinel__:hello. With a lower quorum, one that is cut off could fail over alone.",
+                ),
+                _ => Fix::Watch("quorum", majority(all).to_string()),
+            };
+            found.at(member, severity, evidence, fix);
         }
     }
 }

@@ -27,7 +27,7 @@ const SHARED: [&str; 10] = [
 pub(super) const RULES: &[Rule] = &[
     Rule::new("node-down", node_down, [
         "The group has used up some of its redundancy.",
-        "Start the node or restore its link, or remove it if it is gone for good.",
+        "Start the node or restore its link, or remove it if it is gone for good. If it was the primary, back up its files first.",
         "operate/troubleshooting.md#other-faults",
     ]).seen_in(Source::Members).spoiling_replicas(),
     Rule::new("not-one-primary", not_one_primary, [
@@ -79,18 +79,26 @@ fn node_down(case: &Case<'_>, found: &mut Found) {
         let is_intended =
             matches!(node.lapse, Some(Lapse::Chained | Lapse::Outsider)) && node.config.replica_priority == 0;
         if let Some(evidence) = node.member.failure.clone().or(lapse) {
-            found.at(
-                &node.member,
-                if node.is_primary || node.has_other_keys() {
-                    Critical
-                } else {
-                    Warning.only_if(!is_intended)
-                },
-                evidence,
-                return_of(case, node),
-            );
+            let may_be_only_copy =
+                node.is_primary || node.has_other_keys() || is_down_beside_empty_primary(case, node);
+            let severity = if may_be_only_copy { Critical } else { Warning.only_if(!is_intended) };
+            found.at(&node.member, severity, evidence, return_of(case, node)).guards_data = may_be_only_copy;
         }
     }
+    if case.deployment.unlisted_replicas() > 0 {
+        let evidence = "the sentinels monitor a replica that they do not list, as with replica-announced no, and that has no link";
+        let fix = "Their logs have its address. Back up its data, and restore its link, or remove it for good. Until then they can promote it with old data.";
+        found.add(Critical, evidence, Fix::text(fix)).guards_data = true;
+    }
+}
+
+/// Whether a replica does not reply, and its primary, which is not one of Tanist, has no keys.
+fn is_down_beside_empty_primary(case: &Case<'_>, node: &Node) -> bool {
+    let is_empty = |(other, state): (&Node, &NodeState)| {
+        let is_its_primary = other.is_primary && other.shard == node.shard;
+        is_its_primary && !other.member.is_tanist() && state.info.total("keys") == 0
+    };
+    !node.member.is_up() && case.running().any(is_empty)
 }
 
 /// Returns a fix that could connect one of these nodes to its primary, unless that would delete data which only it has.
@@ -121,6 +129,10 @@ fn return_of(case: &Case<'_>, node: &Node) -> Fix {
         Fix::text(
             "Find out why it has other data, and back that up: it deletes it when it reaches the primary. If the group needs none of it, restore its link, or send it `REPLICAOF` with the address of the primary.",
         )
+    } else if is_down_beside_empty_primary(case, node) {
+        Fix::text(
+            "Its primary has no keys. Back up its files before you start it, because it then copies that primary.",
+        )
     } else if !node.is_primary
         || replicas().next().is_none()
         || replicas().any(|replica| replica.config.quorum_commit)
@@ -140,9 +152,17 @@ fn return_of(case: &Case<'_>, node: &Node) -> Fix {
 fn not_one_primary(case: &Case<'_>, found: &mut Found) {
     for node in case.deployment.nodes.iter().filter(|node| node.lapse == Some(Lapse::Primary)) {
         let fix = "If it belongs to another deployment, leave it alone, and move the node that follows it. Otherwise save any writes that only it has, because it discards them as a replica, and give it `replicaof`.";
-        found.at(&node.member, Critical, format!("it {}", Lapse::Primary.text()), Fix::text(fix));
+        found
+            .at(&node.member, Critical, format!("it {}", Lapse::Primary.text()), Fix::text(fix))
+            .guards_data = true;
     }
     for (node, NodeState { info, .. }) in case.running().filter(|(node, _)| node.is_primary) {
+        if info.0.contains_key("min_slaves_good_slaves")
+            && info.number("min_slaves_good_slaves") < node.min_replicas() as u64
+        {
+            let evidence = "it has too few replicas for min-replicas-to-write, and refuses writes";
+            found.at(&node.member, Critical, evidence, Fix::text("Bring its replicas back, and keep the setting: it may be cut off, with another primary elsewhere."));
+        }
         if info.text("tanist_quorum_reached") == "0" {
             found.at(
                 &node.member,
@@ -238,11 +258,15 @@ fn users_differ(case: &Case<'_>, found: &mut Found) {
 }
 
 fn settings_differ(case: &Case<'_>, found: &mut Found) {
-    let is_compared = |(primary, replica): &(&Node, &Node)| {
-        !primary.is_config_hidden && !replica.is_config_hidden && replica.config.replica_priority > 0
-    };
+    let is_compared =
+        |(primary, replica): &(&Node, &Node)| !primary.is_config_hidden && !replica.is_config_hidden;
     for (primary, replica) in case.pairs().filter(is_compared) {
-        for name in SHARED.into_iter().filter(|name| *name != "appendfsync" || primary.config.appendonly) {
+        // A replica without a priority may have another purpose, but must not evict if it is the last resort.
+        let matters = |name: &&str| match replica.config.replica_priority > 0 || case.deployment.is_cluster {
+            true => *name != "appendfsync" || primary.config.appendonly,
+            false => name.starts_with("maxmemory") && replica.why_not_promoted(case.deployment).is_none(),
+        };
+        for name in SHARED.into_iter().filter(matters) {
             // The node with the safer value is the model, so that no fix gives up data.
             let is_cache_limit = name.starts_with("maxmemory") && case.needs.usage == Usage::Cache;
             let (node, model, role) = match !is_cache_limit && safety(replica, name) > safety(primary, name) {

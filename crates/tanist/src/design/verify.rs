@@ -90,8 +90,27 @@ fn read(argument: &str) -> Result<MemberFile> {
     // The working directory of its server is not known, so relative paths start beside the file.
     let dir = ConfigDir::at(Path::new(path).parent().unwrap_or(Path::new("")).to_owned());
     let mut file = MemberFile::parse(path, &text, &mut |pattern| dir.include(pattern)).map_err(Error::msg)?;
+    if !file.is_topology() {
+        require_sentinel_lines(path, &text, &dir)?;
+    }
     (file.zone, file.host) = (zone.to_owned(), host.to_owned());
     Ok(file)
+}
+
+/// Fails if a sentinel would not start because of one of its own lines. The line is not quoted, since it may have a password.
+fn require_sentinel_lines(path: &str, text: &[u8], dir: &ConfigDir) -> Result<()> {
+    let text = tanist_text::lossless::text(text);
+    let Err(bad) = tanist_sentinel::core::Config::parse_with(&text, "", &mut |pattern| dir.include(pattern))
+    else {
+        return Ok(());
+    };
+    ensure!(
+        !bad.line.split_whitespace().next().is_some_and(|name| name.eq_ignore_ascii_case("sentinel")),
+        "{}, line {}: no sentinel starts with this line; `tanist check` has the reason",
+        bad.file.as_deref().unwrap_or(path),
+        bad.number
+    );
+    Ok(())
 }
 
 /// Removes the quoted line from an error in a file. It may have a password, and this command often runs in a pipeline.
@@ -107,6 +126,26 @@ fn without_line(error: &Error) -> Error {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn line_that_stops_a_sentinel_is_an_error() {
+        let check = |line: &str| {
+            let text = format!("sentinel monitor g 10.0.0.1 6379 2\n{line}\n");
+            super::require_sentinel_lines("f", text.as_bytes(), &super::ConfigDir::default())
+                .map_err(|why| why.to_string())
+        };
+        assert_eq!([check("sentinel parallel-syncs g 1"), check("from-a-later-version 1")], [Ok(()), Ok(())]);
+        for line in [
+            "sentinel parallel-syncs other 1",
+            "sentinel paralel-syncs g 1",
+            "sentinel auth-pass other secret",
+        ] {
+            assert!(
+                check(line).is_err_and(|why| why.starts_with("f, line 2") && !why.contains("secret")),
+                "{line}"
+            );
+        }
+    }
+
     #[test]
     fn error_keeps_its_place_and_its_reason() {
         let error = anyhow::anyhow!("f, line 2: 'requirepass a': b': expected 'group NAME'");
