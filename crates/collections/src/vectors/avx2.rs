@@ -68,7 +68,7 @@ pub(super) fn count_bits(blocks: &[[u8; 32]]) -> u64 {
     bytes(total).as_chunks().0.iter().map(|word| u64::from_le_bytes(*word)).sum()
 }
 
-/// Handles whole blocks of 32 registers. Returns their number.
+/// Handles whole blocks of 32 registers. Returns the number of registers in them.
 #[target_feature(enable = "avx2")]
 pub(super) fn raise_to_packed(registers: &mut [u8], packed: &[u8]) -> usize {
     // Each word gets three bytes. The second half is loaded from byte 8 of 24, so its bytes begin at 4.
@@ -83,12 +83,12 @@ pub(super) fn raise_to_packed(registers: &mut [u8], packed: &[u8]) -> usize {
             _mm256_or_si256(byte(_mm256_slli_epi32(words, 4), 2), byte(_mm256_slli_epi32(words, 6), 3)),
         );
         *block = bytes(_mm256_max_epu8(vector(*block), values));
-        done += 1;
+        done += 32;
     }
     done
 }
 
-/// Handles whole blocks of 32 registers. Returns their number.
+/// Handles whole blocks of 32 registers. Returns the number of registers in them.
 #[target_feature(enable = "avx2")]
 pub(super) fn pack(registers: &[u8], packed: &mut [u8]) -> usize {
     let three_of_four = [0, 1, 2, 4, 5, 6, 8, 9, 10, 12, 13, 14, ZERO, ZERO, ZERO, ZERO];
@@ -101,7 +101,7 @@ pub(super) fn pack(registers: &[u8], packed: &mut [u8]) -> usize {
         target.copy_from_slice(
             &bytes(_mm256_permutevar8x32_epi32(_mm256_shuffle_epi8(words, gather), join))[..24],
         );
-        done += 1;
+        done += 32;
     }
     done
 }

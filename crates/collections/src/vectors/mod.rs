@@ -1,7 +1,7 @@
 //! Loops over the bytes of bitmaps and HyperLogLogs, with the vector instructions of the processor.
 //!
 //! Each loop is written so that the compiler vectorises it. On x86-64 it is compiled a second time for AVX2, and that form
-//! is chosen at run time; every arm64 processor has NEON. Only the 6-bit registers need explicit instructions.
+//! is chosen at run time; every arm64 processor has NEON. The 6-bit registers need explicit instructions on both.
 #![allow(unsafe_code)]
 
 /// Runs `work`, compiled for the best instructions that the processor has. It must be inlined, with all that it calls.
@@ -89,11 +89,11 @@ pub(crate) fn histogram(bytes: &[u8; 1 << 14]) -> [u32; 64] {
 
 /// Raises each of `registers` to the 6-bit value at its index in `packed`, where the lowest bits come first.
 pub(crate) fn raise_to_packed(registers: &mut [u8], packed: &[u8]) {
-    #[cfg(target_arch = "x86_64")]
-    if avx2::is_available() {
+    #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
+    if explicit::is_available() {
         // SAFETY: the processor has the features.
-        let done = unsafe { avx2::raise_to_packed(registers, packed) };
-        return raise_plainly(&mut registers[done * 32..], &packed[done * 24..]);
+        let done = unsafe { explicit::raise_to_packed(registers, packed) };
+        return raise_plainly(&mut registers[done..], &packed[done / 4 * 3..]);
     }
     raise_plainly(registers, packed);
 }
@@ -107,11 +107,11 @@ fn raise_plainly(registers: &mut [u8], packed: &[u8]) {
 
 /// Stores registers, which are below 64, with 6 bits each.
 pub(crate) fn pack(registers: &[u8], packed: &mut [u8]) {
-    #[cfg(target_arch = "x86_64")]
-    if avx2::is_available() {
+    #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
+    if explicit::is_available() {
         // SAFETY: the processor has the features.
-        let done = unsafe { avx2::pack(registers, packed) };
-        return pack_plainly(&registers[done * 32..], &mut packed[done * 24..]);
+        let done = unsafe { explicit::pack(registers, packed) };
+        return pack_plainly(&registers[done..], &mut packed[done / 4 * 3..]);
     }
     pack_plainly(registers, packed);
 }
@@ -124,6 +124,13 @@ fn pack_plainly(registers: &[u8], packed: &mut [u8]) {
 
 #[cfg(target_arch = "x86_64")]
 mod avx2;
+#[cfg(target_arch = "aarch64")]
+mod neon;
+
+#[cfg(target_arch = "x86_64")]
+use avx2 as explicit;
+#[cfg(target_arch = "aarch64")]
+use neon as explicit;
 
 #[cfg(test)]
 mod tests {
