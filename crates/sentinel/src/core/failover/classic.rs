@@ -62,7 +62,8 @@ impl Sentinel {
         }
         let choice = choose(g, self.me, since, now);
         if choice.is_none() && Failed::of(g, now).may_resume(since, now) {
-            self.send_transaction(g, g.primary, None, Awaiting::Ignored);
+            let slaveof = g.settings.command("SLAVEOF").to_owned();
+            self.send(&mut g.primary_mut().cmd, &[&*slaveof, "NO", "ONE"], Awaiting::Ignored);
         }
         if self.set_target(g, choice) {
             self.next_step(g);

@@ -91,7 +91,9 @@ impl Sentinel {
         if value.as_items().and_then(<[Value]>::first).is_some_and(Value::is_ok) {
             return self.next_step(g);
         }
-        let line = format!("{} was not promoted: {value:?}", self.describe(g, Subject::Node(ix)));
+        let reply =
+            value.as_error().map_or_else(|| format!("{value:?}"), |error| error.escape_ascii().to_string());
+        let line = format!("{} was not promoted: {reply}", self.describe(g, Subject::Node(ix)));
         self.log(Level::Warning, line);
         self.fail(g, Abort::NodeFailed);
     }

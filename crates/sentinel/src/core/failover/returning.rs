@@ -3,7 +3,8 @@
 //! We act on a crash at once, and also replace a primary that is back. The sentinels of Redis would see it return, and keep it.
 //! So both need a replica that is known to be no worse.
 
-use crate::core::group::{DataNode, Group, NodeInfo, Role};
+use crate::core::Sentinel;
+use crate::core::group::{DataNode, Group, NodeInfo};
 use std::time::Duration;
 use tanist_protocol::PickPolicy;
 use tanist_types::Mono;
@@ -18,11 +19,15 @@ pub(super) struct Failed<'a> {
     g: &'a Group,
     /// For how long it has counted as down.
     pub(super) down_for: Duration,
+    /// For how long it has not replied. That is less than `down-after-milliseconds` after a crash or a missed heartbeat.
+    silent_for: Duration,
 }
 
 impl<'a> Failed<'a> {
     pub(super) fn of(g: &'a Group, now: Mono) -> Failed<'a> {
-        Failed { g, down_for: g.primary().detector.down_since().map_or(Duration::ZERO, |at| now.since(at)) }
+        let detector = &g.primary().detector;
+        let down_for = detector.down_since().map_or(Duration::ZERO, |at| now.since(at));
+        Failed { g, down_for, silent_for: now.since(detector.last_ok()) }
     }
 
     fn info(&self) -> &NodeInfo {
@@ -36,7 +41,7 @@ impl<'a> Failed<'a> {
             let has_copied = n.info.link_up && n.info.log_id.is_some() && n.info.log_id == self.info().log_id;
             self.lacks_data_of(&n.info) || self.was_followed_by(n) && (!has_copied || primary.is_idle())
         } else {
-            !primary.is_gone() || self.down_for >= self.g.settings.down_after || self.was_followed_by(n)
+            self.down_for.max(self.silent_for) >= self.g.settings.down_after || self.was_followed_by(n)
         }
     }
 
@@ -55,11 +60,33 @@ impl<'a> Failed<'a> {
 
     /// Whether it has loaded less than a replica has.
     fn lacks_data_of(&self, replica: &NodeInfo) -> bool {
-        let has_more = match self.shares_log_with(replica) {
-            true => replica.offset() > self.info().offset(),
-            false => replica.has_keys && !self.info().has_keys,
+        let (own, is_idle) = (self.info(), self.g.primary().is_idle());
+        let is_longer = replica.offset() > own.offset();
+        let has_more = match replica.log_id {
+            // A primary that serves has begun a new id, so this replica has copied it.
+            Some(id) if Some(id) == own.log_id => is_idle && is_longer,
+            // Redis has that id from its snapshot. A Tanist node has left it, and what the replica has beyond is discarded.
+            Some(id) if Some(id) == own.previous_log_id => own.tanist_version.is_none() && is_longer,
+            id => {
+                let continues = own.log_id.is_some() && replica.previous_log_id == own.log_id;
+                // Offsets continue across the ids of a group, but the snapshot of a Redis may be from before them.
+                let is_of_group = !replica.has_never_synced() && !self.g.history.rules_out(id);
+                is_idle && is_longer && (continues || is_of_group) || replica.has_keys && !own.has_keys
+            }
         };
-        has_more && !self.info().loading
+        has_more && !own.loading
+    }
+
+    /// Whether it serves again, and all replicas that reply have shown since then that they are no better.
+    pub(super) fn has_recovered(&self) -> bool {
+        let primary = self.g.primary();
+        let is_no_rival = |n: &DataNode| {
+            n.poll.is_fresh(primary.run_since)
+                && !n.info.loading
+                && (n.info.priority == 0 || !self.yields_to(n))
+        };
+        let mut replying = self.g.replicas().filter(|n| n.is_reachable());
+        primary.has_returned() && !primary.is_idle() && !self.info().loading && replying.all(is_no_rival)
     }
 
     /// Whether it is a Tanist node that waits for its role, and has all that its replicas are known to have got from it.
@@ -70,13 +97,24 @@ impl<'a> Failed<'a> {
             let is_ahead = self.was_followed_by(n) && n.info.offset() > self.info().offset();
             match n.is_reachable() {
                 true => {
-                    n.poll.is_fresh(since)
-                        && n.info.role == Some(Role::Replica)
-                        && !(is_ahead || self.lacks_data_of(&n.info))
+                    n.poll.is_fresh(since) && !n.info.loading && !(is_ahead || self.lacks_data_of(&n.info))
                 }
                 false => has_waited && g.pick_policy() != PickPolicy::Majority,
             }
         };
         primary.is_idle() && primary.may_respond() && !self.info().loading && g.replicas().all(is_covered)
+    }
+}
+
+impl Sentinel {
+    /// Stops counting a restarted primary as down once no replica would replace it.
+    pub(crate) fn check_returned_primary(&mut self, g: &mut Group) {
+        if g.failover.is_none()
+            && g.nodes.values().any(DataNode::is_redis)
+            && Failed::of(g, self.now.mono).has_recovered()
+        {
+            g.primary_mut().detector.set_evidence(None);
+            self.update_node_state(g, g.primary);
+        }
     }
 }

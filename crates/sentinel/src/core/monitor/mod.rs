@@ -240,6 +240,7 @@ impl Sentinel {
         record_place(g, ix);
         self.check_idle_primary(g, ix);
         self.update_node_state(g, ix);
+        self.check_returned_primary(g);
         self.failover_observed(g, ix);
         self.find_primary(g);
         self.maintain(g, ix);
