@@ -434,7 +434,7 @@ impl Recovery {
                 None if self.is_locked_out(majority, now) => {
                     // They cannot tell this node what they decide, but its former replicas show it.
                     let successor =
-                        self.successor(now).map(|primary| Verdict::Follow(primary, Reason::Replicas));
+                        self.successor(own.1, now).map(|primary| Verdict::Follow(primary, Reason::Replicas));
                     return successor.unwrap_or(Verdict::Wait(Awaited::Sentinels));
                 }
                 None if over => Reason::Timeout,
@@ -473,13 +473,14 @@ impl Recovery {
         self.refusing().find(|p| p.question == Question::Position).map(|p| &p.address)
     }
 
-    /// The primary that a former replica is, or follows.
-    fn successor(&mut self, now: Mono) -> Option<Address> {
+    /// The primary that a former replica is, or follows. The log of this node ends at `end`.
+    fn successor(&mut self, end: LogPos, now: Mono) -> Option<Address> {
         let led = self.led.and_then(|id| self.index(id));
         self.reports().into_iter().find_map(|(address, report)| match report.role {
             // It has missed that this node was promoted.
             _ if self.index(report.history).is_some_and(|index| Some(index) < led) => None,
-            ReplicaRole::Primary => Some(address),
+            // Redis looks like a promoted replica when it has merely started without `replicaof`, with a snapshot of any age.
+            ReplicaRole::Primary => (report.restores || report.end >= end).then_some(address),
             // It receives this node's log through another replica.
             ReplicaRole::Following(_) if Some(report.history) == self.led => None,
             // A replica may not have noticed yet that this node was down.
@@ -549,7 +550,7 @@ impl Recovery {
     }
 
     fn verdict_of_replicas(&mut self, own: Position, reason: Reason, over: bool, now: Mono) -> Verdict {
-        if let Some(primary) = self.successor(now) {
+        if let Some(primary) = self.successor(own.1, now) {
             return Verdict::Follow(primary, Reason::Replicas);
         }
         if self.peers.iter().any(|p| p.answer == Some(Answer::Loading)) || !over && self.may_have_successor()

@@ -414,6 +414,20 @@ fn promoted_replica_is_followed_and_a_stranger_at_its_address_is_not() {
 }
 
 #[test]
+fn redis_that_is_a_primary_with_less_data_is_not_followed() {
+    for (missing, is_followed) in [(0, true), (1, false)] {
+        let mut w = World::new(0, &[REPLICA]);
+        let Some(Answer::Position(Some(of_tanist))) = report(ReplicaRole::Primary, 50, w.own.1.0 - missing)
+        else {
+            unreachable!("it is a report")
+        };
+        let of_redis = ReplicaReport { earlier: vec![id(7)], restores: false, ..of_tanist };
+        w.ask(100, |_, _| Some(Answer::Position(Some(of_redis.clone()))));
+        assert_eq!(matches!(w.verdict(100), Verdict::Follow(..)), is_followed);
+    }
+}
+
+#[test]
 fn promoted_replica_is_not_followed_against_the_sentinels() {
     let mut w = World::new(3, &[REPLICA]);
     let (role, history, earlier) = (ReplicaRole::Primary, id(50), vec![id(7)]);
