@@ -37,7 +37,8 @@ impl Worker {
             self.expel(&now, listed, replies)?;
         }
         if replies {
-            self.send(&node.address, &["CLUSTER", "RESET", "SOFT"])?;
+            let address = survey.map.node(&node.id).map_or(&node.address, |listed| &listed.address);
+            self.send_to(&node.id, address, &["CLUSTER", "RESET", "SOFT"])?;
         } else {
             print_progress(format_args!("   {} has not replied, so it keeps its keys", node.address));
         }
@@ -91,10 +92,12 @@ impl Worker {
         let receiver = others.min_by_key(rank).context("no primary replies")?;
         let forget = || self.send(&receiver.address, &["CLUSTER", "FORGET", id]).map(drop);
         // Without a working disk it could not store that it has left.
-        let can_leave = replies && survey.stall_note(before).is_none();
+        let can_leave = replies
+            && survey.stall_note(before).is_none()
+            && self.send(address, &["CLUSTER", "SAVECONFIG"]).is_ok();
         match leader {
             Some(leader) if can_leave => {
-                self.withdraw(survey, (before, leader), || self.leave_shard(address))?;
+                self.withdraw(survey, (before, leader), || self.leave_shard(before))?;
                 forget()?;
             }
             Some(leader) => self.withdraw(survey, (before, leader), forget)?,
@@ -109,9 +112,9 @@ impl Worker {
 
     /// Makes a replica an empty primary. A partition that no node has noticed yet could otherwise have it elected after the
     /// last check, and the ban would give up the writes that it then accepts. The command does nothing to a primary.
-    fn leave_shard(&self, address: &str) -> Result<()> {
+    fn leave_shard(&self, Listed { id, address, .. }: &Listed) -> Result<()> {
         // With a full disk, it replies with an error although it has left.
-        let reply = self.send(address, &["CLUSTER", "REPLICATE", "NO", "ONE"]);
+        let reply = self.send_to(id, address, &["CLUSTER", "REPLICATE", "NO", "ONE"]);
         let map = self.cluster.read(address)?.map;
         let has_left = map.own().is_some_and(|own| own.primary.is_none() && own.slots.is_empty());
         if !has_left {

@@ -139,6 +139,14 @@ impl Worker {
         self.connect(address)?.request(words).with_context(|| format!("{address}: {} {}", words[0], words[1]))
     }
 
+    /// Sends a command that must reach only the node with this id. Another one may have got its address since the plan.
+    pub(super) fn send_to(&self, id: &str, address: &str, words: &[&str]) -> Result<()> {
+        let mut node = self.connect(address)?;
+        let found = node.request_line("CLUSTER MYID").with_context(|| address.to_owned())?;
+        ensure!(found == id, "another node has the address {address} now");
+        node.request(words).map(drop).with_context(|| format!("{address}: {} {}", words[0], words[1]))
+    }
+
     pub(super) fn run(&mut self, step: &Step) -> Result<()> {
         match step {
             Step::Meet(node, bus_port) => self.meet(node, *bus_port),
@@ -158,7 +166,7 @@ impl Worker {
             }
             Step::Assign(shards) => self.assign(shards),
             Step::StartQuorumCommit(node) => {
-                self.send(&node.address, &["CONFIG", "SET", "quorum-commit", "yes"]).map(drop)
+                self.send_to(&node.id, &node.address, &["CONFIG", "SET", "quorum-commit", "yes"])
             }
             Step::Move { from, to, slots, .. } => self.move_slots((from, to), slots),
             Step::Promote(node) => {
@@ -169,7 +177,7 @@ impl Worker {
                     if let Some(why) = survey.map.node(&node.id).and_then(|own| survey.disk_note(own)) {
                         ensure!(survey.disk_note(primary).is_some(), "{} {why}", node.address);
                     }
-                    self.send(&node.address, &["CLUSTER", "FAILOVER"])?;
+                    self.send_to(&node.id, &node.address, &["CLUSTER", "FAILOVER"])?;
                 }
                 self.await_role(node, |own| own.primary.is_none())
             }

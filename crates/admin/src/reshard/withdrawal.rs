@@ -146,7 +146,7 @@ impl Worker {
             true => {
                 survey.has_keys_of_shard(other)
                     || survey.has_keys_of_shard(leaving)
-                    || !survey.replies(leaving)
+                    || !survey.replies(leaving) && !leaving.is_failing
                     || survey.common_offset(other, primary) < survey.offset(leaving)
             }
             false => !other.is_failing,
@@ -171,7 +171,7 @@ impl Worker {
         let has_keys =
             |node: &&Listed| survey.map.owners().any(|owner| node.primary.as_ref() == Some(&owner.id));
         let Some(node) = survey.map.node(&site.id).filter(has_keys) else {
-            return self.send(&site.address, command).map(drop);
+            return self.send_to(&site.id, &site.address, command);
         };
         self.await_stored_keys(survey, node)?;
         let now = self.settle()?;
@@ -179,7 +179,7 @@ impl Worker {
             now.map.primary_of(&node.id).filter(|primary| node.primary.as_ref() == Some(&primary.id));
         let primary =
             primary.with_context(|| format!("the shard of {} has another primary now", node.address))?;
-        self.withdraw(&now, (node, primary), || self.send(&node.address, command).map(drop))
+        self.withdraw(&now, (node, primary), || self.send_to(&node.id, &node.address, command))
     }
 }
 

@@ -69,18 +69,20 @@ impl Migrate {
             answer => return Ok(answer == Answer::Shown),
         }
         let survey = worker.settle()?;
-        // The question may have been open for long.
+        // Another run may have completed while the question was open, or while this one was suspended.
         require_no_import(&worker, &survey)?;
-        for Listed { address, .. } in survey.map.owners() {
-            if self.discard_data {
-                worker.send(address, &["FLUSHALL", "SYNC"])?;
-                worker.send(address, &["FUNCTION", "FLUSH"])?;
-            }
-            require_empty(worker.connect(address)?, address)?;
+        source.require_open()?;
+        for Listed { id, address, .. } in survey.map.owners().filter(|_| self.discard_data) {
+            worker.send_to(id, address, &["FLUSHALL", "SYNC"])?;
+            worker.send_to(id, address, &["FUNCTION", "FLUSH"])?;
         }
         carry_out(&plan, &mut worker)?;
         print_progress("copying the data");
-        let map = worker.settle()?.map;
+        let survey = worker.settle()?;
+        require_no_import(&worker, &survey)?;
+        source.require_open()?;
+        let map = survey.map;
+        map.owners().try_for_each(|node| require_empty(worker.connect(&node.address)?, &node.address))?;
         let is_done = transfer::run(&mut source, &mut worker, &map, !self.run.yes).context(
             "the migration has failed, and the old cluster continues. Repeat the command with --discard-data",
         )?;

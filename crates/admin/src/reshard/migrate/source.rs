@@ -44,9 +44,15 @@ impl Source {
     pub(super) fn find(cluster: Cluster) -> Result<Source> {
         let mut source = Source { cluster, map: Map::default(), closed: Vec::new() };
         source.map = source.steady_map()?;
-        for node in source.map.nodes() {
+        source.require_open()?;
+        Ok(source)
+    }
+
+    /// Fails unless all nodes accept writes, and can be made to refuse them.
+    pub(super) fn require_open(&self) -> Result<()> {
+        for node in self.map.nodes() {
             let address = &node.address;
-            let mut client = source.connect(address)?;
+            let mut client = self.connect(address)?;
             let version = client.info("server")?.text("redis_version").to_owned();
             ensure!(
                 can_end_writes(&version),
@@ -62,7 +68,7 @@ impl Source {
                 _ => {}
             }
         }
-        Ok(source)
+        Ok(())
     }
 
     fn steady_map(&mut self) -> Result<Map> {
