@@ -256,6 +256,14 @@ def primary_is_the_first_finding_after_an_outage(site):
     assert first["rule"] == "node-down" and all(one["fix"].startswith("Resolve node-down first") for one in others)
 
 
+@case("node-down", tanist=True)
+def replica_was_flushed(site):
+    site.nodes[0].order("MSET " + " ".join(f"k{number} v" for number in range(200)))
+    wait("the keys", lambda: "keys=200" in site.nodes[2].call("INFO", "keyspace"), TIMEOUT)
+    for line in ["CONFIG SET replica-read-only no", "FLUSHALL", "CONFIG SET replica-read-only yes"]:
+        site.nodes[2].order(line)
+
+
 @case("memory-limit", tanist=True)
 def store_is_full(site):
     site.everywhere("CONFIG SET maxmemory 100kb")

@@ -29,10 +29,7 @@ impl Deployment {
                 true => Some(Lapse::Chained),
                 false => Some(Lapse::Barred),
             });
-            let announced = address(&node.config.replica_announce_ip)
-                .filter(|ip| Some(*ip) != address(&node.member.host));
-            let names_other = announced.is_some()
-                && self.nodes.iter().any(|other| address(&other.member.host) == announced);
+            let names_other = self.nodes.iter().any(|other| node.announces_host_of(other));
             let reaching = self
                 .sentinels
                 .iter()
@@ -116,6 +113,14 @@ fn address(host: &str) -> Option<IpAddr> {
 }
 
 impl Node {
+    /// Whether it announces the host of another node instead of its own, as with a copy of that node's file.
+    fn announces_host_of(&self, other: &Node) -> bool {
+        let [announced, own, theirs] =
+            [&self.config.replica_announce_ip, &self.member.host, &other.member.host]
+                .map(|host| canonical(host));
+        !announced.is_empty() && announced != own && announced == theirs
+    }
+
     /// Whether its `bind` and `protected-mode` let this member connect.
     fn listens_to(&self, member: &Member) -> bool {
         let is_local =
@@ -126,10 +131,8 @@ impl Node {
     /// Whether this replica would let its restarted primary connect and log in.
     pub(crate) fn admits_former(&self, primary: &Node) -> bool {
         let ServerConfig { masteruser, masterauth, .. } = &*primary.config;
-        let announced =
-            address(&self.config.replica_announce_ip).filter(|ip| Some(*ip) != address(&self.member.host));
         self.listens_to(&primary.member)
-            && announced.is_none_or(|ip| Some(ip) != address(&primary.member.host))
+            && !self.announces_host_of(primary)
             && !self.denies_replication(if masteruser.is_empty() { "default" } else { masteruser })
             && (primary.has_own_disk && masterauth.is_empty() || !self.refuses(masteruser, masterauth))
     }

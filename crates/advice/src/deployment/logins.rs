@@ -69,7 +69,7 @@ impl Node {
     }
 
     /// Whether the user of a sentinel is known to lack the channel on which sentinels find each other.
-    pub(super) fn denies_hellos(&self, user: &str) -> bool {
+    pub(crate) fn denies_hellos(&self, user: &str) -> bool {
         let allows = |rule: &String| match rule.to_ascii_lowercase().as_str() {
             "allchannels" => Some(true),
             "resetchannels" => Some(false),

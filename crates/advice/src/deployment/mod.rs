@@ -243,6 +243,13 @@ impl Node {
                 && deployment.sentinels.iter().any(|sentinel| sentinel.member.is_tanist())
     }
 
+    /// Whether its `maxmemory` is lower than that of its running primary, and than the data there.
+    pub(crate) fn is_too_small_for(&self, primary: &Node) -> bool {
+        let used = primary.state.as_ref().map_or(0, |state| state.info.number("used_memory"));
+        let limit = Some(primary.config.maxmemory).filter(|limit| *limit > 0).unwrap_or(u64::MAX);
+        (1..used.min(limit)).contains(&self.config.maxmemory)
+    }
+
     /// Whether it is a replica with keys that its primary may lack. It deletes them when it connects.
     pub(crate) fn has_other_keys(&self) -> bool {
         self.lapse == Some(Lapse::Foreign)

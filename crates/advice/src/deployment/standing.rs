@@ -14,6 +14,8 @@ pub(crate) const LAG: Duration = Duration::from_secs(1);
 const REPORTED_LAG: Duration = Duration::from_secs(2);
 /// Bytes of pings and announcements that a replica of an idle primary may not have acknowledged yet.
 const IDLE_BYTES: u64 = 4096;
+/// The nodes are not asked at the same moment, so a replica may lack this many keys, and a tenth.
+const MIN_MISSING: u64 = 50;
 
 /// Why a node that should be a replica does not count as a copy of its primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,6 +30,8 @@ pub enum Lapse {
     Chained,
     /// It follows a server that has other data, or has no link and writes that its primary lacks.
     Foreign,
+    /// It follows its primary, but has changed or deleted keys by itself.
+    Altered,
     /// It is no member of its primary's quorum commit.
     Outsider,
     /// It is one, but the primary acknowledges writes without it.
@@ -45,6 +49,7 @@ impl Lapse {
             }
             Lapse::Chained => "follows another replica",
             Lapse::Foreign => "follows a server with other data",
+            Lapse::Altered => "has changed its own data, or lacks many keys of its primary",
             Lapse::Outsider => "is no member of quorum commit",
             Lapse::Dropped => "is not in sync for quorum commit",
         }
@@ -84,7 +89,11 @@ impl Deployment {
                 .saturating_sub(state.listed.iter().filter(|listed| !listed.is_sentinel).count())
         };
         let most = self.sentinels.iter().filter_map(|sentinel| sentinel.state.as_ref()).map(unlisted).max();
-        let is_found = |node: &&Node| !node.is_primary && !node.config.replica_announced;
+        let is_found = |node: &&Node| {
+            let is_hidden = !node.config.replica_announced
+                || node.state.as_ref().is_some_and(|state| state.info.text("replica_announced") == "0");
+            is_hidden && !node.is_primary && node.lapse != Some(Lapse::Chained)
+        };
         most.unwrap_or(0).saturating_sub(self.nodes.iter().filter(is_found).count())
     }
 
@@ -134,6 +143,12 @@ fn lapse(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<Lapse
         return Some(Lapse::Chained);
     }
     let theirs = theirs?;
+    let is_current =
+        theirs.number("master_repl_offset").abs_diff(own.number("master_repl_offset")) <= IDLE_BYTES;
+    let lacks_keys = is_current && own.total("keys") + MIN_MISSING < theirs.total("keys") * 9 / 10;
+    if lacks_keys || own.text("tanist_own_changes") == "1" {
+        return Some(Lapse::Altered);
+    }
     let members: Vec<_> = info::Member::all(|name| theirs.0.get(name).map(String::as_str)).collect();
     let is_it =
         |member: &&info::Member<'_>| member.id == node.state.as_ref().map_or("", |state| &state.member_id);

@@ -113,10 +113,22 @@ impl<'a> Scene<'_, 'a> {
             Some(Lapse::Disconnected) => best.is_none_or(|best| rank(node) < best),
             // The offset of another log can be higher.
             Some(Lapse::Foreign) => best.is_none_or(|best| rank(node) <= best),
+            Some(Lapse::Altered) => !self.has_quorum_commit() && best.is_none_or(|best| rank(node) <= best),
             _ => false,
         };
         if self.case.deployment.unlisted_replicas() > 0 && !self.has_quorum_commit() {
             return Some((Loss::Unlimited, UNLISTED.to_owned()));
+        }
+        let is_too_small = |node: &&Node| {
+            node.is_too_small_for(self.primary)
+                && node.evicts()
+                && node.why_not_promoted(self.case.deployment).is_none()
+        };
+        if let Some(small) = self.survivors().find(is_too_small) {
+            return Some((
+                Loss::Unlimited,
+                format!("{} may be promoted, and then evicts keys", small.member.name),
+            ));
         }
         let stale = self.nodes.iter().find(may_win)?;
         Some((Loss::Unlimited, format!("{} may be promoted with its old data", stale.member.name)))
@@ -314,7 +326,7 @@ impl<'a> Scene<'_, 'a> {
         let is_stale = |node: &&&Node| {
             let lacks_writes = !node.member.is_up()
                 || self.case.would_follow_stranger(node)
-                || matches!(node.lapse, Some(Lapse::Disconnected | Lapse::Foreign));
+                || matches!(node.lapse, Some(Lapse::Disconnected | Lapse::Foreign | Lapse::Altered));
             // The members of quorum commit elect none of their own with old data, but any sentinel promotes a node that does
             // not know of them.
             let may_win = match self.has_quorum_commit() {

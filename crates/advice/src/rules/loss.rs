@@ -217,6 +217,13 @@ fn saving_fails(case: &Case<'_>, found: &mut Found) {
         if info.text("tanist_disk_state") == "state-failed" || info.text("tanist_disk_free") == "0" {
             let fix = Fix::text("Free some space in its `dir`, or make that writable again.");
             found.at(&node.member, Critical, "it could not store a new role", fix);
+        } else if info.text("tanist_disk_state") == "slow" {
+            found.at(
+                &node.member,
+                Critical,
+                "its disk is slow or hangs",
+                Fix::text("Repair or relieve that disk."),
+            );
         } else if node.host().is_some_and(|host| host.has_read_only_dir) {
             let needs_files =
                 node.member.is_tanist() || node.config.appendonly || !node.config.save.is_empty();

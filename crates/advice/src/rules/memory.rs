@@ -72,7 +72,7 @@ fn memory_limit(case: &Case<'_>, found: &mut Found) {
         };
         // The kernel keeps some of a host's memory, so that a limit by its nominal size is slightly higher.
         let exceeds = |amount: u64| memory.filter(|memory| amount as f64 > memory.0 as f64 * (share + 0.05));
-        if limit.0 > 0 && !node.evicts() && used >= limit.0 - limit.0 / 50 {
+        if node.is_primary && limit.0 > 0 && !node.evicts() && used >= limit.0 - limit.0 / 50 {
             let fix = Fix::text("Delete keys, or give all nodes more memory and a higher limit.");
             found.at(
                 &node.member,

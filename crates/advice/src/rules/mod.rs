@@ -188,8 +188,8 @@ impl Found {
     fn add(&mut self, severity: Severity, evidence: impl ToString, fix: Fix) -> &mut Finding {
         let fix = match (fix, &self.running) {
             (Fix::Set("appendonly", _), Some(_)) => {
-                "If the node has the current data, and no other node uses its `dir`, send `CONFIG SET appendonly yes` and \
-                 `CONFIG REWRITE`. That replaces any append-only file there; if one has the data instead, back it up, and \
+                "If the node has the current data, and no other node uses its `dir`, send `CONFIG SET appendonly yes`, and \
+                 `CONFIG REWRITE` only when that rewrite has ended. It replaces any append-only file there; if one has the data instead, back it up, and \
                  restart the node with the directive."
                     .to_owned()
             }

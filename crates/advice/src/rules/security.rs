@@ -73,17 +73,33 @@ fn partial_tls(case: &Case<'_>, found: &mut Found) {
         if has_replicas && !node.config.tls_replication {
             found.at(&node.member, Warning, "tls-port is set, but tls-replication is no", Fix::Remedy);
         }
-        let left = node
-            .state
-            .as_ref()
-            .and_then(|state| state.info.text("tls_server_cert_expires_in_seconds").parse::<i64>().ok());
-        let (severity, evidence) = match left
-            .map(|seconds| Duration::from_secs(seconds.max(0).unsigned_abs()))
-        {
-            Some(Duration::ZERO) => (Critical, "its certificate has expired".to_owned()),
-            Some(left) if left < RENEWAL => (Warning, format!("its certificate expires in {}", time(left))),
-            _ => continue,
-        };
+        let field = |name| node.state.as_ref().map_or("", |state| state.info.text(name));
+        if !field("tanist_tls_problem").is_empty() {
+            let evidence =
+                format!("other members would refuse its certificate: {}", field("tanist_tls_problem"));
+            found.at(
+                &node.member,
+                Critical,
+                evidence,
+                Fix::text("Give it a certificate for servers and clients."),
+            );
+        }
+        let ends = [
+            "tls_server_cert_expires_in_seconds",
+            "tls_client_cert_expires_in_seconds",
+            "tls_ca_cert_expires_in_seconds",
+        ];
+        let [own, others @ ..] = ends.map(|name| field(name).parse::<i64>().ok());
+        // Zero also stands for a certificate that is not configured.
+        let left = others.into_iter().flatten().filter(|seconds| *seconds != 0).chain(own).min();
+        let (severity, evidence) =
+            match left.map(|seconds| Duration::from_secs(seconds.max(0).unsigned_abs())) {
+                Some(Duration::ZERO) => (Critical, "a certificate that it uses has expired".to_owned()),
+                Some(left) if left < RENEWAL => {
+                    (Warning, format!("a certificate that it uses expires in {}", time(left)))
+                }
+                _ => continue,
+            };
         found.at(
             &node.member,
             severity,

@@ -75,6 +75,21 @@ fn too_few(case: &Case<'_>, found: &mut Found) {
     if case.is_replicated_group() && count < 3 {
         found.add(Warning, format!("the group has {}", counted(count, "sentinel")), Fix::Remedy);
     }
+    for sentinel in case.sentinels().filter(|_| case.deployment.is_running) {
+        let mut users = sentinel.node_login.iter().map(|(user, _)| user).filter(|user| !user.is_empty());
+        if let Some(user) = users.find(|user| case.running().any(|(node, _)| node.denies_hellos(user))) {
+            let fix = Fix::Text(format!(
+                "Send every node `ACL SETUSER {} &__sentinel__:hello`, and save it.",
+                quoted(user)
+            ));
+            found.at(
+                &sentinel.member,
+                Critical,
+                "it cannot find other sentinels, because its user lacks their channel",
+                fix,
+            );
+        }
+    }
 }
 
 fn quorum(case: &Case<'_>, found: &mut Found) {

@@ -76,8 +76,8 @@ fn node_down(case: &Case<'_>, found: &mut Found) {
     {
         let lapse = node.lapse.map(|lapse| format!("it {}", lapse.text()));
         // A replica that serves only reads may be meant not to count.
-        let is_intended =
-            matches!(node.lapse, Some(Lapse::Chained | Lapse::Outsider)) && node.config.replica_priority == 0;
+        let is_intended = matches!(node.lapse, Some(Lapse::Chained | Lapse::Outsider | Lapse::Altered))
+            && node.config.replica_priority == 0;
         if let Some(evidence) = node.member.failure.clone().or(lapse) {
             let may_be_only_copy =
                 node.is_primary || node.has_other_keys() || is_down_beside_empty_primary(case, node);
@@ -124,6 +124,10 @@ fn return_of(case: &Case<'_>, node: &Node) -> Fix {
     if node.lapse == Some(Lapse::Outsider) && !node.member.is_tanist() {
         Fix::text(
             "Give it `replica-priority 0`, also in its file, so that it is never promoted, or replace it by a Tanist node.",
+        )
+    } else if node.lapse == Some(Lapse::Altered) {
+        Fix::text(
+            "Stop it, move its data files away, and start it again, so that it copies its primary anew.",
         )
     } else if node.lapse == Some(Lapse::Foreign) {
         Fix::text(
@@ -283,7 +287,8 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
                     ),
                     _ => Fix::Set(name, there),
                 };
-                found.at(&node.member, Warning, evidence, fix);
+                let is_short = name == "maxmemory" && replica.is_too_small_for(primary);
+                found.at(&node.member, if is_short { Critical } else { Warning }, evidence, fix);
             }
         }
     }
