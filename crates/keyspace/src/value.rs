@@ -19,7 +19,7 @@ pub struct SharedStr {
 }
 
 impl SharedStr {
-    /// `bytes` is in an allocation of `capacity` bytes.
+    /// `bytes` takes the memory of an allocation of `capacity` bytes.
     #[must_use]
     pub fn new(bytes: Bytes, capacity: usize) -> SharedStr {
         SharedStr { bytes, allocated: size_class(capacity) }

@@ -459,7 +459,8 @@ impl Writer<'_> {
     fn change(&mut self, mut slot: Slot<'_>, offset: usize, part: &[u8]) -> usize {
         let entry = slot.entry();
         let value = str_of(entry);
-        if entry.is_long() || offset + part.len() <= value.len() && !matches!(value, StrRef::Int(_)) {
+        let has_allocation = entry.is_long() || entry.shared().is_some();
+        if has_allocation || offset + part.len() <= value.len() && !matches!(value, StrRef::Int(_)) {
             self.save_for_snapshot(&mut slot);
             return slot.edit(|entry| write_in_place(entry, offset, part));
         }

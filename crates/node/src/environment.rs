@@ -3,7 +3,7 @@
 use crate::clients::Clients;
 use crate::clients::acl::AccessRequest;
 use crate::clients::blocking::Wait;
-use crate::clients::session::ReplyMode;
+use crate::clients::session::{DebugMode, ReplyMode};
 use crate::clients::session::{Session, Waiting};
 use crate::clients::tracking::ChangedBy;
 use crate::command::Command;
@@ -65,7 +65,8 @@ impl Environment for NodeEnvironment<'_> {
 
     fn insert_reply(&mut self, out: &mut Vec<u8>, string: SharedStr) {
         let replies = &mut self.clients.shared_replies;
-        if replies.receiver == Some(self.session.id) && self.session.reply_mode == ReplyMode::On {
+        let is_plain = self.session.reply_mode == ReplyMode::On && self.session.debug == DebugMode::Off;
+        if replies.receiver == Some(self.session.id) && is_plain {
             replies.inserts.push(out, string.into());
         } else {
             out.extend_from_slice(string.bytes());

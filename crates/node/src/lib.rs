@@ -39,7 +39,6 @@ mod node;
 mod output;
 mod replication;
 mod scripting;
-mod sharing;
 mod shell;
 mod shutdown;
 mod snapshot;
@@ -74,7 +73,7 @@ pub use snapshot::{
 };
 pub use tanist_aof::{BaseFormat, FileEntry, Manifest};
 pub use tanist_cluster::{Ends, LinkId, MAX_FILE_SIZE as MAX_CLUSTER_FILE_SIZE};
-pub use tanist_keyspace::{Garbage, MIN_SHARED};
+pub use tanist_keyspace::{Garbage, MIN_SHARED, collections::size_class};
 pub use tanist_replication::{
     Address, DurableRole, PersistentState, StateFileError, decode_state, encode_state,
 };

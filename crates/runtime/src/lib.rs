@@ -23,6 +23,7 @@ pub mod listen;
 pub mod log;
 pub mod notify;
 pub mod oom;
+pub mod pages;
 pub mod seed;
 pub mod signals;
 pub mod stream;

@@ -5,7 +5,7 @@
 
 use bytes::buf::Limit;
 use bytes::{BufMut as _, Bytes};
-use tanist_node::MIN_SHARED;
+use tanist_node::{MIN_SHARED, size_class};
 use tanist_resp::{Batch, Limits, Progress, ProtocolError};
 
 /// Initial capacity in bytes: a pipeline of hundreds of small commands.
@@ -14,7 +14,9 @@ pub(crate) const INITIAL_CAPACITY: usize = 64 * 1024;
 const MAX_POOLED: usize = 256 * 1024;
 /// A large argument announces its length. The buffer grows to that length, but at most to this multiple of the bytes
 /// received.
-const GROWTH_FACTOR: usize = 32;
+const GROWTH_FACTOR: usize = 4;
+/// It grows to this length at once when some of the argument has arrived, so that most are never moved.
+const FIRST_GROWTH: usize = 2 << 20;
 /// Minimum free space for a read.
 const MIN_READ_SPACE: usize = 16 * 1024;
 /// Space for the options that follow a large argument, in bytes.
@@ -26,6 +28,8 @@ pub(crate) struct Buffer {
     /// Those from `start` on have been read and not executed yet.
     bytes: Vec<u8>,
     start: usize,
+    /// The part of the capacity that is used.
+    size: usize,
     pub(crate) batch: Batch,
     /// Length in bytes of the parsed commands.
     parsed: usize,
@@ -33,7 +37,13 @@ pub(crate) struct Buffer {
 
 impl Buffer {
     pub(crate) fn new() -> Buffer {
-        Buffer { bytes: Vec::with_capacity(INITIAL_CAPACITY), start: 0, batch: Batch::new(), parsed: 0 }
+        Buffer {
+            bytes: Vec::with_capacity(INITIAL_CAPACITY),
+            start: 0,
+            size: INITIAL_CAPACITY,
+            batch: Batch::new(),
+            parsed: 0,
+        }
     }
 
     /// Number of bytes not executed yet.
@@ -48,7 +58,7 @@ impl Buffer {
 
     /// Size of the buffer in bytes.
     pub(crate) fn capacity(&self) -> usize {
-        self.bytes.capacity()
+        self.size
     }
 
     fn free(&self) -> usize {
@@ -87,17 +97,30 @@ impl Buffer {
             self.bytes.drain(..std::mem::take(&mut self.start));
         }
         // Only when a part of it has been received, so that announcements alone take no memory.
-        let allowed = (needed + OPTIONS).min(GROWTH_FACTOR * len);
+        let first = if len >= MIN_READ_SPACE { FIRST_GROWTH } else { 0 };
+        let allowed = (needed + OPTIONS).min(first.max(GROWTH_FACTOR * len));
         let is_short = self.free() < MIN_READ_SPACE;
-        if is_large && (allowed == needed + OPTIONS || is_short && allowed > self.capacity()) && len < needed
-        {
-            self.bytes.reserve_exact(allowed - len);
-            self.bytes.shrink_to(allowed);
+        if is_large && (allowed == needed + OPTIONS || is_short && allowed > self.size) && len < needed {
+            self.fit_large_argument(allowed, needed - self.batch.bytes_parsed() - 2);
         } else if self.free() == 0 || is_short && self.start + needed <= self.bytes.len() {
-            self.bytes.reserve_exact(self.capacity().max(needed.min(allowed).saturating_sub(len)));
+            self.size = (2 * self.size).max(needed.min(allowed));
+            self.bytes.reserve_exact(self.size - self.bytes.len());
         }
         let space = self.free().min(max);
         (&mut self.bytes).limit(space)
+    }
+
+    /// The node counts only the size class of the argument, which the rest of the command may exceed by a few bytes.
+    fn fit_large_argument(&mut self, size: usize, argument: usize) {
+        if std::mem::replace(&mut self.size, size) == size {
+            return;
+        }
+        let (class, len) = (size_class(size), self.bytes.len());
+        self.bytes.reserve_exact(class - len);
+        self.bytes.shrink_to(class);
+        if class > size_class(argument) {
+            tanist_runtime::pages::release(&mut self.bytes.spare_capacity_mut()[size - len..]);
+        }
     }
 
     /// Calls `run` with the parsed commands and their bytes. If those fill an allocation of their own, it also gets that, and
@@ -113,6 +136,7 @@ impl Buffer {
         let request = Bytes::from(std::mem::take(&mut self.bytes));
         if run(&self.batch, &request[self.start..], Some(request.clone())) {
             self.drop_parsed();
+            self.size = INITIAL_CAPACITY;
             self.bytes.reserve_exact(INITIAL_CAPACITY);
             self.bytes.extend_from_slice(&request[std::mem::take(&mut self.start)..]);
         } else {

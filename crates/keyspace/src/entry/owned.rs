@@ -349,7 +349,12 @@ impl OwnedEntry {
     /// still refer to it.
     pub(crate) fn with_long<R>(&mut self, change: impl FnOnce(&mut Vec<u8>) -> R) -> Option<R> {
         let mut vec = match self.take_shared() {
-            Some(string) => Bytes::from(*string).into(),
+            Some(string) => {
+                let allocated = string.allocated;
+                let mut vec = Vec::from(Bytes::from(*string));
+                vec.shrink_to(allocated);
+                vec
+            }
             // SAFETY: the fields are overwritten right away, by an empty vector in case `change` panics.
             None => unsafe { self.take_long() }?,
         };

@@ -18,6 +18,7 @@ mod http;
 mod notify;
 pub(crate) mod pubsub;
 pub(crate) mod session;
+mod shared_replies;
 pub(crate) mod tracking;
 mod waiting;
 pub(crate) mod watch;
@@ -29,6 +30,7 @@ use changed_keys::ChangedKeys;
 use eviction::ClientMemory;
 use pubsub::Pubsub;
 use session::{SessionId, Sessions};
+use shared_replies::SharedReplies;
 use tanist_config::{NotifyFlags, ServerConfig};
 use tanist_types::Mono;
 use watch::Watchers;
@@ -59,7 +61,7 @@ pub(crate) struct Clients {
     /// Reply bytes that the running batch may produce; beyond it the client is closed and gets none of them.
     /// `usize::MAX` outside of a batch: nothing is enforced.
     pub(crate) batch_reply_limit: usize,
-    pub(crate) shared_replies: crate::sharing::SharedReplies,
+    pub(crate) shared_replies: SharedReplies,
     /// When the last warning about an HTTP client was logged.
     last_http_warning: Option<Mono>,
 }
@@ -94,7 +96,7 @@ impl Clients {
             pause: None,
             after_reply: Vec::new(),
             batch_reply_limit: usize::MAX,
-            shared_replies: crate::sharing::SharedReplies::default(),
+            shared_replies: SharedReplies::default(),
             last_http_warning: None,
         }
     }

@@ -113,6 +113,7 @@ impl Commit {
             None => None,
         };
         let Some(condition) = condition.or(is_behind.then_some(commit)) else { return next };
+        clients.shared_replies.inserts.copy_into(out);
         self.gate.held.hold(
             session,
             Output::Send { session: id, bytes: out.split_off(begin).into() },

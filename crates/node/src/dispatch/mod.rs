@@ -33,21 +33,21 @@ mod role;
 mod routing;
 mod saves;
 pub(crate) mod script;
+mod sharing;
 mod shutdown;
 mod suspended;
 mod users;
 mod window;
 
 use crate::clients::buffers::{close_for_large_replies, reply_limit};
-use crate::clients::session::{ReplyMode, Session, SessionId, SessionKind, apply_reply_mode};
+use crate::clients::session::{DebugMode, ReplyMode, Session, SessionId, SessionKind, apply_reply_mode};
 use crate::command::{Command, Family, Flags};
 use crate::commit::BatchReply;
-use crate::context::{Ctx, Handler};
+use crate::context::Ctx;
 use crate::error::Error;
 use crate::input::{BatchResult, Next, Stopwatch};
 use crate::node::Node;
 use crate::output::{Output, Outputs};
-use crate::table::CommandIndex;
 use checks::{Conditions, Verdict};
 use queue::is_queued;
 use std::time::Duration;
@@ -135,7 +135,6 @@ impl Node {
         self.clients.count_client(id, now.mono, &mut self.stats, outs);
         let at = self.positions();
         if !self.commit.is_open(at) {
-            self.clients.shared_replies.inserts.copy_into(out);
             self.commit.close_void(&mut self.clients.sessions, sent, outs);
             let reply = BatchReply { session: id, out, begin, next: result.next, has_written };
             result.next = self.commit.hold_reply(at, reply, &mut self.clients, now.mono, watch);
@@ -180,8 +179,8 @@ impl Node {
                 if session.waiting.is_some() {
                     return BatchResult { done, next: Next::Wait };
                 }
-                if !self.clients.shared_replies.inserts.is_empty() && !self.is_data_command(prepared.index) {
-                    // It may pass the earlier replies on, as to a debugger.
+                if session.debug != DebugMode::Off {
+                    // A debugger sends the earlier replies itself.
                     self.clients.shared_replies.inserts.copy_into(run.out);
                 }
                 let args = batch.args(done, buf);
@@ -210,10 +209,6 @@ impl Node {
         }
         let next = if session.waiting.is_some() { Next::Wait } else { Next::Continue };
         BatchResult { done, next }
-    }
-
-    fn is_data_command(&self, index: Option<CommandIndex>) -> bool {
-        matches!(index.and_then(|index| self.handlers[index.slot()]), Some(Handler::Data(_)))
     }
 
     /// Runs, queues or rejects one command. Returns `false` if it must wait and has not run.

@@ -4,7 +4,7 @@
 //! are wrapped in `MULTI` and `EXEC` and appended as one entry; a single effect is not wrapped. Effects are
 //! deterministic: absolute expiry times, chosen members, no randomness.
 
-use crate::sharing::SharedRequest;
+use super::request::SharedRequest;
 use tanist_resp::{Args, Inserts, Piece, Proto, Reply, encode_command};
 use tanist_types::DbIndex;
 

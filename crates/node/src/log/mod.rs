@@ -2,7 +2,7 @@
 //!
 //! Replicas read the log from their own positions (`replication`), and so does the append-only file.
 //! - `effects`: builds the entry of a command or transaction; `apply`: applies the entries of another log;
-//!   `failure`: decides whether that log continues after an error.
+//!   `failure`: decides whether that log continues after an error; `request`: large strings that entries refer to.
 //! - `file`: writes the append-only file; `rewrite`: replaces its beginning by a snapshot; `load`: loads it;
 //!   `location`: where it is; `presence`: whether it is still there; `written`: which of its entries replies wait for,
 //!   if not for a sync.
@@ -14,13 +14,14 @@ pub(crate) mod file;
 pub(crate) mod load;
 pub(crate) mod location;
 mod presence;
+pub(crate) mod request;
 pub(crate) mod rewrite;
 pub(crate) mod written;
 
-use crate::sharing::SharedRequest;
 use effects::Effects;
 use file::AppendOnlyFile;
 use load::FileLoad;
+use request::SharedRequest;
 use rewrite::Rewrites;
 use tanist_replication::{AckRequest, Backlog, Lineage, LogEnd, Marker, Members, Segment};
 use tanist_resp::Piece;

@@ -250,7 +250,7 @@ impl Scripting {
                 SuspendedWork::Migrate(_) => true,
             };
             if is_replicated {
-                suspended.effects.add(db, args, &crate::sharing::SharedRequest::default());
+                suspended.effects.add(db, args, &crate::log::request::SharedRequest::default());
             }
         }
     }

@@ -199,3 +199,14 @@ fn set_payloads_restore_and_damaged_ones_are_safe() {
     }
     w.node.data.check();
 }
+
+/// A Redis replica would skip the write.
+#[test]
+fn only_a_stored_range_refuses_a_repeated_option() {
+    let (mut w, c) = World::new().with_client();
+    w.run(c, "ZADD z 1 a 2 b");
+    w.assert_replies(
+        c,
+        &[("ZRANGE z 0 -1 REV REV", "[b a]"), ("ZRANGESTORE d z 0 -1 REV REV", "-ERR syntax error")],
+    );
+}
