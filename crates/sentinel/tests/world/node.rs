@@ -171,6 +171,10 @@ impl Node {
                 queued.iter().filter(|q| q[0] == "SLAVEOF").for_each(|q| self.follow(&q[1], &q[2]));
                 Value::Array(vec![ok; queued.len()])
             }
+            "SLAVEOF" => {
+                self.follow(&words[1], &words[2]);
+                ok
+            }
             "CLIENT" => {
                 self.paused = words[1] == "PAUSE";
                 ok
