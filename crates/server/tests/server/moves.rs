@@ -72,9 +72,12 @@ fn keys_of_all_kinds_arrive_unchanged_and_survive_a_restart_of_all_nodes() {
     // The times at which a consumer was last seen are those of its arrival.
     let read_all = |cluster: &Cluster, i| {
         let mut client = cluster.connect(i);
-        reads.map(|line| client.command(line).split("seen-time").take(1).collect::<String>())
+        // A node closes its connections when it changes its role.
+        let mut read = |line| Some(client.0.call_line(line).ok()?.split("seen-time").next()?.to_owned());
+        reads.into_iter().map(&mut read).collect::<Option<Vec<_>>>()
     };
     let before = read_all(&cluster, 0);
+    assert!(before.is_some());
 
     assert!(cluster.move_slot(0, 1).contains("state success"));
     assert!(read_all(&cluster, 1) == before);
