@@ -3,8 +3,7 @@
 use crate::clients::Clients;
 use crate::clients::acl::AccessRequest;
 use crate::clients::blocking::Wait;
-use crate::clients::session::{DebugMode, ReplyMode};
-use crate::clients::session::{Session, Waiting};
+use crate::clients::session::{DebugMode, ReplyMode, Session, Waiting};
 use crate::clients::tracking::ChangedBy;
 use crate::command::Command;
 use crate::log::Log;

@@ -68,7 +68,9 @@ impl Outbox {
     #[inline]
     pub(crate) fn append(&mut self, later: Outbox) {
         if later.is_empty() {
-        } else if self.is_empty() {
+            return;
+        }
+        if self.is_empty() {
             *self = later;
         } else {
             later.pieces.into_iter().for_each(|piece| self.push(piece));

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use tanist_protocol::info;
+use tanist_protocol::{DiskCondition, info};
 
 use super::{Deployment, Fields, Node, NodeState};
 use crate::outcome::Loss;
@@ -171,7 +171,12 @@ impl NodeState {
             .any(|field| !self.info.text(field).is_empty())
     }
 
-    /// The same for the directives of its files. Only Tanist shows that.
+    /// Whether it is a Tanist node whose disk is slow or hangs.
+    pub(crate) fn has_slow_disk(&self) -> bool {
+        DiskCondition::parse(self.info.text("tanist_disk_state")) == Some(DiskCondition::Slow)
+    }
+
+    /// Like [`NodeState::was_reconfigured`], for the directives of its files. Only Tanist shows that.
     pub(crate) fn has_other_files(&self) -> bool {
         self.was_reconfigured() && self.info.text("tanist_files_reconfigured") != "0"
     }

@@ -51,7 +51,7 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
         (false, _) if has_failed("rdb_last_bgsave_status") => (Loss::Unlimited, "its snapshots fail"),
         (false, _) => (snapshot_loss(case, node), "it loads its last snapshot"),
         _ if has_failed("aof_last_write_status") => (Loss::Unlimited, "it cannot write its append-only file"),
-        _ if node.state.as_ref().is_some_and(|state| state.info.text("tanist_disk_state") == "slow") => {
+        _ if node.state.as_ref().is_some_and(NodeState::has_slow_disk) => {
             (Loss::Unlimited, "its disk is slow or hangs")
         }
         _ if node.syncs_each_write() => (Loss::None, "it has synced every write"),

@@ -217,7 +217,7 @@ fn saving_fails(case: &Case<'_>, found: &mut Found) {
         if info.text("tanist_disk_state") == "state-failed" || info.text("tanist_disk_free") == "0" {
             let fix = Fix::text("Free some space in its `dir`, or make that writable again.");
             found.at(&node.member, Critical, "it could not store a new role", fix);
-        } else if info.text("tanist_disk_state") == "slow" {
+        } else if node.state.as_ref().is_some_and(NodeState::has_slow_disk) {
             found.at(
                 &node.member,
                 Critical,

@@ -59,12 +59,12 @@ fn reply_found(found: Option<Entry<'_>>, reply: &mut Reply<'_>) -> Outcome {
 fn reply_value(ctx: &mut Ctx<'_>, key: &[u8], hash: KeyHash) -> Outcome {
     let may_share = !ctx.caller.in_transaction;
     let large = ctx.read(key, hash, |found, reply| match found.and_then(|entry| entry.shared()) {
-        Some(string) if may_share => Ok(Some(Box::new(string.clone()))),
+        Some(string) if may_share => Ok(Some(string.clone())),
         _ => reply_found(found, reply).map(|()| None),
     })?;
     if let Some(string) = large {
         ctx.reply().bulk_header(string.bytes().len());
-        ctx.env.insert_reply(ctx.out, *string);
+        ctx.env.insert_reply(ctx.out, string);
         ctx.reply().raw(b"\r\n");
     }
     Ok(())

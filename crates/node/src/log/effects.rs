@@ -5,7 +5,9 @@
 //! deterministic: absolute expiry times, chosen members, no randomness.
 
 use super::request::SharedRequest;
-use tanist_resp::{Args, Inserts, Piece, Proto, Reply, encode_command};
+use tanist_resp::{
+    Args, Inserts, Piece, Proto, Reply, encode_argument, encode_command, encode_command_header,
+};
 use tanist_types::DbIndex;
 
 /// Effects of the running command or transaction.
@@ -56,14 +58,13 @@ impl Effects {
         }
         self.select(db);
         self.count += 1;
-        Reply::new(&mut self.bytes, Proto::Resp2).array(args.len());
+        encode_command_header(&mut self.bytes, args.len());
         for arg in args {
-            let mut encoder = Reply::new(&mut self.bytes, Proto::Resp2);
             let Some(string) = request.share(arg) else {
-                encoder.bulk(arg);
+                encode_argument(&mut self.bytes, arg);
                 continue;
             };
-            encoder.bulk_header(arg.len());
+            Reply::new(&mut self.bytes, Proto::Resp2).bulk_header(arg.len());
             self.inserts.push(&self.bytes, string.into());
             self.bytes.extend_from_slice(b"\r\n");
         }

@@ -15,7 +15,7 @@ use super::steps::{Step, Worker};
 use super::{Answer, BY_MEMORY, Run, carry_out, converge, creation, show};
 use crate::account::Account;
 use crate::client::{Client, text};
-use crate::cluster::{Cluster, Listed, Survey, with_node_port};
+use crate::cluster::{Cluster, Listed, Map, Survey, with_node_port};
 use crate::output::{print_progress, print_result};
 use source::Source;
 
@@ -68,20 +68,14 @@ impl Migrate {
             Answer::Accepted => {}
             answer => return Ok(answer == Answer::Shown),
         }
-        let survey = worker.settle()?;
-        // Another run may have completed while the question was open, or while this one was suspended.
-        require_no_import(&worker, &survey)?;
-        source.require_open()?;
-        for Listed { id, address, .. } in survey.map.owners().filter(|_| self.discard_data) {
+        let map = settle_alone(&mut worker, &source)?;
+        for Listed { id, address, .. } in map.owners().filter(|_| self.discard_data) {
             worker.send_to(id, address, &["FLUSHALL", "SYNC"])?;
             worker.send_to(id, address, &["FUNCTION", "FLUSH"])?;
         }
         carry_out(&plan, &mut worker)?;
         print_progress("copying the data");
-        let survey = worker.settle()?;
-        require_no_import(&worker, &survey)?;
-        source.require_open()?;
-        let map = survey.map;
+        let map = settle_alone(&mut worker, &source)?;
         map.owners().try_for_each(|node| require_empty(worker.connect(&node.address)?, &node.address))?;
         let is_done = transfer::run(&mut source, &mut worker, &map, !self.run.yes).context(
             "the migration has failed, and the old cluster continues. Repeat the command with --discard-data",
@@ -153,6 +147,15 @@ impl Migrate {
         plan.conclude(&shards, |slots| format!("{} slots", slots.len()));
         Ok(plan)
     }
+}
+
+/// Returns the map of the new cluster when it is steady. Fails if another run has begun or completed meanwhile, as it can
+/// while the question is open, or while this one is suspended.
+fn settle_alone(worker: &mut Worker, source: &Source) -> Result<Map> {
+    let survey = worker.settle()?;
+    require_no_import(worker, &survey)?;
+    source.require_open()?;
+    Ok(survey.map)
 }
 
 fn require_empty(mut node: Client, address: &str) -> Result<()> {
