@@ -20,6 +20,9 @@ const QUORUM_SEEDS: &str = "300";
 /// The same for the stages that load files again and again, and for those of the witnesses and the mishaps.
 const FILE_SEEDS: &str = "100";
 
+/// The same for the short schedules of moves, of which a seed has 200.
+const MOVE_SEEDS: &str = "20";
+
 /// Number of designs for random requirements that are started and tested with faults.
 const PROOFS: &str = "2";
 
@@ -61,6 +64,7 @@ pub(crate) fn ci() -> Result<()> {
         IdleStep::new("sim of one node", &simulator, &["--seeds", FILE_SEEDS, "--stage", "lone-node"]),
         IdleStep::new("sim of witnesses", &simulator, &["--seeds", FILE_SEEDS, "--stage", "witnesses"]),
         IdleStep::new("sim of mishaps", &simulator, &["--seeds", FILE_SEEDS, "--stage", "mishaps"]),
+        IdleStep::new("sim of moves", &simulator, &["--seeds", MOVE_SEEDS, "--stage", "moves-short"]),
         IdleStep::new("sabotage", &xtask, &["sabotage"]),
         IdleStep::new("fuzz targets", &xtask, &["fuzz", "--seconds", FUZZ_SECONDS, "--seed", FUZZ_SEED]),
     ];

@@ -114,7 +114,11 @@ impl World {
         if self.plan.faults.kinds == [FaultKind::Shutdown] {
             self.stop_primaries_in_turn()?;
         }
-        if self.plan.moves_slots { self.reshard_with_faults() } else { self.run_with_faults() }
+        match (self.plan.moves_slots, self.plan.schedules) {
+            (false, _) => self.run_with_faults(),
+            (true, 0) => self.reshard_with_faults(),
+            (true, _) => self.run_short_moves(),
+        }
     }
 
     pub(crate) fn start_clients(&mut self) {

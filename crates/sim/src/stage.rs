@@ -64,6 +64,8 @@ pub enum Stage {
     Shards,
     /// The same while an operator moves slots, with further faults just after the steps of the hand-overs.
     Moves,
+    /// Short schedules of one move each, with quorum commit and faults just after the steps of its hand-over.
+    MovesShort,
     /// A shard gets old or foreign files or loses some, or meets a fault or an operator at a bad moment.
     Mishaps,
 }
@@ -95,7 +97,7 @@ impl Stage {
         plan.faults.lasts = ms(2_000);
         plan.faults.at_once = 2;
         plan.faults.kinds = match self {
-            Stage::Storm | Stage::Shards | Stage::Moves | Stage::Mishaps => {
+            Stage::Storm | Stage::Shards | Stage::Moves | Stage::MovesShort | Stage::Mishaps => {
                 vec![Kill, Pause, Isolate, Split, Pair, OneWay, Reset, Switchover, Force]
             }
             Stage::Blackouts => vec![Power, Power, Pause, Pair, OneWay, Force],
@@ -229,6 +231,7 @@ impl Stage {
             Stage::Witnesses => crate::witnesses::plan(&mut plan),
             Stage::Shards => crate::shards::plan(&mut plan),
             Stage::Moves => crate::moves::plan(&mut plan),
+            Stage::MovesShort => crate::moves::short::plan(&mut plan),
             Stage::Mishaps => crate::mishaps::plan(&mut plan),
             Stage::QuorumShort => shorten(&mut plan),
             Stage::Files => {

@@ -32,6 +32,7 @@ fn seeds_pass_on_every_stage() {
         Stage::Witnesses,
         Stage::Shards,
         Stage::Moves,
+        Stage::MovesShort,
         Stage::Mishaps,
     ] {
         // Runs end early when too many nodes have lost their files.
@@ -39,6 +40,7 @@ fn seeds_pass_on_every_stage() {
             Stage::Starts | Stage::Files => 16,
             Stage::Mishaps => 9,
             Stage::Moves => 6,
+            Stage::MovesShort => 1,
             _ => 4,
         };
         let batch =
@@ -48,13 +50,20 @@ fn seeds_pass_on_every_stage() {
         assert!(failed.is_empty(), "{stage:?}: {failed:?}");
         assert_eq!(outcome.differing, Vec::<u64>::new(), "{stage:?}: two runs of one seed differ");
         // With distant nodes that crash all the time, most writes time out. Short schedules have few.
-        let min_writes =
-            if matches!(stage, Stage::Stragglers | Stage::QuorumShort | Stage::Starts | Stage::Files) {
-                100
-            } else {
-                1_000
-            };
+        let min_writes = if matches!(
+            stage,
+            Stage::Stragglers | Stage::MovesShort | Stage::QuorumShort | Stage::Starts | Stage::Files
+        ) {
+            100
+        } else {
+            1_000
+        };
         assert!(outcome.tally.done > min_writes, "{stage:?}: too few writes: {:?}", outcome.tally);
-        assert_eq!(outcome.tally.handovers > 20, stage == Stage::Moves, "{stage:?}: {:?}", outcome.tally);
+        assert_eq!(
+            outcome.tally.handovers > 20,
+            matches!(stage, Stage::Moves | Stage::MovesShort),
+            "{stage:?}: {:?}",
+            outcome.tally
+        );
     }
 }

@@ -3,6 +3,8 @@
 //! Besides the faults of the plan, a fault follows some of the steps of the hand-overs. Each step takes about a
 //! millisecond, so random faults would rarely hit one.
 
+pub(crate) mod short;
+
 use crate::client::fill;
 use crate::clock::ms;
 use crate::disk::StopKind;
@@ -70,6 +72,8 @@ pub(crate) struct Moves {
     reclaimer: Option<HostId>,
     /// The node that has just made a step; cleared by the reader.
     pub(crate) stepped: Option<HostId>,
+    /// In a short schedule, the number of steps until each of its remaining faults, the last one first.
+    strikes: Vec<u64>,
 }
 
 impl Moves {
@@ -129,9 +133,10 @@ impl World {
     pub(crate) fn fill_slots(&mut self) -> Result<(), Failure> {
         for (tag, slot) in self.client_slots() {
             let kept = ["SET", &format!("{tag}kept"), "1"].map(str::to_owned).to_vec();
+            let shared = if self.plan.work.shared_data { fill(&tag) } else { Vec::new() };
             self.servers_of(slot)
                 .into_iter()
-                .for_each(|owner| self.order_all(owner, &[vec![kept.clone()], fill(&tag)].concat()));
+                .for_each(|owner| self.order_all(owner, &[vec![kept.clone()], shared.clone()].concat()));
         }
         self.run_for(ms(1_500))
     }
@@ -148,15 +153,17 @@ impl World {
             let (pause, (tag, slot)) =
                 (self.fault_rng.between(ms(0), ms(120)), choose(&mut self.fault_rng, &slots));
             self.run_for(pause)?;
-            self.begin_move(tag, *slot)?;
+            let target = self.any_node();
+            self.begin_move(tag, *slot, target)?;
         }
         self.heal();
         Ok(())
     }
 
-    /// Sends the commands of a tool, which may stop after any of them. It may take a replaced primary for the owner.
-    fn begin_move(&mut self, tag: &str, slot: HashSlot) -> Result<(), Failure> {
-        let (sources, target) = (self.servers_of(slot), self.any_node());
+    /// Sends the commands of a tool, which may stop after any of them, for a move to the shard of `target`. It may take a
+    /// replaced primary for the owner.
+    fn begin_move(&mut self, tag: &str, slot: HashSlot, target: HostId) -> Result<(), Failure> {
+        let sources = self.servers_of(slot);
         let Some(target) =
             self.mates(target).find(|id| self.cluster_of(*id).is_some()).filter(|_| !sources.is_empty())
         else {
@@ -165,7 +172,9 @@ impl World {
         let source = *choose(&mut self.fault_rng, &sources);
         let id_of = |id| self.cluster_of(id).map(|cluster| cluster.own().id.to_string()).unwrap_or_default();
         let (from, to, address) = (id_of(source), id_of(target), target.address());
-        let steps = match self.fault_rng.below(8) {
+        // A short schedule has no earlier move to cancel.
+        let (kinds, pause) = if self.plan.schedules > 0 { (7, ms(1)) } else { (8, ms(10)) };
+        let steps = match self.fault_rng.below(kinds) {
             0..3 => vec![(source, format!("CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {to}"))],
             3..5 => vec![(target, format!("CLUSTER MIGRATION IMPORT {slot} {slot}"))],
             5..7 => vec![
@@ -186,7 +195,7 @@ impl World {
                 break;
             }
             self.order_line(node, &line);
-            self.run_for(ms(10))?;
+            self.run_for(pause)?;
             if self.fault_rng.chance(1, 8) {
                 break;
             }
@@ -196,6 +205,9 @@ impl World {
 
     /// Lets a fault follow a step of a hand-over: on that primary, or between it and other nodes.
     pub(crate) fn maybe_strike(&mut self, node: HostId) {
+        if self.plan.schedules > 0 {
+            return self.count_step(node);
+        }
         let has_room = self.active_faults <= self.plan.faults.at_once;
         if !self.faults_enabled
             || self.plan.faults.is_harmless()
@@ -262,6 +274,10 @@ impl World {
     /// W10: every hand-over finishes or aborts by itself, and all maps name the only node that serves a slot.
     pub(crate) fn await_end_of_moves(&mut self) -> Result<(), Failure> {
         let slots = if self.plan.moves_slots { self.client_slots() } else { return Ok(()) };
+        self.await_owners(&slots)
+    }
+
+    fn await_owners(&mut self, slots: &[(String, HashSlot)]) -> Result<(), Failure> {
         self.wait_until("the moves have ended, and each slot has one owner", ms(40_000), |w| {
             let has_one_owner = |(_, slot): &(String, HashSlot)| {
                 let [owner] = w.servers_of(*slot)[..] else { return false };
