@@ -77,6 +77,7 @@ pub(crate) struct Repl {
     pub(crate) state_file: state_file::StateFile,
     pub(crate) disk: disk::Disk,
     pub(crate) restore: restore::Restore,
+    pub(crate) shard: ShardRecord,
     pub(crate) settings: Settings,
     pub(crate) numbers: Numbers,
     last_seen: peers::LastSeen,
@@ -84,6 +85,15 @@ pub(crate) struct Repl {
     last_report: report::LastReport,
     /// The persistent state when the consequences of all changes were last drawn; `None` after other changes.
     settled: Option<PersistId>,
+}
+
+/// Whether the `cluster-config-file` has the shard that the map has for this node.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum ShardRecord {
+    /// Also outside of cluster mode.
+    Stored,
+    /// CL2: the node deletes its copy as soon as the file is written, so it acknowledges nothing.
+    Pending,
 }
 
 /// The settings that are needed where the configuration is not at hand.
@@ -170,6 +180,7 @@ impl Repl {
             state_file: state_file::StateFile::default(),
             disk: disk::Disk::default(),
             restore: restore::Restore::default(),
+            shard: ShardRecord::Stored,
             settings: Settings {
                 wants_quorum: config.quorum_commit,
                 syncs_always: config.appendfsync == AppendFsync::Always,

@@ -565,7 +565,8 @@ impl Repl {
         let counted = counted.filter(|_| up.sender() == Sender::Primary);
         let ack = Ack { applied: end, fsynced, epoch: up.primary_state.map(|_| epoch), lease, counted };
         let mut bytes = Vec::new();
-        if up.link.ack(ack, now.mono, &mut bytes)
+        if self.shard == super::ShardRecord::Stored
+            && up.link.ack(ack, now.mono, &mut bytes)
             && let Some(attempt) = up.attempt
         {
             up.acked = Some((end, fsynced));

@@ -242,6 +242,20 @@ fn moved_replica_deletes_the_data_of_its_former_shard_also_after_a_crash() {
 }
 
 #[test]
+fn replica_that_cannot_store_its_new_shard_confirms_no_more_writes_of_the_former_one() {
+    let cluster = Cluster::start("");
+    let file = cluster.nodes[3].dir.join("nodes.conf");
+    wait_until("the file cannot be replaced", || {
+        std::fs::remove_file(&file).and_then(|()| std::fs::create_dir(&file)).is_ok()
+    });
+    assert_ne!(cluster.call(3, "CLUSTER REPLICATE NO ONE"), "OK");
+    assert_eq!(cluster.call_all(0, &[&format!("INCR {TAG}n"), "WAIT 1 1500"]), "0");
+    assert!(cluster.call(3, "INFO keyspace").contains("keys=2"));
+    std::fs::remove_dir(&file).unwrap();
+    wait_until("it has deleted its copy", || !cluster.call(3, "INFO keyspace").contains("keys="));
+}
+
+#[test]
 fn replica_that_has_never_connected_loses_to_the_snapshot_of_its_primary() {
     let cluster = restart_beside_a_replica_that_has_never_connected(&["SET", &format!("{TAG}n"), "1"]);
     cluster.await_counter(0, "1");

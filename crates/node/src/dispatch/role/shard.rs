@@ -7,7 +7,7 @@ use super::NewRole;
 use crate::cluster::VACANCY;
 use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
-use crate::replication::Files;
+use crate::replication::{Files, ShardRecord};
 use std::collections::BTreeSet;
 use tanist_cluster::{Member, Place, Primary, group_name};
 use tanist_replication::{DurableRole, Origin, ReplicaInfo};
@@ -131,8 +131,10 @@ impl Node {
             self.repl.end_claim();
         }
         let Some(cluster) = &self.cluster else { return };
+        self.repl.shard =
+            if cluster.core.has_stored_shard() { ShardRecord::Stored } else { ShardRecord::Pending };
         // A role lasts until a script has ended.
-        if cluster.core.has_stored_shard() && !self.is_loading() && !self.scripting.is_suspended() {
+        if self.repl.shard == ShardRecord::Stored && !self.is_loading() && !self.scripting.is_suspended() {
             let (place, before) = (cluster.core.place(), self.repl.election.newest());
             self.take_place(&place, now, outs);
             if self.repl.election.newest() != before {
