@@ -107,6 +107,7 @@ def live(program, old, new):
         require_end(interrupted, 2, "the old cluster continues")
         assert "--discard-data deletes them" in run(*command, "--yes", status=2)
         command.append("--discard-data")
+        assert "and all functions in the shard of" in run(*command, "--dry-run")
         failing = until_question(command)
         next(filter(Node.is_primary, new)).stop()
         require_end(failing, 2, "the old cluster continues")

@@ -2,6 +2,9 @@
 
 mod support;
 
+use std::io::{Read as _, Write as _};
+use std::process::Stdio;
+
 use serde_json::Value;
 use tanist_lab::{Directory, Server, ports};
 
@@ -278,6 +281,39 @@ fn replica_that_cannot_connect_is_removed_and_the_cluster_starts_again_without_i
     );
     cluster.expect("down", 0, "stopped");
     cluster.expect("up --detach", 0, "ready after");
+}
+
+/// Runs `tanist`, and accepts its plan after `meanwhile`. Returns what it prints from then on.
+fn accept_plan_after(words: &str, meanwhile: impl FnOnce()) -> String {
+    let mut tanist = command();
+    tanist.args(words.split(' ')).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = tanist.spawn().unwrap();
+    child.stdout.as_mut().unwrap().read_exact(&mut [0; 5]).unwrap();
+    meanwhile();
+    child.stdin.take().unwrap().write_all(b"y\n").unwrap();
+    text(&child.wait_with_output().unwrap())
+}
+
+#[test]
+fn node_that_was_reset_since_the_plan_is_not_taken_for_the_cluster() {
+    let cluster = Cluster::start("");
+    let (leaving, asked) = (cluster.port + 2, cluster.port + 3);
+    assert_eq!(call(cluster.port, "SET {b}key 1"), "OK");
+    let remove =
+        format!("cluster remove {} --cluster {} --timeout 2", ports::local(leaving), ports::local(asked));
+    let output = accept_plan_after(&remove, || assert_eq!(call(asked, "CLUSTER RESET HARD"), "OK"));
+    assert!(output.contains("has another id"), "{output}");
+    assert_eq!(call(leaving, "DBSIZE"), "1");
+}
+
+#[test]
+fn migrate_deletes_nothing_if_only_some_of_its_nodes_are_in_a_cluster() {
+    let (old, live, new) = (Cluster::start(""), Cluster::start(""), spare("a", "no"));
+    assert_eq!(call(live.port, "SET {b}key 1"), "OK");
+    let migrate =
+        format!("cluster migrate {} NODE --from {} --discard-data --yes", new.addr, ports::local(old.port));
+    live.expect(&migrate, 2, &format!("is in a cluster with slots, but {} is not", new.addr));
+    assert_eq!(call(live.port, "DBSIZE"), "1");
 }
 
 #[test]

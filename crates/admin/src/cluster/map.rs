@@ -172,6 +172,11 @@ impl Map {
         let is_same = |own: &Listed| other.node(&own.id).is_some_and(|node| node.primary == own.primary);
         self.0.len() == other.0.len() && self.0.iter().all(is_same)
     }
+
+    /// Whether this is the map of a node that was in an earlier one with slots, and is still in a cluster with slots.
+    pub(crate) fn continues(&self, earlier: &Map) -> bool {
+        self.has_owners() && self.own().is_some_and(|own| earlier.node(&own.id).is_some())
+    }
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::convert::Infallible;
 use std::io::ErrorKind;
 use std::thread;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, anyhow, ensure};
 use tanist_topology::{Endpoint, Kind};
 
 use crate::account::{Account, Users};
@@ -25,6 +25,8 @@ const AT_ONCE: usize = 32;
 pub struct Cluster {
     /// The nodes to ask for the map: the given one, and then those of the last map.
     known: Vec<String>,
+    /// The last map with slots that [`Cluster::survey_same`] has accepted.
+    last: Option<Map>,
     /// The login on the nodes.
     pub account: Account,
 }
@@ -41,7 +43,7 @@ pub(crate) fn address_of(node: &Endpoint) -> String {
 }
 
 /// Lets the certificate of each node be for the host name that it announces. The map is from a node that was verified.
-fn note_host_names(map: &Map) {
+pub(crate) fn note_host_names(map: &Map) {
     for node in map.nodes().iter().filter(|node| !node.hostname.is_empty()) {
         if let Ok(ip) = node.host().trim_matches(['[', ']']).parse() {
             tanist_runtime::tls::note_host_name(ip, &node.hostname);
@@ -60,7 +62,7 @@ impl Cluster {
 
     /// Like [`Cluster::at`], in a process that has set up TLS already.
     pub(crate) fn with_account(node: &str, account: Account) -> Cluster {
-        Cluster { known: vec![node.to_owned()], account }
+        Cluster { known: vec![node.to_owned()], last: None, account }
     }
 
     /// Asks only these nodes for the map from now on, because the others are about to leave.
@@ -79,11 +81,24 @@ impl Cluster {
         })
     }
 
-    /// Asks all nodes.
+    /// Asks all nodes of whatever cluster is at the known addresses.
     pub fn survey(&mut self) -> Result<Survey> {
-        let mut maps = self.known.iter().map(|address| self.read(address).map(|reading| reading.map));
+        self.last = None;
+        self.survey_same()
+    }
+
+    /// Asks all nodes of the cluster that was asked before. Passes over a node that has got the address of one of them, or
+    /// was reset.
+    pub(crate) fn survey_same(&mut self) -> Result<Survey> {
+        let mut maps = self.known.iter().map(|address| {
+            let map = self.read(address)?.map;
+            let is_same = self.last.as_ref().is_none_or(|last| map.continues(last));
+            ensure!(is_same, "the node at {address} is no longer one of the cluster");
+            Ok(map)
+        });
         let map =
             maps.next().context("there is no node")?.or_else(|error| maps.flatten().next().ok_or(error))?;
+        self.last = map.has_owners().then(|| map.clone());
         self.known.truncate(1);
         self.known.extend(map.nodes().iter().map(|node| node.address.clone()));
         let read = |node: &Listed| {

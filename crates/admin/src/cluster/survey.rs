@@ -210,10 +210,10 @@ impl Survey {
         self.reading(primary).is_some_and(|reading| reading.quorum().is_some())
     }
 
-    /// Returns the address of a node that has this id in its map.
+    /// Returns the address of a node that has this id in its map. A stranded one may never hear of a change.
     pub(crate) fn listing(&self, id: &str) -> Option<&str> {
         let lists = |node: &&Listed| self.reading(node).is_some_and(|reading| reading.map.node(id).is_some());
-        self.map.nodes().iter().find(lists).map(|node| &*node.address)
+        self.map.nodes().iter().filter(lists).find(|node| !self.is_stranded(node)).map(|node| &*node.address)
     }
 
     /// Returns a sentence about a node that is moving slots.
@@ -392,8 +392,22 @@ impl Survey {
 
     /// Returns a sentence about a node that does not reply, or lists other nodes or roles than the map.
     pub(crate) fn dissent(&self) -> Option<String> {
+        self.first_note(self.dissenters())
+    }
+
+    /// The same without the stranded nodes, which may be cut off from the bus too.
+    pub(crate) fn dissent_of_working_nodes(&self) -> Option<String> {
+        self.first_note(self.dissenters().filter(|node| !self.is_stranded(node)))
+    }
+
+    fn dissenters(&self) -> impl Iterator<Item = &Listed> {
         let agrees = |node: &Listed| self.reading(node).is_some_and(|own| own.map.has_roles_of(&self.map));
-        self.first_note(self.map.nodes().iter().filter(|node| !agrees(node)))
+        self.map.nodes().iter().filter(move |node| !agrees(node))
+    }
+
+    /// Orders broken nodes for their removal: those with less data first, and a silent one before others, which wait for it.
+    pub(crate) fn removal_order(&self, node: &Listed) -> (u64, bool) {
+        (self.offset(node), self.replies(node))
     }
 
     /// The sentence for a cluster without a disagreement.
@@ -581,6 +595,24 @@ mod tests {
         let refused = io::Error::from_raw_os_error(111).to_string();
         let survey = survey(MAP, |id, reading| if id == "a" { Ok(reading) } else { Err(refused.clone()) });
         assert!(survey.is_undisputed(&survey.map.nodes()[0]));
+    }
+
+    #[test]
+    fn replica_without_a_link_need_not_agree_and_is_removed_after_a_silent_one() {
+        let stale = Map::parse(&MAP.replace("h2:1@2 ", "h2:1@2 myself,").replace("slave c", "slave a"), "");
+        let with = |is_silent| {
+            survey(MAP, |id, mut reading| {
+                if id == "b" {
+                    reading.map = stale.clone();
+                    reading.info.insert("master_link_status".into(), "down".into());
+                }
+                if id == "d" && is_silent { Err("does not reply".to_owned()) } else { Ok(reading) }
+            })
+        };
+        assert!(with(false).dissent().is_some() && with(false).dissent_of_working_nodes().is_none());
+        let survey = with(true);
+        let first = survey.map.nodes().iter().min_by_key(|node| survey.removal_order(node));
+        assert_eq!(first.map(|node| &*node.id), Some("d"));
     }
 
     #[test]

@@ -84,7 +84,7 @@ impl Convergence {
     pub fn advance(&mut self, wanted: &Topology, report: impl Fn(String)) -> Result<bool> {
         let names: Vec<String> = wanted.nodes.iter().map(address_of).collect();
         let mut worker = Worker::new(find_cluster(&names, &self.account)?, PATIENCE);
-        let survey = worker.cluster.survey()?;
+        let survey = worker.cluster.survey_same()?;
         let planner = Planner { cluster: &worker.cluster, survey: &survey, balancing: &BY_MEMORY };
         let steps = self.plan(&planner, &names, wanted)?;
         self.failed_move.take_if(|failed| failed.wanted != *wanted || steps.is_empty());
@@ -121,7 +121,9 @@ impl Convergence {
         let is_gone = |node: &&Listed| {
             !ids.contains(&*node.id) && (is_dispensable(survey, node) || survey.is_lost_cause(node))
         };
-        if let Some(gone) = survey.map.nodes().iter().filter(is_gone).min_by_key(|node| survey.offset(node)) {
+        if let Some(gone) =
+            survey.map.nodes().iter().filter(is_gone).min_by_key(|node| survey.removal_order(node))
+        {
             return Ok(vec![Step::Remove(planner.site(gone))]);
         }
         if survey.map.unassigned() > 0 {

@@ -17,7 +17,7 @@ use crate::output::{print_progress, print_result};
 /// shards.
 pub(crate) fn enrol(names: &[String], shards: Option<u16>, account: &Account) -> Result<()> {
     let mut worker = Worker::new(find_cluster(names, account)?, Duration::from_secs(TIMEOUT));
-    let survey = worker.cluster.survey()?;
+    let survey = worker.cluster.survey_same()?;
     let plan = if survey.map.unassigned() > 0 {
         let shards = shards.context("these hosts have no complete cluster yet; --shards creates one")?;
         creation(&mut worker, names, &even_layout(shards.into()))?

@@ -242,7 +242,7 @@ impl Run {
 /// Plans a cluster of these nodes, and directs the worker to it.
 fn creation(worker: &mut Worker, nodes: &[String], layout: &[SlotSet]) -> Result<Plan> {
     worker.cluster = converge::find_cluster(nodes, &worker.cluster.account)?;
-    let survey = worker.cluster.survey()?;
+    let survey = worker.cluster.survey_same()?;
     Planner { cluster: &worker.cluster, survey: &survey, balancing: &BY_MEMORY }.create(nodes, layout)
 }
 
@@ -255,7 +255,7 @@ fn show(plan: &Plan) -> Result<()> {
 }
 
 fn carry_out(plan: &Plan, worker: &mut Worker) -> Result<()> {
-    let (start, map) = (Instant::now(), worker.cluster.survey()?.map);
+    let (start, map) = (Instant::now(), worker.cluster.survey_same()?.map);
     let leaves = |id: &str| plan.steps.iter().any(|step| matches!(step, Step::Remove(node) if node.id == id));
     worker.cluster.ask_only(map.nodes().iter().filter(|node| !leaves(&node.id)));
     worker.stop = stop_flag()?;

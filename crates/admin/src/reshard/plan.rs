@@ -337,7 +337,7 @@ impl Planner<'_> {
         let works =
             |site: &Site| replies(site) && !listed(site).is_some_and(|node| self.survey.is_stranded(node));
         let (running, mut silent): (Vec<&Site>, Vec<&Site>) = leaving.iter().partition(|site| works(site));
-        silent.sort_by_key(|site| listed(site).map(|node| self.survey.offset(node)));
+        silent.sort_by_key(|site| listed(site).map(|node| self.survey.removal_order(node)));
         plan.steps.splice(..0, silent.into_iter().cloned().map(Step::Remove));
         for shard in shards.iter_mut().filter(|shard| !shard.nodes.iter().all(leaves)) {
             let loses_primary = leaves(shard.primary());

@@ -22,7 +22,7 @@ fn primary<'a>(survey: &'a Survey, node: &Listed) -> Option<&'a Listed> {
 
 impl Worker {
     pub(super) fn remove(&mut self, node: &Site) -> Result<()> {
-        let first = self.cluster.survey()?;
+        let first = self.cluster.survey_same()?;
         let has_witnesses = first.map.nodes().iter().any(|node| first.has_quorum_commit(node));
         let replies = first.map.node(&node.id).is_none_or(|listed| first.replies(listed));
         let survey = if replies { self.await_rest(node)? } else { first };
@@ -33,8 +33,10 @@ impl Worker {
                 self.await_stored_keys(&survey, listed)?;
             }
             // That can take minutes, in which the node may have been elected, or another one may have failed.
-            let now = if replies { self.await_rest(node)? } else { self.cluster.survey()? };
+            let now = if replies { self.await_rest(node)? } else { self.cluster.survey_same()? };
             self.expel(&now, listed, replies)?;
+        } else if replies {
+            self.await_shard_of_forgotten(&survey, node)?;
         }
         if replies {
             let address = survey.map.node(&node.id).map_or(&node.address, |listed| &listed.address);
@@ -48,10 +50,20 @@ impl Worker {
         Ok(())
     }
 
+    /// A node that was forgotten earlier may still have writes of its shard that only the primary has too.
+    fn await_shard_of_forgotten(&mut self, survey: &Survey, node: &Site) -> Result<()> {
+        let theirs = self.cluster.read(&node.address)?.map;
+        let Some(own) = theirs.own() else { return Ok(()) };
+        match own.primary.as_deref().and_then(|former| survey.map.primary_of(former)) {
+            Some(leader) => self.await_independence(survey, (own, leader)),
+            None => Ok(()),
+        }
+    }
+
     /// Each node is a voter of other shards, which must have replaced the last one that has left.
     fn await_rest(&mut self, node: &Site) -> Result<Survey> {
         self.wait(|survey| match survey.map.node(&node.id).is_some_and(|own| survey.is_stranded(own)) {
-            true => survey.dissent(),
+            true => survey.dissent_of_working_nodes(),
             false => survey.unrest(),
         })
     }
@@ -113,7 +125,7 @@ impl Worker {
     /// Makes a replica an empty primary. A partition that no node has noticed yet could otherwise have it elected after the
     /// last check, and the ban would give up the writes that it then accepts. The command does nothing to a primary.
     fn leave_shard(&self, Listed { id, address, .. }: &Listed) -> Result<()> {
-        // With a full disk, it replies with an error although it has left.
+        // With a full disk, it replies with an error although it has left, and acknowledges no more writes.
         let reply = self.send_to(id, address, &["CLUSTER", "REPLICATE", "NO", "ONE"]);
         let map = self.cluster.read(address)?.map;
         let has_left = map.own().is_some_and(|own| own.primary.is_none() && own.slots.is_empty());

@@ -100,7 +100,7 @@ impl Worker {
     pub(super) fn wait(&mut self, obstacle: impl Fn(&Survey) -> Option<String>) -> Result<Survey> {
         let (start, mut reported) = (Instant::now(), None);
         loop {
-            let survey = self.cluster.survey()?;
+            let survey = self.cluster.survey_same()?;
             ensure!(!self.is_stopped(), INTERRUPTED);
             let Some(why) = obstacle(&survey) else { return Ok(survey) };
             if start.elapsed() >= self.timeout {

@@ -10,7 +10,7 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use tanist_types::SlotSet;
 
-use super::plan::{Plan, Planner, differences, is_empty};
+use super::plan::{Named, Plan, Planner, differences, is_empty};
 use super::steps::{Step, Worker};
 use super::{Answer, BY_MEMORY, Run, carry_out, converge, creation, show};
 use crate::account::Account;
@@ -54,10 +54,7 @@ impl Migrate {
         let mut source = Source::find(Cluster::with_account(&self.from, of_source))?;
         let plan = self.plan(&source, &mut worker)?;
         if self.discard_data {
-            print_result(format_args!(
-                "all keys and functions in the cluster of {} are deleted first",
-                self.nodes[0]
-            ))?;
+            announce_deletion(&mut worker)?;
         }
         show(&plan)?;
         print_result(format_args!(
@@ -94,7 +91,7 @@ impl Migrate {
     fn plan(&self, source: &Source, worker: &mut Worker) -> Result<Plan> {
         let layout: Vec<SlotSet> = source.map.owners().map(Listed::slot_set).collect();
         worker.cluster = converge::find_cluster(&self.nodes, &worker.cluster.account)?;
-        let survey = worker.cluster.survey()?;
+        let survey = worker.cluster.survey_same()?;
         let is_shared = survey.map.nodes().iter().any(|node| source.map.node(&node.id).is_some());
         ensure!(!is_shared, "{} is in the old cluster; name new nodes", self.nodes[0]);
         require_no_import(worker, &survey)?;
@@ -119,6 +116,14 @@ impl Migrate {
     /// Gives the shards of an existing cluster the slots of the layout.
     fn rearrange(&self, worker: &Worker, survey: &Survey, layout: &[SlotSet]) -> Result<Plan> {
         let planner = Planner { cluster: &worker.cluster, survey, balancing: &BY_MEMORY };
+        let nodes = planner.find_all(&self.nodes)?;
+        if let Some(outside) = nodes.iter().find(|node| matches!(node, Named::Outside(..))) {
+            bail!(
+                "{} is in a cluster with slots, but {} is not. Name only new nodes, or one node of an empty cluster",
+                survey.map.own().map_or("one of the nodes", |own| &own.address),
+                outside.site().address
+            );
+        }
         let (mut plan, mut shards) = (Plan::default(), planner.shards());
         if shards.len() != layout.len() {
             bail!(
@@ -147,6 +152,19 @@ impl Migrate {
         plan.conclude(&shards, |slots| format!("{} slots", slots.len()));
         Ok(plan)
     }
+}
+
+/// Names each node whose keys are deleted, so that the operator notices a wrong address.
+fn announce_deletion(worker: &mut Worker) -> Result<()> {
+    for Listed { address, .. } in worker.cluster.survey_same()?.map.owners() {
+        let databases = worker.connect(address)?.info("keyspace")?;
+        let keys = |line: &String| line.strip_prefix("keys=")?.split(',').next()?.parse::<u64>().ok();
+        let count: u64 = databases.values().filter_map(keys).sum();
+        print_result(format_args!(
+            "the {count} keys and all functions in the shard of {address} are deleted first"
+        ))?;
+    }
+    Ok(())
 }
 
 /// Returns the map of the new cluster when it is steady. Fails if another run has begun or completed meanwhile, as it can

@@ -72,7 +72,7 @@ impl Source {
     }
 
     fn steady_map(&mut self) -> Result<Map> {
-        let survey = self.cluster.survey()?;
+        let survey = self.cluster.survey_same()?;
         let open = survey.open_slots().next();
         match survey.disagreement().or_else(|| survey.motion()).or(open) {
             Some(why) => bail!("in the old cluster, {why}"),

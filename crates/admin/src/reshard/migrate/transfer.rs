@@ -130,7 +130,7 @@ impl Transfer<'_, '_> {
 
     /// Fails unless both clusters are in order, with the primaries that are being copied.
     fn require_unchanged(&mut self, map: &Map) -> Result<()> {
-        let survey = self.worker.cluster.survey()?;
+        let survey = self.worker.cluster.survey_same()?;
         if let Some(why) = survey.unrest() {
             bail!("in the new cluster, {why}");
         }
