@@ -458,6 +458,43 @@ def replica_cannot_reconnect(site):
     site.nodes[4].order("CLIENT KILL TYPE master")
 
 
+@case("open-slot", cluster=True)
+def interrupted_resharding(site):
+    site.nodes[0].order(f"CLUSTER SETSLOT 0 MIGRATING {site.nodes[1].call('CLUSTER', 'MYID')}")
+
+
+@case("foreign-sentinel", tanist=True)
+def sentinel_of_a_former_name(site):
+    site.sentinel(2, port=26380)
+    site.sentinels[3].order("SENTINEL REMOVE g")
+    site.sentinels[3].order(f"SENTINEL MONITOR former {site.host(0)} 6379 1")
+    site.sentinels[3].order(f"SENTINEL SET former auth-pass {PASSWORD}")
+    for sentinel in site.sentinels[:3]:
+        sentinel.order("SENTINEL RESET g")
+
+
+@case("unsafe-restart")
+def deleted_append_only_file(site):
+    shutil.rmtree(site.nodes[0].directory / "appendonlydir")
+    wait("the finding", lambda: site.findings("unsafe-restart"), TIMEOUT)
+    (site.nodes[0].directory / "appendonlydir").mkdir()
+    site.nodes[0].order("BGREWRITEAOF")
+    wait("the effect of the fix", lambda: not site.findings("unsafe-restart"), TIMEOUT)
+    site.nodes[0].order("CONFIG SET aof-load-truncated no")
+
+
+@case("unsaved-settings", is_fixed=False)
+def two_nodes_with_one_file(site):
+    first = site.nodes[1]
+    (directory := first.directory / "second").mkdir()
+    second = site.machine.start(directory, [*first.command, first.file, "--port", 6380, "--dir", directory])
+    try:
+        wait("the shared file", lambda: any("one configuration file" in one["evidence"] for one in site.findings("unsaved-settings")), TIMEOUT)
+    finally:
+        second.kill()
+        first.order("CONFIG SET maxmemory 300mb")
+
+
 @case("bus-port", cluster=True, tanist=True)
 def firewall_before_the_bus(site):
     rule = f"ip daddr {site.host(5)} tcp dport 16379 reject with tcp reset"

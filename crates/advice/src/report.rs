@@ -69,7 +69,8 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
             .into_iter()
             .chain(findings.iter().filter(is_spoilt).map(|(rule, _)| rule.name.to_owned()))
             .collect();
-        obstacles.dedup();
+        let mut seen = std::collections::BTreeSet::new();
+        obstacles.retain(|obstacle| seen.insert(obstacle.clone()));
         Successor { name: node.member.name.clone(), obstacles }
     };
     Report {

@@ -148,6 +148,7 @@ pub(super) fn of_node(member: &Member, info: &Fields, config: &ServerConfig) -> 
     let setting = |path| fs::read_to_string(path).unwrap_or_default();
     Some(NodeHost {
         names_its_dir: named_dir.is_some(),
+        file_id: identity(name).filter(|_| file.is_some()),
         file,
         has_left_dir: named_dir.is_some_and(|dir| identity(&dir) != identity(".")),
         dir_id: identity("."),

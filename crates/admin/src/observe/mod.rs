@@ -62,6 +62,7 @@ impl Observer {
             (BTreeMap::<String, Visit>::new(), start.to_vec(), false);
         // The addresses by which the members know each other.
         let mut listed = BTreeSet::new();
+        let mut foreign_sentinels = Vec::new();
         while !next.is_empty() {
             let found = side_by_side(&mut next, |(kind, address)| self.visit(*kind, address));
             visits.extend(next.drain(..).map(|(_, address)| address).zip(found));
@@ -70,7 +71,10 @@ impl Observer {
             if named.keys().all(|address| visits.contains_key(address))
                 && !std::mem::replace(&mut has_listened, true)
             {
-                named.extend(self.listen(&visits)?);
+                let hellos = self.listen(&visits)?.into_iter();
+                let own: Vec<_>;
+                (own, foreign_sentinels) = hellos.partition(|(_, group)| Some(group) == self.name.as_ref());
+                named.extend(own.into_iter().map(|(address, _)| (address, Kind::Sentinel)));
             }
             listed.extend(named.keys().cloned());
             next.extend(
@@ -89,10 +93,12 @@ impl Observer {
         {
             bail!("{address}: {why}");
         }
+        // The group's own sentinels may know it under several names.
+        foreign_sentinels.retain(|(address, _)| !visits.contains_key(address));
         let aliases = remove_aliases(&mut visits, &listed);
         let mut nodes: Vec<&mut NodeVisit> = visits.values_mut().filter_map(Visit::as_node).collect();
-        side_by_side(&mut nodes, |node| node.measure_log_rate());
-        Ok(assemble(visits, &aliases, self.name.unwrap_or_default()))
+        side_by_side(&mut nodes, |node| node.read_again());
+        Ok(Deployment { foreign_sentinels, ..assemble(visits, &aliases, self.name.unwrap_or_default()) })
     }
 
     fn visit(&self, kind: Kind, address: &str) -> Visit {
@@ -114,8 +120,9 @@ impl Observer {
         attempt().unwrap_or_else(|error: anyhow::Error| Visit::Failed(kind, explained(&error).to_string()))
     }
 
-    /// Returns the sentinels that announce themselves on the primary, if more of them are subscribed there than were found.
-    fn listen(&mut self, visits: &BTreeMap<String, Visit>) -> Result<Vec<(String, Kind)>> {
+    /// Returns the sentinels that announce themselves on the primary, with their names for the group, if more of them are
+    /// subscribed there than were found.
+    fn listen(&mut self, visits: &BTreeMap<String, Visit>) -> Result<Vec<(String, String)>> {
         let known = visits.values().filter(|visit| matches!(visit, Visit::Sentinel(..))).count();
         let nodes = visits.iter().filter_map(|(address, visit)| match visit {
             Visit::Node(node) if node.subscribed_sentinels > known => {
@@ -132,11 +139,7 @@ impl Observer {
         {
             bail!("the sentinels of {address} call the group {other}, not {name}");
         }
-        Ok(hellos
-            .into_iter()
-            .filter(|(_, group)| Some(group) == self.name.as_ref())
-            .map(|(address, _)| (address, Kind::Sentinel))
-            .collect())
+        Ok(hellos.into_iter().collect())
     }
 }
 

@@ -12,7 +12,7 @@ use tanist_protocol::NodeStatus;
 
 use super::host;
 use crate::client::{Client, Value, fields, items, text};
-use crate::cluster::Map;
+use crate::cluster::{Map, note_host_names};
 
 /// The growth of the log is measured for at least this long.
 const SAMPLE_TIME: Duration = Duration::from_millis(500);
@@ -130,7 +130,9 @@ impl NodeVisit {
             let broken = lines.lines().filter(|line| line.split(' ').nth(7) == Some("disconnected"));
             self.state.broken_links =
                 broken.filter_map(|line| Some(line.split([' ', '@']).nth(1)?.to_owned())).collect();
-            self.map = Some(Map::parse(&lines, &self.node.member.name));
+            let map = self.map.insert(Map::parse(&lines, &self.node.member.name));
+            self.state.has_open_slot = map.own().is_some_and(|own| own.is_moving);
+            note_host_names(map);
         }
     }
 
@@ -212,13 +214,20 @@ impl NodeVisit {
         }
     }
 
-    /// Reads the end of a primary's log again.
-    pub(super) fn measure_log_rate(&mut self) {
-        if self.state.info.number("connected_slaves") == 0 || self.is_broken {
+    /// Reads the end of its log and the number of its keys again, if it has a replica or a primary.
+    pub(super) fn read_again(&mut self) {
+        let has_replicas = self.state.info.number("connected_slaves") > 0;
+        if !has_replicas && self.state.info.text("master_link_status") != "up" || self.is_broken {
             return;
         }
         sleep(SAMPLE_TIME.saturating_sub(self.read_at.elapsed()));
-        let end = Fields(self.client.info("replication").unwrap_or_default()).number("master_repl_offset");
+        let Ok(mut later) = self.client.info("replication") else { return };
+        let Ok(keyspace) = self.client.info("keyspace") else { return };
+        later.extend(keyspace);
+        let end = self.state.later.insert(Fields(later)).number("master_repl_offset");
+        if !has_replicas {
+            return;
+        }
         let growth = end.saturating_sub(self.state.info.number("master_repl_offset"));
         self.state.log_rate = Bytes((growth as f64 / self.read_at.elapsed().as_secs_f64()) as u64);
     }

@@ -128,6 +128,8 @@ pub struct Deployment {
     pub spare_nodes: Vec<Member>,
     #[allow(missing_docs)]
     pub sentinels: Vec<Sentinel>,
+    /// The addresses of sentinels that monitor its nodes under another name, and that name.
+    pub foreign_sentinels: Vec<(String, String)>,
     /// What could not be found out, each as a sentence with the reason.
     pub gaps: Vec<String>,
 }
@@ -315,8 +317,14 @@ impl Node {
         // Containers with one address can have the same path, but other directories.
         let dir = match self.host().and_then(|host| host.dir_id) {
             Some((device, inode)) => format!("{device}:{inode}"),
-            None => Some(config.dir.trim_end_matches('/').to_owned())
-                .filter(|dir| dir.starts_with('/') && !self.has_own_disk)?,
+            None => Some(
+                std::path::Path::new(&config.dir)
+                    .components()
+                    .collect::<std::path::PathBuf>()
+                    .display()
+                    .to_string(),
+            )
+            .filter(|dir| dir.starts_with('/') && !self.has_own_disk)?,
         };
         Some(format!("{} {dir}/{name}", self.member.host))
     }
@@ -362,11 +370,20 @@ impl Deployment {
             .chain(self.sentinels.iter().map(|sentinel| &sentinel.member))
     }
 
-    /// Gives each member without a zone that of another member on its host.
+    /// Gives all members on a host the first zone that one of them names.
     pub fn share_zones(&mut self) {
-        let known = self.members().filter(|member| !member.zone.is_empty());
-        let zones: std::collections::BTreeMap<String, String> =
-            known.map(|member| (member.host.clone(), member.zone.clone())).collect();
+        let (mut zones, mut ambiguous) =
+            (std::collections::BTreeMap::new(), std::collections::BTreeSet::new());
+        for Member { host, zone, .. } in self.members().filter(|member| !member.zone.is_empty()) {
+            let first = zones.entry(host.clone()).or_insert_with(|| zone.clone());
+            if first != zone {
+                ambiguous.insert(format!(
+                    "The zone of {}. Its members name several, and it counts as {first}.",
+                    host_name(host)
+                ));
+            }
+        }
+        self.gaps.extend(ambiguous);
         let nodes = self.nodes.iter_mut().map(|node| &mut node.member);
         for member in nodes.chain(self.sentinels.iter_mut().map(|sentinel| &mut sentinel.member)) {
             member.zone = zones.get(&member.host).cloned().unwrap_or_default();

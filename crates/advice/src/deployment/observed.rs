@@ -35,6 +35,10 @@ pub struct NodeState {
     pub queue: Option<&'static str>,
     /// How much its log has grown in a second, if it is a primary.
     pub log_rate: Bytes,
+    /// The sections `replication` and `keyspace` half a second later, if it has a replica or a primary.
+    pub later: Option<Fields>,
+    /// Whether it imports or exports a slot with `CLUSTER SETSLOT`.
+    pub has_open_slot: bool,
     /// The nodes of its cluster to which its link on the bus is down.
     pub broken_links: Vec<String>,
     /// Only if it runs on the observer's host.
@@ -46,6 +50,8 @@ pub struct NodeState {
 pub struct NodeHost {
     /// Its configuration file, if it has one that could be read.
     pub file: Option<Loaded>,
+    /// The device and the inode of that file.
+    pub file_id: Option<(u64, u64)>,
     /// Whether that file names another `dir` than the one that it uses.
     pub has_left_dir: bool,
     /// Whether its file says where `dir` is, wherever the process is started.

@@ -143,10 +143,7 @@ fn lapse(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<Lapse
         return Some(Lapse::Chained);
     }
     let theirs = theirs?;
-    let is_current =
-        theirs.number("master_repl_offset").abs_diff(own.number("master_repl_offset")) <= IDLE_BYTES;
-    let lacks_keys = is_current && own.total("keys") + MIN_MISSING < theirs.total("keys") * 9 / 10;
-    if lacks_keys || own.text("tanist_own_changes") == "1" {
+    if node.state.as_ref()?.lacks_keys_of(primary.state.as_ref()?) || own.text("tanist_own_changes") == "1" {
         return Some(Lapse::Altered);
     }
     let members: Vec<_> = info::Member::all(|name| theirs.0.get(name).map(String::as_str)).collect();
@@ -162,7 +159,32 @@ fn lapse(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<Lapse
     }
 }
 
+impl Node {
+    /// Whether it relies on a snapshot, and has keys from before its last one, which its host does not show.
+    pub(crate) fn lacks_snapshot(&self) -> bool {
+        let has_saved_keys =
+            |state: &NodeState| state.info.total("keys") > state.info.number("rdb_changes_since_last_save");
+        !self.config.appendonly
+            && self.host().is_some_and(|host| !host.has_snapshot)
+            && self.state.as_ref().is_some_and(has_saved_keys)
+    }
+}
+
 impl NodeState {
+    fn readings(&self) -> impl Iterator<Item = &Fields> {
+        [&self.info].into_iter().chain(&self.later)
+    }
+
+    /// Whether this replica has had clearly fewer keys all the time, although it has caught up with the primary's first reading.
+    fn lacks_keys_of(&self, primary: &NodeState) -> bool {
+        let reached = self.readings().map(|own| own.number("master_repl_offset")).max().unwrap_or(0);
+        let own = self.readings().map(|own| own.total("keys")).max().unwrap_or(0);
+        let theirs = primary.readings().map(|theirs| theirs.total("keys")).min().unwrap_or(0);
+        let percent = if self.info.number("evicted_keys") > 0 { 98 } else { 90 };
+        reached + IDLE_BYTES >= primary.info.number("master_repl_offset")
+            && own + MIN_MISSING < theirs * percent / 100
+    }
+
     /// Whether this process may have received `CONFIG SET`, so that it may start with other settings.
     #[must_use]
     pub fn was_reconfigured(&self) -> bool {

@@ -212,10 +212,14 @@ impl<'a> Scene<'_, 'a> {
                     .to_owned());
             }
         }
-        let config = &self.primary.config;
-        let [silent_after, timeout] =
-            [config.cluster_silent_after.into(), config.cluster_node_timeout].map(Duration::from_millis);
-        Ok(if self.fault == Fault::Process { FAILOVER } else { detection(silent_after, timeout) })
+        // Each voter judges by its own timeouts, and any node can become a witness.
+        let of_node = |node: &Node| {
+            let timeouts = [node.config.cluster_silent_after.into(), node.config.cluster_node_timeout];
+            let [silent_after, timeout] = timeouts.map(Duration::from_millis);
+            detection(silent_after, timeout)
+        };
+        let slowest = self.case.configured().map(of_node).fold(of_node(self.primary), Duration::max);
+        Ok(if self.fault == Fault::Process { FAILOVER } else { slowest })
     }
 
     fn by_primaries(&self) -> Result<Duration, String> {

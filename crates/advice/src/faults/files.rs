@@ -76,7 +76,6 @@ fn doubt_about_start(node: &Node) -> Option<&'static str> {
     let (host, was_changed) = (node.host(), state.has_other_files());
     let file = host.and_then(|host| host.file.as_ref());
     let may_move = was_changed && config.enable_protected_configs != ProtectedAction::No;
-    let unsaved = state.info.number("rdb_changes_since_last_save");
     let has_uncertain_dir = file.is_some_and(|file| !file.config.dir.starts_with('/'))
         && host.is_some_and(|host| !host.names_its_dir);
     let reverts = |name| node.would_revert(name);
@@ -107,10 +106,7 @@ fn doubt_about_start(node: &Node) -> Option<&'static str> {
         Some("its configuration file has changed since its start, and has no absolute dir")
     } else if was_changed && state.info.text("config_file").is_empty() {
         Some("it has received CONFIG SET, and has no configuration file that keeps the result")
-    } else if !config.appendonly
-        && host.is_some_and(|host| !host.has_snapshot)
-        && state.info.total("keys") > unsaved
-    {
+    } else if node.lacks_snapshot() {
         Some("its snapshot file does not exist")
     } else {
         None

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::Severity::{Critical, Note, Warning};
 use super::{Fix, Found, Rule, Source};
 use crate::case::Case;
-use crate::deployment::{Node, listens_widely};
+use crate::deployment::{Node, Program, listens_widely};
 use crate::outcome::Fault;
 use crate::requirements::Input;
 use crate::units::{counted, time};
@@ -29,6 +29,16 @@ pub(super) const RULES: &[Rule] = &[
             "The cluster refuses commands now, without any further fault.",
             "Run `tanist status` for the cluster; it names the slots or the shard that are missing.",
             "operate/cluster.md#when-a-whole-shard-is-down",
+        ],
+    )
+    .seen_in(Source::Members),
+    Rule::new(
+        "open-slot",
+        open_slot,
+        [
+            "The keys of a slot that is being moved are divided between two nodes. The replicas of Redis do not know that, so a failover hides a part of them.",
+            "Let the resharding end. If it was interrupted, back up both nodes, and run `redis-cli --cluster fix` before either restarts.",
+            "operate/resharding.md#other-tools",
         ],
     )
     .seen_in(Source::Members),
@@ -94,6 +104,16 @@ fn down(case: &Case<'_>, found: &mut Found) {
             count => format!("its map has no owner for {}", counted(count as usize, "slot")),
         };
         found.at(&node.member, Critical, evidence, Fix::Remedy);
+    }
+}
+
+fn open_slot(case: &Case<'_>, found: &mut Found) {
+    // Tanist moves a slot as a whole, and closes it by itself.
+    for (Node { member, .. }, _) in
+        case.running().filter(|(node, state)| state.has_open_slot && !node.member.is_tanist())
+    {
+        let severity = if member.program == Program::Redis { Critical } else { Warning };
+        found.at(member, severity, "it imports or exports a slot", Fix::Remedy);
     }
 }
 

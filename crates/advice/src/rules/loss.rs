@@ -78,6 +78,16 @@ pub(super) const RULES: &[Rule] = &[
     .seen_in(Source::Members)
     .spoiling_replicas(),
     Rule::new(
+        "unsafe-restart",
+        unsafe_restart,
+        [
+            "The node runs, but its next start would fail, or would not find its data.",
+            "Have it write its files again, and repair its configuration file.",
+            "operate/persistence.md",
+        ],
+    )
+    .seen_in(Source::Host),
+    Rule::new(
         "shared-files",
         shared_files,
         [
@@ -237,6 +247,33 @@ fn saving_fails(case: &Case<'_>, found: &mut Found) {
     }
 }
 
+fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
+    for node in case.configured().filter(|node| node.config.appendonly && !node.config.aof_load_truncated) {
+        let evidence = "aof-load-truncated is no, so it may not start after a power failure";
+        found.at(&node.member, Warning, evidence, Fix::set("aof-load-truncated", "yes"));
+    }
+    for (node, NodeState { info, .. }) in case.running() {
+        let Some(host) = node.host() else { continue };
+        let rewrites = ["aof_rewrite_in_progress", "aof_rewrite_scheduled", "tanist_aof_incomplete"];
+        let is_writing = rewrites.iter().any(|field| info.number(field) > 0);
+        if node.config.appendonly && host.lacks_append_only_file && !is_writing {
+            let fix = Fix::text(
+                "Create its `appenddirname` if that is missing, and send `BGREWRITEAOF` before it stops.",
+            );
+            found
+                .at(&node.member, Critical, "the append-only file that it writes is not in its dir", fix)
+                .guards_data = true;
+        }
+        if node.is_primary && node.lacks_snapshot() && !node.config.save.is_empty() {
+            found.at(&node.member, Warning, "its snapshot file does not exist", Fix::text("Send `BGSAVE`."));
+        }
+        if host.has_invalid_line {
+            let fix = Fix::text("Restore or correct that file; `tanist check` names the line.");
+            found.at(&node.member, Critical, "its configuration file is missing or has an invalid line", fix);
+        }
+    }
+}
+
 fn shared_files(case: &Case<'_>, found: &mut Found) {
     for node in case.configured().filter(|node| case.shares_files(node)) {
         let evidence = format!(
@@ -321,6 +358,15 @@ fn unsaved_settings(case: &Case<'_>, found: &mut Found) {
             found.at(&node.member, severity, format!("its command line has another value of {name}"), fix);
         }
         let Some(file) = state.host.as_ref().and_then(|host| host.file.as_ref()) else { continue };
+        let file_id = |node: &Node| node.host().and_then(|host| host.file_id);
+        if case.running().filter(|(other, _)| file_id(other) == file_id(node)).count() > 1 {
+            let fix = Fix::text(
+                "Restart them one by one, the replicas first, each with a file of its own that has its present settings. Until then, rewriting that file for one of them, as sentinels do, breaks the next start of the others.",
+            );
+            found.at(&node.member, Critical, "several nodes use one configuration file", fix).guards_data =
+                true;
+            continue;
+        }
         if node.has_left_snapshot() {
             let fix =
                 Fix::text("Send `SAVE`, and then `CONFIG REWRITE`; earlier, the new file may lack the data.");
@@ -336,7 +382,7 @@ fn unsaved_settings(case: &Case<'_>, found: &mut Found) {
                 &node.member,
                 Critical,
                 "its file names another dir than the one that it uses",
-                Fix::text("Send `BGREWRITEAOF`, or `SAVE` if appendonly is no. When that has ended, send `CONFIG REWRITE`; earlier, the new dir may lack the data."),
+                Fix::text("Send `BGREWRITEAOF`, or `SAVE` if appendonly is no. When that has succeeded, send `CONFIG REWRITE`; earlier, the new dir may lack the data."),
             );
         }
         for name in ["requirepass", "masterauth"]

@@ -59,7 +59,7 @@ fn memory_limit(case: &Case<'_>, found: &mut Found) {
         let share = if node.member.is_tanist() { MAX_HOST_SHARE } else { MAX_FORKING_SHARE };
         let (limit, memory) = (Bytes(node.config.maxmemory), node.state.as_ref().and_then(available));
         let used = node.state.as_ref().map_or(0, |state| state.info.number("used_memory"));
-        let may_evict = node.config.maxmemory_policy != MaxmemoryPolicy::NoEviction && limit.0 == 0;
+        let may_evict = node.config.maxmemory_policy != MaxmemoryPolicy::NoEviction;
         let fix = match memory.map(|memory| Bytes((memory.0 as f64 * share) as u64 >> 20 << 20)) {
             None => Fix::Remedy,
             Some(fitting) if fitting.0 <= used => Fix::text(

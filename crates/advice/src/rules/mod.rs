@@ -145,9 +145,9 @@ impl Rule {
         Rule { spoils_replica: true, ..self }
     }
 
-    /// Whether a critical finding makes the predictions unreliable. Those about security do not.
+    /// Whether a critical finding makes the predictions unreliable. An open port does not.
     pub(crate) fn bears_on_faults(&self) -> bool {
-        security::RULES.iter().all(|rule| rule.name != self.name)
+        self.name != security::OPEN
     }
 
     /// Returns all rules.
@@ -188,17 +188,18 @@ impl Found {
     fn add(&mut self, severity: Severity, evidence: impl ToString, fix: Fix) -> &mut Finding {
         let fix = match (fix, &self.running) {
             (Fix::Set("appendonly", _), Some(_)) => {
-                "If the node has the current data, and no other node uses its `dir`, send `CONFIG SET appendonly yes`, and \
-                 `CONFIG REWRITE` only when that rewrite has ended. It replaces any append-only file there; if one has the data instead, back it up, and \
-                 restart the node with the directive."
+                "If the node has the current data, and no other node uses its `dir`, send `CONFIG SET appendonly yes`. Send \
+                 `CONFIG REWRITE` only when `INFO` shows that the rewrite has succeeded: none is running or scheduled, and \
+                 `aof_last_bgrewrite_status` is `ok`. The rewrite replaces any append-only file there; if one has the data instead, \
+                 back it up, and restart the node with the directive."
                     .to_owned()
             }
             (Fix::Set(name, value), Some(_)) => {
                 format!("Send `CONFIG SET {name} {}` and `CONFIG REWRITE`.", quoted(&value))
             }
             (Fix::Set("appendonly", _), None) => {
-                "Set `appendonly yes`. A node that has data needs `CONFIG SET appendonly yes` \
-                before it restarts, or Redis and Valkey begin empty."
+                "Set `appendonly yes`. A node that has data needs `CONFIG SET appendonly yes`, \
+                and that rewrite must succeed before it restarts, or Redis and Valkey begin empty."
                     .to_owned()
             }
             (Fix::Set(name, value), None) => {

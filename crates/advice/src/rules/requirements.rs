@@ -13,12 +13,12 @@ use crate::units::{Bytes, count, counted};
 pub(super) const RULES: &[Rule] = &[
     Rule::new("too-much-loss", loss, [
         "A fault that must be survived loses more acknowledged writes than it may.",
-        "Run `tanist design` with the same requirements, and adopt its replication, persistence and placement.",
+        "Resolve the other findings, and then compare the deployment with what `tanist design` chooses for these requirements. Do not restart a node of Redis or Valkey with files that newly have `appendonly yes`, because it then begins empty; `snapshots-only` has the safe way.",
         "operate/guarantees.md#what-each-fault-can-lose",
     ]).of(Input::MaxLoss),
     Rule::new("too-much-downtime", downtime, [
         "A fault that must be survived stops the writes for too long, or until an operator acts.",
-        "Run `tanist design` with the same requirements, and adopt its replicas, timeouts and placement.",
+        "Resolve the other findings, and then compare the replicas, the timeouts and the placement with those of `tanist design` for these requirements.",
         "operate/design.md#how-faults-are-predicted",
     ]).of(Input::MaxDowntime),
     Rule::new("data-does-not-fit", data, [

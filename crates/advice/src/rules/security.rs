@@ -11,9 +11,11 @@ use crate::units::time;
 /// A certificate should be renewed this long before it expires.
 const RENEWAL: Duration = Duration::from_secs(14 * 86_400);
 
+pub(super) const OPEN: &str = "open-to-the-network";
+
 pub(super) const RULES: &[Rule] = &[
     Rule::new(
-        "open-to-the-network",
+        OPEN,
         open,
         [
             "Any program that reaches the port can read and delete all data, or replace the primary.",

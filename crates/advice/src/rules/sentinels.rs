@@ -38,6 +38,11 @@ pub(super) const RULES: &[Rule] = &[
         "Start it, or remove it.",
         "operate/maintenance.md#remove-a-host",
     ]).seen_in(Source::Members),
+    Rule::new("foreign-sentinel", foreign, [
+        "A sentinel that knows the nodes under another name holds elections of its own, and can replace the primary by an outdated replica.",
+        "Stop it, or have it forget that name with `SENTINEL REMOVE`.",
+        "operate/maintenance.md#remove-a-host",
+    ]).seen_in(Source::Members),
     Rule::new("copied-sentinel", copied, [
         "Sentinels with the same id count as one, and keep replacing each other.",
         "Stop all but one of them, delete the line `sentinel myid` from their files, and start them again.",
@@ -180,6 +185,13 @@ fn departed(case: &Case<'_>, found: &mut Found) {
                 Fix::Text(fix),
             );
         }
+    }
+}
+
+fn foreign(case: &Case<'_>, found: &mut Found) {
+    for (address, name) in &case.deployment.foreign_sentinels {
+        let evidence = format!("the sentinel {address} monitors these nodes as {}", quoted(name));
+        found.add(Critical, evidence, Fix::Remedy);
     }
 }
 

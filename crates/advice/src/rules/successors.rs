@@ -127,7 +127,7 @@ fn return_of(case: &Case<'_>, node: &Node) -> Fix {
         )
     } else if node.lapse == Some(Lapse::Altered) {
         Fix::text(
-            "Stop it, move its data files away, and start it again, so that it copies its primary anew.",
+            "Send it `SAVE`, because no other file has the keys that clients have written to it. When that has succeeded, stop it, move its data files away, and start it again, so that it copies its primary anew.",
         )
     } else if node.lapse == Some(Lapse::Foreign) {
         Fix::text(
