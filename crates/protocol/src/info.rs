@@ -28,6 +28,13 @@ pub fn is_replica(name: &str) -> bool {
     name.strip_prefix("slave").is_some_and(|n| !n.is_empty() && n.bytes().all(|b| b.is_ascii_digit()))
 }
 
+/// Returns the position of the snapshot from which a Redis or Valkey has started as a primary, if it has received no log
+/// since. What follows in its log is not from a group, but for example the deletion of the keys that had expired.
+pub fn end_of_snapshot<'v>(field: impl Fn(&str) -> Option<&'v str>) -> Option<u64> {
+    let is_unattached = field("total_net_repl_input_bytes")? == "0" && field("tanist_version").is_none();
+    field("second_repl_offset")?.parse::<u64>().ok()?.checked_sub(1).filter(|_| is_unattached)
+}
+
 words! {
     /// How a primary sees a member of quorum commit.
     MemberState { Primary = "primary", Online = "online", Lost = "lost", }

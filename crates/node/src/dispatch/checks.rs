@@ -10,6 +10,7 @@ use crate::table::CommandIndex;
 use std::time::Duration;
 use tanist_config::choice::ProtectedAction;
 use tanist_keyspace::KeyHash;
+use tanist_replication::PsyncReply;
 use tanist_resp::{Args, Proto};
 use tanist_types::{LogPos, Now};
 
@@ -374,6 +375,8 @@ impl Node {
         };
         if self.is_stale() && !traits.runs_stale() && !is_exempt() {
             match self.repl.is_without_role() {
+                // After any other error Redis tries `SYNC`, without a pause, and then never acknowledges the log.
+                _ if command.full_name == "psync" => Some(Error::fixed(PsyncReply::NO_LINK)),
                 // A node without a role answers `PING`: otherwise liveness probes would kill it, or an
                 // orchestrator would not start the nodes that it waits for.
                 true if command.full_name == "ping" => None,

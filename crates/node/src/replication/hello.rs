@@ -8,7 +8,7 @@ use super::Repl;
 use crate::clients::session::SessionId;
 use tanist_protocol::Hello;
 use tanist_replication::KnownSentinel;
-use tanist_types::Now;
+use tanist_types::{Epoch, Now};
 
 impl Repl {
     /// Records the sentinel of a hello message, and what it says about the primary. `session` is its session.
@@ -19,6 +19,14 @@ impl Repl {
         // A primary that was replaced while it was cut off receives the address of its successor.
         if !self.is_replica() && !self.election.durable().peers.replicas().contains(&hello.primary) {
             self.election.note_own_address(&hello.primary);
+        }
+    }
+
+    /// Prepares a promotion by a sentinel without a fence. Redis and Valkey pass on no epochs, so a node that has followed one
+    /// would otherwise lead an earlier epoch than outdated nodes have, and lose the next election to them.
+    pub(crate) fn adopt_epoch_of_sentinels(&mut self) {
+        if let Some(hello) = &self.last_seen.hello {
+            self.election.note_past_epoch(Epoch(hello.config_epoch.0));
         }
     }
 

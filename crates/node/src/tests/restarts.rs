@@ -170,6 +170,28 @@ fn redis_sentinels_decide_the_role() {
 }
 
 #[test]
+fn node_that_a_sentinel_promotes_without_a_fence_leads_a_later_epoch_than_the_group_has_had() {
+    let mut c = pair();
+    let (w, hello) = (&mut c.members[1].world, format!("10.0.0.9,8000,{},8,g,10.0.0.1,7000,7", leader("1")));
+    let id = w.connect();
+    for line in
+        ["CLIENT SETNAME sentinel-1-cmd", &format!("PUBLISH __sentinel__:hello {hello}"), "SLAVEOF NO ONE"]
+    {
+        w.replies(id, line);
+    }
+    assert_eq!(w.node.node_status().accepted.0, 8);
+}
+
+#[test]
+fn node_without_a_role_refuses_psync_with_an_error_after_which_redis_waits() {
+    let mut c = pair();
+    c.stop(1);
+    c.restart(0);
+    assert_eq!(c.field(0, "role"), "idle");
+    assert!(c.run(0, "PSYNC ? -1").starts_with("-NOMASTERLINK"));
+}
+
+#[test]
 fn node_waits_for_tanist_sentinels_to_assign_role() {
     let mut c = pair();
     c.hello(0, 0);

@@ -174,11 +174,9 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
     let restores = ctx.node.repl.replicas.links.get(link).is_some_and(|l| l.info.restores);
     let streaming = ctx.node.repl.role.upstream().is_some_and(|up| up.link.is_streaming());
     // A node without a role has no log to serve, except to another one that lost more of it.
-    if ctx.node.is_replica() && !restores && (!streaming || ctx.node.repl.is_resuming()) {
+    let lacks_log = ctx.node.is_replica() && !restores && (!streaming || ctx.node.repl.is_resuming());
+    if lacks_log || ctx.node.repl.copy.stalls.has_partial_entry() {
         return Err(Error::fixed(PsyncReply::NO_LINK));
-    }
-    if ctx.node.repl.copy.stalls.has_partial_entry() {
-        return Err(Error::PARTIAL_ENTRY);
     }
     if ctx.node.repl.is_foreign_replica(link, request.request, &ctx.node.log) || is_of_other_shard(ctx, link)
     {

@@ -46,6 +46,9 @@ fn no_one(ctx: &mut Ctx<'_>, membership: Membership) -> Outcome {
             node.end_failover("this node stays the primary", ctx.now, ctx.outs)
         }
         _ if is_free => {
+            if ctx.session.has_name_of_sentinel() {
+                node.repl.adopt_epoch_of_sentinels();
+            }
             node.promote_manually(ctx.now, ctx.outs);
             node.found_again(ctx.outs);
         }

@@ -215,12 +215,13 @@ fn parse_position(info: &str, own: RunId) -> Option<Answer> {
         ReplicaRole::Waiting
     };
     let end = get(if is_primary { "master_repl_offset" } else { "slave_repl_offset" })?;
+    let end = tanist_protocol::info::end_of_snapshot(get).filter(|_| is_primary).or(end.parse().ok())?;
     let earlier = get("tanist_earlier_replids").or(get("master_replid2")).unwrap_or_default();
     let report = ReplicaReport {
         role,
         history: get("master_replid")?.parse().ok()?,
         earlier: earlier.split(',').filter_map(|id| id.parse().ok()).collect(),
-        end: LogPos(end.parse().ok()?),
+        end: LogPos(end),
         epoch: Epoch(get("tanist_epoch").and_then(|epoch| epoch.parse().ok()).unwrap_or(0)),
         has_own_changes: get("tanist_own_changes") == Some("1"),
         restores: get("tanist_version").is_some(),
@@ -256,6 +257,20 @@ mod tests {
         assert_eq!(info(&["role:slave", "slave_repl_offset:1"]), None, "no history");
         let loading = [&common[..], &["loading:1", "tanist_version:1"]].concat().join("\r\n");
         assert_eq!(parse_position(&loading, ID.parse().unwrap()), Some(Answer::Loading));
+    }
+
+    #[test]
+    fn redis_that_was_started_as_a_primary_has_only_the_log_of_its_snapshot() {
+        let id = format!("master_replid:{ID}");
+        let end = |received| {
+            info(&["role:master", &id, "master_repl_offset:900", "second_repl_offset:41", received])
+                .unwrap()
+                .end
+        };
+        assert_eq!(
+            [end("total_net_repl_input_bytes:0"), end("total_net_repl_input_bytes:7")],
+            [LogPos(40), LogPos(900)]
+        );
     }
 
     #[test]

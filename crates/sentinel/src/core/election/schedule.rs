@@ -40,8 +40,11 @@ impl Sentinel {
     fn reason_for_failover(&self, g: &Group) -> Option<Kind> {
         if g.is_odown() {
             Some(Kind::Crash)
-        } else if g.outage.unfinished || self.needs_new_epoch(g) {
+        } else if g.outage.unfinished {
             Some(Kind::Repair)
+        } else if self.needs_new_epoch(g) {
+            // Without a fence, only a pause keeps the writes of a primary that is up.
+            Some(if g.is_tanist() { Kind::Repair } else { Kind::Handover })
         } else if self.is_disk_switchover_due(g) {
             Some(Kind::DiskFailure)
         } else {

@@ -61,7 +61,7 @@ impl<'a> Failed<'a> {
     /// Whether it has loaded less than a replica has.
     fn lacks_data_of(&self, replica: &NodeInfo) -> bool {
         let (own, is_idle) = (self.info(), self.g.primary().is_idle());
-        let is_longer = replica.offset() > own.offset();
+        let is_longer = replica.loaded_offset.unwrap_or(replica.offset()) > own.offset();
         let has_more = match replica.log_id {
             // A primary that serves has begun a new id, so this replica has copied it.
             Some(id) if Some(id) == own.log_id => is_idle && is_longer,

@@ -1,7 +1,7 @@
 //! Parses `INFO` of any server version: unknown lines and invalid values are skipped.
 
 use crate::core::links::Addr;
-use tanist_protocol::info::{Member, field, is_replica};
+use tanist_protocol::info::{Member, end_of_snapshot, field, is_replica};
 use tanist_protocol::{DiskCondition, NodeRole};
 use tanist_types::{NodeId, ReplId, RunId};
 
@@ -39,6 +39,8 @@ pub(crate) struct NodeInfo {
     pub(crate) previous_log_id: Option<ReplId>,
     pub(crate) replica_offset: u64,
     pub(crate) primary_offset: u64,
+    /// See [`end_of_snapshot`].
+    pub(crate) loaded_offset: Option<u64>,
     /// Whether a replica is to be listed (`replica-announced`).
     pub(crate) announced: bool,
     /// The replicas of a primary.
@@ -94,6 +96,11 @@ impl NodeInfo {
                 _ if is_replica(name) => info.replicas.extend(parse_replica(value)),
                 _ => {}
             }
+        }
+        if info.tanist_version.is_none() {
+            info.loaded_offset = end_of_snapshot(|name| {
+                text.lines().filter_map(field).find_map(|(found, value)| (found == name).then_some(value))
+            });
         }
         if let (Some(host), Some(port)) = (host, port)
             && !host.is_empty()
