@@ -20,8 +20,7 @@ const FOOTER: usize = 10;
 pub fn dump(kind: TypeCode, compress: bool, out: &mut Vec<u8>, encode: impl FnOnce(&mut Encoder<'_>)) {
     let begin = out.len();
     out.push(kind.0);
-    let mut lzf = compress.then(crate::Compressor::new);
-    encode(&mut Encoder { out, lzf: lzf.as_mut() });
+    crate::Compressor::with_own(|lzf| encode(&mut Encoder { out, lzf: compress.then_some(lzf) }));
     finish(out, begin, kind.since());
 }
 

@@ -53,8 +53,10 @@ fn copy_back(out: &mut Vec<u8>, distance: usize, length: usize) -> Result<(), Ba
     if distance >= length {
         out.extend_from_within(from..from + length);
     } else {
-        for i in from..from + length {
-            out.push(out[i]);
+        // Each copy doubles the repeated part.
+        let end = out.len() + length;
+        while out.len() < end {
+            out.extend_from_within(from..out.len().min(from + end - out.len()));
         }
     }
     Ok(())
@@ -86,6 +88,16 @@ impl Compressor {
     #[must_use]
     pub fn new() -> Compressor {
         Compressor { table: vec![0; 1 << SLOT_BITS].into(), origin: 1, out: Vec::new() }
+    }
+
+    /// Lends the compressor of this thread, because a new one costs more than the payload of a small value.
+    pub(crate) fn with_own(action: impl FnOnce(&mut Compressor)) {
+        thread_local!(static OWN: std::cell::Cell<Option<Compressor>> = const { std::cell::Cell::new(None) });
+        let mut own = OWN.take().unwrap_or_default();
+        action(&mut own);
+        own.out.clear();
+        own.out.shrink_to(2 * MAX_DISTANCE);
+        OWN.set(Some(own));
     }
 
     /// Compresses `input`. Returns `None` if the result has more than `max` bytes.
@@ -136,8 +148,20 @@ fn match_length(input: &[u8], from: usize, at: usize) -> usize {
         return 0;
     }
     let limit = MAX_MATCH.min(input.len() - at);
-    let length = (0..limit).take_while(|i| input[from + i] == input[at + i]).count();
+    let length = common_prefix(&input[from..from + limit], &input[at..at + limit]);
     if length < MIN_MATCH { 0 } else { length }
+}
+
+/// Compares eight bytes at a time.
+fn common_prefix(a: &[u8], b: &[u8]) -> usize {
+    let mut length = 0;
+    for (a, b) in a.as_chunks().0.iter().zip(b.as_chunks().0) {
+        match u64::from_le_bytes(*a) ^ u64::from_le_bytes(*b) {
+            0 => length += 8,
+            difference => return length + difference.trailing_zeros() as usize / 8,
+        }
+    }
+    length + a[length..].iter().zip(&b[length..]).take_while(|(a, b)| a == b).count()
 }
 
 fn put_literals(out: &mut Vec<u8>, literals: &[u8]) {

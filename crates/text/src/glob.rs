@@ -18,6 +18,9 @@ pub fn matches_with(pattern: &[u8], text: &[u8], fold: bool) -> bool {
     loop {
         if p < pattern.len() && pattern[p] == b'*' {
             p += 1;
+            if p == pattern.len() {
+                return true;
+            }
             retry = Some((p, t));
             continue;
         }

@@ -58,7 +58,7 @@ impl LongDouble {
         }
         let magnitude = match rest {
             [b'0', b'x' | b'X', hex @ ..] => parse_hex(hex)?,
-            decimal => parse_decimal(decimal)?,
+            decimal => parse_short_decimal(decimal).or_else(|| parse_decimal(decimal))?,
         };
         magnitude.is_finite().then_some(magnitude.with_sign(negative))
     }
@@ -248,6 +248,23 @@ fn parse_hex(text: &[u8]) -> Option<LongDouble> {
         }
     }
     vanished(value != 0, round(value, exp.clamp(-100_000, 100_000) as i32))
+}
+
+/// Parses up to 18 digits without an exponent, for which one division of machine words is exact enough.
+fn parse_short_decimal(text: &[u8]) -> Option<LongDouble> {
+    let (whole, fraction) = match text.iter().position(|byte| *byte == b'.') {
+        Some(point) => (&text[..point], &text[point + 1..]),
+        None => (text, &[][..]),
+    };
+    if !(1..=18).contains(&(whole.len() + fraction.len())) {
+        return None;
+    }
+    let append = |value: u128, digit: &u8| Some(value * 10 + u128::from(char::from(*digit).to_digit(10)?));
+    let value = whole.iter().chain(fraction).try_fold(0, append).filter(|value| *value != 0)?;
+    // The divisor has at most 60 bits, so the quotient has at least 68.
+    let (shift, divisor) = (value.leading_zeros(), 10u128.pow(fraction.len() as u32));
+    let (quotient, is_inexact) = ((value << shift) / divisor, !(value << shift).is_multiple_of(divisor));
+    Some(round(quotient | u128::from(is_inexact), -(shift as i32)))
 }
 
 fn parse_decimal(text: &[u8]) -> Option<LongDouble> {
@@ -559,5 +576,14 @@ mod tests {
             LongDouble::parse(b"18446744073709551617.000000000000000000000000000001").expect("a number");
         assert_eq!(above.to_string(), "18446744073709551618");
         assert_eq!(sum("18446744073709551619", "0"), "18446744073709551620");
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn short_decimals_are_rounded_like_long_ones(text in "[0-9]{0,9}[1-9]\\.?[0-9]{0,8}|\\.[0-9]{0,17}[1-9]") {
+            let expected = parse_decimal(text.as_bytes());
+            proptest::prop_assert!(expected.is_some());
+            proptest::prop_assert_eq!(parse_short_decimal(text.as_bytes()), expected);
+        }
     }
 }

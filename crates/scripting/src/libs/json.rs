@@ -169,7 +169,7 @@ fn encode(lua: &mut Lua) -> LuaResult {
         return Err(LuaError::Argument(1, "expected 1 argument".into()));
     }
     let mut encoder = Encoder {
-        out: Vec::new(),
+        out: Vec::with_capacity(1024),
         depth: setting(lua, Setting::EncodeDepth) as usize,
         precision: setting(lua, Setting::Precision) as usize,
         invalid: setting(lua, Setting::EncodeInvalid) as u8,

@@ -2,15 +2,16 @@
 
 use super::{json, number};
 use crate::lua::Lua;
+use std::borrow::Cow;
 
 /// A token; `Wrong` has the error message.
 #[derive(Clone, PartialEq, Debug)]
-enum Token {
+enum Token<'a> {
     ObjectBegin,
     ObjectEnd,
     ArrayBegin,
     ArrayEnd,
-    String(Vec<u8>),
+    String(Cow<'a, [u8]>),
     Number(f64),
     Boolean(bool),
     Null,
@@ -20,7 +21,7 @@ enum Token {
     Wrong(&'static str),
 }
 
-impl Token {
+impl Token<'_> {
     /// The token's name in error messages.
     fn name(&self) -> &'static str {
         match self {
@@ -68,11 +69,11 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn expected(&self, what: &str, found: &Token) -> String {
+    fn expected(&self, what: &str, found: &Token<'_>) -> String {
         format!("Expected {what} but found {} at character {}", found.name(), self.index + 1)
     }
 
-    fn value(&mut self, token: Token) -> Result<(), String> {
+    fn value(&mut self, token: Token<'_>) -> Result<(), String> {
         match token {
             Token::String(text) => self.lua.push_bytes(&text),
             Token::Number(n) => self.lua.push_number(n),
@@ -150,7 +151,7 @@ impl<'a> Parser<'a> {
         self.text.get(at).copied().unwrap_or(0)
     }
 
-    fn token(&mut self) -> Token {
+    fn token(&mut self) -> Token<'a> {
         while matches!(self.byte(self.at), b' ' | b'\t' | b'\n' | b'\r') {
             self.at += 1;
         }
@@ -178,13 +179,13 @@ impl<'a> Parser<'a> {
         single
     }
 
-    fn wrong(&mut self, what: &'static str) -> Token {
+    fn wrong(&mut self, what: &'static str) -> Token<'a> {
         self.index = self.at;
         Token::Wrong(what)
     }
 
-    fn word(&mut self) -> Token {
-        let words: [(&[u8], Token); 3] =
+    fn word(&mut self) -> Token<'a> {
+        let words: [(&[u8], Token<'_>); 3] =
             [(b"true", Token::Boolean(true)), (b"false", Token::Boolean(false)), (b"null", Token::Null)];
         for (word, token) in words {
             if self.text[self.at..].starts_with(word) {
@@ -214,7 +215,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn number(&mut self) -> Token {
+    fn number(&mut self) -> Token<'a> {
         match number::parse(&self.text[self.at..]) {
             (_, 0) => self.wrong("invalid number"),
             (n, len) => {
@@ -224,9 +225,16 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn string(&mut self) -> Token {
+    fn string(&mut self) -> Token<'a> {
         self.at += 1;
-        let mut text = Vec::new();
+        let rest = &self.text[self.at..];
+        let plain = &rest[..rest.iter().take_while(|byte| !matches!(byte, b'"' | b'\\' | 0)).count()];
+        self.at += plain.len();
+        if self.byte(self.at) == b'"' {
+            self.at += 1;
+            return Token::String(plain.into());
+        }
+        let mut text = plain.to_vec();
         loop {
             match self.byte(self.at) {
                 b'"' => break,
@@ -259,7 +267,7 @@ impl<'a> Parser<'a> {
             }
         }
         self.at += 1;
-        Token::String(text)
+        Token::String(text.into())
     }
 
     /// Parses a `\u` escape. Returns the character and the length of the escape.
