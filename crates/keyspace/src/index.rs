@@ -18,15 +18,17 @@ pub enum KeyOrder {
 
 /// The hash function for keys.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct KeyHasher {
+pub struct KeyHasher {
     pub(crate) seed: Seed,
     pub(crate) order: KeyOrder,
 }
 
 impl KeyHasher {
-    /// Unit tests leave out everything after a `#`, to get keys with the same hash.
+    /// Returns the hash of a key.
     #[inline]
-    pub(crate) fn hash(self, key: &[u8]) -> KeyHash {
+    #[must_use]
+    pub fn hash(self, key: &[u8]) -> KeyHash {
+        // Unit tests leave out everything after a `#`, to get keys with the same hash.
         #[cfg(test)]
         let key = key.split(|&byte| byte == b'#').next().unwrap_or_default();
         let hash = self.seed.hash(key);

@@ -118,6 +118,13 @@ impl Keyspace {
         self.hasher.hash(key)
     }
 
+    /// The hash function, which never changes.
+    #[inline]
+    #[must_use]
+    pub fn hasher(&self) -> KeyHasher {
+        self.hasher
+    }
+
     /// Database `index` for reading. Panics if it does not exist.
     #[inline]
     #[must_use]

@@ -34,7 +34,7 @@ pub use bulk::{DuplicateKey, NewKeys, NewValue};
 pub use db::{Cursor, Db, ExpireProgress};
 pub use defragment::DefragPass;
 pub use entry::{Entry, OwnedEntry};
-pub use index::KeyOrder;
+pub use index::{KeyHasher, KeyOrder};
 pub use keyspace::{Garbage, Keyspace};
 pub use masks::Masks;
 pub use object::{Object, Typed};

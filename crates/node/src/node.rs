@@ -24,6 +24,7 @@ use crate::stats::Stats;
 use crate::stats::observe::Thresholds;
 use crate::table::CommandTable;
 use crate::transfer::Transfers;
+use std::sync::Arc;
 use std::time::Duration;
 use tanist_cluster::Work;
 use tanist_commands::usage::Usage;
@@ -53,7 +54,7 @@ pub struct Node {
     pub(crate) started: Now,
     pub(crate) host: HostInfo,
     pub(crate) rng: Rng,
-    pub(crate) table: CommandTable,
+    pub(crate) table: Arc<CommandTable>,
     /// By index in the command table; `None` for a container.
     pub(crate) handlers: Box<[Option<Handler>]>,
     pub(crate) data: Keyspace,
@@ -126,7 +127,7 @@ impl Node {
             memory: Memory::default(),
             at_start: StartSettings::of(&config),
             stats: Stats::new(table.len(), Thresholds::of(&config)),
-            table,
+            table: Arc::new(table),
             handlers,
             scripting: Scripting::default(),
             saving: Saving::new(now),

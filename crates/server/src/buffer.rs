@@ -5,7 +5,7 @@
 
 use bytes::buf::Limit;
 use bytes::{BufMut as _, Bytes};
-use tanist_node::{MIN_SHARED, size_class};
+use tanist_node::{MIN_SHARED, Preparation, Preparer, size_class};
 use tanist_resp::{Batch, Limits, Progress, ProtocolError};
 
 /// Initial capacity in bytes: a pipeline of hundreds of small commands.
@@ -31,8 +31,20 @@ pub(crate) struct Buffer {
     /// The part of the capacity that is used.
     size: usize,
     pub(crate) batch: Batch,
+    /// That of `batch`.
+    preparation: Preparation,
     /// Length in bytes of the parsed commands.
     parsed: usize,
+}
+
+/// Parsed commands and their bytes.
+pub(crate) struct Commands<'a> {
+    pub(crate) batch: &'a Batch,
+    pub(crate) preparation: &'a Preparation,
+    /// They begin with the commands.
+    pub(crate) bytes: &'a [u8],
+    /// The allocation of `bytes`, if the commands fill it. The node may keep it.
+    pub(crate) allocation: Option<Bytes>,
 }
 
 impl Buffer {
@@ -42,6 +54,7 @@ impl Buffer {
             start: 0,
             size: INITIAL_CAPACITY,
             batch: Batch::new(),
+            preparation: Preparation::default(),
             parsed: 0,
         }
     }
@@ -123,18 +136,23 @@ impl Buffer {
         }
     }
 
-    /// Calls `run` with the parsed commands and their bytes. If those fill an allocation of their own, it also gets that, and
-    /// may keep it. It returns whether the commands have ended.
+    /// Calls `run` with the parsed commands. It returns whether they have ended.
     #[inline]
-    pub(crate) fn lend(&mut self, run: impl FnOnce(&Batch, &[u8], Option<Bytes>) -> bool) {
+    pub(crate) fn lend(&mut self, run: impl FnOnce(Commands<'_>) -> bool) {
+        let (batch, preparation) = (&self.batch, &self.preparation);
         if self.parsed < MIN_SHARED || self.capacity() - self.parsed > OPTIONS {
-            if run(&self.batch, self.waiting(), None) {
+            if run(Commands { batch, preparation, bytes: self.waiting(), allocation: None }) {
                 self.drop_parsed();
             }
             return;
         }
         let request = Bytes::from(std::mem::take(&mut self.bytes));
-        if run(&self.batch, &request[self.start..], Some(request.clone())) {
+        if run(Commands {
+            batch,
+            preparation,
+            bytes: &request[self.start..],
+            allocation: Some(request.clone()),
+        }) {
             self.drop_parsed();
             self.size = INITIAL_CAPACITY;
             self.bytes.reserve_exact(INITIAL_CAPACITY);
@@ -144,9 +162,20 @@ impl Buffer {
         }
     }
 
-    /// Parses up to `max` commands.
-    pub(crate) fn parse(&mut self, limits: &Limits, max: usize) -> Result<Progress, ProtocolError> {
-        let progress = self.batch.parse(&self.bytes[self.start..], limits, max)?;
+    pub(crate) fn preparation(&self) -> &Preparation {
+        &self.preparation
+    }
+
+    /// Parses and prepares up to `max` commands.
+    pub(crate) fn parse(
+        &mut self,
+        preparer: &Preparer,
+        limits: &Limits,
+        max: usize,
+    ) -> Result<Progress, ProtocolError> {
+        let bytes = &self.bytes[self.start..];
+        let progress = self.batch.parse(bytes, limits, max)?;
+        preparer.prepare(&self.batch, bytes, &mut self.preparation);
         self.parsed = progress.consumed;
         Ok(progress)
     }
@@ -177,6 +206,21 @@ impl Buffer {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::sync::LazyLock;
+    use tanist_node::{Identity, Node, Seeds};
+    use tanist_types::{Mono, NodeId, Now, Rng, RunId};
+
+    static PREPARER: LazyLock<Preparer> = LazyLock::new(|| {
+        let mut rng = Rng::from_seed(1);
+        let identity =
+            Identity { run_id: RunId::random(&mut rng), node_id: NodeId::random(&mut rng), pid: 1 };
+        let (seeds, now) = (Seeds { hash: [1, 2], rng: 3 }, Now { mono: Mono::ZERO, wall_us: 0 });
+        Node::new(tanist_config::ServerConfig::default(), identity, seeds, now).preparer()
+    });
+
+    fn parse(buffer: &mut Buffer) -> Progress {
+        buffer.parse(&PREPARER, &Limits::default(), 64).unwrap()
+    }
 
     fn feed(buffer: &mut Buffer, bytes: &[u8]) {
         let mut rest = bytes;
@@ -196,7 +240,7 @@ mod tests {
         for piece in command.repeat(500).chunks(777) {
             feed(&mut buffer, piece);
             fed += piece.len();
-            let progress = buffer.parse(&Limits::default(), 64).unwrap();
+            let progress = parse(&mut buffer);
             for i in 0..buffer.batch.len() {
                 assert_eq!(buffer.batch.args(i, buffer.waiting()).at(1), [b'x'; 1000]);
             }
@@ -211,11 +255,11 @@ mod tests {
     fn buffer_grows_with_received_bytes_only() {
         let mut buffer = Buffer::new();
         feed(&mut buffer, b"*2\r\n$3\r\nGET\r\n$100000000\r\n");
-        buffer.parse(&Limits::default(), 64).unwrap();
+        parse(&mut buffer);
         buffer.read_space(usize::MAX);
         assert!(buffer.capacity() < 1 << 20, "an announced length alone allocates nothing");
         feed(&mut buffer, &vec![b'x'; 10_000_000]);
-        buffer.parse(&Limits::default(), 64).unwrap();
+        parse(&mut buffer);
         assert!(!buffer.is_poolable());
         assert_eq!(buffer.len(), 10_000_025);
     }
@@ -228,14 +272,14 @@ mod tests {
         client.resize(head + 300_000, b'x');
         for piece in client.chunks(10_000) {
             feed(&mut buffer, piece);
-            assert_eq!(buffer.parse(&Limits::default(), 64).unwrap().commands, 0);
+            assert_eq!(parse(&mut buffer).commands, 0);
             buffer.drop_parsed();
             assert_eq!(buffer.awaits_large_arg(), buffer.len() + MIN_READ_SPACE < head + 300_002);
         }
         assert_eq!((buffer.len(), buffer.unread()), (head + 300_000, 300_000));
         assert_eq!(buffer.capacity(), head + 300_002 + OPTIONS);
         feed(&mut buffer, b"\r\nPING\r\n");
-        assert_eq!(buffer.parse(&Limits::default(), 64).unwrap().commands, 2);
+        assert_eq!(parse(&mut buffer).commands, 2);
         buffer.drop_parsed();
         assert!(buffer.is_empty() && buffer.unread() == 0 && !buffer.awaits_large_arg());
     }
@@ -250,9 +294,11 @@ mod tests {
             while !rest.is_empty() {
                 let mut space = buffer.read_space(1 << 20);
                 space.put_slice(rest.split_off(..space.remaining_mut().min(rest.len())).unwrap());
-                buffer.parse(&Limits::default(), 64).unwrap();
-                buffer.lend(|batch, bytes, request| {
-                    kept.extend(request.map(|request| request.slice_ref(batch.args(0, bytes).at(1)).len()));
+                parse(&mut buffer);
+                buffer.lend(|Commands { batch, bytes, allocation, .. }| {
+                    kept.extend(
+                        allocation.map(|request| request.slice_ref(batch.args(0, bytes).at(1)).len()),
+                    );
                     true
                 });
             }
@@ -264,9 +310,9 @@ mod tests {
     fn cleared_buffer_parses_for_a_new_connection() {
         let mut buffer = Buffer::new();
         feed(&mut buffer, b"*2\r\n$3\r\nGET\r\n");
-        buffer.parse(&Limits::default(), 64).unwrap();
+        parse(&mut buffer);
         buffer.clear();
         feed(&mut buffer, b"PING\r\n");
-        assert_eq!(buffer.parse(&Limits::default(), 64).unwrap().commands, 1);
+        assert_eq!(parse(&mut buffer).commands, 1);
     }
 }

@@ -6,6 +6,7 @@ use crate::mailbox::Mail;
 use crate::reply_buffer::ReplyBuffer;
 use crate::shared_node::{SharedNode, ThreadIndex};
 use crate::stream::Arrival;
+use crate::turn::{self, Turn};
 use hashbrown::HashMap;
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -27,6 +28,7 @@ pub(crate) struct IoThread {
     #[allow(clippy::vec_box, reason = "buffers move between connections as they are")]
     buffer_pool: RefCell<Vec<Box<Buffer>>>,
     pub(crate) reply_buffer: ReplyBuffer,
+    pub(crate) turn: Turn,
     has_unwritten_log: Notify,
     /// Clients that connected with TLS lately, and when.
     handshakes: RefCell<VecDeque<(Instant, Rc<Handle>)>>,
@@ -44,7 +46,7 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// So many refused TLS connections at a time get their error, each within this time. They use spare file descriptors.
 const MAX_REFUSALS: usize = 8;
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
-/// Maximum number of pooled read buffers.
+/// Maximum number of pooled read buffers, besides those for a turn.
 const MAX_POOLED_BUFFERS: usize = 4;
 
 impl IoThread {
@@ -55,6 +57,7 @@ impl IoThread {
             handles: RefCell::default(),
             buffer_pool: RefCell::default(),
             reply_buffer: ReplyBuffer::default(),
+            turn: Turn::default(),
             has_unwritten_log: Notify::new(),
             handshakes: RefCell::default(),
             handshake_began: Notify::new(),
@@ -72,7 +75,8 @@ impl IoThread {
     /// Returns a read buffer to the pool.
     pub(crate) fn return_buffer(&self, mut buffer: Box<Buffer>) {
         let mut buffer_pool = self.buffer_pool.borrow_mut();
-        if buffer_pool.len() < MAX_POOLED_BUFFERS && buffer.is_poolable() {
+        let for_turn = if self.shared.threads() > 1 { turn::MAX_BATCHES } else { 0 };
+        if buffer_pool.len() < MAX_POOLED_BUFFERS + for_turn && buffer.is_poolable() {
             buffer.clear();
             buffer_pool.push(buffer);
         }
@@ -195,6 +199,7 @@ impl IoThread {
 /// Serves the connections of one thread until [`Mail::Stop`] arrives.
 pub(crate) async fn run(io: Rc<IoThread>) {
     tokio::task::spawn_local(io.clone().write_log());
+    tokio::task::spawn_local(io.clone().take_turns());
     match KernelTimer::new() {
         Ok(alarm) => drop(tokio::task::spawn_local(io.clone().limit_handshakes(alarm))),
         Err(error) => tracing::warn!("No timer for TLS handshakes: {error}"),

@@ -1,7 +1,8 @@
 //! `tanist-server`: the shell (threads, sockets, files) around the node.
 //!
 //! Each I/O thread reads and parses the data of its own connections, runs complete commands as one batch in the node,
-//! and writes the replies. The node, `tanist_node::Node`, is behind one lock, held for one batch at a time.
+//! and writes the replies. The node, `tanist_node::Node`, is behind one lock, held for one batch at a time, or
+//! for all batches of a thread that had to wait for it (`turn`).
 //!
 //! Modules:
 //! - `start`: startup and shutdown; `options`: command line and configuration file; `check`: the startup checks for
@@ -47,6 +48,7 @@ mod start;
 mod state_links;
 mod stream;
 mod timer;
+mod turn;
 
 pub use check::{check_config, check_snapshot, check_users, command_check, measure_snapshot};
 pub use start::{main, main_with};

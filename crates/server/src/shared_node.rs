@@ -1,6 +1,6 @@
 //! The node and its lock, and the routing of its outputs.
 //!
-//! A caller holds the lock for one batch. Outputs for connections are put into mailboxes before the lock is released,
+//! A caller holds the lock for one batch, or for those of a turn. Outputs for connections are put into mailboxes before the lock is released,
 //! so that all threads see them in the node's order. Other work (writing log lines, freeing memory) is done after the
 //! release, so that it blocks no other thread.
 
@@ -14,7 +14,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicI32, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tanist_config::ServerConfig;
-use tanist_node::{Node, Output, Outputs, Peer, SessionId, Stopwatch};
+use tanist_node::{Node, Output, Outputs, Peer, Preparer, SessionId, Stopwatch};
 use tanist_runtime::{Clock, Wall, tls};
 use tanist_text::lossless;
 use tanist_types::{Mono, Now};
@@ -26,6 +26,7 @@ pub(crate) type ThreadIndex = usize;
 /// The node, shared by all threads.
 pub(crate) struct SharedNode {
     inner: Mutex<Inner>,
+    pub(crate) preparer: Preparer,
     mailboxes: Vec<Mailbox>,
     /// Connections per thread.
     load: Vec<AtomicUsize>,
@@ -72,6 +73,7 @@ impl SharedNode {
     ) -> SharedNode {
         let threads = threads.clamp(1, SharedNode::MAX_THREADS);
         SharedNode {
+            preparer: node.preparer(),
             inner: Mutex::new(Inner {
                 node,
                 outs: Outputs::new(),
@@ -114,22 +116,59 @@ impl SharedNode {
 
     /// Like [`SharedNode::with_node`], for a batch of commands: the caller writes the entries of several batches at once.
     pub(crate) fn run_batch<R>(&self, action: impl FnOnce(&mut Node, Now, &mut Outputs) -> R) -> R {
-        let mut inner = self.lock();
-        let Inner { node, outs, wall, .. } = &mut *inner;
+        let (mut inner, mut after_unlock) = (self.lock(), None);
+        let result = self.run_locked(&mut inner, &mut after_unlock, action);
+        self.unlock(inner, after_unlock);
+        result
+    }
+
+    /// Like [`SharedNode::run_batch`] for each item, but takes the lock only once.
+    pub(crate) fn run_batches<T>(
+        &self,
+        items: impl Iterator<Item = T>,
+        mut action: impl FnMut(T, &mut Node, Now, &mut Outputs),
+    ) {
+        let (mut inner, mut after_unlock) = (self.lock(), None);
+        for item in items {
+            self.run_locked(&mut inner, &mut after_unlock, |node, now, outs| action(item, node, now, outs));
+        }
+        self.unlock(inner, after_unlock);
+    }
+
+    /// Whether another I/O thread may have the node at this moment.
+    #[inline]
+    pub(crate) fn is_contended(&self) -> bool {
+        self.threads() > 1 && self.inner.try_lock().is_err()
+    }
+
+    #[inline]
+    fn run_locked<R>(
+        &self,
+        inner: &mut Inner,
+        after_unlock: &mut Option<AfterUnlock>,
+        action: impl FnOnce(&mut Node, Now, &mut Outputs) -> R,
+    ) -> R {
+        let Inner { node, outs, wall, .. } = inner;
         // Read under the lock: the node's time never goes back.
         let now = self.clock.now_cached(wall);
         self.heartbeats.busy.begin(now.mono);
         let result = action(node, now, outs);
-        let after_unlock = self.route_outputs(&mut inner);
+        if !inner.outs.is_empty() {
+            self.route_outputs(inner, after_unlock.get_or_insert_default());
+        }
         if !inner.node.has_suspended_work() {
             self.heartbeats.busy.end();
         }
+        result
+    }
+
+    #[inline]
+    fn unlock(&self, inner: MutexGuard<'_, Inner>, after_unlock: Option<AfterUnlock>) {
         self.update_deadline(inner.node.next_deadline());
         drop(inner);
         if let Some(after_unlock) = after_unlock {
             self.finish(after_unlock);
         }
-        result
     }
 
     /// Registers a new connection. The error is the message to send before it is closed.
@@ -192,13 +231,8 @@ impl SharedNode {
         &self.settings
     }
 
-    /// Puts messages into the mailboxes and dispatches the other outputs. Returns the work to do after the lock is
-    /// released.
-    fn route_outputs(&self, inner: &mut Inner) -> Option<AfterUnlock> {
-        if inner.outs.is_empty() {
-            return None;
-        }
-        let mut after_unlock = AfterUnlock::default();
+    /// Puts messages into the mailboxes and dispatches the other outputs.
+    fn route_outputs(&self, inner: &mut Inner, after_unlock: &mut AfterUnlock) {
         let Inner { outs, owners, .. } = inner;
         for output in outs.drain() {
             let (session, mail) = match output {
@@ -217,7 +251,6 @@ impl SharedNode {
                 after_unlock.wake |= 1 << thread;
             }
         }
-        Some(after_unlock)
     }
 
     fn finish(&self, after_unlock: AfterUnlock) {

@@ -24,6 +24,8 @@ mod moves;
 mod shards;
 #[path = "server/supervised.rs"]
 mod supervised;
+#[path = "server/turns.rs"]
+mod turns;
 
 use std::io::{Read, Write};
 use std::net::Shutdown;

@@ -1,6 +1,6 @@
 //! Command processing: lookup, checks, queueing, execution, replication and statistics.
 //!
-//! A batch is processed in windows ([`window`]). Each command is looked up ([`lookup`]) and checked
+//! A batch is processed in windows ([`window`]). Each command is looked up ([`preparation`], [`lookup`]) and checked
 //! ([`checks`]) by what it may do ([`call_traits`]); then it runs ([`call`]) or is queued in a transaction
 //! ([`queue`]). Commands from replicas are handled separately ([`replica`]). Between commands, expired keys are
 //! removed and keys are evicted ([`memory`]), and blocked clients are served ([`blocked`]).
@@ -25,6 +25,7 @@ mod memory;
 mod monitors;
 mod moves;
 mod permissions;
+mod preparation;
 mod queue;
 mod replica;
 mod replication;
@@ -55,10 +56,12 @@ use tanist_resp::{Args, Batch, Reply};
 use tanist_types::Now;
 
 pub(crate) use call_traits::CallTraits;
+pub(crate) use preparation::Prepared;
+pub use preparation::{Preparation, Preparer};
 pub(crate) use queue::QueueRun;
 pub(crate) use role::NewRole;
 pub(crate) use routing::common_slot;
-pub(crate) use window::{Prepared, WINDOW};
+pub(crate) use window::WINDOW;
 
 impl Node {
     /// Runs the commands of `batch` for a session, starting at index `from`. Replies are appended to `out`;
@@ -69,6 +72,22 @@ impl Node {
         now: Now,
         id: SessionId,
         batch: &Batch,
+        buf: &[u8],
+        from: usize,
+        out: &mut Vec<u8>,
+        outs: &mut Outputs,
+        watch: &dyn Stopwatch,
+    ) -> BatchResult {
+        self.run_prepared(now, id, (batch, &Preparation::default()), buf, from, out, outs, watch)
+    }
+
+    /// Like [`Node::run`], for a batch that this node's [`Preparer`] has prepared.
+    #[allow(clippy::too_many_arguments)]
+    pub fn run_prepared(
+        &mut self,
+        now: Now,
+        id: SessionId,
+        (batch, preparation): (&Batch, &Preparation),
         buf: &[u8],
         from: usize,
         out: &mut Vec<u8>,
@@ -95,7 +114,7 @@ impl Node {
         let mut run = Run::new(now, out, outs, watch);
         let mut done = from;
         let mut result = loop {
-            let result = self.run_windows(&mut run, &mut session, batch, buf, done);
+            let result = self.run_windows(&mut run, &mut session, (batch, preparation), buf, done);
             self.clients.batch_reply_limit = usize::MAX;
             if !self.has_ready_clients() {
                 break result;
@@ -163,7 +182,7 @@ impl Node {
         &mut self,
         run: &mut Run<'_>,
         session: &mut Session,
-        batch: &Batch,
+        (batch, preparation): (&Batch, &Preparation),
         buf: &[u8],
         from: usize,
     ) -> BatchResult {
@@ -171,11 +190,20 @@ impl Node {
         let begin = run.out.len();
         let mut kind = session.kind;
         self.clients.batch_reply_limit = reply_limit(&self.config, session);
-        let mut window = [Prepared::default(); WINDOW];
+        let mut own;
         'windows: while done < batch.len() {
             let count = WINDOW.min(batch.len() - done);
-            self.prepare(&mut window[..count], session, batch, buf, done);
-            for prepared in &window[..count] {
+            let window = if let Some(window) = preparation.0.get(done..done + count) {
+                let again = preparation::look_up(&self.table, self.data.hasher(), (batch, buf), done);
+                debug_assert!(again.take(count).eq(window.iter().copied()));
+                self.prefetch(window, session, batch, buf, done);
+                window
+            } else {
+                own = [Prepared::default(); WINDOW];
+                self.prepare(&mut own[..count], session, batch, buf, done);
+                &own[..count]
+            };
+            for prepared in window {
                 if session.waiting.is_some() {
                     return BatchResult { done, next: Next::Wait };
                 }

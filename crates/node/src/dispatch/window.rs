@@ -2,31 +2,17 @@
 //! pipeline overlap: hash buckets, then entries of the first keys, then elements of large collections and
 //! their positions in sorted sets.
 
+use super::preparation::{Prepared, look_up};
 use crate::clients::session::Session;
 use crate::command::OrderPrefetch;
 use crate::node::Node;
-use crate::table::CommandIndex;
 use tanist_commands::parse_double;
 use tanist_keyspace::collections::{Prefetch, ScoreProbe};
 use tanist_keyspace::{Db, KeyHash};
-use tanist_resp::{Args, Batch};
+use tanist_resp::Batch;
 
 /// Number of commands per window: enough parallel cache misses to hide the latency of memory.
 pub(crate) const WINDOW: usize = 16;
-
-/// A command of the window after lookup.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct Prepared {
-    pub(super) index: Option<CommandIndex>,
-    pub(super) hash: Option<KeyHash>,
-}
-
-impl Prepared {
-    /// Whether the command exists.
-    pub(crate) fn is_known(self) -> bool {
-        self.index.is_some()
-    }
-}
 
 impl Node {
     /// Looks up the commands of a window and prefetches their data.
@@ -38,18 +24,22 @@ impl Node {
         buf: &[u8],
         from: usize,
     ) {
+        let commands = look_up(&self.table, self.data.hasher(), (batch, buf), from);
+        window.iter_mut().zip(commands).for_each(|(slot, command)| *slot = command);
+        self.prefetch(window, session, batch, buf, from);
+    }
+
+    /// Prefetches the data for a window, which begins at the index `from` of the batch.
+    #[inline]
+    pub(super) fn prefetch(
+        &self,
+        window: &[Prepared],
+        session: &Session,
+        batch: &Batch,
+        buf: &[u8],
+        from: usize,
+    ) {
         let db = self.data.db(session.db);
-        let mut has_elements = false;
-        let mut index = None;
-        for (i, slot) in window.iter_mut().enumerate() {
-            let args = batch.args(from + i, buf);
-            index = self.table.find_with_hint(index, args.at(0));
-            let first_key = index.map_or(0, |i| self.table.first_key(i));
-            let key = if first_key > 0 { args.get(first_key) } else { None };
-            let hash = key.map(|key| self.data.hash(key));
-            has_elements |= index.is_some_and(|i| self.table.element(i) != 0);
-            *slot = Prepared { index, hash };
-        }
         // Separate loops for each step, so that all their cache and TLB misses are in flight together.
         for hash in window.iter().filter_map(|p| p.hash) {
             db.prefetch(hash);
@@ -58,7 +48,7 @@ impl Node {
             for hash in window.iter().filter_map(|p| p.hash) {
                 db.prefetch_entry(hash);
             }
-            if has_elements {
+            if window.iter().filter_map(|p| p.index).any(|i| self.table.element(i) != 0) {
                 self.prefetch_elements(window, db, batch, buf, from);
             }
         }
@@ -137,10 +127,5 @@ impl Node {
         if let Some(last) = last {
             last.positions(&probes[..len]);
         }
-    }
-
-    /// Looks up one command.
-    pub(crate) fn prepare_one(&self, args: Args<'_, '_>) -> Prepared {
-        Prepared { index: self.table.find(args.at(0)), hash: None }
     }
 }

@@ -246,7 +246,7 @@ fn renamed_command_is_applied_under_its_original_name() {
     let mut w = World::new();
     let rename =
         tanist_config::Rename { old: "del".into(), new: "drop".into(), source_line: Default::default() };
-    w.node.table = CommandTable::new(&crate::commands::all::commands(), &[rename]);
+    w.node.table = CommandTable::new(&crate::commands::all::commands(), &[rename]).into();
     let copy = load(w, &encode(&["MSET a 1 b 1 c 1", "DEL a", "DROP b"]));
     assert_eq!(copy.node.data.total_keys(), 1);
 }

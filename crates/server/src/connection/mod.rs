@@ -4,22 +4,29 @@
 //! read while replies are waiting to be sent, since a client may send a long pipeline before it reads the first reply;
 //! `client-output-buffer-limit` bounds the pending output.
 
-use crate::buffer::Buffer;
+mod batch;
+mod handle;
+
+use crate::buffer::{Buffer, Commands};
 use crate::debugging::Link;
 use crate::io::IoThread;
 use crate::outbox::{MAX_SLICES, Outbox};
 use crate::shared_node::NewSession;
 use crate::stream::yield_to_io;
-use std::cell::{Cell, RefCell};
+use crate::turn::Waiting;
+use handle::Closing;
 use std::io::{self, IoSlice};
 use std::pin::{Pin, pin};
 use std::rc::Rc;
-use std::task::{Context, Poll, Waker};
-use tanist_node::{BatchResult, Next, SessionId};
-use tanist_resp::{Batch, Inserts, Limits, ProtocolError};
+use std::task::{Context, Poll};
+use tanist_node::{MIN_SHARED, Next, SessionId};
+use tanist_resp::{Inserts, Limits, ProtocolError};
 use tanist_runtime::listen::describe;
 use tanist_runtime::stream::Stream;
 use tokio::io::AsyncReadExt as _;
+
+pub(crate) use batch::{Outcome, run_in_node};
+pub(crate) use handle::Handle;
 
 /// Maximum number of commands per batch, that is per lock of the node.
 const MAX_BATCH: usize = 128;
@@ -33,98 +40,6 @@ const COMMANDS_PER_POLL: usize = 2 * MAX_BATCH;
 const READ_AHEAD: usize = 1024 * 1024;
 /// Up to this many unparsed bytes are copied out of the read buffer, so that it can return to the pool.
 const MAX_STASHED: usize = 4096;
-
-/// The part of a connection that other tasks of its thread can access.
-#[derive(Debug, Default)]
-pub(crate) struct Handle {
-    /// Output from other sources than the connection's own batches.
-    inbox: RefCell<Outbox>,
-    resumed: Cell<bool>,
-    /// Notify the node when all output has been sent.
-    notify_when_drained: Cell<bool>,
-    closing: Cell<Closing>,
-    /// The TLS handshake has not ended.
-    in_handshake: Cell<bool>,
-    /// Whether something above has changed since the last poll.
-    notified: Cell<bool>,
-    waker: RefCell<Option<Waker>>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
-enum Closing {
-    #[default]
-    No,
-    /// After the output has been sent.
-    Flush,
-    Now,
-}
-
-impl Handle {
-    /// Appends to the connection's output.
-    pub(crate) fn send(&self, bytes: bytes::Bytes) {
-        if !self.is_aborted() {
-            self.inbox.borrow_mut().push(bytes);
-            self.wake();
-        }
-    }
-
-    /// Whether the node has closed the connection without its output. It may have dropped replies, so the client would
-    /// take any later one for that of another command.
-    fn is_aborted(&self) -> bool {
-        self.closing.get() == Closing::Now
-    }
-
-    /// Closes the connection; with `flush`, after its output has been sent.
-    pub(crate) fn close(&self, flush: bool) {
-        self.request_close(if flush { Closing::Flush } else { Closing::Now });
-        self.wake();
-    }
-
-    /// Resumes the suspended batch.
-    pub(crate) fn resume(&self) {
-        self.resumed.set(true);
-        self.wake();
-    }
-
-    /// Whether the TLS handshake has not ended.
-    pub(crate) fn is_in_handshake(&self) -> bool {
-        self.in_handshake.get()
-    }
-
-    /// Notifies the node once all output has been sent.
-    pub(crate) fn notify_drained(&self) {
-        self.notify_when_drained.set(true);
-        self.wake();
-    }
-
-    fn request_close(&self, closing: Closing) {
-        self.closing.set(self.closing.get().max(closing));
-    }
-
-    pub(crate) fn wake(&self) {
-        self.notified.set(true);
-        if let Some(waker) = self.waker.borrow_mut().take() {
-            waker.wake();
-        }
-    }
-
-    /// Called at the start of a poll, which then handles all earlier changes.
-    fn clear_notified(&self) {
-        self.notified.set(false);
-    }
-
-    /// Registers the waker. Wakes at once if a message arrived during this poll, after the inbox was read.
-    fn register_waker(&self, cx: &Context<'_>) {
-        let mut waker = self.waker.borrow_mut();
-        match &*waker {
-            Some(registered) if registered.will_wake(cx.waker()) => {}
-            _ => *waker = Some(cx.waker().clone()),
-        }
-        if self.notified.get() {
-            cx.waker().wake_by_ref();
-        }
-    }
-}
 
 /// The connection as a future, which completes when the connection is closed, or with `Some` if its successor is to go on.
 pub(crate) struct Connection {
@@ -163,6 +78,8 @@ enum Input {
     Buffered(Box<Buffer>),
     /// A batch that is suspended before command `from`.
     Halted { buffer: Box<Buffer>, from: usize },
+    /// A batch that waits for the turn of this thread, which has the buffer.
+    InTurn,
     /// No more commands are read. The node closes the connection after its last reply.
     Ended,
 }
@@ -282,8 +199,9 @@ impl Connection {
             }
             Input::Buffered(buffer) => (buffer, None),
             Input::Halted { buffer, from } => (buffer, Some(from)),
-            Input::Ended => {
-                self.input = Input::Ended;
+            Input::InTurn if self.handle.after_turn.borrow().is_some() => self.continue_after_turn()?,
+            input @ (Input::InTurn | Input::Ended) => {
+                self.input = input;
                 return Ok(());
             }
         };
@@ -298,6 +216,10 @@ impl Connection {
                 } else if buffer.len() >= READ_AHEAD {
                     break;
                 }
+            }
+            if matches!(self.input, Input::InTurn) {
+                self.io.join_turn(Waiting { session: self.session, handle: self.handle.clone(), buffer });
+                return Ok(());
             }
             if self.handle.closing.get() != Closing::No || matches!(self.input, Input::Ended) {
                 return self.close_if_done();
@@ -347,6 +269,31 @@ impl Connection {
         self.stash_input(buffer, halted);
         self.report_buffered(usage);
         if self.handle.is_aborted() { Err(Closed) } else { Ok(()) }
+    }
+
+    /// Takes the buffer back, and returns it with the position of a suspended command.
+    fn continue_after_turn(&mut self) -> Result<(Box<Buffer>, Option<usize>), Closed> {
+        let (buffer, outcome) = self.handle.after_turn.take().ok_or(Closed)?;
+        self.has_more = outcome.has_ended() && !buffer.is_empty();
+        Ok((buffer, self.follow(outcome)))
+    }
+
+    /// Returns the position of a suspended command.
+    fn follow(&mut self, Outcome { result, unread }: Outcome) -> Option<usize> {
+        self.reported.unread = unread;
+        if result.next == Next::Close {
+            self.handle.request_close(Closing::Flush);
+        }
+        (result.next == Next::Wait).then_some(result.done)
+    }
+
+    /// Whether the parsed batch should run with those of other connections, instead of waiting for the lock alone.
+    fn joins_turn(&self, buffer: &Buffer) -> bool {
+        let IoThread { shared, turn, .. } = &*self.io;
+        (!turn.is_empty() || shared.is_contended())
+            && !self.must_authenticate
+            && buffer.batch.consumed() < MIN_SHARED
+            && shared.preparer.only_uses_keys(buffer.preparation())
     }
 
     /// Ends the connection if the node has closed it and all output is sent.
@@ -420,9 +367,13 @@ impl Connection {
         let mut done = 0;
         loop {
             if resume_from.is_none() {
-                match buffer.parse(&self.limits(), MAX_BATCH) {
+                match buffer.parse(&self.io.shared.preparer, &self.limits(), MAX_BATCH) {
                     Ok(progress) if progress.commands == 0 => {
                         buffer.drop_parsed();
+                        return None;
+                    }
+                    Ok(_) if self.joins_turn(buffer) => {
+                        self.input = Input::InTurn;
                         return None;
                     }
                     Ok(progress) => done += progress.commands,
@@ -434,21 +385,14 @@ impl Connection {
                 }
             }
             let from = resume_from.take().unwrap_or(0);
-            let mut result = BatchResult { done: from, next: Next::Close };
-            buffer.lend(|batch, waiting, request| {
-                result = self.run_batch((batch, waiting, request), from, out);
-                result.next == Next::Continue
+            let mut outcome = Outcome::closed(from);
+            buffer.lend(|commands| {
+                outcome = self.run_batch(commands, from, out);
+                outcome.has_ended()
             });
-            match result.next {
-                Next::Continue => {}
-                Next::Wait => return Some(result.done),
-                Next::Close => {
-                    self.handle.request_close(Closing::Flush);
-                    return None;
-                }
-            }
-            if buffer.is_empty() {
-                return None;
+            let halted = self.follow(outcome);
+            if !outcome.has_ended() || buffer.is_empty() {
+                return halted;
             }
             if done >= COMMANDS_PER_POLL {
                 self.has_more = true;
@@ -458,36 +402,23 @@ impl Connection {
     }
 
     /// Runs a batch in the node.
-    fn run_batch(
-        &mut self,
-        (batch, waiting, request): (&Batch, &[u8], Option<bytes::Bytes>),
-        from: usize,
-        out: &mut Vec<u8>,
-    ) -> BatchResult {
-        let Connection {
-            io, handle, session, stream, must_authenticate, reported, successor, output, ..
-        } = self;
+    fn run_batch(&mut self, commands: Commands<'_>, from: usize, out: &mut Vec<u8>) -> Outcome {
+        let Connection { io, handle, session, stream, must_authenticate, successor, output, .. } = self;
         let link = Link::new(&io.shared, stream);
         let mut begin = 0;
-        let (result, inserts) = io.shared.run_batch(|node, now, outs| {
+        let (outcome, inserts) = io.shared.run_batch(|node, now, outs| {
             // Output that was sent to this connection earlier must precede the replies of this batch.
             io.deliver();
             follow_with_inbox(handle, output, out);
             if handle.is_aborted() {
-                return (BatchResult { done: from, next: Next::Close }, Inserts::default());
+                return (Outcome::closed(from), Inserts::default());
             }
             begin = out.len();
-            let (result, inserts) = node.share_strings(*session, request, |node| {
-                node.run(now, *session, batch, waiting, from, out, outs, &link)
-            });
-            // The node has counted this input itself, so it needs no report.
-            let done = if result.next == Next::Continue { batch.consumed() } else { 0 };
-            let remaining = (waiting.len() - done).saturating_sub(batch.bytes_parsed());
-            reported.unread = if remaining > MAX_STASHED { remaining } else { 0 };
+            let ran = run_in_node((node, now, outs), (*session, commands, from), out, &link);
             if *must_authenticate {
                 *must_authenticate = !node.is_authenticated(*session);
             }
-            (result, inserts)
+            ran
         });
         match link.successor() {
             None => {}
@@ -502,7 +433,7 @@ impl Connection {
         if !inserts.is_empty() {
             output.take_replies(out, &inserts);
         }
-        result
+        outcome
     }
 
     /// Notifies the node that all output has been sent; it may then produce more.
@@ -603,50 +534,5 @@ fn follow_with_inbox(handle: &Handle, output: &mut Outbox, replies: &mut Vec<u8>
             output.take_replies(replies, &Inserts::default());
             output.append(inbox);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::Handle;
-    use std::sync::Arc;
-    use std::sync::atomic::{AtomicUsize, Ordering};
-    use std::task::{Context, Wake, Waker};
-
-    #[derive(Default)]
-    struct WakeCount(AtomicUsize);
-
-    impl Wake for WakeCount {
-        fn wake(self: Arc<Self>) {
-            self.0.fetch_add(1, Ordering::Relaxed);
-        }
-    }
-
-    #[test]
-    fn aborted_connection_gets_no_later_output() {
-        let handle = Handle::default();
-        handle.send("+OK".into());
-        handle.close(false);
-        handle.send("-UNBLOCKED".into());
-        assert_eq!(handle.inbox.take().as_small(), Some(&b"+OK"[..]));
-    }
-
-    #[test]
-    fn message_during_a_poll_wakes_the_task_again() {
-        let count = Arc::new(WakeCount::default());
-        let waker = Waker::from(count.clone());
-        let (handle, cx) = (Handle::default(), Context::from_waker(&waker));
-        handle.register_waker(&cx);
-        handle.send("+OK".into());
-        assert_eq!(count.0.load(Ordering::Relaxed), 1);
-        // A message arrives during the poll.
-        handle.clear_notified();
-        handle.notify_drained();
-        handle.register_waker(&cx);
-        assert_eq!(count.0.load(Ordering::Relaxed), 2);
-        // The next poll handles it, and no other message arrives.
-        handle.clear_notified();
-        handle.register_waker(&cx);
-        assert_eq!(count.0.load(Ordering::Relaxed), 2);
     }
 }

@@ -1,0 +1,163 @@
+//! What other tasks of its thread can ask of a connection.
+
+use super::Outcome;
+use crate::buffer::Buffer;
+use crate::outbox::Outbox;
+use std::cell::{Cell, RefCell};
+use std::task::{Context, Waker};
+use tanist_node::MIN_SHARED;
+use tanist_resp::Inserts;
+
+/// The part of a connection that other tasks of its thread can access.
+#[derive(Debug, Default)]
+pub(crate) struct Handle {
+    /// Output from other sources than the connection's own batches.
+    pub(super) inbox: RefCell<Outbox>,
+    pub(super) resumed: Cell<bool>,
+    /// The read buffer, when its batch has run in a turn.
+    pub(super) after_turn: RefCell<Option<(Box<Buffer>, Outcome)>>,
+    /// Notify the node when all output has been sent.
+    pub(super) notify_when_drained: Cell<bool>,
+    pub(super) closing: Cell<Closing>,
+    /// The TLS handshake has not ended.
+    pub(super) in_handshake: Cell<bool>,
+    /// Whether something above has changed since the last poll.
+    notified: Cell<bool>,
+    pub(super) waker: RefCell<Option<Waker>>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub(super) enum Closing {
+    #[default]
+    No,
+    /// After the output has been sent.
+    Flush,
+    Now,
+}
+
+impl Handle {
+    /// Appends to the connection's output.
+    pub(crate) fn send(&self, bytes: bytes::Bytes) {
+        if !self.is_aborted() {
+            self.inbox.borrow_mut().push(bytes);
+            self.wake();
+        }
+    }
+
+    /// Whether the node has closed the connection without its output. It may have dropped replies, so the client would
+    /// take any later one for that of another command.
+    pub(crate) fn is_aborted(&self) -> bool {
+        self.closing.get() == Closing::Now
+    }
+
+    /// Closes the connection; with `flush`, after its output has been sent.
+    pub(crate) fn close(&self, flush: bool) {
+        self.request_close(if flush { Closing::Flush } else { Closing::Now });
+        self.wake();
+    }
+
+    /// Resumes the suspended batch.
+    pub(crate) fn resume(&self) {
+        self.resumed.set(true);
+        self.wake();
+    }
+
+    /// Takes the replies of a batch that has run in a turn, and its buffer.
+    pub(crate) fn end_turn(
+        &self,
+        (replies, inserts): (&mut Vec<u8>, &Inserts),
+        buffer: Box<Buffer>,
+        outcome: Outcome,
+    ) {
+        match inserts.is_empty() && replies.len() >= MIN_SHARED {
+            true => self.inbox.borrow_mut().push(std::mem::take(replies).into()),
+            false => self.inbox.borrow_mut().take_replies(replies, inserts),
+        }
+        self.after_turn.replace(Some((buffer, outcome)));
+        self.wake();
+    }
+
+    /// Whether the TLS handshake has not ended.
+    pub(crate) fn is_in_handshake(&self) -> bool {
+        self.in_handshake.get()
+    }
+
+    /// Notifies the node once all output has been sent.
+    pub(crate) fn notify_drained(&self) {
+        self.notify_when_drained.set(true);
+        self.wake();
+    }
+
+    pub(super) fn request_close(&self, closing: Closing) {
+        self.closing.set(self.closing.get().max(closing));
+    }
+
+    pub(crate) fn wake(&self) {
+        self.notified.set(true);
+        if let Some(waker) = self.waker.borrow_mut().take() {
+            waker.wake();
+        }
+    }
+
+    /// Called at the start of a poll, which then handles all earlier changes.
+    pub(super) fn clear_notified(&self) {
+        self.notified.set(false);
+    }
+
+    /// Registers the waker. Wakes at once if a message arrived during this poll, after the inbox was read.
+    pub(super) fn register_waker(&self, cx: &Context<'_>) {
+        let mut waker = self.waker.borrow_mut();
+        match &*waker {
+            Some(registered) if registered.will_wake(cx.waker()) => {}
+            _ => *waker = Some(cx.waker().clone()),
+        }
+        if self.notified.get() {
+            cx.waker().wake_by_ref();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Handle;
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+    use std::task::{Context, Wake, Waker};
+
+    #[derive(Default)]
+    struct WakeCount(AtomicUsize);
+
+    impl Wake for WakeCount {
+        fn wake(self: Arc<Self>) {
+            self.0.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    #[test]
+    fn aborted_connection_gets_no_later_output() {
+        let handle = Handle::default();
+        handle.send("+OK".into());
+        handle.close(false);
+        handle.send("-UNBLOCKED".into());
+        assert_eq!(handle.inbox.take().as_small(), Some(&b"+OK"[..]));
+    }
+
+    #[test]
+    fn message_during_a_poll_wakes_the_task_again() {
+        let count = Arc::new(WakeCount::default());
+        let waker = Waker::from(count.clone());
+        let (handle, cx) = (Handle::default(), Context::from_waker(&waker));
+        handle.register_waker(&cx);
+        handle.send("+OK".into());
+        assert_eq!(count.0.load(Ordering::Relaxed), 1);
+        // A message arrives during the poll.
+        handle.clear_notified();
+        handle.notify_drained();
+        handle.register_waker(&cx);
+        assert_eq!(count.0.load(Ordering::Relaxed), 2);
+        // The next poll handles it, and no other message arrives.
+        handle.clear_notified();
+        handle.register_waker(&cx);
+        assert_eq!(count.0.load(Ordering::Relaxed), 2);
+    }
+}
