@@ -20,6 +20,9 @@ impl FileSystem for Os {
     type Lock = Lock;
 
     async fn open(&self, path: &Path, mode: Mode) -> io::Result<File> {
+        if !matches!(mode, Mode::Read) {
+            require_uncovered(path)?;
+        }
         let mut options = File::options();
         match mode {
             Mode::Read => options.read(true),
@@ -84,7 +87,7 @@ impl FileSystem for Os {
     }
 
     async fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        fs::rename(from, to)
+        require_uncovered(to).and_then(|()| fs::rename(from, to))
     }
 
     async fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -92,11 +95,11 @@ impl FileSystem for Os {
     }
 
     async fn remove(&self, path: &Path) -> io::Result<()> {
-        fs::remove_file(path)
+        require_uncovered(path).and_then(|()| fs::remove_file(path))
     }
 
     async fn create_directory(&self, path: &Path) -> io::Result<()> {
-        fs::create_dir(path)
+        require_uncovered(path).and_then(|()| fs::create_dir(path))
     }
 
     async fn list(&self, path: &Path) -> io::Result<Vec<OsString>> {
@@ -149,6 +152,20 @@ impl FileSystem for Os {
     fn next_number(&self) -> u64 {
         static COUNT: AtomicU64 = AtomicU64::new(0);
         COUNT.fetch_add(1, Ordering::Relaxed)
+    }
+}
+
+/// Fails for a path in the working directory if a volume has been mounted on that since. Its files were never loaded, and
+/// may be the only ones with the data.
+fn require_uncovered(path: &Path) -> io::Result<()> {
+    let Some(dir) = std::env::current_dir().ok().filter(|dir| path.starts_with(dir)) else { return Ok(()) };
+    let identity = |path: &Path| fs::metadata(path).ok().map(|found| (found.dev(), found.ino()));
+    match (identity(&dir), identity(Path::new("."))) {
+        (Some(named), Some(own)) if named != own => Err(io::Error::other(format!(
+            "a volume was mounted on {} after this process had started; restart it to use the files there",
+            dir.display()
+        ))),
+        _ => Ok(()),
     }
 }
 

@@ -237,6 +237,33 @@ fn files_that_are_changed_under_a_running_node_are_written_again() {
 }
 
 #[test]
+fn files_on_a_volume_that_is_mounted_after_the_start_are_left_alone() {
+    if !Command::new("unshare").args(["--mount", "true"]).status().is_ok_and(|status| status.success()) {
+        return eprintln!("skipped: this user may not mount");
+    }
+    for appendonly in ["yes", "no"] {
+        let args = ["--appendonly", appendonly, "--save", "3600 1"];
+        let mut former = Server::start_in(directory("volume", &[]), &args);
+        assert_eq!(former.connect().command("SET kept 1"), "OK");
+        let (volume, mut isolated) = (former.stop(), Command::new("unshare"));
+        isolated.arg("--mount").arg(program().get_program());
+        let mut early = Server::start_with(&mut isolated, directory("covered", &[]), &args);
+        let mut client = early.connect();
+        let mut mount = Command::new("nsenter");
+        mount.args(["--mount", "--target", &early.process.pid().to_string(), "mount", "--bind"]);
+        assert!(mount.arg(&*volume).arg(&*early.dir).status().unwrap().success());
+        if appendonly == "yes" {
+            wait_until("the rewrite fails", || {
+                client.command("INFO persistence").contains("aof_last_bgrewrite_status:err")
+            });
+        }
+        assert_ne!(client.command("SAVE"), "OK");
+        early.process.kill();
+        assert_eq!(Server::start_in(volume, &args).connect().command("GET kept"), "1");
+    }
+}
+
+#[test]
 fn configuration_is_rewritten_only_when_a_start_with_it_finds_the_data() {
     for (config, change) in [
         ("appendonly yes", "dir OTHER"),
