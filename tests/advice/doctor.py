@@ -136,6 +136,7 @@ class Site:
         assert result.stdout and PASSWORD not in result.stdout + result.stderr, result
         report = json.loads(result.stdout)
         assert result.returncode == any(finding["severity"] != "note" for finding in report["findings"]), result
+        assert bool(report["precautions"]) == bool(report["findings"]), result
         return report
 
     def is_flawless(self):
@@ -481,6 +482,13 @@ def deleted_append_only_file(site):
     site.nodes[0].order("BGREWRITEAOF")
     wait("the effect of the fix", lambda: not site.findings("unsafe-restart"), TIMEOUT)
     site.nodes[0].order("CONFIG SET aof-load-truncated no")
+
+
+@case("unsaved-settings")
+def role_of_a_replica_is_not_in_its_file(site):
+    replica = site.nodes[2]
+    replica.order(f"REPLICAOF {site.host(0)} 6379")
+    replica.file.write_text(re.sub(r"(?m)^replicaof .*\n", "", replica.file.read_text()))
 
 
 @case("unsaved-settings", is_fixed=False)

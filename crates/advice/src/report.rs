@@ -11,6 +11,12 @@ use crate::faults::Prediction;
 use crate::requirements::Requirements;
 use crate::rules::{Finding, Rule, Severity, Source};
 
+/// What makes each fix safe in a running deployment, whatever the rules have not seen.
+const PRECAUTIONS: [&str; 2] = [
+    "Back up each node: first copy its `dir`, and then its memory with `redis-cli --rdb`. Either can have data that the other lacks.",
+    "Some fixes need a restart, which can lose data. Restart a node only while it is a replica, and its primary has all data. So move the role of a primary first, and give it a replica if it has none.",
+];
+
 /// What is known about a deployment.
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
@@ -22,6 +28,8 @@ pub struct Report {
     pub faults: Vec<Prediction>,
     /// Whether each replica would work as the primary.
     pub replicas: Vec<Successor>,
+    /// What to do before any fix; empty without findings, or if the members do not run.
+    pub precautions: Vec<&'static str>,
     /// The mistakes, the most severe first.
     pub findings: Vec<Finding>,
     /// What could not be checked, each as a sentence with the reason.
@@ -82,6 +90,10 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
         faults: case.predictions().to_vec(),
         replicas: deployment.nodes.iter().filter(|node| !node.is_primary).map(successor).collect(),
         unchecked: deployment.gaps.iter().cloned().chain(unseen(&case)).chain(unseen_logins(&case)).collect(),
+        precautions: PRECAUTIONS
+            .into_iter()
+            .filter(|_| deployment.is_running && !findings.is_empty())
+            .collect(),
         findings: findings.into_iter().map(|(_, finding)| finding).collect(),
     }
 }

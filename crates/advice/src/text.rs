@@ -141,6 +141,10 @@ impl Report {
                     .collect::<Vec<_>>(),
             );
         }
+        if !self.precautions.is_empty() {
+            text += "\nBefore you apply a fix\n";
+            text.extend(self.precautions.iter().map(|step| paragraph("  - ", step)));
+        }
         text += &findings(&self.findings, Severity::Note);
         if !self.unchecked.is_empty() {
             text += "\nNot checked\n";

@@ -133,7 +133,10 @@ impl Observer {
         let Some((count, address)) = nodes.max() else { return Ok(Vec::new()) };
         let client: Result<Client> = self.node_account.connect(address);
         let hellos = client.map(|client| sentinel::hellos(client, count)).unwrap_or_default();
-        self.name = self.name.take().or_else(|| hellos.values().next().cloned());
+        self.name = self.name.take().or_else(|| {
+            let users = |name: &&String| hellos.values().filter(|other| other == name).count();
+            hellos.values().max_by_key(users).cloned()
+        });
         if let (0, Some(name), Some(other)) = (known, &self.name, hellos.values().next())
             && hellos.values().all(|group| group != name)
         {

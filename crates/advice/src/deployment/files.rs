@@ -140,9 +140,11 @@ impl MemberFile {
         let (mut login, mut announced) = ((String::new(), String::new()), (None, loaded.config.port));
         for words in self.sentinel_lines() {
             match words.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-                ["sentinel-pass", password] => sentinel.peer_password = Some(password.to_owned()),
+                ["sentinel-pass", password] => {
+                    sentinel.peer_password = (!password.is_empty()).then(|| password.to_owned())
+                }
                 ["known-sentinel", name, ..] if name == group => sentinel.saved_peers += 1,
-                ["announce-ip", host] => announced.0 = Some(canonical(host)),
+                ["announce-ip", host] => announced.0 = (!host.is_empty()).then(|| canonical(host)),
                 ["announce-port", port] => announced.1 = port.parse().unwrap_or(announced.1),
                 ["myid", id] => id.clone_into(&mut sentinel.id),
                 ["monitor", name, host, port, quorum] if name == group => {
@@ -172,8 +174,11 @@ impl MemberFile {
 
     /// Returns the host that the user has named, or else the only address that the file shows.
     fn known_host(&self, config: &ServerConfig) -> Option<String> {
-        let announced =
-            self.sentinel_lines().find(|words| words[0] == "announce-ip").and_then(|mut words| words.pop());
+        let announced = self
+            .sentinel_lines()
+            .find(|words| words[0] == "announce-ip")
+            .and_then(|mut words| words.pop())
+            .filter(|host| !host.is_empty());
         let bound = config
             .bind
             .iter()

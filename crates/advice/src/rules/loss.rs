@@ -241,7 +241,9 @@ fn saving_fails(case: &Case<'_>, found: &mut Found) {
                 &node.member,
                 Warning.only_if(needs_files),
                 "it cannot write to its dir",
-                Fix::text("Give it a `dir` that its user may write."),
+                Fix::text(
+                    "Make its `dir` writable for its user. Do not restart it before it has saved its data.",
+                ),
             );
         }
     }
@@ -258,7 +260,7 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
         let is_writing = rewrites.iter().any(|field| info.number(field) > 0);
         if node.config.appendonly && host.lacks_append_only_file && !is_writing {
             let fix = Fix::text(
-                "Create its `appenddirname` if that is missing, and send `BGREWRITEAOF` before it stops.",
+                "If its `appenddirname` has files, they are those of another node or of a backup, so move them to a safe place. Then create that directory if it is missing, and send `BGREWRITEAOF`. Skip all this if you have put them there for its next start.",
             );
             found
                 .at(&node.member, Critical, "the append-only file that it writes is not in its dir", fix)
@@ -266,6 +268,11 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
         }
         if node.is_primary && node.lacks_snapshot() && !node.config.save.is_empty() {
             found.at(&node.member, Warning, "its snapshot file does not exist", Fix::text("Send `BGSAVE`."));
+        }
+        if host.has_volatile_dir && (node.config.appendonly || !node.config.save.is_empty()) {
+            let fix = Fix::at_restart("Give it a `dir` on a disk.");
+            let is_store = case.needs.checks(Input::Use) && case.needs.is_store();
+            found.at(&node.member, Warning.only_if(is_store), "its files are in memory, as on tmpfs", fix);
         }
         if host.has_invalid_line {
             let fix = Fix::text("Restore or correct that file; `tanist check` names the line.");
@@ -343,7 +350,7 @@ fn unsaved_settings(case: &Case<'_>, found: &mut Found) {
                 &node.member,
                 Note,
                 "it has no configuration file",
-                Fix::text("Start it with a configuration file."),
+                Fix::at_restart("Give it a configuration file with its present settings."),
             );
         }
         for name in state
@@ -360,8 +367,8 @@ fn unsaved_settings(case: &Case<'_>, found: &mut Found) {
         let Some(file) = state.host.as_ref().and_then(|host| host.file.as_ref()) else { continue };
         let file_id = |node: &Node| node.host().and_then(|host| host.file_id);
         if case.running().filter(|(other, _)| file_id(other) == file_id(node)).count() > 1 {
-            let fix = Fix::text(
-                "Restart them one by one, the replicas first, each with a file of its own that has its present settings. Until then, rewriting that file for one of them, as sentinels do, breaks the next start of the others.",
+            let fix = Fix::at_restart(
+                "Give each a file of its own with its present settings, and a `dir` of its own. Until then, rewriting the file for one of them, as sentinels do, breaks the next start of the others.",
             );
             found.at(&node.member, Critical, "several nodes use one configuration file", fix).guards_data =
                 true;
@@ -382,7 +389,7 @@ fn unsaved_settings(case: &Case<'_>, found: &mut Found) {
                 &node.member,
                 Critical,
                 "its file names another dir than the one that it uses",
-                Fix::text("Send `BGREWRITEAOF`, or `SAVE` if appendonly is no. When that has succeeded, send `CONFIG REWRITE`; earlier, the new dir may lack the data."),
+                Fix::text("Send `BGREWRITEAOF`, or `SAVE` if appendonly is no. When that has succeeded, send `CONFIG REWRITE`; earlier, the new dir may lack the data. But if a volume was mounted on its dir after its start, send neither: the data is probably there."),
             );
         }
         for name in ["requirepass", "masterauth"]
@@ -392,6 +399,12 @@ fn unsaved_settings(case: &Case<'_>, found: &mut Found) {
             if file.config.get(name) != node.config.get(name) {
                 found.at(&node.member, Warning, format!("{name} is not the one in its file"), Fix::Remedy);
             }
+        }
+        // Tanist stores its primary in its state file.
+        let was_repointed =
+            ["cmdstat_replicaof", "cmdstat_slaveof"].iter().any(|field| !state.info.text(field).is_empty());
+        if was_repointed && !node.member.is_tanist() && !node.is_primary && file.config.replicaof.is_none() {
+            found.at(&node.member, Warning, "it is a replica, but its file lacks replicaof", Fix::Remedy);
         }
         if case.would_follow_again(node) && file.config.replicaof.is_some() {
             found.at(&node.member, Critical, "it is the primary, but its file has replicaof", Fix::Remedy);

@@ -178,6 +178,13 @@ impl Fix {
         Fix::Set(name, value.to_string())
     }
 
+    /// A change that takes effect with a restart. That of a primary would rely on its files.
+    fn at_restart(change: impl std::fmt::Display) -> Fix {
+        Fix::Text(format!(
+            "{change} Restart a node for that only while it is a replica that is in sync; a primary needs a replica to hand over to first."
+        ))
+    }
+
     fn text(text: impl ToString) -> Fix {
         Fix::Text(text.to_string())
     }

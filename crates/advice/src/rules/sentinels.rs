@@ -40,7 +40,7 @@ pub(super) const RULES: &[Rule] = &[
     ]).seen_in(Source::Members),
     Rule::new("foreign-sentinel", foreign, [
         "A sentinel that knows the nodes under another name holds elections of its own, and can replace the primary by an outdated replica.",
-        "Stop it, or have it forget that name with `SENTINEL REMOVE`.",
+        "Find out which name the clients use. Stop the sentinels of the other one, or have them forget it with `SENTINEL REMOVE`.",
         "operate/maintenance.md#remove-a-host",
     ]).seen_in(Source::Members),
     Rule::new("copied-sentinel", copied, [

@@ -281,7 +281,7 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
             if there != here {
                 let evidence = format!("{name} is '{here}', but '{there}' on {role}");
                 let fix = match name {
-                    "databases" => Fix::Text(format!("Set `databases {there}` in its file, and restart it.")),
+                    "databases" => Fix::at_restart(format!("Set `databases {there}` in its file.")),
                     "min-replicas-to-write" if !replica.is_in_sync() => Fix::text(
                         "Restore the link of the replica first, without which the primary could refuse writes.",
                     ),
