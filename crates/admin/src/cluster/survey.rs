@@ -200,6 +200,13 @@ impl Survey {
         }) && primary.is_some_and(|primary| self.is_undisputed(primary))
     }
 
+    /// The other replicas of a replica's primary that have replied.
+    pub(crate) fn replying_mates<'a>(&'a self, node: &'a Listed) -> impl Iterator<Item = &'a Listed> {
+        let is_mate =
+            |other: &&Listed| other.primary.is_some() && other.primary == node.primary && other.id != node.id;
+        self.map.nodes().iter().filter(is_mate).filter(|other| self.replies(other))
+    }
+
     /// Returns the rest of a sentence about why a node has not replied.
     pub(crate) fn failure(&self, node: &str) -> Option<&str> {
         self.readings.get(node)?.as_ref().err().map(String::as_str)

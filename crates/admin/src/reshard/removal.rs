@@ -103,8 +103,10 @@ impl Worker {
         let rank = |other: &&Listed| (survey.file_note(other).is_some(), is_own(other) != prefers_own);
         let receiver = others.min_by_key(rank).context("no primary replies")?;
         let forget = || self.send(&receiver.address, &["CLUSTER", "FORGET", id]).map(drop);
-        // Without a working disk it could not store that it has left.
+        // It must not delete its copy at once if it could get ahead of a replica without a link. Without a working disk it
+        // could not store that it has left.
         let can_leave = replies
+            && survey.replying_mates(before).all(|mate| survey.has_keys_of_shard(mate))
             && survey.stall_note(before).is_none()
             && self.send(address, &["CLUSTER", "SAVECONFIG"]).is_ok();
         match leader {

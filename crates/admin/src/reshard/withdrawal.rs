@@ -100,7 +100,7 @@ impl Worker {
             primary.address
         );
         let mut remaining = self.remaining(survey, node, primary).with_context(stays)?;
-        if remaining.replicas.is_empty() {
+        if survey.replying_mates(node).next().is_none() && remaining.replicas.is_empty() {
             return remaining.end_of_log().with_context(stays).and_then(|_| leave());
         }
         let start = Instant::now();
@@ -126,12 +126,20 @@ impl Worker {
         (node, primary): (&Listed, &Listed),
     ) -> Result<()> {
         let keeps = || format!("{} is forgotten, but keeps its keys", node.address);
-        let mut remaining = self.remaining(survey, node, primary).with_context(keeps)?;
-        if remaining.replicas.is_empty() {
+        let has_advanced = |worker: &Worker| -> Result<bool> {
+            let offset = worker.connect(&node.address)?.info("replication")?.number("slave_repl_offset");
+            Ok(offset as u64 > survey.offset(node))
+        };
+        let is_needed =
+            survey.replying_mates(node).next().is_some() && has_advanced(self).with_context(keeps)?;
+        if !is_needed && self.remaining(survey, node, primary).with_context(keeps)?.replicas.is_empty() {
             return Ok(());
         }
         let why = || format!("{} still counts {} for quorum commit", primary.address, node.address);
-        self.wait(|now| now.has_surplus_member(primary).then(why)).with_context(keeps)?;
+        let now = self.wait(|now| now.has_surplus_member(primary).then(why)).with_context(keeps)?;
+        // The new survey lacks the node, so that no replica is left out for having as much.
+        let basis = if has_advanced(self).with_context(keeps)? { &now } else { survey };
+        let mut remaining = self.remaining(basis, node, primary).with_context(keeps)?;
         let lagging = remaining.lagging_after(self.timeout).with_context(keeps)?;
         lagging.map_or(Ok(()), |address| {
             Err(anyhow!("{address} lacks some writes of its shard, so {}", keeps()))
@@ -179,6 +187,8 @@ impl Worker {
             now.map.primary_of(&node.id).filter(|primary| node.primary.as_ref() == Some(&primary.id));
         let primary =
             primary.with_context(|| format!("the shard of {} has another primary now", node.address))?;
+        // It would stop counting in its shard without getting into the other one.
+        self.send_to(&node.id, &node.address, &["CLUSTER", "SAVECONFIG"])?;
         self.withdraw(&now, (node, primary), || self.send_to(&node.id, &node.address, command))
     }
 }

@@ -92,7 +92,7 @@ pub(crate) struct Repl {
 pub(crate) enum ShardRecord {
     /// Also outside of cluster mode.
     Stored,
-    /// CL2: the node deletes its copy as soon as the file is written, so it acknowledges nothing.
+    /// CL2: the node deletes its copy as soon as the file is written, so it acknowledges nothing and ends its link.
     Pending,
 }
 

@@ -1,9 +1,9 @@
 //! The link to a primary: connecting, accepting its stream, acknowledging.
 
-use super::Repl;
 use super::backoff::Backoff;
 use super::foreign::Source;
 use super::sync::FullSync;
+use super::{Repl, ShardRecord};
 use crate::clients::session::{Session, SessionId};
 use crate::input::Peer;
 use crate::log::Log;
@@ -21,6 +21,8 @@ use tanist_types::{DbIndex, LogPos, Mono, Now};
 
 /// Interval of acknowledgements to a Redis or Valkey primary.
 const ACK_PERIOD: Duration = Duration::from_secs(1);
+/// A node whose new shard is not stored stays without a link, and checks that again after this time.
+const SHARD_CHECK: Duration = Duration::from_millis(10);
 /// Minimum time between unrequested acknowledgements to a Tanist primary.
 const ACK_PACE: Duration = Duration::from_millis(1);
 /// For this long after `REPLCONF GETACK` every batch is acknowledged: a client that uses `WAIT` usually does so again.
@@ -399,6 +401,10 @@ impl Repl {
     ) -> Option<LinkFault> {
         let tls = self.link_uses_tls(config);
         let up = self.role.upstream_mut().filter(|up| up.not_before <= now.mono)?;
+        if self.shard == ShardRecord::Pending {
+            up.not_before = now.mono + SHARD_CHECK;
+            return up.attempt.map(|_| LinkFault::Connection("this node is leaving its shard".into()));
+        }
         match up.link.tick(now.mono)? {
             LinkAction::Connect => {
                 self.numbers.attempts += 1;
@@ -565,7 +571,7 @@ impl Repl {
         let counted = counted.filter(|_| up.sender() == Sender::Primary);
         let ack = Ack { applied: end, fsynced, epoch: up.primary_state.map(|_| epoch), lease, counted };
         let mut bytes = Vec::new();
-        if self.shard == super::ShardRecord::Stored
+        if self.shard == ShardRecord::Stored
             && up.link.ack(ack, now.mono, &mut bytes)
             && let Some(attempt) = up.attempt
         {

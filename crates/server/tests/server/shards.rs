@@ -250,6 +250,7 @@ fn replica_that_cannot_store_its_new_shard_confirms_no_more_writes_of_the_former
     });
     assert_ne!(cluster.call(3, "CLUSTER REPLICATE NO ONE"), "OK");
     assert_eq!(cluster.call_all(0, &[&format!("INCR {TAG}n"), "WAIT 1 1500"]), "0");
+    cluster.await_reply(0, "INFO replication", "connected_slaves:0");
     assert!(cluster.call(3, "INFO keyspace").contains("keys=2"));
     std::fs::remove_dir(&file).unwrap();
     wait_until("it has deleted its copy", || !cluster.call(3, "INFO keyspace").contains("keys="));

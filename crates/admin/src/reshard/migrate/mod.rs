@@ -100,6 +100,11 @@ impl Migrate {
             _ => creation(worker, &self.nodes, &layout)?,
         };
         let old = &source.map.nodes()[0].address;
+        if source.connect(old)?.status()?.is_some() {
+            plan.warnings.push(format!(
+                "{old} runs Tanist, from which the producers of idempotent XADD are not copied"
+            ));
+        }
         let members =
             survey.map.nodes().iter().map(|node| &node.address).filter(|_| survey.map.unassigned() == 0);
         let mut all: Vec<&String> = members.collect();
