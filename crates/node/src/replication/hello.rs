@@ -6,9 +6,19 @@
 
 use super::Repl;
 use crate::clients::session::SessionId;
-use tanist_protocol::Hello;
+use crate::log::Log;
+use tanist_protocol::{Hello, Promise};
 use tanist_replication::KnownSentinel;
-use tanist_types::{Epoch, Now};
+use tanist_types::{ConfigEpoch, Epoch, Now};
+
+/// A promotion by `REPLICAOF NO ONE`.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct UnfencedPromotion {
+    /// The promise and the accepted epoch of this node until then.
+    before: (Promise, Epoch),
+    /// That of the sentinels at that time.
+    config_epoch: ConfigEpoch,
+}
 
 impl Repl {
     /// Records the sentinel of a hello message, and what it says about the primary. `session` is its session.
@@ -22,11 +32,28 @@ impl Repl {
         }
     }
 
-    /// Prepares a promotion by a sentinel without a fence. Redis and Valkey pass on no epochs, so a node that has followed one
-    /// would otherwise lead an earlier epoch than outdated nodes have, and lose the next election to them.
-    pub(crate) fn adopt_epoch_of_sentinels(&mut self) {
-        if let Some(hello) = &self.last_seen.hello {
-            self.election.note_past_epoch(Epoch(hello.config_epoch.0));
+    /// Prepares a promotion by `REPLICAOF NO ONE` in a group with sentinels. Redis and Valkey pass on no epochs, so a node
+    /// that has followed one would otherwise lead an earlier epoch than outdated nodes have, and lose the next election to them.
+    pub(crate) fn prepare_unfenced_promotion(&mut self, is_by_sentinel: bool) {
+        let Some(config_epoch) = self.last_seen.hello.as_ref().map(|hello| hello.config_epoch) else {
+            return;
+        };
+        let before = (self.election.durable().promised, self.election.durable().accepted);
+        self.last_seen.promotion = Some(UnfencedPromotion { before, config_epoch });
+        if is_by_sentinel {
+            self.election.note_past_epoch(Epoch(config_epoch.0));
+        }
+    }
+
+    /// Gives up the epoch of such a promotion if the sentinels have not completed a failover since, as one of them makes this
+    /// node a replica again. Their primary would refuse it for that epoch.
+    pub(crate) fn withdraw_unfenced_promotion(&mut self, log: &mut Log) {
+        let latest = self.last_seen.hello.as_ref().map(|hello| hello.config_epoch);
+        if let Some(promotion) = self.last_seen.promotion.take()
+            && Some(promotion.config_epoch) == latest
+            && self.election.withdraw_promotion(promotion.before)
+        {
+            log.lineage.limit_epochs(promotion.before.1);
         }
     }
 

@@ -22,6 +22,8 @@ pub(crate) struct LastSeen {
     started: Mono,
     /// The last hello message of a sentinel.
     pub(super) hello: Option<tanist_protocol::Hello>,
+    /// The last promotion of this node that no election has decided.
+    pub(super) promotion: Option<super::hello::UnfencedPromotion>,
     sentinels: BTreeMap<RunId, Mono>,
     replicas: BTreeMap<(String, u16), Mono>,
     /// The replicas that have disconnected since the last change of the data, and [`Log::changes`] and the end of the log

@@ -170,7 +170,7 @@ fn redis_sentinels_decide_the_role() {
 }
 
 #[test]
-fn node_that_a_sentinel_promotes_without_a_fence_leads_a_later_epoch_than_the_group_has_had() {
+fn node_that_a_sentinel_promotes_without_a_fence_leads_a_later_epoch_until_that_is_undone() {
     let mut c = pair();
     let (w, hello) = (&mut c.members[1].world, format!("10.0.0.9,8000,{},8,g,10.0.0.1,7000,7", leader("1")));
     let id = w.connect();
@@ -180,6 +180,9 @@ fn node_that_a_sentinel_promotes_without_a_fence_leads_a_later_epoch_than_the_gr
         w.replies(id, line);
     }
     assert_eq!(w.node.node_status().accepted.0, 8);
+    w.replies(id, "SLAVEOF 10.0.0.1 7000");
+    let status = w.node.node_status();
+    assert_eq!([status.promised.epoch.0, status.accepted.0, status.log_end.epoch.0], [0; 3]);
 }
 
 #[test]

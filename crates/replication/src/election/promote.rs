@@ -101,6 +101,17 @@ impl ElectionState {
         }
     }
 
+    /// Takes back a promotion without an election, which the group has not adopted. `before` is the promise and the accepted
+    /// epoch from before it. Returns `false` if a leader has a promise of this node since.
+    pub fn withdraw_promotion(&mut self, before: (Promise, Epoch)) -> bool {
+        let is_own = matches!(self.role, Role::Primary(_)) && self.durable.promised.leader.is_none();
+        if is_own {
+            (self.durable.promised, self.durable.accepted) = before;
+            self.changed();
+        }
+        is_own
+    }
+
     /// T1: returns whether this node leads an epoch that its state file lacks. Only a promotion without an election
     /// takes effect that early. After a restart the node would resume in its previous epoch.
     #[must_use]

@@ -46,9 +46,7 @@ fn no_one(ctx: &mut Ctx<'_>, membership: Membership) -> Outcome {
             node.end_failover("this node stays the primary", ctx.now, ctx.outs)
         }
         _ if is_free => {
-            if ctx.session.has_name_of_sentinel() {
-                node.repl.adopt_epoch_of_sentinels();
-            }
+            node.repl.prepare_unfenced_promotion(ctx.session.has_name_of_sentinel());
             node.promote_manually(ctx.now, ctx.outs);
             node.found_again(ctx.outs);
         }
@@ -84,6 +82,9 @@ fn follow(ctx: &mut Ctx<'_>, primary: Address, membership: Membership) -> Outcom
     // B7: a sentinel moves a node within its group; an operator may add it to another one.
     if source == Source::Any && !same && !ctx.session.has_name_of_sentinel() {
         node.repl.election.leave_group();
+    }
+    if ctx.session.has_name_of_sentinel() {
+        node.repl.withdraw_unfenced_promotion(&mut node.log);
     }
     node.repl.election.follow_manually(&primary);
     let mut reply = "OK";

@@ -40,11 +40,9 @@ impl Sentinel {
     fn reason_for_failover(&self, g: &Group) -> Option<Kind> {
         if g.is_odown() {
             Some(Kind::Crash)
-        } else if g.outage.unfinished {
+        } else if g.outage.unfinished || g.is_tanist() && self.needs_new_epoch(g) {
+            // Without a fence, a new epoch would cost the primary its role, and its last writes.
             Some(Kind::Repair)
-        } else if self.needs_new_epoch(g) {
-            // Without a fence, only a pause keeps the writes of a primary that is up.
-            Some(if g.is_tanist() { Kind::Repair } else { Kind::Handover })
         } else if self.is_disk_switchover_due(g) {
             Some(Kind::DiskFailure)
         } else {

@@ -54,7 +54,7 @@ impl Sentinel {
         if f.undo.preparation {
             self.undo_preparation(g);
         } else if f.undo.pause {
-            self.end_pause(g);
+            self.end_pause(g, f.epoch);
         }
         self.event(g, Level::Warning, why.event(), Subject::Group, "");
     }

@@ -123,7 +123,8 @@ impl Sentinel {
             }
             n.poll.is_fresh(since).then(|| n.info.offset())
         };
-        let goal = goal.or_else(|| offset(g.primary));
+        // Any client can end a `CLIENT PAUSE`.
+        let goal = if tanist { goal.or_else(|| offset(g.primary)) } else { goal.max(offset(g.primary)) };
         let reached = matches!((goal, offset(target)), (Some(goal), Some(have)) if have >= goal);
         if let Some(f) = &mut g.failover {
             f.phase = Phase::Pausing(Pause::Holding { since, goal });
@@ -133,10 +134,14 @@ impl Sentinel {
         }
     }
 
-    /// Lets the primary accept writes again.
-    pub(super) fn end_pause(&mut self, g: &mut Group) {
+    /// Lets the primary accept writes again, after the switchover of this epoch.
+    pub(super) fn end_pause(&mut self, g: &mut Group, epoch: Epoch) {
         if !g.is_tanist() {
-            return self.unpause_classic(g, g.primary);
+            // That would also end the pause of a later switchover. Otherwise ours ends by itself.
+            if g.ballot.vote.epoch <= epoch {
+                self.unpause_classic(g, g.primary);
+            }
+            return;
         }
         let request = Request::Resume(self.names_for_nodes(g)[&g.primary].clone());
         self.request(&mut g.primary_mut().cmd, &request, Awaiting::Ignored);

@@ -6,7 +6,7 @@ use crate::core::links::Awaiting;
 use crate::core::monitor::{has_our_leader, is_foreign_member};
 use crate::core::{Level, Sentinel, Subject, timing};
 use std::collections::BTreeMap;
-use tanist_protocol::{FollowRequest, NodeRole, Request};
+use tanist_protocol::{FollowRequest, NodeRole, NodeStatus, Request};
 use tanist_resp::Value;
 use tanist_types::{Epoch, Mono};
 
@@ -144,8 +144,12 @@ impl Sentinel {
         let named = named.filter(|status| !g.commits_by_quorum() || has_our_leader(g, status, self.me));
         let node = named.map(|status| status.node_id);
         let group = self.names_for_nodes(g).remove(&ix).unwrap_or_default();
+        let is_mixed = !g.is_tanist();
         let Some(n) = g.nodes.get_mut(&ix) else { return };
-        if !n.is_tanist() {
+        // It would refuse our epoch, and no election repairs that here. `SLAVEOF` takes its promotion back.
+        let is_ahead =
+            |status: &NodeStatus| status.role == NodeRole::Primary && status.promised.epoch > epoch;
+        if !n.is_tanist() || is_mixed && n.status_of_run().is_some_and(is_ahead) {
             self.send_transaction(g, ix, Some(&addr), Awaiting::Follow);
             return;
         }

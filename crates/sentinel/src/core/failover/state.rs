@@ -39,7 +39,7 @@ pub(crate) enum Kind {
     /// An operator requested it: the target first receives everything that the primary has. The operator may have named
     /// the target.
     Planned(Option<NodeIx>),
-    /// The same, but the primary requested it, or a group that cannot be fenced needs a new epoch.
+    /// The same, but the primary requested it.
     Handover,
     /// The same, but the disk of the primary has failed.
     DiskFailure,

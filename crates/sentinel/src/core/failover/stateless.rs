@@ -25,7 +25,10 @@ pub(super) fn with_more_data<'a>(
     let has_more = |s: &NodeStatus| {
         let is_passed_over = s.is_newcomer || s.log_end.epoch < chosen.log_end.epoch;
         let is_ready = s.role != NodeRole::Loading && !s.is_starting && s.priority != 0;
-        s.accepted == Epoch::ZERO && is_passed_over && is_ready && exceeds(s, chosen, evidence(s))
+        // A full resync from Redis or Valkey also leaves a log without epochs.
+        let lacks_epochs =
+            s.accepted == Epoch::ZERO || s.log_end.epoch == Epoch::ZERO && s.history == chosen.history;
+        lacks_epochs && is_passed_over && is_ready && exceeds(s, chosen, evidence(s))
     };
     let better = answers.iter().filter(|c| !chosen.is_restored && has_more(c.status));
     better.max_by_key(|c| c.status.log_end.pos).copied()
@@ -59,6 +62,13 @@ mod tests {
 
     fn wins(node: &NodeStatus, chosen: &NodeStatus, evidence: Evidence) -> bool {
         with_more_data(&[Candidate::new(NodeIx(0), node)], chosen, |_| evidence).is_some()
+    }
+
+    #[test]
+    fn longer_copy_from_redis_wins_against_an_epoch_of_the_same_log() {
+        let copy = NodeStatus { accepted: Epoch(2), is_newcomer: false, ..with_log(0, &[(1, 90)]) };
+        let outcomes = [1, 2].map(|id| wins(&copy, &with_log(2, &[(id, 50)]), Evidence::Contains));
+        assert_eq!(outcomes, [true, false]);
     }
 
     #[test]
