@@ -1,6 +1,6 @@
 //! Queries of the shell and of the simulator.
 
-use crate::clients::session::SessionId;
+use crate::clients::session::{SessionId, Waiting};
 use crate::node::Node;
 use crate::replication::NodeStatus;
 use std::time::Duration;
@@ -48,12 +48,18 @@ impl Node {
         self.clients.is_authenticated(id)
     }
 
-    /// Whether a halted session will continue although its client has closed its side: it only waits for a replica that lags, or
-    /// has been resumed. Without that replica, its commands would have run before the end of its input was read.
+    /// Whether a halted session will continue although its client has closed its side. It does unless it waits in a command
+    /// that blocks, or for a pause, because Redis and Valkey would have run its commands before they read the end of its input.
     #[must_use]
     pub fn continues_soon(&self, id: SessionId) -> bool {
-        let session = self.clients.sessions.get(id);
-        session.is_some_and(|session| session.waiting.is_none() || self.repl.replicas.throttle.is_queued(id))
+        let Some(session) = self.clients.sessions.get(id) else { return false };
+        match session.waiting {
+            None | Some(Waiting::Suspended) => true,
+            // A sentinel repeats its request on a new connection for as long as the disk hangs.
+            Some(Waiting::Busy) => !session.has_name_of_sentinel(),
+            Some(Waiting::Paused) if self.has_suspended_work() => true,
+            Some(Waiting::Paused | Waiting::Blocked { .. }) => self.repl.replicas.throttle.is_queued(id),
+        }
     }
 
     /// Logs in a client as the first enabled user that its TLS certificate names. Without one it stays the default user.

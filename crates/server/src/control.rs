@@ -7,7 +7,7 @@ use crate::accept::{self, Listener};
 use crate::defrag::Defragmenter;
 use crate::host::HostInfoCollector;
 use crate::shared_node::SharedNode;
-use crate::start::{RESERVED_FILES, log_format, log_timestamps};
+use crate::start::{log_format, log_timestamps, reserved_files};
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -208,7 +208,7 @@ async fn apply(
 ) -> Result<Box<ServerConfig>, (String, String)> {
     let (old, is_replica) = shared.with_node(|node, _, _| (node.config().clone(), node.is_replica()));
     if config.maxclients > old.maxclients {
-        let max = limits::clients_allowed(config.maxclients, RESERVED_FILES);
+        let max = limits::clients_allowed(config.maxclients, reserved_files(shared.threads()));
         if max < config.maxclients {
             let error =
                 "The operating system is not able to handle the specified number of clients, try with";

@@ -179,13 +179,17 @@ fn serve(
     let declares_primary =
         options.loaded.seen.contains_key("replicaof") && options.loaded.config.replicaof.is_none();
     let mut config = options.loaded.config;
-    config.maxclients = limits::clients_allowed(config.maxclients, RESERVED_FILES);
     let default_threads = default_io_threads();
     affinity::configure(&config);
     if !options.loaded.seen.contains_key("io-threads") {
         let cpus = affinity::cpus_for_clients().and_then(|cpus| u16::try_from(cpus).ok());
         config.io_threads = default_threads.min(cpus.unwrap_or(u16::MAX));
     }
+    if usize::from(config.io_threads) > SharedNode::MAX_THREADS {
+        tracing::warn!("io-threads is lowered to {}, which is the maximum.", SharedNode::MAX_THREADS);
+        config.io_threads = SharedNode::MAX_THREADS as u16;
+    }
+    config.maxclients = limits::clients_allowed(config.maxclients, reserved_files(config.io_threads.into()));
     if let Ok(dir) = std::env::current_dir() {
         // `CONFIG GET` shows the resolved directory.
         config.dir = lossless::text(dir.as_os_str().as_bytes());
@@ -400,8 +404,10 @@ fn default_io_threads() -> u16 {
     (cores / 2).clamp(1, 4) as u16
 }
 
-/// File descriptors reserved for other uses than client connections.
-pub(crate) const RESERVED_FILES: u32 = 32;
+/// Returns the number of file descriptors for other uses than client connections. Each I/O thread has a runtime and timers.
+pub(crate) fn reserved_files(threads: usize) -> u32 {
+    32 + 7 * threads.saturating_sub(1) as u32
+}
 
 /// Builds a runtime without tokio's timers; see `tanist_runtime::alarm`.
 pub(crate) fn runtime() -> std::io::Result<LocalRuntime> {

@@ -292,6 +292,45 @@ fn client_that_closes_its_side_gets_the_replies_that_wait_for_the_disk() {
 }
 
 #[test]
+fn client_that_closes_its_side_has_its_commands_run_after_one_that_takes_several_steps() {
+    let server = Server::start("half-closed-steps", &[]);
+    let script = "EVAL \"for i = 1, 20000 do redis.call('get', 'a') end return redis.status_reply('OK')\" 0";
+    for (n, first) in (1..).zip(["SAVE", script]) {
+        let mut client = server.connect();
+        client.send(format!("{first}\r\nINCR n\r\n").as_bytes());
+        client.0.handle().unwrap().shutdown(Shutdown::Write).unwrap();
+        assert_eq!(client.read_to_end(), format!("+OK\r\n:{n}\r\n"));
+    }
+}
+
+#[test]
+fn files_can_be_saved_while_clients_have_all_connections_of_many_threads() {
+    let mut limited = Command::new("sh");
+    limited.args(["-c", "ulimit -n 128 && exec \"$@\"", "-"]).arg(program().get_program());
+    let server = Server::start_with(&mut limited, directory("descriptors"), &["--io-threads", "8"]);
+    let mut first = server.connect();
+    let limit = first.command("CONFIG GET maxclients").replace("maxclients ", "").parse().unwrap();
+    let mut others: Vec<Session> = (1..limit).map(|_| server.connect()).collect();
+    others.iter_mut().for_each(|client| assert_eq!(client.command("PING"), "PONG"));
+    assert_eq!(first.command("SAVE"), "OK");
+}
+
+#[test]
+fn table_with_keys_beyond_array_indices_is_encoded_as_an_object() {
+    let server = Server::start("cjson", &[]);
+    let reply = server.connect().call(&[b"EVAL", b"return cjson.encode({[2^31] = 1})", b"0"]);
+    assert_eq!(flat(&reply), r#"{"2147483648":1}"#);
+}
+
+#[test]
+fn compressed_list_stays_compressed_in_its_payload() {
+    let server = Server::start("dump-list", &["--rdbcompression", "no", "--list-compress-depth", "1"]);
+    let mut client = server.connect();
+    (0..1000).for_each(|_| _ = client.call(&[b"RPUSH", b"queue", &[b'j'; 1000]]));
+    assert!(matches!(client.call(&[b"DUMP", b"queue"]), Value::Bulk(payload) if payload.len() < 100_000));
+}
+
+#[test]
 fn protocol_error_is_reported_and_closes() {
     let server = Server::start("protocol", &["--save", ""]);
     for (input, output) in [
