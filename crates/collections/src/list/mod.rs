@@ -116,6 +116,12 @@ impl List {
         }
     }
 
+    /// Whether `list-compress-depth` has compressed a part of it.
+    #[must_use]
+    pub fn has_compressed_nodes(&self) -> bool {
+        matches!(self.0.get(), Kind::Large(large) if large.has_compressed_nodes())
+    }
+
     /// Iterates over the nodes; a small list has one.
     pub fn nodes(&self) -> impl ExactSizeIterator<Item = ListNode<'_>> {
         self.nodes_from(0)

@@ -65,6 +65,8 @@ pub fn dump(value: ValueRef<'_>, compress: bool, out: &mut Vec<u8>) {
 /// Like [`dump`], without what this version lacks. The payload gets the minimum version that can read it.
 pub(crate) fn dump_for(value: ValueRef<'_>, version: RdbVersion, compress: bool, out: &mut Vec<u8>) {
     let kind = kind(value, version);
+    // The payload is built in memory, where such a list may fit only compressed.
+    let compress = compress || matches!(value, ValueRef::List(list) if list.has_compressed_nodes());
     tanist_rdb::dump(kind, compress, out, |to| encode(value, kind, to));
 }
 

@@ -226,7 +226,7 @@ impl Encoder {
         lua.push_nil();
         while lua.next(-2) {
             let key = if lua.kind(-2) == Kind::Number { lua.number(-2).unwrap_or_default() } else { 0.0 };
-            if key < 1.0 || key != key.floor() {
+            if !(1.0..=f64::from(i32::MAX)).contains(&key) || key != key.floor() {
                 lua.pop(2);
                 return Ok(None);
             }

@@ -62,6 +62,10 @@ impl Quicklist {
         }
     }
 
+    pub(in crate::list) fn has_compressed_nodes(&self) -> bool {
+        self.nodes.iter().any(Node::is_compressed)
+    }
+
     /// Asserts that all inner nodes are compressed if that saves memory, and no others.
     #[cfg(test)]
     pub(in crate::list) fn check_compression(&self, depth: usize) {
