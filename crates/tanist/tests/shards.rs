@@ -196,6 +196,14 @@ fn node_is_emptied_only_when_another_one_has_stored_its_keys() {
 }
 
 #[test]
+fn replica_stays_if_its_primary_would_refuse_writes_without_it() {
+    let cluster = Cluster::start("node-directive min-replicas-to-write 1\n");
+    let remove = format!("cluster remove {} --cluster NODE --yes", ports::local(cluster.port + 2));
+    cluster.expect(&remove, 2, "has `min-replicas-to-write 1`, and would refuse all writes");
+    assert_eq!(call(cluster.port, "SET {b}key 1"), "OK");
+}
+
+#[test]
 fn remove_refuses_to_fill_a_shard_that_cannot_evict_its_keys() {
     let cluster = Cluster::start("");
     assert_eq!(call(cluster.port, "SETRANGE {b}large 30000000 x"), "30000001");

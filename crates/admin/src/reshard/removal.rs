@@ -103,15 +103,14 @@ impl Worker {
         let rank = |other: &&Listed| (survey.file_note(other).is_some(), is_own(other) != prefers_own);
         let receiver = others.min_by_key(rank).context("no primary replies")?;
         let forget = || self.send(&receiver.address, &["CLUSTER", "FORGET", id]).map(drop);
-        // It must not delete its copy at once if it could get ahead of a replica without a link. Without a working disk it
-        // could not store that it has left.
+        // Without a working disk it could not store that it has left.
         let can_leave = replies
-            && survey.replying_mates(before).all(|mate| survey.has_keys_of_shard(mate))
             && survey.stall_note(before).is_none()
             && self.send(address, &["CLUSTER", "SAVECONFIG"]).is_ok();
         match leader {
             Some(leader) if can_leave => {
-                self.withdraw(survey, (before, leader), || self.leave_shard(before))?;
+                let leave = || self.require_no_lead(survey, before).and_then(|()| self.leave_shard(before));
+                self.withdraw(survey, (before, leader), leave)?;
                 forget()?;
             }
             Some(leader) => self.withdraw(survey, (before, leader), forget)?,
@@ -122,6 +121,20 @@ impl Worker {
             Some(leader) => self.await_independence(survey, (before, leader)),
             None => Ok(()),
         }
+    }
+
+    /// Fails if a replica has got ahead of one without a link, which was judged by the survey.
+    fn require_no_lead(&self, survey: &Survey, node: &Listed) -> Result<()> {
+        let Some(mate) = survey.replying_mates(node).find(|mate| !survey.has_keys_of_shard(mate)) else {
+            return Ok(());
+        };
+        ensure!(
+            survey.has_keys_of_shard(node) || !self.has_advanced(survey, node)?,
+            "{} has received writes that {} lacks, so it stays in its shard",
+            node.address,
+            mate.address
+        );
+        Ok(())
     }
 
     /// Makes a replica an empty primary. A partition that no node has noticed yet could otherwise have it elected after the

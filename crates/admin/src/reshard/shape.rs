@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 
 use super::placement::{Shard, Site, best_replica};
 use super::steps::Step;
+use crate::diagnosis::MAX_MEMBERS;
 
 /// What to do next.
 #[derive(Debug)]
@@ -70,6 +71,10 @@ fn departure(shard: &Shard, stays: &dyn Fn(&Site) -> bool) -> Option<Step> {
         .filter(|node| stays(node))
         .min_by_key(|node| (node.stays_replica, node.is_failing))
     {
+        // In a larger shard, the successor may be no member of quorum commit before a replica has left.
+        _ if shard.nodes.len() > MAX_MEMBERS && leaving != shard.primary() => {
+            Some(Step::Remove(leaving.clone()))
+        }
         Some(successor) if !stays(shard.primary()) => Some(Step::Promote(successor.clone())),
         _ => Some(Step::Remove(leaving.clone())),
     }

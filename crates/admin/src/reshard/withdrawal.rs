@@ -9,7 +9,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 
 use super::placement::Site;
 use super::steps::{INTERRUPTED, Worker};
-use crate::client::{Client, Lookup};
+use crate::client::{Client, Lookup, fields};
 use crate::cluster::{Listed, Survey};
 
 /// A pause of the writes to a shard ends after this time unless it is renewed, so also if this process is killed.
@@ -99,6 +99,7 @@ impl Worker {
             node.address,
             primary.address
         );
+        self.require_enough_replicas(survey, node, primary).with_context(stays)?;
         let mut remaining = self.remaining(survey, node, primary).with_context(stays)?;
         if survey.replying_mates(node).next().is_none() && remaining.replicas.is_empty() {
             return remaining.end_of_log().with_context(stays).and_then(|_| leave());
@@ -126,24 +127,38 @@ impl Worker {
         (node, primary): (&Listed, &Listed),
     ) -> Result<()> {
         let keeps = || format!("{} is forgotten, but keeps its keys", node.address);
-        let has_advanced = |worker: &Worker| -> Result<bool> {
-            let offset = worker.connect(&node.address)?.info("replication")?.number("slave_repl_offset");
-            Ok(offset as u64 > survey.offset(node))
-        };
-        let is_needed =
-            survey.replying_mates(node).next().is_some() && has_advanced(self).with_context(keeps)?;
+        let is_needed = survey.replying_mates(node).next().is_some()
+            && self.has_advanced(survey, node).with_context(keeps)?;
         if !is_needed && self.remaining(survey, node, primary).with_context(keeps)?.replicas.is_empty() {
             return Ok(());
         }
         let why = || format!("{} still counts {} for quorum commit", primary.address, node.address);
         let now = self.wait(|now| now.has_surplus_member(primary).then(why)).with_context(keeps)?;
         // The new survey lacks the node, so that no replica is left out for having as much.
-        let basis = if has_advanced(self).with_context(keeps)? { &now } else { survey };
+        let basis = if self.has_advanced(survey, node).with_context(keeps)? { &now } else { survey };
         let mut remaining = self.remaining(basis, node, primary).with_context(keeps)?;
         let lagging = remaining.lagging_after(self.timeout).with_context(keeps)?;
         lagging.map_or(Ok(()), |address| {
             Err(anyhow!("{address} lacks some writes of its shard, so {}", keeps()))
         })
+    }
+
+    /// Whether a replica has more of the log than in the survey.
+    pub(super) fn has_advanced(&self, survey: &Survey, node: &Listed) -> Result<bool> {
+        let offset = self.connect(&node.address)?.info("replication")?.number("slave_repl_offset");
+        Ok(offset as u64 > survey.offset(node))
+    }
+
+    /// Fails if the primary would refuse all writes without a replica that counts now.
+    fn require_enough_replicas(&self, survey: &Survey, node: &Listed, primary: &Listed) -> Result<()> {
+        let config = fields(&self.connect(&primary.address)?.call(&["CONFIG", "GET", "min-replicas-*"])?);
+        let (needed, left) = (config.number("min-replicas-to-write"), survey.replying_mates(node).count());
+        ensure!(
+            needed <= left || config.number("min-replicas-max-lag") == 0 || !survey.has_keys_of_shard(node),
+            "{} has `min-replicas-to-write {needed}`, and would refuse all writes. Add a node first, or lower that",
+            primary.address
+        );
+        Ok(())
     }
 
     /// Leaves out a replica without a link only if it has failed, or the leaving one has no link either and no more data.
