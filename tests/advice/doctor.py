@@ -474,6 +474,12 @@ def sentinel_of_a_former_name(site):
         sentinel.order("SENTINEL RESET g")
 
 
+@case("foreign-sentinel")
+def group_with_two_names(site):
+    site.sentinels[0].order(f"SENTINEL MONITOR former {site.host(0)} 6379 2")
+    site.arguments.extend(["--name", "g"])
+
+
 @case("unsafe-restart")
 def deleted_append_only_file(site):
     shutil.rmtree(site.nodes[0].directory / "appendonlydir")

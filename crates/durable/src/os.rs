@@ -162,7 +162,7 @@ fn require_uncovered(path: &Path) -> io::Result<()> {
     let identity = |path: &Path| fs::metadata(path).ok().map(|found| (found.dev(), found.ino()));
     match (identity(&dir), identity(Path::new("."))) {
         (Some(named), Some(own)) if named != own => Err(io::Error::other(format!(
-            "a volume was mounted on {} after this process had started; restart it to use the files there",
+            "a volume was mounted on {} after this process had started; unmount it to keep the data in memory, or restart to use the files there",
             dir.display()
         ))),
         _ => Ok(()),

@@ -21,6 +21,8 @@ const MAX_AGE_ERROR: f64 = 10.0;
 
 /// The type of a file system in memory.
 const TMPFS: FsWord = 0x0102_1994;
+/// The type of the file system of a container.
+const OVERLAY: FsWord = 0x794c_7630;
 
 /// The directory of a member's process in `/proc`.
 struct Process(PathBuf);
@@ -158,7 +160,9 @@ pub(super) fn of_node(member: &Member, info: &Fields, config: &ServerConfig) -> 
         has_invalid_line: is_refused || has_unknown == Some(true) && member.program == Program::Tanist,
         has_newer_file: !name.is_empty()
             && age.is_some_and(|age| age.as_secs() + 2 < info.number("uptime_in_seconds")),
+        has_dir_in_overlay: statfs(process.path(".")).is_ok_and(|disk| disk.f_type == OVERLAY),
         has_volatile_dir: is_in_memory(".")
+            || config.appendonly && is_in_memory(&config.appenddirname)
             || config.cluster_enabled && is_in_memory(&config.cluster_config_file),
         limits_commit: matches!(setting("/proc/sys/vm/overcommit_memory").trim(), "0" | "2"),
         has_huge_pages: setting("/sys/kernel/mm/transparent_hugepage/enabled").contains("[always]"),

@@ -24,12 +24,17 @@ pub(super) fn read(
 ) -> Result<(Sentinel, String)> {
     let groups = sentinels::groups(client)?;
     let name = sentinels::choose(&groups, name, |_| false).map_err(|why| anyhow!("the sentinel {why}"))?;
-    let primary = groups.into_iter().find(|group| group.text("name") == name).unwrap_or_default();
+    let (own, others): (Vec<_>, Vec<_>) = groups.into_iter().partition(|group| group.text("name") == name);
+    let primary = own.into_iter().next().unwrap_or_default();
+    let twins = others.iter().filter(|other| address(other) == address(&primary));
+    let other_names = twins.map(|other| other.text("name").to_owned()).collect();
     let mut watch = Watch { primary: address(&primary), ..Watch::default() };
     primary.iter().for_each(|(name, value)| watch.set(name, value));
-    let replicas = primary.number("num-slaves");
-    let nodes =
-        [primary].into_iter().chain(sentinels::members(client, "REPLICAS", &name)?).map(|node| (node, false));
+    // A backup with `redis-cli --rdb` appears as a replica without a port.
+    let (backups, real): (Vec<_>, Vec<_>) =
+        sentinels::members(client, "REPLICAS", &name)?.into_iter().partition(|node| node.text("port") == "0");
+    let replicas = primary.number("num-slaves").saturating_sub(backups.len());
+    let nodes = [primary].into_iter().chain(real).map(|node| (node, false));
     let all =
         nodes.chain(sentinels::members(client, "SENTINELS", &name)?.into_iter().map(|other| (other, true)));
     let listed = all.map(|(it, is_sentinel)| Listed {
@@ -44,7 +49,7 @@ pub(super) fn read(
     });
     // A file that it cannot replace may be outdated.
     let node_login = host::node_login(&member, info, &name).filter(|_| file_problem.is_none());
-    let state = SentinelState { listed: listed.collect(), replicas, file_problem };
+    let state = SentinelState { listed: listed.collect(), replicas, other_names, file_problem };
     let (id, is_open) = (sentinels::id(client).unwrap_or_default(), is_open(client, &member, info));
     let state = Some(state);
     Ok((Sentinel { member, watch, id, is_open, node_login, obstacle, state, ..Sentinel::default() }, name))

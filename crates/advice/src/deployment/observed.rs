@@ -70,6 +70,8 @@ pub struct NodeHost {
     pub has_newer_file: bool,
     /// Whether its `dir` or its `cluster-config-file` is in memory, as on tmpfs.
     pub has_volatile_dir: bool,
+    /// Whether its `dir` is in the writable layer of a container.
+    pub has_dir_in_overlay: bool,
     /// Whether `vm.overcommit_memory` is other than 1.
     pub limits_commit: bool,
     /// Whether transparent huge pages are always on.
@@ -85,6 +87,8 @@ pub struct SentinelState {
     pub listed: Vec<Listed>,
     /// The number of replicas that it monitors, including those that it does not list.
     pub replicas: usize,
+    /// Further names under which it monitors the same primary.
+    pub other_names: Vec<String>,
     /// Why it cannot replace its file. Only its host shows that.
     pub file_problem: Option<String>,
 }

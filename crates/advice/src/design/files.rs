@@ -134,9 +134,9 @@ impl Design {
              `tanist-sentinel` with each `sentinel.conf`. A member keeps its data beside its file. When all of them run for the \
              first time, set `REDISCLI_AUTH` to the password, and run this once:\n\n```sh\n{last_step}\n```\n\n\
              To replace a host, copy its directory again, and start its members. Never repeat the step above, which can found a \
-             second, empty deployment. In a cluster, add the new nodes with `tanist cluster add`, and remove the former ones with \
-             `tanist cluster remove`.\n",
-            self.report.summary
+             second, empty deployment. In a cluster, first remove the former nodes with `tanist cluster remove`. Then add the new \
+             ones with `tanist cluster add --replicas {}`; without that option they could form new shards.\n",
+            self.report.summary, self.choices.replicas
         )
     }
 }

@@ -274,6 +274,16 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
             let is_store = case.needs.checks(Input::Use) && case.needs.is_store();
             found.at(&node.member, Warning.only_if(is_store), "its files are in memory, as on tmpfs", fix);
         }
+        if host.has_dir_in_overlay && (node.config.appendonly || !node.config.save.is_empty()) {
+            let (fix, evidence) =
+                (Fix::at_restart("Give it a volume."), "its files are deleted with its container");
+            found.at(
+                &node.member,
+                Warning.only_if(case.needs.checks(Input::Use) && case.needs.is_store()),
+                evidence,
+                fix,
+            );
+        }
         if host.has_invalid_line {
             let fix = Fix::text("Restore or correct that file; `tanist check` names the line.");
             found.at(&node.member, Critical, "its configuration file is missing or has an invalid line", fix);
@@ -389,7 +399,7 @@ fn unsaved_settings(case: &Case<'_>, found: &mut Found) {
                 &node.member,
                 Critical,
                 "its file names another dir than the one that it uses",
-                Fix::text("Send `BGREWRITEAOF`, or `SAVE` if appendonly is no. When that has succeeded, send `CONFIG REWRITE`; earlier, the new dir may lack the data. But if a volume was mounted on its dir after its start, send neither: the data is probably there."),
+                Fix::text("Send `BGREWRITEAOF`, or `SAVE` if appendonly is no. When that has succeeded, send `CONFIG REWRITE`; earlier, the new dir may lack the data. But if a volume was mounted on its dir after its start, send neither. Find out first whether the node or the volume has the data, and unmount the volume if the node has it."),
             );
         }
         for name in ["requirepass", "masterauth"]

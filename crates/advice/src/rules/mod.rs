@@ -181,7 +181,7 @@ impl Fix {
     /// A change that takes effect with a restart. That of a primary would rely on its files.
     fn at_restart(change: impl std::fmt::Display) -> Fix {
         Fix::Text(format!(
-            "{change} Restart a node for that only while it is a replica that is in sync; a primary needs a replica to hand over to first."
+            "{change} Restart a node for that only while it is a replica that is in sync; a primary must first hand its role over in a switchover that pauses the writes."
         ))
     }
 

@@ -189,6 +189,17 @@ fn departed(case: &Case<'_>, found: &mut Found) {
 }
 
 fn foreign(case: &Case<'_>, found: &mut Found) {
+    // Those of Tanist fail a group with several names over only once.
+    for sentinel in case.sentinels().filter(|sentinel| !sentinel.member.is_tanist()) {
+        for name in sentinel.state.iter().flat_map(|state| &state.other_names) {
+            found.at(
+                &sentinel.member,
+                Critical,
+                format!("it also monitors these nodes as {}", quoted(name)),
+                Fix::Remedy,
+            );
+        }
+    }
     for (address, name) in &case.deployment.foreign_sentinels {
         let evidence = format!("the sentinel {address} monitors these nodes as {}", quoted(name));
         found.add(Critical, evidence, Fix::Remedy);
