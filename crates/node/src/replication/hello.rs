@@ -11,7 +11,7 @@ use tanist_protocol::{Hello, Promise};
 use tanist_replication::KnownSentinel;
 use tanist_types::{ConfigEpoch, Epoch, Now};
 
-/// A promotion by `REPLICAOF NO ONE`.
+/// A promotion by `REPLICAOF NO ONE` or `FAILOVER`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct UnfencedPromotion {
     /// The promise and the accepted epoch of this node until then.
@@ -32,7 +32,7 @@ impl Repl {
         }
     }
 
-    /// Prepares a promotion by `REPLICAOF NO ONE` in a group with sentinels. Redis and Valkey pass on no epochs, so a node
+    /// Prepares a promotion without a fence in a group with sentinels. Redis and Valkey pass on no epochs, so a node
     /// that has followed one would otherwise lead an earlier epoch than outdated nodes have, and lose the next election to them.
     pub(crate) fn prepare_unfenced_promotion(&mut self, is_by_sentinel: bool) {
         let Some(config_epoch) = self.last_seen.hello.as_ref().map(|hello| hello.config_epoch) else {
@@ -45,8 +45,8 @@ impl Repl {
         }
     }
 
-    /// Gives up the epoch of such a promotion if the sentinels have not completed a failover since, as one of them makes this
-    /// node a replica again. Their primary would refuse it for that epoch.
+    /// Gives up the epoch of such a promotion if the sentinels have not completed a failover since, as this node becomes a
+    /// replica again. Their primary would refuse it for that epoch.
     pub(crate) fn withdraw_unfenced_promotion(&mut self, log: &mut Log) {
         let latest = self.last_seen.hello.as_ref().map(|hello| hello.config_epoch);
         if let Some(promotion) = self.last_seen.promotion.take()

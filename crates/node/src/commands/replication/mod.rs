@@ -161,6 +161,8 @@ fn take_over(ctx: &mut Ctx<'_>, request: PsyncRequest) -> Outcome {
         _ => return Err(Error::new("ERR PSYNC FAILOVER replid must match my replid.")),
     }
     ctx.node.check_whole_entries()?;
+    // The sentinels of Valkey switch over with `FAILOVER`.
+    ctx.node.repl.prepare_unfenced_promotion(true);
     ctx.node.promote_manually(ctx.now, ctx.outs);
     Ok(())
 }

@@ -83,9 +83,7 @@ fn follow(ctx: &mut Ctx<'_>, primary: Address, membership: Membership) -> Outcom
     if source == Source::Any && !same && !ctx.session.has_name_of_sentinel() {
         node.repl.election.leave_group();
     }
-    if ctx.session.has_name_of_sentinel() {
-        node.repl.withdraw_unfenced_promotion(&mut node.log);
-    }
+    node.repl.withdraw_unfenced_promotion(&mut node.log);
     node.repl.election.follow_manually(&primary);
     let mut reply = "OK";
     if starts_over {

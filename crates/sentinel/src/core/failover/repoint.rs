@@ -145,10 +145,10 @@ impl Sentinel {
         let node = named.map(|status| status.node_id);
         let group = self.names_for_nodes(g).remove(&ix).unwrap_or_default();
         let is_mixed = !g.is_tanist();
+        let led = primary.status_of_run().map_or(epoch, |status| status.accepted.min(epoch));
         let Some(n) = g.nodes.get_mut(&ix) else { return };
-        // It would refuse our epoch, and no election repairs that here. `SLAVEOF` takes its promotion back.
-        let is_ahead =
-            |status: &NodeStatus| status.role == NodeRole::Primary && status.promised.epoch > epoch;
+        // The primary would refuse its epoch, and no election repairs that here. `SLAVEOF` takes its promotion back.
+        let is_ahead = |status: &NodeStatus| status.role == NodeRole::Primary && status.promised.epoch > led;
         if !n.is_tanist() || is_mixed && n.status_of_run().is_some_and(is_ahead) {
             self.send_transaction(g, ix, Some(&addr), Awaiting::Follow);
             return;
