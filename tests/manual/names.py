@@ -52,7 +52,7 @@ class Names:
             if word.startswith("--"):
                 if not re.search(rf"{re.escape(word.split('=')[0])}(?![\w-])", text):
                     raise Mistake(f"{' '.join([program, *command[1:]])} has no option {word}")
-            elif word is words[0] and "\nCommands:\n" in text and re.fullmatch(r"[a-z-]+", word):
+            elif words[: len(command)] == [*command[1:], word] and "\nCommands:\n" in text and re.fullmatch(r"[a-z-]+", word):
                 if not re.search(rf"^  {word}\s", text, re.MULTILINE):
                     raise Mistake(f"{program} has no command {word}")
                 if (program, word) in OPEN_ENDED:
