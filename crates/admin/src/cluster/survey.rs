@@ -36,6 +36,8 @@ pub struct Reading {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Files {
     Working,
+    /// It is reading them, and reports only the part of its log that it has read.
+    Loading,
     /// They are being rewritten, as after a full resync.
     Incomplete,
     Failing,
@@ -46,6 +48,7 @@ enum Files {
 impl Files {
     fn of(persistence: &Fields) -> Files {
         match persistence.text("aof_enabled") == "1" {
+            _ if persistence.text("loading") == "1" => Files::Loading,
             true if persistence.text("aof_last_write_status") == "err" => Files::Failing,
             true if persistence.contains_key("tanist_aof_incomplete") => {
                 if persistence.text("aof_last_bgrewrite_status") == "err" {
@@ -319,8 +322,14 @@ impl Survey {
         self.reading(node).map_or(0, Reading::offset)
     }
 
+    /// Whether a replica is known to have all of the primary's log that another one has.
+    pub(crate) fn covers(&self, replica: &Listed, other: &Listed, primary: &Listed) -> bool {
+        self.reading(other).is_none_or(|reading| reading.files != Files::Loading)
+            && self.common_offset(replica, primary) >= self.offset(other)
+    }
+
     /// Returns up to where a replica is known to have the log of a primary. Its own may have diverged.
-    pub(crate) fn common_offset(&self, node: &Listed, primary: &Listed) -> u64 {
+    fn common_offset(&self, node: &Listed, primary: &Listed) -> u64 {
         let Some((own, primary)) = self.reading(node).zip(self.reading(primary)) else { return 0 };
         match own.info.text("master_replid") {
             id if id == primary.info.text("master_replid") => own.offset(),
@@ -620,6 +629,15 @@ mod tests {
         let survey = with(true);
         let first = survey.map.nodes().iter().min_by_key(|node| survey.removal_order(node));
         assert_eq!(first.map(|node| &*node.id), Some("d"));
+    }
+
+    #[test]
+    fn no_replica_covers_one_that_is_loading_its_files() {
+        for (files, expected) in [(Files::Working, true), (Files::Loading, false)] {
+            let survey = survey(MAP, |_, reading| Ok(Reading { files, ..reading }));
+            let node = |id| survey.map.node(id).unwrap();
+            assert_eq!(survey.covers(node("d"), node("b"), node("a")), expected);
+        }
     }
 
     #[test]

@@ -22,6 +22,11 @@ pub(crate) fn enrol(names: &[String], shards: Option<u16>, account: &Account) ->
         let shards = shards.context("these hosts have no complete cluster yet; --shards creates one")?;
         creation(&mut worker, names, &even_layout(shards.into()))?
     } else {
+        // Counted with the former nodes, so that reinstalled hosts take their places instead of forming new shards.
+        let mut counts: Vec<usize> =
+            survey.map.owners().map(|owner| survey.map.replicas(owner).count()).collect();
+        counts.sort_unstable();
+        let replicas = counts.get(counts.len() / 2).copied();
         forget_predecessors(&mut worker, names)?;
         let survey = worker.settle()?;
         let planner = Planner { cluster: &worker.cluster, survey: &survey, balancing: &BY_MEMORY };
@@ -29,7 +34,7 @@ pub(crate) fn enrol(names: &[String], shards: Option<u16>, account: &Account) ->
         let all = planner.find_all(names)?.into_iter().map(|node| node.site().clone());
         planner.add(
             &all.filter(|site| !has_slots(&site.id)).map(|site| site.address).collect::<Vec<_>>(),
-            None,
+            replicas,
         )?
     };
     if plan.steps.is_empty() {

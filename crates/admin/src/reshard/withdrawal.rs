@@ -170,7 +170,7 @@ impl Worker {
                 survey.has_keys_of_shard(other)
                     || survey.has_keys_of_shard(leaving)
                     || !survey.replies(leaving) && !leaving.is_failing
-                    || survey.common_offset(other, primary) < survey.offset(leaving)
+                    || !survey.covers(other, leaving, primary)
             }
             false => !other.is_failing,
         };
