@@ -18,7 +18,7 @@ pub(super) const RULES: &[Rule] = &[
         unprotected,
         [
             "Sharding alone is not high availability. By default, one shard that is down stops all others.",
-            "Give each shard a replica on another host, with `tanist cluster add --replicas 1` or `redis-cli --cluster add-node --cluster-slave`.",
+            "Give each shard a replica on another host, with `tanist cluster add --replicas 1` or `redis-cli --cluster add-node --cluster-slave`. If the shards have replicas already, raise that number, or new shards are made.",
             "operate/cluster.md#when-a-whole-shard-is-down",
         ],
     ),
