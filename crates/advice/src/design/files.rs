@@ -116,8 +116,12 @@ impl Design {
             let nodes: Vec<String> = topology.nodes.iter().map(address).collect();
             format!("tanist cluster create --replicas {} --yes {}", self.choices.replicas, nodes.join(" "))
         } else {
-            let founding =
-                format!("redis-cli -h {} -p {} CONFIG SET quorum-commit yes\n", first.host, first.port);
+            // The sentinels have been waiting for a primary, and their election disconnects its clients.
+            let founding = format!(
+                "redis-cli -h {} -p {} CONFIG SET quorum-commit yes ||\n  \
+                 echo 'An election can interrupt the reply. The status shows whether the group has started.'\n",
+                first.host, first.port
+            );
             let founding = if topology.quorum_commit { founding.as_str() } else { "" };
             let goal = if self.choices.replicas == 0 { " --agree" } else { "" };
             format!("{founding}tanist status --wait 60{goal} --sentinel {}", address(&topology.sentinels[0]))
