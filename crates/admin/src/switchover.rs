@@ -176,13 +176,7 @@ impl<'a> Switchover<'a> {
             _ => address.clone(),
         };
         let all: Vec<String> = self.aborted.iter().map(describe).collect();
-        let has_full_disk = self.aborted.values().any(|(_, fitness)| *fitness == Fitness::DiskFull);
-        let hint = ". With Redis or Valkey nodes, their user needs +client|pause +client|unpause";
-        format!(
-            "the logs of these sentinels have the reason: {}{}",
-            all.join(", "),
-            if has_full_disk { "" } else { hint }
-        )
+        format!("the logs of these sentinels have the reason: {}", all.join(", "))
     }
 
     fn aborts(&self, address: &str) -> usize {

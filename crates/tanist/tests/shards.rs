@@ -197,16 +197,9 @@ fn node_is_emptied_only_when_another_one_has_stored_its_keys() {
 
 #[test]
 fn replica_stays_if_its_primary_would_refuse_writes_without_it() {
-    let cluster = Cluster::start(
-        "node-directive min-replicas-to-write 1\nnode-directive appendonly no\nnode-directive save 3600 1\n",
-    );
-    assert_eq!(call(cluster.port, "SET {b}key 0"), "OK");
+    let cluster = Cluster::start("node-directive min-replicas-to-write 1\n");
     let remove = format!("cluster remove {} --cluster NODE --yes", ports::local(cluster.port + 2));
     cluster.expect(&remove, 2, "has `min-replicas-to-write 1`, and would refuse all writes");
-    assert!(
-        !call(cluster.port, "INFO commandstats").contains("save"),
-        "the refusal comes before the snapshot"
-    );
     assert_eq!(call(cluster.port, "SET {b}key 1"), "OK");
 }
 

@@ -129,7 +129,6 @@ impl Planner<'_> {
             zone: setting("availability-zone"),
             stays_replica: setting("replica-priority") == "0",
             is_failing: self.survey.disk_note(node).is_some(),
-            is_learner: self.survey.is_learner(node),
         }
     }
 
@@ -346,7 +345,8 @@ impl Planner<'_> {
             let former: Vec<Site> =
                 shard.nodes.iter().filter(|node| running.contains(node)).cloned().collect();
             shard.nodes.retain(|node| !leaves(node));
-            shard.nodes.sort_by_key(|node| loses_primary.then(|| node.succession()));
+
+            shard.nodes.sort_by_key(|node| loses_primary.then_some((node.stays_replica, node.is_failing)));
             if let Some(silent) = shard.nodes.iter().find(|node| !running.is_empty() && !replies(node)) {
                 bail!("{} does not reply. Start it, or remove it too", silent.address);
             }

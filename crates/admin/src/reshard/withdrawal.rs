@@ -5,7 +5,7 @@ use std::sync::mpsc::{self, RecvTimeoutError::Timeout};
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow, bail, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 
 use super::placement::Site;
 use super::steps::{INTERRUPTED, Worker};
@@ -99,7 +99,7 @@ impl Worker {
             node.address,
             primary.address
         );
-        self.require_dispensable(survey, node, primary).with_context(stays)?;
+        self.require_enough_replicas(survey, node, primary).with_context(stays)?;
         let mut remaining = self.remaining(survey, node, primary).with_context(stays)?;
         if survey.replying_mates(node).next().is_none() && remaining.replicas.is_empty() {
             return remaining.end_of_log().with_context(stays).and_then(|_| leave());
@@ -149,14 +149,8 @@ impl Worker {
         Ok(offset as u64 > survey.offset(node))
     }
 
-    /// Fails if the primary would refuse all writes without a replica that counts now, or could not be replaced.
-    pub(super) fn require_dispensable(&self, survey: &Survey, node: &Listed, primary: &Listed) -> Result<()> {
-        if let Some((witness, why)) = survey.failing_witness(node, primary) {
-            bail!(
-                "{} {why}, and a shard of two may need it as a witness. Repair or remove that node first",
-                witness.address
-            );
-        }
+    /// Fails if the primary would refuse all writes without a replica that counts now.
+    fn require_enough_replicas(&self, survey: &Survey, node: &Listed, primary: &Listed) -> Result<()> {
         let config = fields(&self.connect(&primary.address)?.call(&["CONFIG", "GET", "min-replicas-*"])?);
         let (needed, left) = (config.number("min-replicas-to-write"), survey.replying_mates(node).count());
         ensure!(

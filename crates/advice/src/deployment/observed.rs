@@ -146,9 +146,7 @@ impl Fields {
         let lag = |line| info::part(line, "lag").and_then(|lag| lag.parse().ok()).unwrap_or(0);
         let lines = self.0.iter().filter(move |(name, line)| info::is_replica(name) && seconds >= lag(line));
         lines.filter_map(|(_, line)| {
-            // A backup with `redis-cli --rdb` has no port.
-            let port = info::part(line, "port").filter(|port| *port != "0")?;
-            Some(format!("{}:{port}", info::part(line, "ip")?))
+            Some(format!("{}:{}", info::part(line, "ip")?, info::part(line, "port")?))
         })
     }
 }

@@ -2,20 +2,16 @@
 
 use std::time::Duration;
 
-use tanist_config::Rename;
 use tanist_config::choice::{AppendFsync, MaxmemoryPolicy, ProtectedAction};
 
 use crate::case::Case;
-use crate::deployment::{Node, NodeState, Program};
+use crate::deployment::{Node, NodeState};
 use crate::outcome::Loss;
 
 /// The writes that `appendfsync everysec` has not synced, while syncs are slow.
 const UNSYNCED: Duration = Duration::from_secs(4);
 /// The writes that the kernel has not stored by itself.
 const UNFLUSHED: Duration = Duration::from_secs(35);
-
-/// The commands that a server writes to its append-only file in the place of others, or by itself.
-const LOGGED: [&str; 7] = ["del", "unlink", "select", "multi", "exec", "set", "pexpireat"];
 
 /// Returns what the files of a node lack after a crash of its process, or after a power failure, with the reason.
 pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, &'static str) {
@@ -37,7 +33,7 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
         !file.config.appendonly
             && (was_changed || node.has_only_its_file() || file.seen.contains_key("appendonly"))
     });
-    let doubt = doubt_about_start(node).or_else(|| obstacle_to_replay(node).map(|(why, _)| why));
+    let doubt = doubt_about_start(node);
     match (config.appendonly, config.appendfsync) {
         _ if is_power_lost && host.map_or(is_in_memory(&config.dir), |host| host.has_volatile_dir) => {
             (Loss::All, "its dir is in memory")
@@ -112,29 +108,6 @@ fn doubt_about_start(node: &Node) -> Option<&'static str> {
         Some("it has received CONFIG SET, and has no configuration file that keeps the result")
     } else if node.lacks_snapshot() {
         Some("its snapshot file does not exist")
-    } else {
-        None
-    }
-}
-
-/// Returns why Redis or Valkey would not apply all of its own append-only file, and the remedy.
-pub(crate) fn obstacle_to_replay(node: &Node) -> Option<(&'static str, &'static str)> {
-    if node.member.is_tanist() || !node.config.appendonly {
-        return None;
-    }
-    let version = node.state.as_ref().filter(|_| node.member.program == Program::Redis);
-    let is_redis_7 = version.is_some_and(|state| state.info.text("redis_version").starts_with("7."));
-    let is_logged = |rename: &Rename| LOGGED.iter().any(|name| rename.old.eq_ignore_ascii_case(name));
-    if node.config.lists.renames.iter().any(is_logged) {
-        Some((
-            "it writes a renamed command to its append-only file, and then does not start",
-            "Remove the `rename-command` lines for DEL, UNLINK, SELECT, MULTI, EXEC, SET and PEXPIREAT, and deny commands with ACL users instead.",
-        ))
-    } else if is_redis_7 && node.restricts_default_user() {
-        Some((
-            "Redis 7 can skip the transactions and scripts in its append-only file that the user default may not run",
-            "Send `ACL SETUSER default allcommands allkeys`, and save it; the user can stay off. Do so before the next restart.",
-        ))
     } else {
         None
     }

@@ -318,7 +318,7 @@ fn command_missing(case: &Case<'_>, found: &mut Found) {
         let is_classic = case.sentinels().any(|sentinel| !sentinel.member.is_tanist());
         let of_sentinels: &[&str] = match node.member.is_tanist() {
             true if !is_classic => &["tanist"],
-            _ if has_sentinels => &["slaveof", "config", "client", "exec"],
+            _ if has_sentinels => &["slaveof", "config", "client"],
             _ => &[],
         };
         let user = |other: &&Node| Some(other.config.masteruser.clone()).filter(|user| !user.is_empty());

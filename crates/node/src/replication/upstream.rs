@@ -519,14 +519,6 @@ impl Repl {
         Ok(())
     }
 
-    /// R10: gives up the epochs if the log now comes from Redis or Valkey.
-    pub(crate) fn adopt_epochless_log(&mut self, up: &Upstream, log: &mut Log) {
-        let is_ours = up.primary_state.is_some() || up.restore || log.has_members();
-        if !is_ours && self.election.leave_epochs() {
-            log.lineage.limit_epochs(tanist_types::Epoch::ZERO);
-        }
-    }
-
     /// Acknowledges entries that are durable in the append-only file. A client of the primary may wait for them.
     pub(crate) fn acknowledge_file(&mut self, log: &Log, now: Now, outs: &mut Outputs) {
         let is_awaited = |up: &Upstream| now.mono < up.prompt_acks_until;

@@ -61,22 +61,6 @@ impl ElectionState {
         Ok(())
     }
 
-    /// R10: returns to epoch zero, because the log continues that of Redis or Valkey. Their files have no epochs, so this node
-    /// would otherwise outrank a Tanist node that starts on them with more data. Returns `false`, and changes nothing, if
-    /// others rely on its promises.
-    pub fn leave_epochs(&mut self) -> bool {
-        let stored = &mut self.durable;
-        if stored.majority || stored.members().is_some() || stored.restoration.is_some() {
-            return false;
-        }
-        if stored.promised.epoch > Epoch::ZERO {
-            (stored.promised, stored.accepted) = (super::Promise::default(), Epoch::ZERO);
-            stored.floor = stored.floor.map(|floor| AckFloor(LogEnd { epoch: Epoch::ZERO, ..floor.0 }));
-            self.changed();
-        }
-        true
-    }
-
     /// Lets an attach whose state could not be written wait for the next write.
     pub fn retry_attach(&mut self, id: RequestId) {
         self.wait(Pending::Attach { id });

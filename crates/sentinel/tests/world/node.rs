@@ -50,8 +50,6 @@ pub(crate) struct Node {
     /// Its reply to `FENCE` waits for its disk, and whether it does so now.
     pub(crate) has_slow_disk: bool,
     pub(crate) is_syncing: bool,
-    /// It has kept running since its promotion.
-    pub(crate) is_uninterrupted: bool,
     /// It has never shared a log with another node.
     pub(crate) is_newcomer: bool,
     /// Error reply to `PROMOTE`.
@@ -102,7 +100,6 @@ impl Node {
             quorum_commit: false,
             majority: None,
             paused: false,
-            is_uninterrupted: false,
             loading: false,
             busy: false,
             unkillable: String::new(),
@@ -133,7 +130,6 @@ impl Node {
     /// Returns whether the command changes the node. Only such commands are shown.
     pub(crate) fn changes_node(&self, words: &[String]) -> bool {
         match words[0].to_ascii_uppercase().as_str() {
-            "CLIENT" if words[1] == "PAUSE" => !self.paused,
             "SLAVEOF" | "CLIENT" => words.get(1).is_none_or(|w| w != "KILL"),
             name if name == self.script => true,
             "TANIST" if words[1] == "PREPARE" => self.prepare != "PENDING",
@@ -293,7 +289,7 @@ impl Node {
             ("floor-epoch", "-1".into()),
             ("floor-offset", "-1".into()),
             ("voting", u8::from(self.voting).to_string()),
-            ("ex-primary-epoch", if self.is_uninterrupted { self.epoch.to_string() } else { "-1".into() }),
+            ("ex-primary-epoch", "-1".into()),
             ("config-version", "0".into()),
             ("replid", self.log.as_ref().unwrap_or(&self.id).clone()),
             ("link", link.into()),

@@ -126,8 +126,6 @@ impl World {
                 "disk" => n.disk = value.into(),
                 "slow-disk" => n.has_slow_disk = value == "yes",
                 "newcomer" => n.is_newcomer = value == "yes",
-                "uninterrupted" => n.is_uninterrupted = value == "yes",
-                "paused" => n.paused = value == "yes",
                 "misconf" => n.misconf = value == "yes",
                 "foreign-primary" => n.foreign_primary = value == "yes",
                 "quorum-commit" => n.quorum_commit = value == "yes",

@@ -204,7 +204,6 @@ impl Node {
     }
 
     fn continue_stream(&mut self, up: &mut Upstream, id: Option<ReplId>, now: Now, outs: &mut Outputs) {
-        self.repl.adopt_epochless_log(up, &mut self.log);
         // R4: from Tanist nodes, a new replication id is taken only from a marker in the log.
         if up.primary_state.is_none()
             && let Some(id) = id

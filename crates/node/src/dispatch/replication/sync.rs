@@ -126,7 +126,6 @@ impl Node {
         }
         let had_members = self.repl.latest_members(&self.log).is_some();
         self.log.lineage = lineage;
-        self.repl.adopt_epochless_log(up, &mut self.log);
         self.repl.election.note_new_log(self.log.lineage.current().id, self.log.end());
         // A former replica may lack the members, and then the state file has the later list.
         let stays_bound = up.restore && self.repl.latest_members(&self.log).is_some();

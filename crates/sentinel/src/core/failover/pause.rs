@@ -2,7 +2,7 @@
 //! acknowledged write is lost. If the target does not catch up in time, the primary resumes writes.
 
 use super::state::Pause;
-use super::{Abort, Kind, Order, Phase};
+use super::{Abort, Kind, Phase};
 use crate::core::group::{DataNode, Group, NodeIx, Role};
 use crate::core::links::Awaiting;
 use crate::core::monitor::takes_part;
@@ -12,12 +12,6 @@ use tanist_resp::Value;
 use tanist_types::{Epoch, RunId};
 
 impl Group {
-    /// Returns the command that pauses writes in a group with Redis or Valkey nodes.
-    fn classic_pause(&self) -> Vec<String> {
-        let ms = timing::CLASSIC_PAUSE.as_millis().to_string();
-        [self.settings.command("CLIENT"), "PAUSE", &ms, "WRITE"].map(String::from).into()
-    }
-
     /// Returns whether its last `INFO` makes a node a possible target of a planned switchover. `me` is this sentinel.
     pub(crate) fn can_take_over(&self, n: &DataNode, me: RunId) -> bool {
         let is_in_sync = n.info.role == Some(Role::Replica) && n.info.link_up;
@@ -27,7 +21,7 @@ impl Group {
     /// Returns whether the running switchover, if any, may choose this node: the operator has named no other one.
     pub(super) fn may_switch_to(&self, ix: NodeIx) -> bool {
         match self.failover.as_ref().map(|f| f.kind) {
-            Some(Kind::Planned(Order::To(named))) => named == ix,
+            Some(Kind::Planned(Some(named))) => named == ix,
             _ => self.nodes.get(&ix).is_some_and(|n| n.may_take_over),
         }
     }
@@ -56,7 +50,8 @@ impl Sentinel {
             Request::Pause(self.names_for_nodes(g)[&g.primary].clone(), timing::MAX_WRITE_PAUSE, target)
                 .words()
         } else {
-            g.classic_pause()
+            let ms = timing::CLASSIC_PAUSE.as_millis().to_string();
+            [g.settings.command("CLIENT"), "PAUSE", &ms, "WRITE"].map(String::from).into()
         };
         if !self.send(&mut g.primary_mut().cmd, &words, what) {
             self.fail(g, Abort::NodeFailed);
@@ -75,8 +70,7 @@ impl Sentinel {
             let error = String::from_utf8_lossy(error).into_owned();
             f.undo.pause = false;
             // Only a server that can never pause is replaced without it. One that is busy keeps acknowledging writes.
-            let may_lose = !tanist && !matches!(f.kind, Kind::Planned(Order::Coordinated | Order::To(_)));
-            if !may_lose || !(error.starts_with("NOPERM") || error.starts_with("ERR")) {
+            if tanist || !(error.starts_with("NOPERM") || error.starts_with("ERR")) {
                 let detail = format!("the primary did not pause writes: {error}");
                 return self.cancel_switchover(g, Abort::NotPaused, &detail);
             }
@@ -98,12 +92,6 @@ impl Sentinel {
         let Some(target) = f.target else { return };
         if f.phase == Phase::Pausing(Pause::Asked) {
             return;
-        }
-        // Any client can end a `CLIENT PAUSE`, and so does another sentinel that cancels its switchover.
-        let is_repeated = matches!(f.phase, Phase::Pausing(Pause::Holding { goal: Some(_), .. }));
-        if !tanist && is_repeated && !g.primary().cmd.awaits(Awaiting::Info) {
-            let words = g.classic_pause();
-            self.send(&mut g.primary_mut().cmd, &words, Awaiting::Ignored);
         }
         for ix in [primary, target] {
             if tanist { self.ask_status(g, ix) } else { self.ask_info(g, ix) }
@@ -127,10 +115,6 @@ impl Sentinel {
             return;
         };
         let (since, goal) = (*since, *goal);
-        // No fence would keep both leaders from promoting a node.
-        if !tanist && g.ballot.vote.epoch > f.epoch {
-            return self.cancel_switchover(g, Abort::Superseded, "another sentinel has begun a later one");
-        }
         // Replies to requests from before the pause do not count.
         let offset = |ix: NodeIx| {
             let n = g.nodes.get(&ix)?;
@@ -139,7 +123,7 @@ impl Sentinel {
             }
             n.poll.is_fresh(since).then(|| n.info.offset())
         };
-        // The pause of a classic primary may have been interrupted.
+        // Any client can end a `CLIENT PAUSE`.
         let goal = if tanist { goal.or_else(|| offset(g.primary)) } else { goal.max(offset(g.primary)) };
         let reached = matches!((goal, offset(target)), (Some(goal), Some(have)) if have >= goal);
         if let Some(f) = &mut g.failover {
@@ -171,8 +155,7 @@ impl Sentinel {
         }
         let primary = &g.primary().addr;
         let (host, port) = (primary.shown(self.globals.announce_hostnames), primary.port().to_string());
-        // A Tanist node would take it for an operator's command, and return to its `replicaof` line at its next start.
-        if let Some(n) = g.nodes.get_mut(&old).filter(|n| !n.is_tanist()) {
+        if let Some(n) = g.nodes.get_mut(&old) {
             self.send(&mut n.cmd, &[g.settings.command("SLAVEOF"), &host, &port], Awaiting::Ignored);
         }
         self.unpause_classic(g, old);

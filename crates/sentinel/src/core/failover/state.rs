@@ -36,8 +36,9 @@ pub(crate) struct Failover {
 pub(crate) enum Kind {
     /// The primary is objectively down.
     Crash,
-    /// An operator requested it: the target first receives everything that the primary has.
-    Planned(Order),
+    /// An operator requested it: the target first receives everything that the primary has. The operator may have named
+    /// the target.
+    Planned(Option<NodeIx>),
     /// The same, but the primary requested it.
     Handover,
     /// The same, but the disk of the primary has failed.
@@ -48,17 +49,6 @@ pub(crate) enum Kind {
     AcceptLoss,
     /// A member has promised a later epoch than its primary's: a new epoch reunites them.
     Repair,
-}
-
-/// How an operator has requested a switchover.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Order {
-    /// As in Redis: it also takes place if the primary cannot pause writes.
-    Plain,
-    /// It loses no write, or does not take place.
-    Coordinated,
-    /// The same, with this target.
-    To(NodeIx),
 }
 
 impl Kind {

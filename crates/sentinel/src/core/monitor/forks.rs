@@ -5,8 +5,7 @@
 
 use crate::core::Sentinel;
 use crate::core::group::{DataNode, Group, NodeIx};
-use tanist_protocol::{LinkState, NodeRole, NodeStatus};
-use tanist_types::Epoch;
+use tanist_protocol::{NodeRole, NodeStatus};
 
 /// A restored node is ahead of the primary by more epochs than this, and wins even after its claim has ended (B6). It
 /// skips sixteen times as many, but counts them from its own epoch, which may be an old one.
@@ -25,23 +24,11 @@ fn is_stray(n: &DataNode, primary: &NodeStatus) -> bool {
     has_led && is_unelected && has_continued && primary.role == NodeRole::Primary && !primary.is_newcomer
 }
 
-/// Returns whether the node was told to follow the primary, which refuses it for a later epoch. Sentinels of Redis and Valkey
-/// leave such nodes behind when they undo a promotion.
-fn is_refused(g: &Group, n: &DataNode, primary: &NodeStatus) -> bool {
-    let Some(status) = n.status_of_run().filter(|status| !status.is_restored) else { return false };
-    // A primary in epoch zero, or one that has restarted, may have lost the files with the later epoch.
-    let was_promoted = primary.role == NodeRole::Primary && primary.ex_primary > Some(Epoch::ZERO);
-    let ahead = status.accepted.0.saturating_sub(primary.accepted.0);
-    let follows = status.role == NodeRole::Replica && status.link != LinkState::Up && n.follows(g.primary());
-    follows && was_promoted && (1..RESTORE_GAP).contains(&ahead) && status.members.is_none()
-}
-
 impl Sentinel {
     /// Called when the status of a node has arrived.
     pub(super) fn check_forks(&mut self, g: &mut Group, ix: NodeIx) {
         let Some(primary) = g.primary().status_of_run() else { return };
-        let strays = g.replicas().filter(|n| is_stray(n, primary) || is_refused(g, n, primary));
-        let strays: Vec<NodeIx> = strays.map(|n| n.ix).collect();
+        let strays: Vec<NodeIx> = g.replicas().filter(|n| is_stray(n, primary)).map(|n| n.ix).collect();
         let history = primary.history;
         // Only a reply to a request from after the other node's report shows that the primary is still running.
         let asked = (ix == g.primary).then(|| g.primary().status_asked);
