@@ -282,11 +282,13 @@ impl Cluster {
             ("total_cluster_links_buffer_limit_exceeded", self.bus.overflows),
         ];
         let state = ("cluster_state", if self.is_up() { "ok" } else { "fail" }.to_owned());
+        let witnesses: Vec<String> = self.map.own_shard().witnesses.iter().map(NodeId::to_string).collect();
         let counts = counts.map(|(name, count)| (name, count.to_string()));
         [state]
             .into_iter()
             .chain(counts)
             .chain(numbers.map(|(name, number)| (name, number.to_string())))
+            .chain([("cluster_witnesses", witnesses.join(","))])
             .collect()
     }
 }

@@ -197,9 +197,16 @@ fn node_is_emptied_only_when_another_one_has_stored_its_keys() {
 
 #[test]
 fn replica_stays_if_its_primary_would_refuse_writes_without_it() {
-    let cluster = Cluster::start("node-directive min-replicas-to-write 1\n");
+    let cluster = Cluster::start(
+        "node-directive min-replicas-to-write 1\nnode-directive appendonly no\nnode-directive save 3600 1\n",
+    );
+    assert_eq!(call(cluster.port, "SET {b}key 0"), "OK");
     let remove = format!("cluster remove {} --cluster NODE --yes", ports::local(cluster.port + 2));
     cluster.expect(&remove, 2, "has `min-replicas-to-write 1`, and would refuse all writes");
+    assert!(
+        !call(cluster.port, "INFO commandstats").contains("save"),
+        "the refusal comes before the snapshot"
+    );
     assert_eq!(call(cluster.port, "SET {b}key 1"), "OK");
 }
 
@@ -220,6 +227,60 @@ fn remove_refuses_to_fill_a_shard_that_cannot_evict_its_keys() {
         );
         cluster.expect(&remove, status, text);
     }
+}
+
+#[test]
+fn restored_data_replaces_the_former_snapshots_at_once() {
+    let cluster = Cluster::start("node-directive appendonly no\nnode-directive save 3600 1\n");
+    assert_eq!(["SET {b}key 1", "TANIST RESTORE"].map(|line| call(cluster.port, line)), ["OK", "OK"]);
+    for port in [cluster.port, cluster.port + 2] {
+        tanist_lab::wait_until("a snapshot", || !call(port, "INFO persistence").contains("rdb_saves:0"));
+    }
+}
+
+#[test]
+fn plan_warns_if_moved_keys_would_wait_for_a_snapshot() {
+    let cluster = Cluster::start("node-directive appendonly no\nnode-directive save 3600 1\n");
+    assert_eq!(call(cluster.port, "SETRANGE {b}large 3000000 x"), "3000001");
+    let names = [0, 2].map(|i| ports::local(cluster.port + i).to_string()).join(" ");
+    cluster.expect(&format!("cluster remove {names} --cluster NODE --dry-run"), 0, "are on no disk until");
+}
+
+#[test]
+fn primary_stays_if_its_successor_would_evict_keys() {
+    let cluster = Cluster::start("");
+    assert_eq!(call(cluster.port, "SETRANGE {b}large 30000000 x"), "30000001");
+    cluster.expect("status --wait 60", 0, "");
+    tanist_lab::wait_until("the copy", || call(cluster.port + 2, "DBSIZE") == "1");
+    let remove = format!("cluster remove {} --cluster NODE --dry-run", ports::local(cluster.port));
+    for (limit, status, text) in [("20mb", 2, "would evict keys"), ("200mb", 0, "plan:")] {
+        let limits = format!("CONFIG SET maxmemory {limit} maxmemory-policy volatile-lru");
+        assert_eq!(call(cluster.port + 2, &limits), "OK");
+        cluster.expect(&remove, status, text);
+    }
+}
+
+#[test]
+fn replica_that_does_not_reply_stays_while_the_other_one_is_outdated() {
+    let start = |_| start_node("--cluster-node-timeout 500", Directory::new("spare").unwrap());
+    let mut nodes = Vec::from([0; 3].map(start));
+    let names = |nodes: &[Server]| nodes.iter().map(|node| node.addr.to_string()).collect::<Vec<_>>();
+    let created =
+        command().args(["cluster", "create", "--yes", "--replicas", "2"]).args(names(&nodes)).output();
+    support::succeeds(created.unwrap(), "all slots");
+    nodes.sort_by_cached_key(|node| node.info("replication", "role").unwrap() != "master");
+    let names = names(&nodes);
+    nodes[1].request("CONFIG SET masteruser absent masterauth wrong").unwrap();
+    nodes[1].request("CLIENT KILL TYPE master").unwrap();
+    nodes[0].request("SET key 1").unwrap();
+    drop(nodes.pop());
+    tanist_lab::wait_until("a suspicion", || nodes[0].request("CLUSTER NODES").unwrap().contains("fail"));
+    let remove = |leaving| {
+        command().args(["cluster", "remove", "--yes", "--cluster", &names[0]]).args(leaving).output()
+    };
+    support::fails(remove(&names[2..]).unwrap(), "could be elected with less data");
+    support::succeeds(remove(&names[1..]).unwrap(), "one shard serves all slots");
+    assert_eq!(nodes[0].request("GET key").unwrap(), "1");
 }
 
 #[test]
@@ -245,6 +306,7 @@ fn cluster_grows_is_balanced_and_shrinks_with_all_its_keys_and_functions() {
         2,
         "the same value of quorum-commit",
     );
+    cluster.expect(&format!("cluster add {names} --cluster NODE --replicas 0"), 2, "would have no replica");
     for spare in &spares {
         // As on a node that has been in the cluster before.
         let stale = "#!lua name=old\nredis.register_function('f', function() return 6 end)";

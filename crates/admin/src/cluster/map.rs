@@ -98,6 +98,14 @@ impl Listed {
 }
 
 impl Map {
+    /// Returns the median number of replicas of the shards with slots, but at least one if any shard has one: the others may
+    /// have just lost theirs.
+    pub(crate) fn usual_replicas(&self) -> Option<usize> {
+        let mut counts: Vec<usize> = self.owners().map(|owner| self.replicas(owner).count()).collect();
+        counts.sort_unstable();
+        Some(*counts.get(counts.len() / 2)?.max(counts.last()?.min(&1)))
+    }
+
     /// Parses the reply of the node at the address `asked`.
     pub fn parse(text: &str, asked: &str) -> Map {
         let all = Map(text.lines().filter_map(|line| Listed::parse(line, asked)).collect());

@@ -26,6 +26,8 @@ pub struct Reading {
     is_up: bool,
     /// Whether its shard needs another witness, which it is about to get.
     awaits_witness: bool,
+    /// The ids of the nodes of other shards that vote in its own.
+    witnesses: Vec<String>,
     /// `INFO replication`
     info: Fields,
     motion: Motion,
@@ -114,6 +116,7 @@ impl Reading {
             map,
             is_up: state.text("cluster_state") == "ok",
             awaits_witness: state.text("cluster_awaits_witness") == "1",
+            witnesses: state.text("cluster_witnesses").split_terminator(',').map(str::to_owned).collect(),
             info: client.info("replication")?,
             files: Files::of(&client.info("persistence")?),
             motion,
@@ -191,7 +194,22 @@ impl Survey {
             reading.is_up && reading.quorum().is_none_or(|quorum| !quorum.lacks_majority())
         });
         self.leads(primary)
+            && !self.may_be_outvoted(primary)
             && (absent().count() == 0 || serves && 2 * absent().filter(is_silent).count() < nodes.len())
+    }
+
+    /// Whether the voters that do not vouch for a primary are enough to have elected one of its replicas. One that refuses
+    /// connections may have done so before it stopped, or is behind a firewall.
+    fn may_be_outvoted(&self, primary: &Listed) -> bool {
+        let vouches = |node: &Listed| {
+            let names_it = |own: &Reading| own.map.node(&primary.id).is_some_and(|it| it.primary.is_none());
+            self.is_replaced(node) || self.reading(node).is_some_and(names_it)
+        };
+        let witnesses = self.reading(primary).into_iter().flat_map(|own| &own.witnesses);
+        let others: Vec<&Listed> =
+            self.map.replicas(primary).chain(witnesses.filter_map(|id| self.map.node(id))).collect();
+        let doubters = others.iter().filter(|node| !vouches(node)).count();
+        2 * doubters > 1 + others.len() && !self.map.replicas(primary).all(vouches)
     }
 
     /// Whether a replica replies, but has no working disk, or no link to a primary that serves its shard. It may stay so.
@@ -344,6 +362,23 @@ impl Survey {
     pub(crate) fn has_surplus_member(&self, primary: &Listed) -> bool {
         let quorum = self.reading(primary).and_then(Reading::quorum);
         quorum.is_some_and(|quorum| quorum.members.len() > 1 + self.map.replicas(primary).count())
+    }
+
+    /// Whether a replica is none of the members that its primary counts for quorum commit.
+    pub(crate) fn is_learner(&self, node: &Listed) -> bool {
+        let primary = self.map.primary_of(&node.id).filter(|primary| primary.id != node.id);
+        let quorum = primary.and_then(|primary| self.reading(primary)?.quorum());
+        quorum.is_some_and(|quorum| quorum.members.iter().all(|member| member.address != node.address))
+    }
+
+    /// Returns a node of another shard that could not store its vote, with the reason, if the shard of `leaving` would
+    /// depend on witnesses without it.
+    pub(crate) fn failing_witness(&self, leaving: &Listed, primary: &Listed) -> Option<(&Listed, String)> {
+        let becomes_pair = self.has_quorum_commit(primary) && self.map.replicas(primary).count() == 2;
+        let is_working = self.has_keys_of_shard(leaving) && self.stall_note(leaving).is_none();
+        let is_outside = |node: &&Listed| node.id != primary.id && node.primary.as_ref() != Some(&primary.id);
+        let mut others = self.map.nodes().iter().filter(is_outside).filter(|_| becomes_pair && is_working);
+        others.find_map(|node| Some((node, self.stall_note(node)?)))
     }
 
     /// Whether a stranded replica will not be a copy of its shard again soon, or the shard has another one.
@@ -555,152 +590,5 @@ impl Survey {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    const MAP: &str = "a h1:1@2 master - 0 0 1 connected 0-99\nb h2:1@2 slave a 0 0 1 connected\n\
-                       c h2:3@4 master - 0 0 2 connected 100-16383\nd h3:1@2 slave c 0 0 2 connected";
-
-    #[test]
-    fn shard_of_three_or_more_needs_a_majority_outside_each_place() {
-        let cases: [&[&str]; 4] = [&["a", "b"], &["a", "b", "c"], &["b", "a", "a"], &["a", "b", "c", "c"]];
-        assert_eq!(cases.map(crowded_place), [None, None, Some("a"), Some("c")]);
-    }
-
-    /// Returns what is missing in a cluster with this map, whose node `b` is changed.
-    fn missing(text: &str, change: impl Fn(Reading) -> Result<Reading, String>) -> Vec<String> {
-        survey(text, |id, reading| if id == "b" { change(reading) } else { Ok(reading) }).findings().missing
-    }
-
-    fn survey(text: &str, change: impl Fn(&str, Reading) -> Result<Reading, String>) -> Survey {
-        let map = Map::parse(text, "");
-        let read = |node: &Listed| {
-            let own = text.replace(
-                &format!("{}@{} ", node.address, node.bus_port),
-                &format!("{}@0 myself,", node.address),
-            );
-            let role = if node.primary.is_some() { "slave" } else { "master" };
-            let info = [("role", role), ("master_link_status", "up"), ("tanist_role", "")];
-            let info = info.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-            let reading = Reading {
-                map: Map::parse(&own, ""),
-                is_up: true,
-                awaits_witness: false,
-                info,
-                motion: Motion::default(),
-                files: Files::Working,
-            };
-            change(&node.id, reading)
-        };
-        Survey::new(map.clone(), map.nodes().iter().map(read))
-    }
-
-    #[test]
-    fn primary_is_disputed_if_it_serves_no_keys_or_half_of_the_nodes_are_silent() {
-        for (silent, is_up, expected) in [("b", true, true), ("b", false, false), ("bc", true, false)] {
-            let survey = survey(MAP, |id, reading| match silent.contains(id) {
-                true => Err("does not reply".to_owned()),
-                false => Ok(Reading { is_up, ..reading }),
-            });
-            assert_eq!(survey.is_undisputed(&survey.map.nodes()[0]), expected, "{silent} {is_up}");
-        }
-    }
-
-    #[test]
-    fn primary_is_undisputed_if_the_other_nodes_have_crashed() {
-        let refused = io::Error::from_raw_os_error(111).to_string();
-        let survey = survey(MAP, |id, reading| if id == "a" { Ok(reading) } else { Err(refused.clone()) });
-        assert!(survey.is_undisputed(&survey.map.nodes()[0]));
-    }
-
-    #[test]
-    fn replica_without_a_link_need_not_agree_and_is_removed_after_a_silent_one() {
-        let stale = Map::parse(&MAP.replace("h2:1@2 ", "h2:1@2 myself,").replace("slave c", "slave a"), "");
-        let with = |is_silent| {
-            survey(MAP, |id, mut reading| {
-                if id == "b" {
-                    reading.map = stale.clone();
-                    reading.info.insert("master_link_status".into(), "down".into());
-                }
-                if id == "d" && is_silent { Err("does not reply".to_owned()) } else { Ok(reading) }
-            })
-        };
-        assert!(with(false).dissent().is_some() && with(false).dissent_of_working_nodes().is_none());
-        let survey = with(true);
-        let first = survey.map.nodes().iter().min_by_key(|node| survey.removal_order(node));
-        assert_eq!(first.map(|node| &*node.id), Some("d"));
-    }
-
-    #[test]
-    fn no_replica_covers_one_that_is_loading_its_files() {
-        for (files, expected) in [(Files::Working, true), (Files::Loading, false)] {
-            let survey = survey(MAP, |_, reading| Ok(Reading { files, ..reading }));
-            let node = |id| survey.map.node(id).unwrap();
-            assert_eq!(survey.covers(node("d"), node("b"), node("a")), expected);
-        }
-    }
-
-    #[test]
-    fn cluster_is_not_healthy_while_a_primary_awaits_a_witness() {
-        let survey = survey(MAP, |id, reading| Ok(Reading { awaits_witness: id == "c", ..reading }));
-        assert!(survey.findings().missing[0].starts_with("h2:3 is changing its witnesses"));
-    }
-
-    #[test]
-    fn node_that_differs_is_named() {
-        assert_eq!(missing(MAP, Ok), [""; 0]);
-        assert_eq!(missing(MAP, |_| Err("does not reply".to_owned())), ["h2:1 does not reply"]);
-        assert_eq!(
-            missing(MAP, |b| Ok(Reading { is_up: false, ..b })),
-            ["h2:1 reports that the cluster is down"]
-        );
-        assert_eq!(
-            missing(MAP, |b| Ok(Reading { info: Fields::new(), ..b })),
-            ["h2:1 is not in sync with its primary"]
-        );
-        assert_eq!(
-            missing(MAP, |b| Ok(Reading { files: Files::Incomplete, ..b })),
-            ["h2:1 has not completed its append-only file yet"]
-        );
-        for (from, to, note) in [
-            ("0-99", "0-98", "another map"),
-            ("h3:1@2 ", "h3:1@2 fail?,", "cannot reach h3:1"),
-            ("b h2", "e h2", "another id"),
-        ] {
-            let map = Map::parse(&MAP.replace("h2:1@2 ", "h2:1@2 myself,").replace(from, to), "");
-            let found = missing(MAP, |b| Ok(Reading { map: map.clone(), ..b }));
-            assert!(found[0].contains(note), "{found:?}");
-        }
-    }
-
-    #[test]
-    fn moving_slots_are_a_problem_only_if_they_are_undecided() {
-        let map = Map::parse(&MAP.replace("h2:1@2 ", "h2:1@2 myself,").replace("0-99", "0-98"), "");
-        let moving = |undecided| {
-            let motion = Motion { slots: 1, undecided, exports: Vec::new() };
-            missing(MAP, |b| Ok(Reading { map: map.clone(), motion: motion.clone(), ..b }))
-        };
-        assert_eq!(moving(0), [""; 0]);
-        assert!(moving(1)[0].contains("waits for the other shard"));
-    }
-
-    #[test]
-    fn replica_of_a_forgotten_primary_is_promoted_instead_of_giving_its_slots_away() {
-        let map = MAP.split_once('\n').unwrap().1.replace("slave a", "slave -");
-        let found = missing(&map, |b| Ok(Reading { info: Fields::new(), ..b }));
-        assert!(found[0].contains("TAKEOVER"), "{found:?}");
-    }
-
-    #[test]
-    fn cluster_that_would_not_survive_a_failure_is_not_healthy() {
-        for (from, to, lack) in [
-            ("0-99", "0-89", "10 slots have no owner"),
-            ("slave c", "slave a", "h2:3 has no replica"),
-            ("b h2:1", "b h1:5", "h1:1 has replicas only on its own host"),
-            ("d h3:1", "d h1:5", "with two hosts"),
-        ] {
-            let found = missing(&MAP.replace(from, to), Ok);
-            assert!(found.len() == 1 && found[0].starts_with(lack), "{found:?}");
-        }
-    }
-}
+#[path = "survey_tests.rs"]
+mod tests;

@@ -11,8 +11,9 @@ use tanist_types::HashSlot;
 
 use super::BY_MEMORY;
 use super::create::even_layout;
+use super::fitness::{is_empty, require_files};
 use super::placement::{Shard, Site};
-use super::plan::{Aim, Named, Plan, Planner, is_empty, meeting, require_files};
+use super::plan::{Aim, Named, Plan, Planner, meeting};
 use super::shape::{self, Next};
 use super::steps::{Step, Worker};
 use crate::account::Account;
@@ -86,7 +87,10 @@ impl Convergence {
         let mut worker = Worker::new(find_cluster(&names, &self.account)?, PATIENCE);
         let survey = worker.cluster.survey_same()?;
         let planner = Planner { cluster: &worker.cluster, survey: &survey, balancing: &BY_MEMORY };
-        let steps = self.plan(&planner, &names, wanted)?;
+        let nodes = planner.find_all(&names)?;
+        let steps = self.plan(&planner, &names, &nodes, wanted)?;
+        let ids = survey.map.nodes().iter().map(|node| node.id.clone());
+        worker.leaving = ids.filter(|id| nodes.iter().all(|node| node.site().id != *id)).collect();
         self.failed_move.take_if(|failed| failed.wanted != *wanted || steps.is_empty());
         for step in &steps {
             let is_move = matches!(step, Step::Move { .. });
@@ -114,8 +118,14 @@ impl Convergence {
         Ok(!steps.is_empty())
     }
 
-    fn plan(&mut self, planner: &Planner<'_>, names: &[String], wanted: &Topology) -> Result<Vec<Step>> {
-        let (survey, count, nodes) = (planner.survey, usize::from(wanted.shards), planner.find_all(names)?);
+    fn plan(
+        &mut self,
+        planner: &Planner<'_>,
+        names: &[String],
+        nodes: &[Named],
+        wanted: &Topology,
+    ) -> Result<Vec<Step>> {
+        let (survey, count) = (planner.survey, usize::from(wanted.shards));
         ensure!(nodes.len() == names.len(), "two of the listed nodes are the same one");
         let ids: BTreeSet<&str> = nodes.iter().map(|node| &*node.site().id).collect();
         let is_gone = |node: &&Listed| {
@@ -154,7 +164,7 @@ impl Convergence {
             return Ok(vec![Step::StartQuorumCommit(planner.site(primary))]);
         }
         let mut meetings = Vec::new();
-        for node in &nodes {
+        for node in nodes {
             let Named::Outside(site, theirs) = node else { continue };
             meetings.push(admission(planner, site, theirs)?);
         }

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use anyhow::{Result, bail, ensure};
 use tanist_types::{HashSlot, SlotSet};
 
+use super::fitness::is_empty;
 use super::placement::{Shard, Site, place};
-use super::plan::{Named, Plan, Planner, is_empty, meeting};
+use super::plan::{Named, Plan, Planner, meeting};
 use super::steps::Step;
 
 /// Divides all slots into this many ranges.

@@ -23,10 +23,7 @@ pub(crate) fn enrol(names: &[String], shards: Option<u16>, account: &Account) ->
         creation(&mut worker, names, &even_layout(shards.into()))?
     } else {
         // Counted with the former nodes, so that reinstalled hosts take their places instead of forming new shards.
-        let mut counts: Vec<usize> =
-            survey.map.owners().map(|owner| survey.map.replicas(owner).count()).collect();
-        counts.sort_unstable();
-        let replicas = counts.get(counts.len() / 2).copied();
+        let replicas = survey.map.usual_replicas().map(|count| count.max(1));
         forget_predecessors(&mut worker, names)?;
         let survey = worker.settle()?;
         let planner = Planner { cluster: &worker.cluster, survey: &survey, balancing: &BY_MEMORY };
@@ -56,6 +53,7 @@ fn forget_predecessors(worker: &mut Worker, names: &[String]) -> Result<()> {
         let unnoticed = former(survey).into_iter().find(|node| !node.is_failing)?;
         Some(format!("the former node at {} does not count as failed yet", unnoticed.address))
     })?;
+    worker.leaving = former(&survey).into_iter().map(|node| node.id).collect();
     for node in former(&survey) {
         if !is_dispensable(&survey, &node) {
             bail!(

@@ -3,6 +3,7 @@
 //! A command stores nothing. It derives its plan from the cluster as that is, so repeating it continues an interrupted run.
 //!
 //! - `plan` and `create` list the steps, with `placement` for the roles, and `measure` and `balance` for the slots.
+//! - `fitness` compares a node with the one whose keys it gets.
 //! - `steps` carries them out.
 //! - `converge` plans without an operator, one change of `shape` at a time. `enrol` plans for `tanist join`.
 //! - `migrate` fills a new cluster with the data of a running one.
@@ -12,6 +13,7 @@ mod converge;
 mod create;
 #[cfg(feature = "join")]
 mod enrol;
+mod fitness;
 mod measure;
 mod migrate;
 mod placement;
@@ -38,10 +40,10 @@ use crate::signals::stop_flag;
 pub use converge::Convergence;
 #[cfg(feature = "join")]
 pub(crate) use enrol::enrol;
+#[cfg(feature = "join")]
+pub(crate) use fitness::is_empty;
 use measure::Measure;
 use migrate::Migrate;
-#[cfg(feature = "join")]
-pub(crate) use plan::is_empty;
 use plan::{Plan, Planner};
 use steps::{Step, Worker};
 
@@ -256,8 +258,9 @@ fn show(plan: &Plan) -> Result<()> {
 
 fn carry_out(plan: &Plan, worker: &mut Worker) -> Result<()> {
     let (start, map) = (Instant::now(), worker.cluster.survey_same()?.map);
-    let leaves = |id: &str| plan.steps.iter().any(|step| matches!(step, Step::Remove(node) if node.id == id));
-    worker.cluster.ask_only(map.nodes().iter().filter(|node| !leaves(&node.id)));
+    let removed = |step: &Step| if let Step::Remove(node) = step { Some(node.id.clone()) } else { None };
+    worker.leaving = plan.steps.iter().filter_map(removed).collect();
+    worker.cluster.ask_only(map.nodes().iter().filter(|node| !worker.leaving.contains(&node.id)));
     worker.stop = stop_flag()?;
     for (i, step) in plan.steps.iter().enumerate() {
         print_progress(format_args!("{} of {}: {step}", i + 1, plan.steps.len()));

@@ -16,6 +16,15 @@ pub(super) struct Site {
     pub(super) stays_replica: bool,
     /// Whether it cannot write its files.
     pub(super) is_failing: bool,
+    /// Whether quorum commit in its shard has other members only, as in a shard of more than five.
+    pub(super) is_learner: bool,
+}
+
+impl Site {
+    /// Returns its rank as the successor of a primary; the best comes first.
+    pub(super) fn succession(&self) -> impl Ord + use<> {
+        (self.stays_replica, self.is_learner, self.is_failing)
+    }
 }
 
 /// A primary, followed by its replicas.
@@ -78,6 +87,7 @@ mod tests {
             zone: name[..name.len() - 1].to_owned(),
             stays_replica: false,
             is_failing: false,
+            is_learner: false,
         };
         let sites = |names: &str| names.split(' ').map(site).collect::<Vec<_>>();
         let mut shards =

@@ -11,23 +11,12 @@ use tanist_types::{NodeId, SlotSet};
 
 use super::Balancing;
 use super::balance::{Holder, Shift, balance};
+use super::fitness::{differences, has_only_snapshots, is_empty, require_files, require_room};
 use super::measure::{Measure, Measured};
 use super::placement::{Shard, Site, place};
 use super::steps::Step;
-use crate::client::{Client, Lookup, fields, flat};
+use crate::client::Lookup;
 use crate::cluster::{Cluster, Listed, Map, Survey, crowded_place};
-
-/// A new node gets a warning if it differs from the cluster in one of these.
-const COMPARED: [&str; 8] = [
-    "appendonly",
-    "appendfsync",
-    "save",
-    "maxmemory",
-    "maxmemory-policy",
-    "cluster-databases",
-    "stream-idmp-duration",
-    "stream-idmp-maxsize",
-];
 
 /// What a command is about to do.
 #[derive(Debug, Default)]
@@ -129,6 +118,7 @@ impl Planner<'_> {
             zone: setting("availability-zone"),
             stays_replica: setting("replica-priority") == "0",
             is_failing: self.survey.disk_note(node).is_some(),
+            is_learner: self.survey.is_learner(node),
         }
     }
 
@@ -234,13 +224,18 @@ impl Planner<'_> {
         shards.retain(|shard| {
             !shard.slots.is_empty() || shard.nodes.iter().any(|node| named.contains(&node.id))
         });
-        let mut sizes: Vec<usize> =
-            shards.iter().filter(|shard| !shard.slots.is_empty()).map(|shard| shard.nodes.len()).collect();
-        sizes.sort_unstable();
-        let usual = *sizes.get(sizes.len() / 2).context("no node has slots; create the cluster first")?;
+        let usual =
+            self.survey.map.usual_replicas().context("no node has slots; create the cluster first")?;
         let model = self.survey.map.owners().next().context("no node has slots")?;
         free.iter().try_for_each(|site| self.compare(site, model, &mut plan.warnings))?;
-        place(&mut shards, free.clone(), replicas.map_or(usual, |replicas| replicas + 1), usize::MAX);
+        place(&mut shards, free.clone(), replicas.unwrap_or(usual) + 1, usize::MAX);
+        if let Some(bare) = shards.iter().find(|shard| shard.slots.is_empty() && shard.nodes.len() == 1) {
+            ensure!(
+                usual == 0 || !self.survey.has_quorum_commit(model),
+                "{} would have no replica, and with quorum commit gets no slots from a shard that has one. Name more nodes",
+                bare.primary().address
+            );
+        }
         plan.add_replicas(&shards, &free);
         let is_new =
             |shard: &Shard| shard.nodes.iter().all(|node| free.contains(node) || named.contains(&node.id));
@@ -345,8 +340,7 @@ impl Planner<'_> {
             let former: Vec<Site> =
                 shard.nodes.iter().filter(|node| running.contains(node)).cloned().collect();
             shard.nodes.retain(|node| !leaves(node));
-
-            shard.nodes.sort_by_key(|node| loses_primary.then_some((node.stays_replica, node.is_failing)));
+            shard.nodes.sort_by_key(|node| loses_primary.then(|| node.succession()));
             if let Some(silent) = shard.nodes.iter().find(|node| !running.is_empty() && !replies(node)) {
                 bail!("{} does not reply. Start it, or remove it too", silent.address);
             }
@@ -355,6 +349,9 @@ impl Planner<'_> {
                 "{} cannot become the primary of its shard, because it has replica-priority 0",
                 shard.primary().address
             );
+            if let Some(primary) = former.first().filter(|_| loses_primary) {
+                require_room(&self.cluster.account, &shard.primary().address, &primary.address)?;
+            }
             former.iter().try_for_each(|node| self.require_stored_copy(&shard.nodes, node))?;
             // In a larger shard, the successor may be no member of quorum commit before replicas have left.
             let surplus = (shard.nodes.len() + former.len()).saturating_sub(crate::diagnosis::MAX_MEMBERS);
@@ -414,6 +411,14 @@ impl Planner<'_> {
         }
         for (to, bytes) in arriving {
             let mut target = connect(to)?;
+            if bytes >> 20 > 0 && has_only_snapshots(&mut target)? {
+                warnings.push(format!(
+                    "{} has no append-only file, so about {} MB of keys are on no disk until it has saved a snapshot. Take a backup \
+                     first, and check that its disk has room",
+                    shards[to].primary().address,
+                    bytes >> 20
+                ));
+            }
             let (memory, log) = (target.info("memory")?, target.info("replication")?);
             let backlog = log.number("repl_backlog_size").saturating_sub(log.number("repl_backlog_histlen"));
             let backlog = if shards[to].nodes.len() > 1 { backlog.min(bytes) } else { 0 };
@@ -477,62 +482,6 @@ pub(super) fn meeting(site: &Site, theirs: &Map) -> Result<Step> {
     };
     ensure!(own.slots.is_empty(), "{} has slots of its own", site.address);
     Ok(Step::Meet(site.clone(), own.bus_port))
-}
-
-/// Whether a node has no keys, and is not loading any.
-pub(crate) fn is_empty(node: &mut Client) -> Result<bool> {
-    Ok(node.info("persistence")?.text("loading") != "1" && node.info("keyspace")?.is_empty())
-}
-
-/// Fails if a node would store none of the keys that it gets from a model which stores them.
-pub(super) fn require_files(
-    (address, node): (&str, &mut Client),
-    (of_model, model): (&str, &mut Client),
-) -> Result<()> {
-    // A node may refuse `CONFIG`, and then does not show its save points.
-    let stores = |node: &mut Client| -> Result<Option<bool>> {
-        let appends = node.info("persistence")?.text("aof_enabled") == "1";
-        let save = fields(&node.call(&["CONFIG", "GET", "save"])?).remove("save");
-        Ok(if appends { Some(true) } else { save.map(|points| !points.is_empty()) })
-    };
-    let (own, usual) = (stores(node)?, stores(model)?);
-    ensure!(
-        own.is_some() || usual != Some(true),
-        "{address} has no append-only file, unlike {of_model}, and does not show its save points"
-    );
-    ensure!(
-        own != Some(false) || usual == Some(false),
-        "{address} has neither save points nor an append-only file, so a restart would lose keys that {of_model} has stored"
-    );
-    Ok(())
-}
-
-/// Returns a sentence for each way in which a node would keep keys or admit clients differently from a model.
-pub(super) fn differences(
-    (address, node): (&str, &mut Client),
-    (of_model, model): (&str, &mut Client),
-) -> Result<Vec<String>> {
-    let mut sentences = Vec::new();
-    if node.setting("appendonly")?.is_empty() || model.setting("appendonly")?.is_empty() {
-        sentences.push(format!(
-            "the directives of {address} and {of_model} cannot be compared, because CONFIG is refused"
-        ));
-    }
-    for name in COMPARED {
-        let (own, usual) = (node.setting(name)?, model.setting(name)?);
-        if own != usual && !usual.is_empty() && (!own.is_empty() || name == "save") {
-            let own = if own.is_empty() { "\"\"" } else { &own };
-            sentences.push(format!("{address} has {name} {own}, but {of_model} has {usual}"));
-        }
-    }
-    // Servers differ in whether they list this flag.
-    let users = |server: &mut Client| -> Result<String> {
-        Ok(flat(&server.call(&["ACL", "LIST"])?).replace(" sanitize-payload", "").replace(" alldbs", ""))
-    };
-    if users(node)? != users(model)? {
-        sentences.push(format!("{address} has other ACL users or rules than {of_model}"));
-    }
-    Ok(sentences)
 }
 
 fn describe(out: &mut String, nodes: &[Site], amount: &str) {

@@ -65,12 +65,7 @@ pub(super) fn next(mut shards: Vec<Shard>, stays: &dyn Fn(&Site) -> bool, count:
 /// Returns the next step with which nodes leave a shard.
 fn departure(shard: &Shard, stays: &dyn Fn(&Site) -> bool) -> Option<Step> {
     let leaving = shard.nodes.iter().rfind(|node| !stays(node))?;
-    match shard
-        .nodes
-        .iter()
-        .filter(|node| stays(node))
-        .min_by_key(|node| (node.stays_replica, node.is_failing))
-    {
+    match shard.nodes.iter().filter(|node| stays(node)).min_by_key(|node| node.succession()) {
         // In a larger shard, the successor may be no member of quorum commit before a replica has left.
         _ if shard.nodes.len() > MAX_MEMBERS && leaving != shard.primary() => {
             Some(Step::Remove(leaving.clone()))
@@ -95,6 +90,7 @@ mod tests {
             zone: (number % 3).to_string(),
             stays_replica: false,
             is_failing: false,
+            is_learner: false,
         }
     }
 
@@ -136,6 +132,13 @@ mod tests {
             nodes.into_iter().zip(even_layout(3)).map(|(nodes, slots)| Shard { nodes, slots }).collect();
         let stays = |node: &Site| node.id != "4";
         assert!(matches!(next(shards, &stays, 2), Next::Drain(primaries) if primaries == [site(1)]));
+    }
+
+    #[test]
+    fn successor_is_a_member_of_quorum_commit() {
+        let nodes = vec![site(0), Site { is_learner: true, ..site(1) }, site(2)];
+        let step = departure(&Shard { nodes, slots: SlotSet::new() }, &|node| node.id != "0");
+        assert!(matches!(step, Some(Step::Promote(node)) if node == site(2)));
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! The steps of a plan. Each one reads the cluster first and does only what is missing, so a failover between two steps
 //! does no harm.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::net::{IpAddr, UdpSocket};
 use std::sync::Arc;
@@ -11,6 +12,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use tanist_types::SlotSet;
 
+use super::fitness::require_room;
 use super::placement::{Shard, Site};
 use crate::client::{Client, Lookup, Value, fields, items};
 use crate::cluster::{Cluster, Listed, Map, Survey};
@@ -68,6 +70,8 @@ pub(super) struct Worker {
     /// Time limit of each wait.
     pub(super) timeout: Duration,
     pub(super) stop: Arc<AtomicBool>,
+    /// The ids of all nodes that are to leave, now or in a later step.
+    pub(super) leaving: BTreeSet<String>,
 }
 
 /// Returns the primary of a node's shard.
@@ -89,7 +93,7 @@ fn range_arguments(slots: &SlotSet) -> String {
 
 impl Worker {
     pub(super) fn new(cluster: Cluster, timeout: Duration) -> Worker {
-        Worker { cluster, timeout, stop: Arc::default() }
+        Worker { cluster, timeout, stop: Arc::default(), leaving: BTreeSet::new() }
     }
 
     pub(super) fn is_stopped(&self) -> bool {
@@ -177,6 +181,7 @@ impl Worker {
                     if let Some(why) = survey.map.node(&node.id).and_then(|own| survey.disk_note(own)) {
                         ensure!(survey.disk_note(primary).is_some(), "{} {why}", node.address);
                     }
+                    require_room(&self.cluster.account, &node.address, &primary.address)?;
                     self.send_to(&node.id, &node.address, &["CLUSTER", "FAILOVER"])?;
                 }
                 self.await_role(node, |own| own.primary.is_none())

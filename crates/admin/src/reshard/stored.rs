@@ -48,6 +48,11 @@ impl Worker {
             return Ok(());
         }
         let own = survey.map.owners().find(|owner| leaving.primary.as_ref() == Some(&owner.id));
+        if let Some(primary) = own {
+            // The keeper repeats a step that is refused later, and each attempt would save a snapshot.
+            self.require_dispensable(survey, leaving, primary)
+                .with_context(|| format!("{} stays in its shard", leaving.address))?;
+        }
         // Anything beyond the primary's log is of a history that the shard has given up.
         let offset = own.map_or(0, |primary| survey.offset(leaving).min(survey.offset(primary)));
         for primary in survey.map.owners().filter(|owner| own.is_none_or(|own| own.id == owner.id)) {

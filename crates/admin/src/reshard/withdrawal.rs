@@ -5,7 +5,7 @@ use std::sync::mpsc::{self, RecvTimeoutError::Timeout};
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 
 use super::placement::Site;
 use super::steps::{INTERRUPTED, Worker};
@@ -99,7 +99,7 @@ impl Worker {
             node.address,
             primary.address
         );
-        self.require_enough_replicas(survey, node, primary).with_context(stays)?;
+        self.require_dispensable(survey, node, primary).with_context(stays)?;
         let mut remaining = self.remaining(survey, node, primary).with_context(stays)?;
         if survey.replying_mates(node).next().is_none() && remaining.replicas.is_empty() {
             return remaining.end_of_log().with_context(stays).and_then(|_| leave());
@@ -149,8 +149,14 @@ impl Worker {
         Ok(offset as u64 > survey.offset(node))
     }
 
-    /// Fails if the primary would refuse all writes without a replica that counts now.
-    fn require_enough_replicas(&self, survey: &Survey, node: &Listed, primary: &Listed) -> Result<()> {
+    /// Fails if the primary would refuse all writes without a replica that counts now, or could not be replaced.
+    pub(super) fn require_dispensable(&self, survey: &Survey, node: &Listed, primary: &Listed) -> Result<()> {
+        if let Some((witness, why)) = survey.failing_witness(node, primary) {
+            bail!(
+                "{} {why}, and a shard of two may need it as a witness. Repair or remove that node first",
+                witness.address
+            );
+        }
         let config = fields(&self.connect(&primary.address)?.call(&["CONFIG", "GET", "min-replicas-*"])?);
         let (needed, left) = (config.number("min-replicas-to-write"), survey.replying_mates(node).count());
         ensure!(
@@ -161,21 +167,28 @@ impl Worker {
         Ok(())
     }
 
-    /// Leaves out a replica without a link only if it has failed, or the leaving one has no link either and no more data.
+    /// Leaves out a replica without a link only if the leaving one is known to have no more data, or both are to leave. One
+    /// that does not reply may have the whole log, whoever suspects it.
     fn remaining(&self, survey: &Survey, leaving: &Listed, primary: &Listed) -> Result<Remaining> {
         let connect =
             |node: &Listed| anyhow::Ok((node.address.clone(), self.cluster.account.connect(&node.address)?));
-        let counts = |other: &&Listed| match survey.replies(other) {
-            true => {
-                survey.has_keys_of_shard(other)
-                    || survey.has_keys_of_shard(leaving)
-                    || !survey.replies(leaving) && !leaving.is_failing
-                    || !survey.covers(other, leaving, primary)
+        let counts = |other: &&Listed| {
+            let leaves_too = self.leaving.contains(&other.id);
+            match (survey.replies(other), survey.replies(leaving)) {
+                (false, _) => !(leaves_too && other.is_failing),
+                _ if survey.has_keys_of_shard(other) => true,
+                (true, false) => !(leaves_too && leaving.is_failing),
+                (true, true) => survey.has_keys_of_shard(leaving) || !survey.covers(other, leaving, primary),
             }
-            false => !other.is_failing,
         };
         let others: Vec<&Listed> =
             survey.map.replicas(primary).filter(|other| other.id != leaving.id).filter(counts).collect();
+        if let Some(broken) = others.iter().find(|other| !survey.has_keys_of_shard(other)) {
+            bail!(
+                "{} is not in sync, and could be elected with less data. Repair it, or remove it too",
+                broken.address
+            );
+        }
         let failing = others.iter().find_map(|other| Some((&other.address, survey.stall_note(other)?)));
         if let Some((address, why)) = failing {
             ensure!(

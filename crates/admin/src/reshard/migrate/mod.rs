@@ -10,7 +10,8 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use tanist_types::SlotSet;
 
-use super::plan::{Named, Plan, Planner, differences, is_empty};
+use super::fitness::{differences, is_empty};
+use super::plan::{Named, Plan, Planner};
 use super::steps::{Step, Worker};
 use super::{Answer, BY_MEMORY, Run, carry_out, converge, creation, show};
 use crate::account::Account;

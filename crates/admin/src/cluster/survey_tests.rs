@@ -1,0 +1,211 @@
+//! Tests of the survey of a cluster.
+
+use super::*;
+
+const MAP: &str = "a h1:1@2 master - 0 0 1 connected 0-99\nb h2:1@2 slave a 0 0 1 connected\n\
+                   c h2:3@4 master - 0 0 2 connected 100-16383\nd h3:1@2 slave c 0 0 2 connected";
+
+#[test]
+fn shard_of_three_or_more_needs_a_majority_outside_each_place() {
+    let cases: [&[&str]; 4] = [&["a", "b"], &["a", "b", "c"], &["b", "a", "a"], &["a", "b", "c", "c"]];
+    assert_eq!(cases.map(crowded_place), [None, None, Some("a"), Some("c")]);
+}
+
+/// Returns what is missing in a cluster with this map, whose node `b` is changed.
+fn missing(text: &str, change: impl Fn(Reading) -> Result<Reading, String>) -> Vec<String> {
+    survey(text, |id, reading| if id == "b" { change(reading) } else { Ok(reading) }).findings().missing
+}
+
+fn survey(text: &str, change: impl Fn(&str, Reading) -> Result<Reading, String>) -> Survey {
+    let map = Map::parse(text, "");
+    let read = |node: &Listed| {
+        let own = text
+            .replace(&format!("{}@{} ", node.address, node.bus_port), &format!("{}@0 myself,", node.address));
+        let role = if node.primary.is_some() { "slave" } else { "master" };
+        let info = [("role", role), ("master_link_status", "up"), ("tanist_role", "")];
+        let info = info.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+        let reading = Reading {
+            map: Map::parse(&own, ""),
+            is_up: true,
+            awaits_witness: false,
+            witnesses: Vec::new(),
+            info,
+            motion: Motion::default(),
+            files: Files::Working,
+        };
+        change(&node.id, reading)
+    };
+    Survey::new(map.clone(), map.nodes().iter().map(read))
+}
+
+#[test]
+fn primary_is_disputed_if_it_serves_no_keys_or_half_of_the_nodes_are_silent() {
+    for (silent, is_up, expected) in [("b", true, true), ("b", false, false), ("bc", true, false)] {
+        let survey = survey(MAP, |id, reading| match silent.contains(id) {
+            true => Err("does not reply".to_owned()),
+            false => Ok(Reading { is_up, ..reading }),
+        });
+        assert_eq!(survey.is_undisputed(&survey.map.nodes()[0]), expected, "{silent} {is_up}");
+    }
+}
+
+#[test]
+fn primary_is_undisputed_if_the_other_nodes_have_crashed() {
+    let refused = io::Error::from_raw_os_error(111).to_string();
+    let survey = survey(MAP, |id, reading| if id == "a" { Ok(reading) } else { Err(refused.clone()) });
+    assert!(survey.is_undisputed(&survey.map.nodes()[0]));
+}
+
+#[test]
+fn primary_is_disputed_if_a_replica_and_most_voters_of_its_shard_do_not_vouch_for_it() {
+    let others: String =
+        "fghij".chars().map(|id| format!("\n{id} {id}:1@2 slave c 0 0 2 connected")).collect();
+    let (pair, three) =
+        (format!("{MAP}{others}"), format!("{MAP}{others}\ne h4:1@2 slave a 0 0 1 connected"));
+    let refused = io::Error::from_raw_os_error(111).to_string();
+    let elsewhere = three.replace("slave a", "slave e").replace("h1:1@2 master -", "h1:1@2 slave e");
+    for (map, witnesses, absent, dissenting, expected) in [
+        (&three, "", "b", "", true),
+        (&three, "", "be", "", false),
+        (&three, "", "e", "b", false),
+        (&pair, "fgh", "bfij", "", true),
+        (&pair, "fgh", "bfg", "", false),
+        (&pair, "fgh", "fgh", "", true),
+    ] {
+        let survey = survey(map, |id, mut reading| {
+            reading.witnesses = witnesses.chars().map(String::from).collect();
+            if dissenting.contains(id) {
+                reading.map = Map::parse(&elsewhere.replace("h2:1@2 ", "h2:1@2 myself,"), "");
+            }
+            if absent.contains(id) { Err(refused.clone()) } else { Ok(reading) }
+        });
+        assert_eq!(
+            survey.is_undisputed(&survey.map.nodes()[0]),
+            expected,
+            "{witnesses} {absent} {dissenting}"
+        );
+    }
+}
+
+#[test]
+fn replica_without_a_link_need_not_agree_and_is_removed_after_a_silent_one() {
+    let stale = Map::parse(&MAP.replace("h2:1@2 ", "h2:1@2 myself,").replace("slave c", "slave a"), "");
+    let with = |is_silent| {
+        survey(MAP, |id, mut reading| {
+            if id == "b" {
+                reading.map = stale.clone();
+                reading.info.insert("master_link_status".into(), "down".into());
+            }
+            if id == "d" && is_silent { Err("does not reply".to_owned()) } else { Ok(reading) }
+        })
+    };
+    assert!(with(false).dissent().is_some() && with(false).dissent_of_working_nodes().is_none());
+    let survey = with(true);
+    let first = survey.map.nodes().iter().min_by_key(|node| survey.removal_order(node));
+    assert_eq!(first.map(|node| &*node.id), Some("d"));
+}
+
+#[test]
+fn no_replica_covers_one_that_is_loading_its_files() {
+    for (files, expected) in [(Files::Working, true), (Files::Loading, false)] {
+        let survey = survey(MAP, |_, reading| Ok(Reading { files, ..reading }));
+        let node = |id| survey.map.node(id).unwrap();
+        assert_eq!(survey.covers(node("d"), node("b"), node("a")), expected);
+    }
+}
+
+#[test]
+fn cluster_is_not_healthy_while_a_primary_awaits_a_witness() {
+    let survey = survey(MAP, |id, reading| Ok(Reading { awaits_witness: id == "c", ..reading }));
+    assert!(survey.findings().missing[0].starts_with("h2:3 is changing its witnesses"));
+}
+
+#[test]
+fn node_that_differs_is_named() {
+    assert_eq!(missing(MAP, Ok), [""; 0]);
+    assert_eq!(missing(MAP, |_| Err("does not reply".to_owned())), ["h2:1 does not reply"]);
+    assert_eq!(
+        missing(MAP, |b| Ok(Reading { is_up: false, ..b })),
+        ["h2:1 reports that the cluster is down"]
+    );
+    assert_eq!(
+        missing(MAP, |b| Ok(Reading { info: Fields::new(), ..b })),
+        ["h2:1 is not in sync with its primary"]
+    );
+    assert_eq!(
+        missing(MAP, |b| Ok(Reading { files: Files::Incomplete, ..b })),
+        ["h2:1 has not completed its append-only file yet"]
+    );
+    for (from, to, note) in [
+        ("0-99", "0-98", "another map"),
+        ("h3:1@2 ", "h3:1@2 fail?,", "cannot reach h3:1"),
+        ("b h2", "e h2", "another id"),
+    ] {
+        let map = Map::parse(&MAP.replace("h2:1@2 ", "h2:1@2 myself,").replace(from, to), "");
+        let found = missing(MAP, |b| Ok(Reading { map: map.clone(), ..b }));
+        assert!(found[0].contains(note), "{found:?}");
+    }
+}
+
+#[test]
+fn moving_slots_are_a_problem_only_if_they_are_undecided() {
+    let map = Map::parse(&MAP.replace("h2:1@2 ", "h2:1@2 myself,").replace("0-99", "0-98"), "");
+    let moving = |undecided| {
+        let motion = Motion { slots: 1, undecided, exports: Vec::new() };
+        missing(MAP, |b| Ok(Reading { map: map.clone(), motion: motion.clone(), ..b }))
+    };
+    assert_eq!(moving(0), [""; 0]);
+    assert!(moving(1)[0].contains("waits for the other shard"));
+}
+
+#[test]
+fn replica_of_a_forgotten_primary_is_promoted_instead_of_giving_its_slots_away() {
+    let map = MAP.split_once('\n').unwrap().1.replace("slave a", "slave -");
+    let found = missing(&map, |b| Ok(Reading { info: Fields::new(), ..b }));
+    assert!(found[0].contains("TAKEOVER"), "{found:?}");
+}
+
+#[test]
+fn cluster_that_would_not_survive_a_failure_is_not_healthy() {
+    for (from, to, lack) in [
+        ("0-99", "0-89", "10 slots have no owner"),
+        ("slave c", "slave a", "h2:3 has no replica"),
+        ("b h2:1", "b h1:5", "h1:1 has replicas only on its own host"),
+        ("d h3:1", "d h1:5", "with two hosts"),
+    ] {
+        let found = missing(&MAP.replace(from, to), Ok);
+        assert!(found.len() == 1 && found[0].starts_with(lack), "{found:?}");
+    }
+}
+
+/// Returns a cluster whose first shard has `a`, `b` and `e`, of which quorum commit counts the first two.
+fn with_quorum_commit(failing: &str) -> Survey {
+    survey(&format!("{MAP}\ne h4:1@2 slave a 0 0 1 connected"), |id, mut reading| {
+        let fields = [
+            ("tanist_quorum_members", "2"),
+            ("tanist_committed_offset", "0"),
+            ("tanist_member0", "id=a,address=h1:1,state=primary"),
+            ("tanist_member1", "id=b,address=h2:1,state=online"),
+        ];
+        reading.info.extend(fields.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        Ok(Reading { files: if id == failing { Files::Failing } else { Files::Working }, ..reading })
+    })
+}
+
+#[test]
+fn replica_beyond_the_members_is_a_learner() {
+    let survey = with_quorum_commit("");
+    assert_eq!(
+        ["a", "b", "e"].map(|id| survey.is_learner(survey.map.node(id).unwrap())),
+        [false, false, true]
+    );
+}
+
+#[test]
+fn working_replica_is_needed_while_a_possible_witness_has_a_failing_disk() {
+    for (failing, expected) in [("", None), ("d", Some("d")), ("b", None), ("e", None)] {
+        let survey = with_quorum_commit(failing);
+        let [primary, leaving] = ["a", "e"].map(|id| survey.map.node(id).unwrap());
+        assert_eq!(survey.failing_witness(leaving, primary).map(|(node, _)| &*node.id), expected);
+    }
+}

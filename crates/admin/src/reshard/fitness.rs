@@ -1,0 +1,97 @@
+//! Compares a node with the one whose keys it gets, so that it keeps them as well.
+
+use anyhow::{Result, ensure};
+
+use crate::account::Account;
+use crate::client::{Client, Lookup, fields, flat};
+
+/// A new node gets a warning if it differs from the cluster in one of these.
+const COMPARED: [&str; 8] = [
+    "appendonly",
+    "appendfsync",
+    "save",
+    "maxmemory",
+    "maxmemory-policy",
+    "cluster-databases",
+    "stream-idmp-duration",
+    "stream-idmp-maxsize",
+];
+
+/// Fails if a replica would evict keys or refuse writes as soon as it has replaced its primary. Until then it ignores its limit.
+pub(super) fn require_room(account: &Account, successor: &str, primary: &str) -> Result<()> {
+    let (own, usual) =
+        (account.connect(successor)?.info("memory")?, account.connect(primary)?.info("memory")?);
+    let (limit, former) = (own.number("maxmemory"), usual.number("maxmemory"));
+    let used = own.number("used_memory").saturating_sub(own.number("mem_not_counted_for_evict"));
+    let is_stricter =
+        limit < former || former == 0 || own.text("maxmemory_policy") != usual.text("maxmemory_policy");
+    ensure!(
+        limit == 0 || used < limit - limit / 10 || !is_stricter,
+        "{successor} uses {} MB of its maxmemory of {} MB, so it would evict keys or refuse writes in place of {primary}. Give it the \
+         same maxmemory and maxmemory-policy",
+        used >> 20,
+        limit >> 20
+    );
+    Ok(())
+}
+
+/// Whether a node has no keys, and is not loading any.
+pub(crate) fn is_empty(node: &mut Client) -> Result<bool> {
+    Ok(node.info("persistence")?.text("loading") != "1" && node.info("keyspace")?.is_empty())
+}
+
+/// Whether a node has save points, but no append-only file.
+pub(super) fn has_only_snapshots(node: &mut Client) -> Result<bool> {
+    Ok(node.setting("appendonly")? == "no" && !node.setting("save")?.is_empty())
+}
+
+/// Fails if a node would store none of the keys that it gets from a model which stores them.
+pub(super) fn require_files(
+    (address, node): (&str, &mut Client),
+    (of_model, model): (&str, &mut Client),
+) -> Result<()> {
+    // A node may refuse `CONFIG`, and then does not show its save points.
+    let stores = |node: &mut Client| -> Result<Option<bool>> {
+        let appends = node.info("persistence")?.text("aof_enabled") == "1";
+        let save = fields(&node.call(&["CONFIG", "GET", "save"])?).remove("save");
+        Ok(if appends { Some(true) } else { save.map(|points| !points.is_empty()) })
+    };
+    let (own, usual) = (stores(node)?, stores(model)?);
+    ensure!(
+        own.is_some() || usual != Some(true),
+        "{address} has no append-only file, unlike {of_model}, and does not show its save points"
+    );
+    ensure!(
+        own != Some(false) || usual == Some(false),
+        "{address} has neither save points nor an append-only file, so a restart would lose keys that {of_model} has stored"
+    );
+    Ok(())
+}
+
+/// Returns a sentence for each way in which a node would keep keys or admit clients differently from a model.
+pub(super) fn differences(
+    (address, node): (&str, &mut Client),
+    (of_model, model): (&str, &mut Client),
+) -> Result<Vec<String>> {
+    let mut sentences = Vec::new();
+    if node.setting("appendonly")?.is_empty() || model.setting("appendonly")?.is_empty() {
+        sentences.push(format!(
+            "the directives of {address} and {of_model} cannot be compared, because CONFIG is refused"
+        ));
+    }
+    for name in COMPARED {
+        let (own, usual) = (node.setting(name)?, model.setting(name)?);
+        if own != usual && !usual.is_empty() && (!own.is_empty() || name == "save") {
+            let own = if own.is_empty() { "\"\"" } else { &own };
+            sentences.push(format!("{address} has {name} {own}, but {of_model} has {usual}"));
+        }
+    }
+    // Servers differ in whether they list this flag.
+    let users = |server: &mut Client| -> Result<String> {
+        Ok(flat(&server.call(&["ACL", "LIST"])?).replace(" sanitize-payload", "").replace(" alldbs", ""))
+    };
+    if users(node)? != users(model)? {
+        sentences.push(format!("{address} has other ACL users or rules than {of_model}"));
+    }
+    Ok(sentences)
+}
