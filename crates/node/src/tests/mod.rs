@@ -35,6 +35,7 @@ mod lists;
 mod long_scripts;
 mod memory;
 mod migrate;
+mod mixed_groups;
 mod model;
 mod models;
 mod monitoring;

@@ -9,6 +9,13 @@ use tanist_types::{Epoch, NodeId, ReplId, Rng};
 /// of 2^16, and a new node accepts none above [`Epoch::MAX_JUMP`].
 const SKIPPED_EPOCHS: u64 = 1 << 20;
 
+/// Whether only a restore explains the distance between two epochs. It counts those that it skips from its own epoch, which may
+/// be an old one.
+#[must_use]
+pub fn has_restore_between(earlier: Epoch, later: Epoch) -> bool {
+    later.0.saturating_sub(earlier.0) >= SKIPPED_EPOCHS / 16
+}
+
 /// The last restore of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Restoration {

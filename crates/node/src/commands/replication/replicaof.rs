@@ -84,7 +84,10 @@ fn follow(ctx: &mut Ctx<'_>, primary: Address, membership: Membership) -> Outcom
         node.repl.election.leave_group();
     }
     node.repl.withdraw_unfenced_promotion(&mut node.log);
-    node.repl.election.follow_manually(&primary);
+    // A sentinel repeats its `FOLLOW` in this form. Outside of its group, the node would obey an old `replicaof` line again.
+    if !(same && ctx.session.has_name_of_sentinel()) {
+        node.repl.election.follow_manually(&primary);
+    }
     let mut reply = "OK";
     if starts_over {
         node.change_role(NewRole::Replica(primary), Some(by), ctx.now, ctx.outs);

@@ -111,6 +111,7 @@ impl Node {
         self.repl.copy.is_outdated |= up.sync().is_some_and(FullSync::is_flushed);
         let Dataset { loaded, lineage, pos } = up.take_dataset(now, outs)?;
         self.replace_libraries(&loaded.functions, outs).map_err(LinkFault::Snapshot)?;
+        let former = self.log.end_with_epoch().epoch;
         self.repl.replicas.close_all(outs);
         self.repl.replicas.abort_snapshot(&mut self.data, outs);
         outs.push(Output::Discard(self.data.replace(loaded.data)));
@@ -144,6 +145,9 @@ impl Node {
         self.restart_file(now, outs);
         // The snapshot file has the old data until a save point is reached.
         self.stats.dirty_since_save += loaded.keys.max(1);
+        if up.restore || tanist_replication::has_restore_between(former, self.log.end_with_epoch().epoch) {
+            self.save_restored_data(now);
+        }
         outs.log(LogLevel::Notice, format!("The full resync is complete ({} keys)", loaded.keys));
         let log =
             up.begin_stream(self.clients.sessions.next_id(), self.log.selected.unwrap_or(DbIndex(0)), now);

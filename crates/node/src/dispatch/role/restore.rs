@@ -39,6 +39,7 @@ impl Node {
         // written again, and no replica continues from that position.
         self.restart_file(now, outs);
         self.stats.dirty_since_save += (keys as u64).max(1);
+        self.save_restored_data(now);
         let epoch = self.repl.election.restore(self.log.end_with_epoch().epoch, commits_by_quorum);
         self.change_role(NewRole::Primary(epoch), by, now, outs);
         self.repl.election.note_restored(self.log.lineage.current().id);
@@ -52,6 +53,14 @@ impl Node {
         let end = self.log.end();
         self.log.backlog.reset(end);
         self.repl.election.end_unlogged_changes(self.log.end_with_epoch());
+    }
+
+    /// B6: begins a snapshot of restored data, unless the append-only file keeps it. After a crash of all nodes, a snapshot with
+    /// the former data would be elected instead of the backup, whose position in the log is older.
+    pub(crate) fn save_restored_data(&mut self, now: Now) {
+        if !self.config.appendonly {
+            self.saving.request(&self.config, now.mono);
+        }
     }
 
     /// Returns the end of the append-only file, if the next start is to restore a shorter one. Damage and its repair
