@@ -176,7 +176,13 @@ impl<'a> Switchover<'a> {
             _ => address.clone(),
         };
         let all: Vec<String> = self.aborted.iter().map(describe).collect();
-        format!("the logs of these sentinels have the reason: {}", all.join(", "))
+        let has_full_disk = self.aborted.values().any(|(_, fitness)| *fitness == Fitness::DiskFull);
+        let hint = ". With Redis or Valkey nodes, their user needs +client|pause +client|unpause +slaveof";
+        format!(
+            "the logs of these sentinels have the reason: {}{}",
+            all.join(", "),
+            if has_full_disk { "" } else { hint }
+        )
     }
 
     fn aborts(&self, address: &str) -> usize {

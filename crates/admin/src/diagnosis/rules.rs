@@ -265,9 +265,11 @@ fn memory(replica: &Node, primary: &Node) -> Option<String> {
              evicts no keys. Raise its limit with `CONFIG SET maxmemory`"
         ));
     }
-    // A primary near its limit evicts keys itself, and a lower limit on the replica is a choice.
+    // A primary near its limit evicts keys itself, though only a few, and a lower limit on the replica is a choice.
     let (primary_used, primary_limit) = used_and_limit(primary);
-    (primary_limit <= limit && primary_used < primary_limit - primary_limit / 10).then(|| {
+    let keeps_more =
+        primary_used < primary_limit - primary_limit / 10 || used > primary_used + primary_used / 4;
+    (primary_limit <= limit && keeps_more).then(|| {
         format!(
             "{address} would evict keys after a failover: it uses {used} bytes for the data that takes {primary_used} on the \
              primary, and its maxmemory is {limit}. Raise its limit with `CONFIG SET maxmemory`"

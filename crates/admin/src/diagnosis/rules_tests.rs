@@ -217,7 +217,9 @@ fn replica_that_would_lack_memory_as_the_primary_is_not_healthy() {
 /// The same data can take more memory in another program.
 #[test]
 fn replica_that_would_evict_what_the_primary_keeps_is_not_healthy() {
-    for (used, limit, is_found) in [("400", "1000", true), ("990", "1000", false), ("1400", "4000", false)] {
+    for (used, limit, is_found) in
+        [("400", "1000", true), ("990", "1000", true), ("1200", "1000", false), ("1400", "4000", false)]
+    {
         let mut facts = group(&[1, 2, 3]);
         for (node, used, limit) in
             [(&mut facts.primary, used, limit), (&mut facts.replicas[0], "1400", "1000")]

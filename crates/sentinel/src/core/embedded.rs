@@ -4,7 +4,7 @@
 //! nodes, resolves no names, and stores only what it has promised.
 
 use crate::core::conf::LoadedGroup;
-use crate::core::failover::{Abort, Kind};
+use crate::core::failover::{Abort, Kind, Order};
 use crate::core::group::{Group, GroupId, NodeIx, PeerIx};
 use crate::core::links::{Addr, LinkRole};
 use crate::core::{Config, LinkId, ProcessInfo, Sentinel};
@@ -281,7 +281,7 @@ impl Sentinel {
             };
             let is_ready = ix != g.primary && g.primary().is_reachable() && g.can_take_over(own, s.me);
             match urgency {
-                Urgency::Planned if is_ready => s.start_election(g, Kind::Planned(Some(ix))),
+                Urgency::Planned if is_ready => s.start_election(g, Kind::Planned(Order::To(ix))),
                 Urgency::Planned => s.ask_info(g, ix),
                 Urgency::Forced => s.start_election(g, Kind::Forced),
                 Urgency::AcceptLoss => s.start_election(g, Kind::AcceptLoss),

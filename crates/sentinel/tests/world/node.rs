@@ -50,6 +50,10 @@ pub(crate) struct Node {
     /// Its reply to `FENCE` waits for its disk, and whether it does so now.
     pub(crate) has_slow_disk: bool,
     pub(crate) is_syncing: bool,
+    /// A command that it does not know.
+    pub(crate) lacks: String,
+    /// It has kept running since its promotion.
+    pub(crate) is_uninterrupted: bool,
     /// It has never shared a log with another node.
     pub(crate) is_newcomer: bool,
     /// Error reply to `PROMOTE`.
@@ -100,6 +104,8 @@ impl Node {
             quorum_commit: false,
             majority: None,
             paused: false,
+            lacks: String::new(),
+            is_uninterrupted: false,
             loading: false,
             busy: false,
             unkillable: String::new(),
@@ -130,6 +136,8 @@ impl Node {
     /// Returns whether the command changes the node. Only such commands are shown.
     pub(crate) fn changes_node(&self, words: &[String]) -> bool {
         match words[0].to_ascii_uppercase().as_str() {
+            "CLIENT" if words[1] == "PAUSE" => !self.paused,
+            "SLAVEOF" if words[2] == "-" => false,
             "SLAVEOF" | "CLIENT" => words.get(1).is_none_or(|w| w != "KILL"),
             name if name == self.script => true,
             "TANIST" if words[1] == "PREPARE" => self.prepare != "PENDING",
@@ -143,6 +151,9 @@ impl Node {
         let name = words[0].to_ascii_uppercase();
         if !self.refuses.is_empty() && self.changes_node(words) {
             return Value::Error(self.refuses.clone().into_bytes());
+        }
+        if name == self.lacks {
+            return Value::Error(format!("ERR unknown command '{name}'").into_bytes());
         }
         if self.in_multi && name != "EXEC" {
             self.queued.push(words.to_vec());
@@ -171,6 +182,7 @@ impl Node {
                 queued.iter().filter(|q| q[0] == "SLAVEOF").for_each(|q| self.follow(&q[1], &q[2]));
                 Value::Array(vec![ok; queued.len()])
             }
+            "SLAVEOF" if words[2] == "-" => Value::Error(b"ERR Invalid master port".to_vec()),
             "SLAVEOF" => {
                 self.follow(&words[1], &words[2]);
                 ok
@@ -289,7 +301,7 @@ impl Node {
             ("floor-epoch", "-1".into()),
             ("floor-offset", "-1".into()),
             ("voting", u8::from(self.voting).to_string()),
-            ("ex-primary-epoch", "-1".into()),
+            ("ex-primary-epoch", if self.is_uninterrupted { self.epoch.to_string() } else { "-1".into() }),
             ("config-version", "0".into()),
             ("replid", self.log.as_ref().unwrap_or(&self.id).clone()),
             ("link", link.into()),

@@ -3,7 +3,7 @@
 
 use super::{Call, Done, Outcome};
 use crate::core::election::distant_epoch;
-use crate::core::failover::{Abort, Failover, Kind, Phase};
+use crate::core::failover::{Abort, Failover, Kind, Order, Phase};
 use crate::core::group::{DataNode, Group, NodeIx, PeerIx};
 use crate::core::links::Addr;
 use crate::core::peers::usable;
@@ -49,10 +49,11 @@ impl Sentinel {
     /// Starts a failover. By default it is planned: the primary pauses writes until the replica has
     /// everything. `FORCE` does not wait for the primary. `ACCEPT-LOSS` does not wait for a majority either:
     /// the responding node with the most data is promoted. `TO <host> <port>` names the replica. With that or
-    /// `COORDINATED`, a primary that seems to be down is not replaced at the cost of writes.
+    /// `COORDINATED`, a primary that seems to be down, or cannot pause, is not replaced at the cost of writes.
     pub(crate) fn cmd_failover(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         let kind = match (call.args.len(), call.word(3).as_str()) {
-            (3, _) | (4, "coordinated") | (6, "to") => Kind::Planned(None),
+            (3, _) => Kind::Planned(Order::Plain),
+            (4, "coordinated") | (6, "to") => Kind::Planned(Order::Coordinated),
             (4, "force") => Kind::Forced,
             (4, "accept-loss") => Kind::AcceptLoss,
             (4, _) => return Err("ERR Unknown failover option specified".into()),
@@ -73,17 +74,20 @@ impl Sentinel {
         let kind = match named {
             _ if is_busy || self.is_failed_over_elsewhere(g) => return Err(IN_PROGRESS.into()),
             _ if self.abstains() => return Err(ABSTAINS.into()),
-            Some(addr) => Kind::Planned(Some(named_target(g, self.me, &addr)?)),
+            Some(addr) => Kind::Planned(Order::To(named_target(g, self.me, &addr)?)),
             None if !is_possible() => return Err("NOGOODSLAVE No suitable replica to promote".into()),
-            None if kind != Kind::Planned(None) || !g.primary().detector.down() => kind,
+            None if !matches!(kind, Kind::Planned(_)) || !g.primary().detector.down() => kind,
             // The primary may be running for others. Only quorum commit keeps their writes.
             None if call.word(3) == "coordinated" && !g.commits_by_quorum() => return Err(NO_PRIMARY.into()),
             // As in Redis, this is how operators replace a primary that is down.
             None => Kind::Forced,
         };
-        if let Kind::Planned(named) = kind
-            && named.or_else(|| self.planned_target(g)).is_some_and(|target| g.would_hand_back(target))
-        {
+        let target = match kind {
+            Kind::Planned(Order::To(named)) => Some(named),
+            Kind::Planned(_) => self.planned_target(g),
+            _ => None,
+        };
+        if target.is_some_and(|target| g.would_hand_back(target)) {
             return Err(FAILED_DISK.into());
         }
         let id = g.id;

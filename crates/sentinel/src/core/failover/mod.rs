@@ -35,7 +35,7 @@ pub(crate) use compare::rules_out;
 pub(crate) use disk_failure::DiskFailure;
 pub use pick::pick_by_majority;
 pub(crate) use repoint::{Reconf, Repoint, epoch_of_primary};
-pub(crate) use state::{Failover, Kind, OwnVote, Phase};
+pub(crate) use state::{Failover, Kind, Order, OwnVote, Phase};
 
 use crate::core::group::{Group, NodeIx};
 use crate::core::links::Awaiting;

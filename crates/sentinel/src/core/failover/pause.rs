@@ -2,7 +2,7 @@
 //! acknowledged write is lost. If the target does not catch up in time, the primary resumes writes.
 
 use super::state::Pause;
-use super::{Abort, Kind, Phase};
+use super::{Abort, Kind, Order, Phase};
 use crate::core::group::{DataNode, Group, NodeIx, Role};
 use crate::core::links::Awaiting;
 use crate::core::monitor::takes_part;
@@ -12,6 +12,12 @@ use tanist_resp::Value;
 use tanist_types::{Epoch, RunId};
 
 impl Group {
+    /// Returns the command that pauses writes in a group with Redis or Valkey nodes.
+    fn classic_pause(&self) -> Vec<String> {
+        let ms = timing::CLASSIC_PAUSE.as_millis().to_string();
+        [self.settings.command("CLIENT"), "PAUSE", &ms, "WRITE"].map(String::from).into()
+    }
+
     /// Returns whether its last `INFO` makes a node a possible target of a planned switchover. `me` is this sentinel.
     pub(crate) fn can_take_over(&self, n: &DataNode, me: RunId) -> bool {
         let is_in_sync = n.info.role == Some(Role::Replica) && n.info.link_up;
@@ -21,7 +27,7 @@ impl Group {
     /// Returns whether the running switchover, if any, may choose this node: the operator has named no other one.
     pub(super) fn may_switch_to(&self, ix: NodeIx) -> bool {
         match self.failover.as_ref().map(|f| f.kind) {
-            Some(Kind::Planned(Some(named))) => named == ix,
+            Some(Kind::Planned(Order::To(named))) => named == ix,
             _ => self.nodes.get(&ix).is_some_and(|n| n.may_take_over),
         }
     }
@@ -50,11 +56,27 @@ impl Sentinel {
             Request::Pause(self.names_for_nodes(g)[&g.primary].clone(), timing::MAX_WRITE_PAUSE, target)
                 .words()
         } else {
-            let ms = timing::CLASSIC_PAUSE.as_millis().to_string();
-            [g.settings.command("CLIENT"), "PAUSE", &ms, "WRITE"].map(String::from).into()
+            g.classic_pause()
         };
+        if let Some(epoch) =
+            g.failover.as_ref().filter(|f| f.kind.is_coordinated() && !g.is_tanist()).map(|f| f.epoch)
+        {
+            // No server accepts this port.
+            let probe = [g.settings.command("SLAVEOF"), "-", "-"].map(String::from);
+            self.send(&mut g.primary_mut().cmd, &probe, Awaiting::MayDemote(epoch));
+        }
         if !self.send(&mut g.primary_mut().cmd, &words, what) {
             self.fail(g, Abort::NodeFailed);
+        }
+    }
+
+    /// Cancels a switchover if the primary does not know or permit `SLAVEOF`. It would stay a primary beside the new one.
+    pub(crate) fn probe_answered(&mut self, g: &mut Group, epoch: Epoch, value: &Value) {
+        let error = String::from_utf8_lossy(value.as_error().unwrap_or_default());
+        let is_refused = error.starts_with("NOPERM") || error.starts_with("ERR unknown command");
+        if is_refused && g.failover.as_ref().is_some_and(|f| f.epoch == epoch) {
+            let detail = format!("the primary could not be made a replica: {error}");
+            self.cancel_switchover(g, Abort::NotPaused, &detail);
         }
     }
 
@@ -70,7 +92,8 @@ impl Sentinel {
             let error = String::from_utf8_lossy(error).into_owned();
             f.undo.pause = false;
             // Only a server that can never pause is replaced without it. One that is busy keeps acknowledging writes.
-            if tanist || !(error.starts_with("NOPERM") || error.starts_with("ERR")) {
+            let may_lose = !tanist && !f.kind.is_coordinated();
+            if !may_lose || !(error.starts_with("NOPERM") || error.starts_with("ERR")) {
                 let detail = format!("the primary did not pause writes: {error}");
                 return self.cancel_switchover(g, Abort::NotPaused, &detail);
             }
@@ -92,6 +115,12 @@ impl Sentinel {
         let Some(target) = f.target else { return };
         if f.phase == Phase::Pausing(Pause::Asked) {
             return;
+        }
+        // Any client can end a `CLIENT PAUSE`, and so does another sentinel that cancels its switchover.
+        let is_repeated = matches!(f.phase, Phase::Pausing(Pause::Holding { goal: Some(_), .. }));
+        if !tanist && is_repeated && !g.primary().cmd.awaits(Awaiting::Info) {
+            let words = g.classic_pause();
+            self.send(&mut g.primary_mut().cmd, &words, Awaiting::Ignored);
         }
         for ix in [primary, target] {
             if tanist { self.ask_status(g, ix) } else { self.ask_info(g, ix) }
@@ -115,6 +144,10 @@ impl Sentinel {
             return;
         };
         let (since, goal) = (*since, *goal);
+        // No fence would keep both leaders from promoting a node.
+        if !tanist && g.ballot.vote.epoch > f.epoch {
+            return self.cancel_switchover(g, Abort::Superseded, "another sentinel has begun a later one");
+        }
         // Replies to requests from before the pause do not count.
         let offset = |ix: NodeIx| {
             let n = g.nodes.get(&ix)?;
@@ -123,7 +156,7 @@ impl Sentinel {
             }
             n.poll.is_fresh(since).then(|| n.info.offset())
         };
-        // Any client can end a `CLIENT PAUSE`.
+        // The pause of a classic primary may have been interrupted.
         let goal = if tanist { goal.or_else(|| offset(g.primary)) } else { goal.max(offset(g.primary)) };
         let reached = matches!((goal, offset(target)), (Some(goal), Some(have)) if have >= goal);
         if let Some(f) = &mut g.failover {

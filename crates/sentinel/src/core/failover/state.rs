@@ -36,9 +36,8 @@ pub(crate) struct Failover {
 pub(crate) enum Kind {
     /// The primary is objectively down.
     Crash,
-    /// An operator requested it: the target first receives everything that the primary has. The operator may have named
-    /// the target.
-    Planned(Option<NodeIx>),
+    /// An operator requested it: the target first receives everything that the primary has.
+    Planned(Order),
     /// The same, but the primary requested it.
     Handover,
     /// The same, but the disk of the primary has failed.
@@ -51,7 +50,23 @@ pub(crate) enum Kind {
     Repair,
 }
 
+/// How an operator has requested a switchover.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Order {
+    /// As in Redis: it also takes place if the primary cannot pause writes.
+    Plain,
+    /// It loses no write, or does not take place.
+    Coordinated,
+    /// The same, with this target.
+    To(NodeIx),
+}
+
 impl Kind {
+    /// Whether an operator has asked for a switchover that rather fails than loses a write.
+    pub(crate) fn is_coordinated(self) -> bool {
+        matches!(self, Kind::Planned(Order::Coordinated | Order::To(_)))
+    }
+
     /// Returns its name in metrics.
     pub(crate) fn reason(self) -> &'static str {
         match self {

@@ -42,6 +42,8 @@ pub(crate) enum Awaiting {
     ClassicPromote(Epoch),
     /// The pause of a primary in the planned switchover of this epoch.
     Pause(Epoch),
+    /// A request that tests whether that primary permits `SLAVEOF`.
+    MayDemote(Epoch),
     ScriptKill,
 }
 

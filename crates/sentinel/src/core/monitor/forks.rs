@@ -5,7 +5,8 @@
 
 use crate::core::Sentinel;
 use crate::core::group::{DataNode, Group, NodeIx};
-use tanist_protocol::{NodeRole, NodeStatus};
+use tanist_protocol::{LinkState, NodeRole, NodeStatus};
+use tanist_types::Epoch;
 
 /// A restored node is ahead of the primary by more epochs than this, and wins even after its claim has ended (B6). It
 /// skips sixteen times as many, but counts them from its own epoch, which may be an old one.
@@ -24,11 +25,28 @@ fn is_stray(n: &DataNode, primary: &NodeStatus) -> bool {
     has_led && is_unelected && has_continued && primary.role == NodeRole::Primary && !primary.is_newcomer
 }
 
+/// Returns whether the node has a later epoch than the `primary` only because Redis and Valkey have none. Their sentinels leave
+/// such a node behind when they undo its promotion, and so does a primary that starts on their files.
+fn is_left_behind(g: &Group, n: &DataNode, primary: &NodeStatus) -> bool {
+    let Some(status) = n.status_of_run().filter(|status| !status.is_restored) else { return false };
+    // One that has restarted may have lost the files with the later epoch.
+    let has_continued =
+        primary.role == NodeRole::Primary && primary.ex_primary.is_some() && !primary.is_newcomer;
+    let (ahead, chosen_in) = (status.accepted.0.saturating_sub(primary.accepted.0), Epoch(g.config_epoch.0));
+    let is_refused =
+        status.role == NodeRole::Replica && status.link != LinkState::Up && n.follows(g.primary());
+    // So has one in epoch zero whose replica has the epoch in which the sentinels chose it.
+    let had_no_epoch = primary.accepted > Epoch::ZERO || status.accepted != chosen_in;
+    let is_outdated = status.accepted < chosen_in || is_refused && had_no_epoch && ahead < RESTORE_GAP;
+    has_continued && ahead > 0 && is_outdated && status.members.is_none()
+}
+
 impl Sentinel {
     /// Called when the status of a node has arrived.
     pub(super) fn check_forks(&mut self, g: &mut Group, ix: NodeIx) {
         let Some(primary) = g.primary().status_of_run() else { return };
-        let strays: Vec<NodeIx> = g.replicas().filter(|n| is_stray(n, primary)).map(|n| n.ix).collect();
+        let strays = g.replicas().filter(|n| is_stray(n, primary) || is_left_behind(g, n, primary));
+        let strays: Vec<NodeIx> = strays.map(|n| n.ix).collect();
         let history = primary.history;
         // Only a reply to a request from after the other node's report shows that the primary is still running.
         let asked = (ix == g.primary).then(|| g.primary().status_asked);

@@ -103,6 +103,7 @@ impl Sentinel {
             Awaiting::Prepare(epoch) => self.prepare_answered(g, ix, epoch, value),
             Awaiting::Promote(epoch) => self.promote_answered(g, ix, epoch, value),
             Awaiting::ClassicPromote(epoch) => self.classic_promote_answered(g, ix, epoch, value),
+            Awaiting::MayDemote(epoch) => self.probe_answered(g, epoch, value),
             Awaiting::Pause(epoch) => self.pause_answered(g, ix, epoch, value),
             Awaiting::Follow => self.follow_answered(g, ix, value),
             Awaiting::ScriptKill => self.script_kill_answered(g, ix, value),
