@@ -387,6 +387,13 @@ def user_of_the_sentinels_lacks_a_permission(site):
         sentinel.order("SENTINEL SET g auth-user sentinel")
 
 
+@case("failover-command-missing")
+def user_of_the_sentinels_cannot_end_a_transaction(site):
+    site.everywhere(f"ACL SETUSER sentinel on >{PASSWORD} allchannels +@all -exec")
+    for sentinel in site.sentinels:
+        sentinel.order("SENTINEL SET g auth-user sentinel")
+
+
 # Redis does not start with faketime.
 @case("clocks-differ", tanist=True, classic=False)
 def clock_is_ahead(site):

@@ -234,6 +234,9 @@ def main():
         assert expected in helm(*template, "--set", option, values={}), f"{expected} missing with {option}"
     for values, expected in REFUSED:
         assert expected in helm(*template, values=values, fails=True), f"{values} is not refused with '{expected}'"
+    zoned = {"cluster": {"enabled": True, "zoneFromLabel": True, "requireZones": True}}
+    assert "topology.kubernetes.io/zone" in helm(*template, values=zoned)
+    assert "needs Kubernetes 1.35" in helm("template", "r", CHART, "--kube-version", VERSIONS[0], values=zoned, fails=True)
     values = {"auth": {"password": "secret"}, "tls": {"existingSecret": "own"}, "metrics": {"enabled": True}}
     for name in SWITCHES:
         on, off, as_text = (

@@ -21,6 +21,8 @@ const QUORUM_COST: f64 = 1.8;
 const MAX_UTILISATION: f64 = 0.7;
 /// Bytes of a `SET` in the replication log, beyond its key and its value.
 const LOG_OVERHEAD: u64 = 30;
+/// Bytes of the shortest writes in that log, such as `INCR n`.
+const SHORT_COMMAND: u64 = 21;
 
 /// What one node needs for a workload.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -68,6 +70,12 @@ impl Capacity {
 /// Returns the time to load or copy this many keys in this much memory.
 pub(crate) fn load_time_of(keys: u64, memory: Bytes) -> Duration {
     Duration::from_secs_f64(keys as f64 * KEY_COPY_TIME + memory.0 as f64 * BYTE_TIME)
+}
+
+/// Returns the time to apply a log of this size, whose commands have about the size `command`.
+pub(crate) fn replay_time(log: Bytes, command: Bytes) -> Duration {
+    let commands = log.0 / command.0.max(SHORT_COMMAND);
+    Duration::from_secs_f64(commands as f64 * COMMAND_TIME.0 + log.0 as f64 * BYTE_TIME)
 }
 
 /// Returns how much the log of one of this many shards grows in a second.

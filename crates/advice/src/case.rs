@@ -151,6 +151,17 @@ impl<'a> Case<'a> {
         if self.needs.checks(Input::Data) { present.max(required) } else { present }
     }
 
+    /// Returns the time in which a node starts: it loads its data, and applies the writes since its last rewrite.
+    pub(crate) fn start_time(&self, node: &Node) -> Duration {
+        let replay = node.state.as_ref().map(|NodeState { info, .. }| {
+            let bytes = info.number("aof_current_size").saturating_sub(info.number("aof_base_size"));
+            let per_command =
+                info.number("total_net_input_bytes") / info.number("total_commands_processed").max(1);
+            capacity::replay_time(Bytes(bytes), Bytes(per_command))
+        });
+        self.load_time(node).saturating_add(replay.unwrap_or_default())
+    }
+
     /// Returns how much the log of a primary grows in a second: as observed, or as required if that is more.
     pub(crate) fn log_rate(&self, primary: &Node) -> Bytes {
         let required =

@@ -119,6 +119,29 @@ fn primary_of_redis_without_files_empties_its_replicas() {
 }
 
 #[test]
+fn sentinels_of_redis_wait_for_a_primary_that_applies_a_long_log() {
+    let sentinel = "sentinel monitor g 10.0.0.1 6379 2; sentinel down-after-milliseconds g 5000";
+    let node = "appendonly yes; protected-mode no";
+    let replica = format!("{node}; replicaof 10.0.0.1 6379");
+    let mut group = files(&[node, &replica, sentinel, sentinel, sentinel]).unwrap();
+    assert_eq!(outcome(&group, Fault::Process), "4 s of writes, 8 s");
+    let info = Fields([("aof_current_size".to_owned(), "840000000".to_owned())].into());
+    group.nodes[0].state = Some(NodeState { info, ..NodeState::default() });
+    assert!(outcome(&group, Fault::Process).ends_with(", 30.2 s"), "{}", outcome(&group, Fault::Process));
+}
+
+#[test]
+fn redis_does_not_start_without_a_command_of_its_log() {
+    let loss = |line| {
+        outcome(&files(&[&format!("appendonly yes; appendfsync always; {line}")]).unwrap(), Fault::Process)
+    };
+    assert!(loss("rename-command FLUSHALL \"\"").starts_with("nothing"));
+    assert!(loss("rename-command DEL \"\"").starts_with("writes without limit"));
+    assert!(loss("user default off").starts_with("writes without limit"));
+    assert!(loss("user default off ~* +@all").starts_with("nothing"));
+}
+
+#[test]
 fn files_that_form_no_working_group_have_no_failover() {
     let (primary, replica) =
         ("port 1; requirepass a; masterauth a", "requirepass a; masterauth a; replicaof h 1");

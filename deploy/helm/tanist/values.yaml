@@ -46,6 +46,8 @@ cluster:
   # Puts the nodes of a shard into different zones instead of only on different hosts. The pods need the label
   # topology.kubernetes.io/zone, which Kubernetes 1.35 and later copies from their hosts
   zoneFromLabel: false
+  # Refuses a Kubernetes that does not copy that label, on which the nodes of a shard could share a zone
+  requireZones: false
   # Leaves out the hook that holds an upgrade until the surplus pods have no data. It waits for ever if no pod runs, so turn
   # this on for the first run of tools that take an installation for an upgrade
   skipWait: false

@@ -19,13 +19,14 @@ const SAMPLE_TIME: Duration = Duration::from_millis(500);
 /// The list of more clients than this would keep the node busy for milliseconds.
 const MAX_LISTED_CLIENTS: u64 = 5000;
 /// The commands that replicas and sentinels need, each with arguments for `ACL DRYRUN` if sentinels send it.
-const NEEDED: [(&str, Option<&str>); 6] = [
+const NEEDED: [(&str, Option<&str>); 7] = [
     ("psync", None),
     ("replconf", None),
     ("tanist", Some("STATUS")),
     ("slaveof", Some("NO ONE")),
     ("config", Some("REWRITE")),
     ("client", Some("KILL TYPE normal")),
+    ("exec", Some("")),
 ];
 /// Job queues, by the beginning of their keys.
 const QUEUES: [(&str, &str); 4] =
@@ -185,7 +186,7 @@ impl NodeVisit {
                 .zip(arguments)
                 .map(|(user, arguments)| format!("ACL DRYRUN {user} {name} {arguments}"));
             if items(entry).is_empty()
-                || matches!(trial.and_then(|line| self.ask(&line)), Some(Value::Bulk(_)))
+                || matches!(trial.and_then(|line| self.ask(line.trim_end())), Some(Value::Bulk(_)))
             {
                 self.state.unavailable_commands.push(name.to_owned());
             }

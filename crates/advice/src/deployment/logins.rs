@@ -27,6 +27,19 @@ impl Node {
         Some(found.map(|words| words[1..].to_vec()).unwrap_or_default())
     }
 
+    /// Whether the user `default` is known to lack commands or keys.
+    pub(crate) fn restricts_default_user(&self) -> bool {
+        let is_full = |rules: &Vec<String>| {
+            let has = |names: [&str; 2]| rules.iter().any(|rule| names.contains(&rule.as_str()));
+            // Other exclusions, such as `-@dangerous`, can have commands that change data too.
+            let is_harmless =
+                |rule: &str| ["-@all", "-@admin", "-config", "-debug", "-keys", "-shutdown"].contains(&rule);
+            let excludes_writes = rules.iter().any(|rule| rule.starts_with('-') && !is_harmless(rule));
+            has(["+@all", "allcommands"]) && has(["~*", "allkeys"]) && !excludes_writes
+        };
+        self.rules_of("default").is_some_and(|rules| !rules.is_empty() && !is_full(&rules))
+    }
+
     /// Whether it is known not to have a user.
     pub(super) fn lacks_user(&self, user: &str) -> bool {
         user != "default" && self.rules_of(user).is_some_and(|rules| rules.is_empty())

@@ -81,7 +81,7 @@ impl Design {
                 let (replicas, has_zones) = (choices.replicas, choices.zones > 1);
                 _ = writeln!(
                     text,
-                    "cluster:\n  enabled: true\n  shards: {shards}\n  replicas: {replicas}\n  zoneFromLabel: {has_zones}\nreplica:"
+                    "cluster:\n  enabled: true\n  shards: {shards}\n  replicas: {replicas}\n  zoneFromLabel: {has_zones}\n  requireZones: {has_zones}\nreplica:"
                 );
                 choices.nodes()
             }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use tanist_config::Rename;
 use tanist_config::choice::{AppendFsync, MaxmemoryPolicy, ProtectedAction};
 
 use crate::case::Case;
@@ -12,6 +13,9 @@ use crate::outcome::Loss;
 const UNSYNCED: Duration = Duration::from_secs(4);
 /// The writes that the kernel has not stored by itself.
 const UNFLUSHED: Duration = Duration::from_secs(35);
+
+/// The commands that a server writes to its append-only file in the place of others, or by itself.
+const LOGGED: [&str; 7] = ["del", "unlink", "select", "multi", "exec", "set", "pexpireat"];
 
 /// Returns what the files of a node lack after a crash of its process, or after a power failure, with the reason.
 pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, &'static str) {
@@ -33,7 +37,7 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
         !file.config.appendonly
             && (was_changed || node.has_only_its_file() || file.seen.contains_key("appendonly"))
     });
-    let doubt = doubt_about_start(node);
+    let doubt = doubt_about_start(node).or_else(|| obstacle_to_replay(node).map(|(why, _)| why));
     match (config.appendonly, config.appendfsync) {
         _ if is_power_lost && host.map_or(is_in_memory(&config.dir), |host| host.has_volatile_dir) => {
             (Loss::All, "its dir is in memory")
@@ -108,6 +112,34 @@ fn doubt_about_start(node: &Node) -> Option<&'static str> {
         Some("it has received CONFIG SET, and has no configuration file that keeps the result")
     } else if node.lacks_snapshot() {
         Some("its snapshot file does not exist")
+    } else {
+        None
+    }
+}
+
+/// Returns why Redis or Valkey would not apply all of its own append-only file, and the remedy.
+pub(crate) fn obstacle_to_replay(node: &Node) -> Option<(&'static str, &'static str)> {
+    if node.member.is_tanist() || !node.config.appendonly {
+        return None;
+    }
+    // Files do not show the version. Only these are known to ignore the user while they load.
+    let is_since = |field, first: [u32; 2]| {
+        let version = node.state.as_ref().map_or("", |state| state.info.text(field));
+        version.split('.').map_while(|part| part.parse::<u32>().ok()).ge(first)
+    };
+    let ignores_user = is_since("redis_version", [8, 8]) || is_since("valkey_version", [9, 1]);
+    let file = node.host().and_then(|host| Some(&host.file.as_ref()?.config));
+    let is_logged = |rename: &Rename| LOGGED.iter().any(|name| rename.old.eq_ignore_ascii_case(name));
+    if [&*node.config].into_iter().chain(file).any(|config| config.lists.renames.iter().any(is_logged)) {
+        Some((
+            "it writes a renamed command to its append-only file, and then does not start",
+            "Remove the `rename-command` lines for DEL, UNLINK, SELECT, MULTI, EXEC, SET and PEXPIREAT, and deny commands with ACL users instead.",
+        ))
+    } else if !ignores_user && node.restricts_default_user() {
+        Some((
+            "Redis before 8.8 and Valkey before 9.1 can skip the transactions and scripts in its append-only file that the user default may not run",
+            "Turn the user off or give it a password, so that it admits no strangers. Then send `ACL SETUSER default allcommands allkeys`, and save it before the next restart.",
+        ))
     } else {
         None
     }

@@ -210,7 +210,7 @@ impl<'a> Scene<'_, 'a> {
     fn until_return(&self, why: String) -> (Downtime, String) {
         match self.fault {
             Fault::Process => {
-                let wait = RESTART.saturating_add(self.case.load_time(self.primary));
+                let wait = RESTART.saturating_add(self.case.start_time(self.primary));
                 (Downtime::Time(wait), format!("{why}; it restarts and loads its data"))
             }
             _ => (Downtime::UntilRepair, why),
@@ -222,6 +222,11 @@ impl<'a> Scene<'_, 'a> {
         let downtime = self
             .obstacle()
             .map_or_else(promoted, |why| self.until_return(format!("a replica takes over; {why}")));
+        let waits_for_loading = self.case.sentinels().any(|sentinel| !sentinel.member.is_tanist());
+        let loading =
+            self.until_return("the sentinels of Redis and Valkey keep a primary that is loading".to_owned());
+        let is_longer = self.fault == Fault::Process && waits_for_loading && loading.0 > downtime.0;
+        let downtime = if is_longer { loading } else { downtime };
         let loss = match self.fault {
             _ if self.has_quorum_commit() => {
                 (Loss::None, "the new primary has every acknowledged write".to_owned())
@@ -359,7 +364,7 @@ impl<'a> Scene<'_, 'a> {
             let why = "without quorum commit and appendfsync always, no node can prove that it has all writes; the group waits for an operator";
             (Downtime::UntilRepair, why.to_owned())
         } else {
-            let load = running().map(|node| self.case.load_time(node)).max().unwrap_or_default();
+            let load = running().map(|node| self.case.start_time(node)).max().unwrap_or_default();
             let wait = (RESTART + FIRST_ELECTION).saturating_add(load);
             (Downtime::Time(wait), "the nodes restart and load their files".to_owned())
         };

@@ -6,7 +6,7 @@ use super::Severity::{Critical, Note, Warning};
 use super::{Fix, Found, Rule, Source};
 use crate::case::Case;
 use crate::deployment::{Node, NodeState, host_name};
-use crate::faults::snapshot_loss;
+use crate::faults::{obstacle_to_replay, snapshot_loss};
 use crate::outcome::{Fault, Loss};
 use crate::requirements::Input;
 
@@ -254,6 +254,14 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
         let evidence = "aof-load-truncated is no, so it may not start after a power failure";
         found.at(&node.member, Warning, evidence, Fix::set("aof-load-truncated", "yes"));
     }
+    for node in case.configured() {
+        if let Some((evidence, remedy)) = obstacle_to_replay(node) {
+            found.at(&node.member, Critical, evidence, Fix::text(remedy)).guards_data = true;
+        }
+    }
+    let needs = case.needs;
+    let keeps_data = needs.checks(Input::Use) && needs.is_store()
+        || needs.checks(Input::MaxLoss) && needs.max_loss < Loss::All;
     for (node, NodeState { info, .. }) in case.running() {
         let Some(host) = node.host() else { continue };
         let rewrites = ["aof_rewrite_in_progress", "aof_rewrite_scheduled", "tanist_aof_incomplete"];
@@ -269,20 +277,14 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
         if node.is_primary && node.lacks_snapshot() && !node.config.save.is_empty() {
             found.at(&node.member, Warning, "its snapshot file does not exist", Fix::text("Send `BGSAVE`."));
         }
-        if host.has_volatile_dir && (node.config.appendonly || !node.config.save.is_empty()) {
-            let fix = Fix::at_restart("Give it a `dir` on a disk.");
-            let is_store = case.needs.checks(Input::Use) && case.needs.is_store();
-            found.at(&node.member, Warning.only_if(is_store), "its files are in memory, as on tmpfs", fix);
-        }
-        if host.has_dir_in_overlay && (node.config.appendonly || !node.config.save.is_empty()) {
-            let (fix, evidence) =
-                (Fix::at_restart("Give it a volume."), "its files are deleted with its container");
-            found.at(
-                &node.member,
-                Warning.only_if(case.needs.checks(Input::Use) && case.needs.is_store()),
-                evidence,
-                fix,
-            );
+        let has_files = node.config.appendonly || !node.config.save.is_empty();
+        for (holds, evidence, remedy) in [
+            (host.has_volatile_dir, "its files are in memory, as on tmpfs", "Give it a `dir` on a disk."),
+            (host.has_dir_in_overlay, "its files are deleted with its container", "Give it a volume."),
+        ] {
+            if holds && has_files {
+                found.at(&node.member, Warning.only_if(keeps_data), evidence, Fix::at_restart(remedy));
+            }
         }
         if host.has_invalid_line {
             let fix = Fix::text("Restore or correct that file; `tanist check` names the line.");

@@ -339,12 +339,17 @@ fn detection(case: &Case<'_>, found: &mut Found) {
     };
     let budget = case.needs.checks(Input::MaxDowntime).then_some(case.needs.max_downtime);
     let budget = budget.filter(|_| case.needs.faults.contains(&Fault::Host));
+    let nodes_answer_heartbeats = case.configured().all(|node| node.member.is_tanist());
     for (member, timeout, silence) in of_sentinels.filter(|_| case.is_replicated_group()).chain(of_nodes) {
-        let (name, needed) =
-            if silence.is_zero() { (timeout_name, timeout) } else { (heartbeat_name, silence) };
+        let has_heartbeats = member.is_tanist() && nodes_answer_heartbeats;
+        let (name, needed) = if silence.is_zero() || !has_heartbeats {
+            (timeout_name, timeout)
+        } else {
+            (heartbeat_name, silence)
+        };
         let is_too_long = budget.is_some_and(|budget| needed.saturating_add(FAILOVER) > budget);
         if is_too_long || needed >= SLOW_DETECTION {
-            let fix = match member.is_tanist() {
+            let fix = match has_heartbeats {
                 true => fix(heartbeat_name, Duration::from_millis(300)),
                 false => fix(
                     name,

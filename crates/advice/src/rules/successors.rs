@@ -57,7 +57,7 @@ pub(super) const RULES: &[Rule] = &[
     ]).spoiling_replicas(),
     Rule::new("failover-command-missing", command_missing, [
         "Sentinels and replicas cannot do their work without these commands.",
-        "Remove `rename-command`, and deny the commands to applications with ACL rules instead. Allow them to the user of the sentinels.",
+        "Remove `rename-command` from the nodes, and `sentinel rename-command` from the sentinels with it. Deny the commands to applications with ACL rules instead. Allow them to the user of the sentinels.",
         "operate/security.md#limit-what-clients-can-do",
     ]).spoiling_replicas(),
     Rule::new("min-replicas-outage", min_replicas_outage, [
@@ -318,7 +318,7 @@ fn command_missing(case: &Case<'_>, found: &mut Found) {
         let is_classic = case.sentinels().any(|sentinel| !sentinel.member.is_tanist());
         let of_sentinels: &[&str] = match node.member.is_tanist() {
             true if !is_classic => &["tanist"],
-            _ if has_sentinels => &["slaveof", "config", "client"],
+            _ if has_sentinels => &["slaveof", "config", "client", "exec"],
             _ => &[],
         };
         let user = |other: &&Node| Some(other.config.masteruser.clone()).filter(|user| !user.is_empty());

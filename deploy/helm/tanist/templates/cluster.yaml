@@ -2,6 +2,9 @@
 {{- $name := include "tanist.name" . }}
 {{- $shards := include "tanist.ofCluster" (list $ "shards" 3) | int }}
 {{- if not $shards }}{{ fail "cluster.shards must be at least 1" }}{{ end }}
+{{- if and (eq (toString (get .Values.cluster "requireZones")) "true") (semverCompare "<1.35.0-0" .Capabilities.KubeVersion.Version) }}
+{{- fail "cluster.requireZones needs Kubernetes 1.35. On an earlier one, copy the label topology.kubernetes.io/zone from the hosts to the pods with a webhook, and set cluster.requireZones=false" }}
+{{- end }}
 # The first pod makes the cluster match this file. As a hook it changes before the StatefulSet, so the pods that are no longer
 # listed still run while their slots move.
 apiVersion: v1
