@@ -2,6 +2,7 @@
 
 use proptest::prelude::*;
 use tanist_advice::deployment::{Fields, Lapse, MemberFile, NodeHost, NodeState, Program, read_node_file};
+use tanist_advice::rules::Severity;
 use tanist_advice::{Capacity, Deployment, Fault, Input, Report, Requirements, examine};
 use tanist_topology::Topology;
 
@@ -507,5 +508,17 @@ proptest! {
         for texts in [[&*extra, &*extra, "sentinel monitor g a 1 1"], ["", "", &*sentinel]] {
             files(&texts).iter().for_each(|group| drop(report(group).text()));
         }
+    }
+}
+
+#[test]
+fn requirements_are_not_met_if_a_replica_cannot_apply_the_writes_of_its_primary() {
+    for (line, is_found) in
+        [("rename-command KEYS k", false), ("rename-command rename \"\"", true), ("databases 2", true)]
+    {
+        let node = "appendonly yes; protected-mode no";
+        let group = files(&[node, &format!("{node}; replicaof 10.0.0.1 6379; {line}")]).unwrap();
+        let worst = report(&group).findings.into_iter().find(|it| it.rule == "settings-differ");
+        assert_eq!(worst.map(|it| it.severity), is_found.then_some(Severity::Critical), "{line}");
     }
 }

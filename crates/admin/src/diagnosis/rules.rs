@@ -269,7 +269,7 @@ fn memory(replica: &Node, primary: &Node) -> Option<String> {
     let (primary_used, primary_limit) = used_and_limit(primary);
     let keeps_more =
         primary_used < primary_limit - primary_limit / 10 || used > primary_used + primary_used / 4;
-    (primary_limit <= limit && keeps_more).then(|| {
+    ((1..=limit).contains(&primary_limit) && keeps_more).then(|| {
         format!(
             "{address} would evict keys after a failover: it uses {used} bytes for the data that takes {primary_used} on the \
              primary, and its maxmemory is {limit}. Raise its limit with `CONFIG SET maxmemory`"

@@ -168,7 +168,7 @@ impl Worker {
     }
 
     /// Leaves out a replica without a link only if the leaving one is known to have no more data, or both are to leave. One
-    /// that does not reply may have the whole log, whoever suspects it.
+    /// that does not reply may have the whole log, even if other nodes suspect it.
     fn remaining(&self, survey: &Survey, leaving: &Listed, primary: &Listed) -> Result<Remaining> {
         let connect =
             |node: &Listed| anyhow::Ok((node.address.clone(), self.cluster.account.connect(&node.address)?));

@@ -222,6 +222,12 @@ impl Node {
         self.state.as_ref()?.host.as_ref()
     }
 
+    /// Returns its `rename-command` lines. A running node does not show them, so they are known only on its host.
+    pub(crate) fn renames(&self) -> Option<&[tanist_config::Rename]> {
+        let config = if self.state.is_some() { &self.host()?.file.as_ref()?.config } else { &*self.config };
+        Some(&config.lists.renames)
+    }
+
     /// Whether its command line has another value of a directive than the one that it uses now.
     pub(crate) fn would_revert(&self, directive: &str) -> bool {
         self.state.iter().flat_map(|state| state.info.start_options(false)).any(|name| name == directive)

@@ -128,12 +128,11 @@ pub(crate) fn obstacle_to_replay(node: &Node) -> Option<(&'static str, &'static 
         version.split('.').map_while(|part| part.parse::<u32>().ok()).ge(first)
     };
     let ignores_user = is_since("redis_version", [8, 8]) || is_since("valkey_version", [9, 1]);
-    let file = node.host().and_then(|host| Some(&host.file.as_ref()?.config));
     let is_logged = |rename: &Rename| LOGGED.iter().any(|name| rename.old.eq_ignore_ascii_case(name));
-    if [&*node.config].into_iter().chain(file).any(|config| config.lists.renames.iter().any(is_logged)) {
+    if node.renames().is_some_and(|renames| renames.iter().any(is_logged)) {
         Some((
             "it writes a renamed command to its append-only file, and then does not start",
-            "Remove the `rename-command` lines for DEL, UNLINK, SELECT, MULTI, EXEC, SET and PEXPIREAT, and deny commands with ACL users instead.",
+            "Stop the writers, send `BGREWRITEAOF`, and wait for its end. Then remove the `rename-command` lines for DEL, UNLINK, SELECT, MULTI, EXEC, SET and PEXPIREAT, and deny commands with ACL users instead.",
         ))
     } else if !ignores_user && node.restricts_default_user() {
         Some((

@@ -10,7 +10,7 @@ use super::{Fix, Found, Rule, Source, quoted};
 use crate::case::Case;
 use crate::deployment::{Listed, Member, Node, Sentinel, Watch, host_name, is_loopback};
 use crate::faults::FAILOVER;
-use crate::outcome::Fault;
+use crate::outcome::{Downtime, Fault};
 use crate::requirements::Input;
 use crate::units::{counted, time};
 
@@ -252,7 +252,10 @@ fn disagree(case: &Case<'_>, found: &mut Found) {
 fn cannot_save(case: &Case<'_>, found: &mut Found) {
     for sentinel in case.sentinels() {
         if let Some(problem) = sentinel.state.as_ref().and_then(|state| state.file_problem.as_ref()) {
-            found.at(&sentinel.member, Warning, problem, Fix::Remedy);
+            // After a restart, those of Redis and Valkey name a former primary for good.
+            let is_fatal = !sentinel.member.is_tanist()
+                && case.needs.forbids_downtime(Fault::Power, Downtime::UntilRepair);
+            found.at(&sentinel.member, if is_fatal { Critical } else { Warning }, problem, Fix::Remedy);
         }
     }
 }

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tanist_config::Rename;
+
 use super::Severity::{Critical, Warning};
 use super::sentinels::is_hidden;
 use super::{Fix, Found, Rule, Source};
@@ -22,6 +24,26 @@ const SHARED: [&str; 10] = [
     "min-replicas-to-write",
     "min-replicas-max-lag",
     "proto-max-bulk-len",
+];
+
+/// Commands that are often renamed, and are not sent to replicas.
+const NEVER_LOGGED: [&str; 16] = [
+    "ACL",
+    "BGREWRITEAOF",
+    "BGSAVE",
+    "CLIENT",
+    "CONFIG",
+    "DEBUG",
+    "INFO",
+    "KEYS",
+    "MODULE",
+    "MONITOR",
+    "PSYNC",
+    "REPLCONF",
+    "REPLICAOF",
+    "SAVE",
+    "SHUTDOWN",
+    "SLAVEOF",
 ];
 
 pub(super) const RULES: &[Rule] = &[
@@ -270,6 +292,7 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
             true => *name != "appendfsync" || primary.config.appendonly,
             false => name.starts_with("maxmemory") && replica.why_not_promoted(case.deployment).is_none(),
         };
+        renames_differ(primary, replica, found);
         for name in SHARED.into_iter().filter(matters) {
             // The node with the safer value is the model, so that no fix gives up data.
             let is_cache_limit = name.starts_with("maxmemory") && case.needs.usage == Usage::Cache;
@@ -287,10 +310,29 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
                     ),
                     _ => Fix::Set(name, there),
                 };
-                let is_short = name == "maxmemory" && replica.is_too_small_for(primary);
+                let is_short = name == "maxmemory" && replica.is_too_small_for(primary)
+                    || name == "databases" && replica.config.databases < primary.config.databases;
                 found.at(&node.member, if is_short { Critical } else { Warning }, evidence, fix);
             }
         }
+    }
+}
+
+/// Reports the commands that two nodes know by other names. A replica skips the writes that it does not know, or stops at them.
+fn renames_differ(primary: &Node, replica: &Node, found: &mut Found) {
+    let names = |node: &Node| -> Option<BTreeSet<[String; 2]>> {
+        let pair = |rename: &Rename| [&rename.old, &rename.new].map(|name| name.to_ascii_uppercase());
+        Some(node.renames()?.iter().map(pair).filter(|[old, _]| !NEVER_LOGGED.contains(&&**old)).collect())
+    };
+    let Some((there, here)) = names(primary).zip(names(replica)) else { return };
+    let differing: BTreeSet<&str> = here.symmetric_difference(&there).map(|[old, _]| &**old).collect();
+    if !differing.is_empty() {
+        let evidence =
+            format!("renamed otherwise than on its primary: {}", Vec::from_iter(differing).join(", "));
+        let fix = Fix::at_restart(
+            "Give it the `rename-command` lines of its primary, and then a full resync, because it may lack writes.",
+        );
+        found.at(&replica.member, Critical, evidence, fix);
     }
 }
 
