@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result};
-use xtask::shell::{cargo, output, release_binary, root, step, target_dir};
+use xtask::shell::{cargo, output, root, step, target_dir};
 
 use crate::idle::{IdleStep, run_beside};
 use crate::package;
@@ -46,11 +46,8 @@ pub(crate) fn ci() -> Result<()> {
     // Later builds replace the file, and then the system no longer reports its path.
     let xtask = std::env::current_exe()?;
     require_released_commit()?;
-    // Built together, since they share most crates.
-    let packages = ["build", "--release", "--package", "tanist", "--package", "tanist-sim"];
-    let build = IdleStep::new("build", Path::new(cargo().get_program()), &packages);
-    run_beside([build], test_sources)?;
-    let simulator = target_dir().join("release/tanist-sim");
+    run_beside([IdleStep::new("sabotage", &xtask, &["sabotage"])], test_sources)?;
+    let (tanist, simulator) = (keep("tanist")?, keep("tanist-sim")?);
     let computations = [
         IdleStep::new("sim", &simulator, &["--seeds", SEEDS]),
         IdleStep::new(
@@ -65,13 +62,20 @@ pub(crate) fn ci() -> Result<()> {
         IdleStep::new("sim of witnesses", &simulator, &["--seeds", FILE_SEEDS, "--stage", "witnesses"]),
         IdleStep::new("sim of mishaps", &simulator, &["--seeds", FILE_SEEDS, "--stage", "mishaps"]),
         IdleStep::new("sim of moves", &simulator, &["--seeds", MOVE_SEEDS, "--stage", "moves-short"]),
-        IdleStep::new("sabotage", &xtask, &["sabotage"]),
         IdleStep::new("fuzz targets", &xtask, &["fuzz", "--seconds", FUZZ_SECONDS, "--seed", FUZZ_SEED]),
     ];
-    run_beside(computations, test_real_processes)
+    run_beside(computations, || test_real_processes(&tanist))
 }
 
-/// Runs the checks and tests that need no release binary. Many of them leave a core idle.
+/// Copies a program that the tests have built, because later builds replace it. Returns the path of the copy.
+fn keep(name: &str) -> Result<PathBuf> {
+    let dir = std::path::absolute(target_dir().join("tested"))?;
+    fs::create_dir_all(&dir)?;
+    fs::copy(target_dir().join("debug").join(name), dir.join(name))?;
+    Ok(dir.join(name))
+}
+
+/// Runs the checks and tests of the sources, which build the programs. Many of them leave a core idle.
 fn test_sources() -> Result<()> {
     verify(true)?;
     let alerts = root().join("deploy/prometheus/alerts_test.yml");
@@ -80,37 +84,36 @@ fn test_sources() -> Result<()> {
     step("tests", cargo().args(["test", "--workspace", "--no-fail-fast"]))
 }
 
-/// Runs the tests of the release binary. They mostly wait for timeouts.
-fn test_real_processes() -> Result<()> {
-    let tanist = release_binary()?;
-    let package = package::build(&tanist, &target_dir().join("dist"))?;
+/// Runs the tests of the program as its users run it. They mostly wait for timeouts.
+fn test_real_processes(tanist: &Path) -> Result<()> {
+    let package = package::build(tanist, &target_dir().join("dist"))?;
     let script = |name: &str| Command::new(root().join("tests/deploy").join(name));
     std::thread::scope(|scope| {
-        let alerts = scope.spawn(|| step("alerts under faults", script("alerts.py").arg(&tanist)));
+        let alerts = scope.spawn(|| step("alerts under faults", script("alerts.py").arg(tanist)));
         step("package", script("package.sh").arg(&package))?;
         step("units", script("units.py").arg(&package).arg(RELEASED))?;
         alerts.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })?;
-    step("dashboard", Command::new(root().join("tests/deploy/dashboard.py")).arg(&tanist))?;
+    step("dashboard", Command::new(root().join("tests/deploy/dashboard.py")).arg(tanist))?;
     let mut maintenance = Command::new(root().join("tests/deploy/operations.py"));
     maintenance.arg(&package).arg("--old").arg(released_binary()?);
     // Each has a network of its own.
     std::thread::scope(|scope| {
         let clusters = scope.spawn(|| {
-            step("pods of the chart", script("chart_pods.py").arg(&tanist))?;
+            step("pods of the chart", script("chart_pods.py").arg(tanist))?;
             let compat = |name: &str| Command::new(root().join("tests/compat").join(name));
-            step("operators", compat("cluster_operators.py").arg(&tanist))?;
-            step("migration", compat("cluster_migration.py").arg(&tanist))
+            step("operators", compat("cluster_operators.py").arg(tanist))?;
+            step("migration", compat("cluster_migration.py").arg(tanist))
         });
         step("maintenance", &mut maintenance)?;
         clusters.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })?;
     let advice = |name: &str| Command::new(root().join("tests/advice").join(name));
-    step("rules of the doctor", advice("doctor.py").arg(&tanist))?;
-    step("written designs", advice("designs.py").arg(&tanist))?;
-    step("proofs", advice("designs.py").arg(&tanist).args(["--proofs", PROOFS, "--untimed"]))?;
-    step("page of the designer", advice("page.py").arg(&tanist))?;
-    drills(&tanist)?;
+    step("rules of the doctor", advice("doctor.py").arg(tanist))?;
+    step("written designs", advice("designs.py").arg(tanist))?;
+    step("proofs", advice("designs.py").arg(tanist).args(["--proofs", PROOFS, "--untimed"]))?;
+    step("page of the designer", advice("page.py").arg(tanist))?;
+    drills(tanist)?;
     for (name, args) in [
         ("registers under faults", &["--seconds", "20"][..]),
         (
@@ -127,14 +130,14 @@ fn test_real_processes() -> Result<()> {
         step(name, crate::test_program("jepsen-like")?.args(args))?;
     }
     // After the tests under faults, because it also checks the options of their program.
-    step("commands of the manual", Command::new(root().join("tests/manual/run.py")).arg(&tanist))?;
-    crate::robustness(ROBUSTNESS.0, ROBUSTNESS.1)?;
+    step("commands of the manual", Command::new(root().join("tests/manual/run.py")).arg(tanist))?;
+    crate::robustness(tanist, ROBUSTNESS.0, ROBUSTNESS.1)?;
     std::thread::scope(|scope| {
-        let redis_8 = scope.spawn(|| test_beside_redis_8(&tanist));
-        crate::interop(&[])?;
+        let redis_8 = scope.spawn(|| test_beside_redis_8(tanist));
+        crate::interop(tanist, &[])?;
         redis_8.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })?;
-    crate::tcl_suite(&["--jobs".into(), "4".into(), "--retry".into()])
+    crate::tcl_suite(tanist, &["--jobs".into(), "4".into(), "--retry".into()])
 }
 
 /// Runs the tests with the server of Redis 8.8 that `REDIS_8` names.
@@ -145,7 +148,7 @@ fn test_beside_redis_8(tanist: &Path) -> Result<()> {
     };
     let mut compare = Command::new(root().join("tests/compat/redis_8.py"));
     step("redis 8.8", compare.arg(tanist).args([&redis, "--older", "/usr/bin/redis-server"]))?;
-    crate::interop(&["--peer", &redis, "--port", SECOND_INTEROP_PORT].map(String::from))
+    crate::interop(tanist, &["--peer", &redis, "--port", SECOND_INTEROP_PORT].map(String::from))
 }
 
 /// Fails unless the clone has the commit from which the upgrade is tested.

@@ -16,7 +16,7 @@ mod rules;
 mod sabotage;
 mod verify;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 use anyhow::Result;
@@ -129,9 +129,9 @@ fn run(task: Task) -> Result<()> {
             let tanist = release_binary()?;
             step("drill", Command::new(tanist).arg("drill").args(rest))
         }
-        Task::Interop { rest } => interop(&rest),
-        Task::Robustness { seconds, seed } => robustness(seconds, seed),
-        Task::TclSuite { rest } => tcl_suite(&rest),
+        Task::Interop { rest } => interop(&release_binary()?, &rest),
+        Task::Robustness { seconds, seed } => robustness(&release_binary()?, seconds, seed),
+        Task::TclSuite { rest } => tcl_suite(&release_binary()?, &rest),
         Task::Fuzz { seconds, seed } => ci::fuzz(seconds, seed),
         Task::Package(package) => package.execute(),
         Task::Ci => ci::ci(),
@@ -144,20 +144,19 @@ fn sim(seeds: u64, rest: &[String]) -> Result<()> {
     step("sim", run.args(["--seeds", &seeds.to_string()]).args(rest))
 }
 
-/// Builds the release binary and links it as `tanist-server`: the name selects the program.
-fn release_server() -> Result<PathBuf> {
-    let tanist = release_binary()?;
+/// Links the binary as `tanist-server`: the name selects the program.
+fn link_server(tanist: &Path) -> Result<PathBuf> {
     let links = tanist.with_file_name("links");
     std::fs::create_dir_all(&links)?;
     let server = links.join("tanist-server");
     if !server.exists() {
-        std::os::unix::fs::symlink(&tanist, &server)?;
+        std::os::unix::fs::symlink(tanist, &server)?;
     }
     Ok(server)
 }
 
-pub(crate) fn interop(rest: &[String]) -> Result<()> {
-    step("interop", test_program("interop")?.args(rest).env("TANIST_SERVER", release_server()?))
+pub(crate) fn interop(tanist: &Path, rest: &[String]) -> Result<()> {
+    step("interop", test_program("interop")?.args(rest).env("TANIST_SERVER", link_server(tanist)?))
 }
 
 /// Builds a program of the directory `tests`, and returns the command that runs it.
@@ -168,15 +167,14 @@ fn test_program(name: &str) -> Result<Command> {
 }
 
 /// Sends random calls from the server's `COMMAND DOCS` to a primary and its replica.
-pub(crate) fn robustness(seconds: u32, seed: u32) -> Result<()> {
+pub(crate) fn robustness(tanist: &Path, seconds: u32, seed: u32) -> Result<()> {
     let mut run = Command::new(root().join("tests/compat/robustness.py"));
     let options = ["--seconds".into(), seconds.to_string(), "--seed".into(), seed.to_string()];
-    step("robustness", run.arg(release_server()?).args(options))
+    step("robustness", run.arg(link_server(tanist)?).args(options))
 }
 
 /// Runs Redis' Tcl suite. The binary acts as the program under whose name the suite starts it.
-pub(crate) fn tcl_suite(rest: &[String]) -> Result<()> {
-    let tanist = release_binary()?;
+pub(crate) fn tcl_suite(tanist: &Path, rest: &[String]) -> Result<()> {
     let mut run = Command::new(root().join("tests/compat/redis_suite.py"));
     step("redis' suite", run.arg(tanist).args(rest).env("CARGO_TARGET_DIR", target_dir()))
 }

@@ -245,8 +245,16 @@ fn remove_others(dir: &Path, kept: &BTreeSet<PathBuf>) -> Result<()> {
 fn build(tree: &Path) -> Result<PathBuf> {
     let mut build = cargo();
     build.current_dir(tree).env("CARGO_TARGET_DIR", target_dir());
-    build.args(["build", "--quiet", "--package", "tanist-sim", "--profile", "sabotage"]);
-    let settings = ["inherits=\"release\"", "lto=\"off\"", "codegen-units=16", "debug=false", "opt-level=1"];
+    build.args([
+        "build",
+        "--quiet",
+        "--package",
+        "tanist-sim",
+        "--no-default-features",
+        "--profile",
+        "sabotage",
+    ]);
+    let settings = ["inherits=\"release\"", "lto=\"off\"", "debug=false", "opt-level=2"];
     for setting in settings {
         build.args(["--config", &format!("profile.sabotage.{setting}")]);
     }

@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use std::time::Instant;
 use tanist_sim::{Batch, Report, Stage, Tracing, run_plan};
 
+#[cfg(feature = "jemalloc")]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
