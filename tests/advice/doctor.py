@@ -488,6 +488,11 @@ def group_with_two_names(site):
 
 
 @case("unsafe-restart")
+def log_has_a_renamed_command(site):
+    site.nodes[0].restart("appendonly yes", 'rename-command DEL ""')
+
+
+@case("unsafe-restart")
 def deleted_append_only_file(site):
     shutil.rmtree(site.nodes[0].directory / "appendonlydir")
     wait("the finding", lambda: site.findings("unsafe-restart"), TIMEOUT)

@@ -42,6 +42,8 @@ fn worst_case_follows_from_the_settings_and_the_placement() {
     const SIX: &str = "shards 3; abc; node b 1; node c 1; node a 1";
     for (lines, fault, expected) in [
         ("abc", Fault::Process, "1 s of writes, 250 ms"),
+        // Behind a firewall that rejects connections, the cut-off side stops only for a missing shard.
+        ("shards 2; abc; node a 1", Fault::HostCutOff, "writes without limit, 550 ms"),
         ("abc", Fault::HostCutOff, "writes without limit, 550 ms"),
         (
             "abc; +min-replicas-to-write 1; +min-replicas-max-lag 1",

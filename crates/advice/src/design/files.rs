@@ -96,13 +96,17 @@ impl Design {
             "  podAntiAffinityPreset: {}",
             if pods <= choices.hosts { "hard" } else { "soft" }
         );
-        let keys =
-            [("kubernetes.io/hostname", choices.hosts), ("topology.kubernetes.io/zone", choices.zones)];
-        for (index, (key, count)) in keys.into_iter().filter(|(_, count)| *count > 1).enumerate() {
+        // A zone with one more host has that host's pods too.
+        let skew = if choices.hosts.is_multiple_of(choices.zones) { 1 } else { pods.div_ceil(choices.hosts) };
+        let keys = [
+            ("kubernetes.io/hostname", choices.hosts, 1),
+            ("topology.kubernetes.io/zone", choices.zones, skew),
+        ];
+        for (index, (key, count, skew)) in keys.into_iter().filter(|(_, count, _)| *count > 1).enumerate() {
             text += if index == 0 { "  topologySpreadConstraints:\n" } else { "" };
             _ = writeln!(
                 text,
-                "    - topologyKey: {key}\n      maxSkew: 1\n      minDomains: {count}\n      whenUnsatisfiable: DoNotSchedule\n      \
+                "    - topologyKey: {key}\n      maxSkew: {skew}\n      minDomains: {count}\n      whenUnsatisfiable: DoNotSchedule\n      \
                  matchLabelKeys: [app.kubernetes.io/instance]\n      labelSelector:\n        matchLabels:\n          \
                  app.kubernetes.io/name: tanist"
             );

@@ -259,15 +259,18 @@ impl<'a> Scene<'_, 'a> {
     }
 
     /// Whether the nodes of a cluster that are cut off find that they are the smaller part. With most primaries among them,
-    /// they may take the silent nodes for failed, unless most shards of Tanist have their voters beyond the cut.
+    /// they may take the silent nodes for failed, as they do if a firewall rejects their connections. Tanist then stops only
+    /// because a shard is missing.
     fn is_minority(&self) -> bool {
         let deployment = self.case.deployment;
         // In files, any node can have become a primary.
         let leads_there =
             |node: &&Node| self.hits(&node.member) && (node.is_primary || !deployment.is_running);
         let cut_off = self.case.shards.iter().filter(|nodes| nodes.iter().any(leads_there)).count();
+        let lacks_a_shard =
+            cut_off < self.case.shards.len() && self.primary.config.cluster_require_full_coverage;
         2 * cut_off <= self.case.shards.len().max(2)
-            || self.case.is_spread_evenly(self.fault) && self.primary.member.is_tanist()
+            || self.case.is_spread_evenly(self.fault) && self.primary.member.is_tanist() && lacks_a_shard
             || !self.primary.member.is_tanist() && self.failover().is_ok()
     }
 
