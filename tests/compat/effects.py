@@ -74,8 +74,10 @@ def canonical(entries):
 
 
 def replaced(entry, later):
-    """Returns whether the entry deletes a key that a later SET creates again without keeping anything. A
-    server may log or omit the deletion of an expired key that is being overwritten."""
+    """Returns whether the entry deletes a key that a later SET creates again without keeping anything, or sets the
+    time that the next entry removes. A server may log or omit either."""
+    if entry[0] == b"HPEXPIREAT" and entry[2] == b"%d" % (2**46 - 1):
+        return later[:1] == [[b"HPERSIST", entry[1]]]
     if entry[0] not in (b"DEL", b"UNLINK") or len(entry) != 2:
         return False
     for e in later:

@@ -20,6 +20,8 @@ pub enum Encoding {
     Intset,
     /// A hash table of elements.
     Hashtable,
+    /// A listpack with the expiry times of hash fields.
+    ListpackEx,
     /// Elements ordered by score, and a hash table of them.
     Skiplist,
     /// Listpacks ordered by entry id.
@@ -37,6 +39,7 @@ impl Encoding {
             Encoding::Listpack => "listpack",
             Encoding::Quicklist => "quicklist",
             Encoding::Intset => "intset",
+            Encoding::ListpackEx => "listpackex",
             Encoding::Hashtable => "hashtable",
             Encoding::Skiplist => "skiplist",
             Encoding::Stream => "stream",

@@ -1,12 +1,13 @@
 //! Hashes: a listpack of alternating fields and values, or a table of fields.
 //!
 //! A listpack is converted to a table under the same conditions as in Redis and Valkey, and a table is never
-//! converted back. Only tables store expiring fields.
+//! converted back. A listpack has the expiry times of its fields at its end; see `times`.
 //!
 //! Expired fields stay in the hash until the node removes them. Callers pass the current time, and expired
 //! fields are hidden from them; [`IGNORE_EXPIRY`] shows all.
 
 mod iter;
+mod times;
 
 use crate::collection::{Collection, Encoding};
 use crate::duplicates::has_duplicates;
@@ -19,6 +20,7 @@ use crate::set::Duplicate;
 use crate::size_class::size_class;
 use crate::tagged_ptr::{Kind, TaggedPtr};
 use tanist_types::{Rng, UnixMs};
+use times::{Times, has_room, has_times};
 
 pub use iter::HashIter;
 
@@ -34,6 +36,8 @@ pub struct Hash(TaggedPtr<Listpack, ElementTable<Field>>);
 pub enum HashForm<'a> {
     /// In a listpack, each field followed by its value.
     Pack(&'a Listpack),
+    /// In a listpack with expiry times; use [`Hash::iter`].
+    Timed,
     /// In a table; use [`Hash::iter`].
     Table,
 }
@@ -87,11 +91,64 @@ impl<'a> Pair<'a> {
             expiry: element.expiry(),
         }
     }
+}
 
-    #[inline]
-    fn packed((field, value): (Value<'a>, Value<'a>)) -> Pair<'a> {
-        Pair { field, value, expiry: None }
+impl Previous {
+    /// `old` is the expiry of the field, if that exists.
+    fn of(old: Option<Option<UnixMs>>, now: UnixMs) -> Previous {
+        match old {
+            None => Previous::Absent,
+            Some(Some(at)) if at <= now => Previous::Expired,
+            Some(_) => Previous::Live,
+        }
     }
+}
+
+impl FieldExpiry {
+    /// Returns the new expiry of a field that had this one.
+    fn after(self, old: Option<UnixMs>, now: UnixMs) -> Option<UnixMs> {
+        match self {
+            FieldExpiry::Clear => None,
+            FieldExpiry::At(at) => Some(at),
+            FieldExpiry::Keep => old.filter(|at| *at > now),
+        }
+    }
+}
+
+/// Returns the number of a field in a listpack, and the field.
+fn find<'a>(pack: &'a Listpack, name: &[u8]) -> Option<(usize, Pair<'a>)> {
+    let (number, (field, value)) = pack.pairs().enumerate().find(|(_, (field, _))| field.eq_bytes(name))?;
+    Some((number, Pair { field, value, expiry: Times::of(pack).get(number) }))
+}
+
+/// Sets a value in a listpack without times. Returns `None`, without changes, if it would get too large.
+#[inline]
+fn put(pack: &mut Listpack, name: &[u8], value: &[u8]) -> Option<Previous> {
+    match pack.find(name, 1).and_then(|pos| pack.next(pos)) {
+        Some(old) => pack.replace(old, value).ok().map(|()| Previous::Live),
+        None => pack.push_pair(name, value).ok().map(|()| Previous::Absent),
+    }
+}
+
+/// Like [`put`], with times.
+fn put_timed(
+    pack: &mut Listpack,
+    [name, value]: [&[u8]; 2],
+    expiry: FieldExpiry,
+    now: UnixMs,
+) -> Option<Previous> {
+    if !has_room(pack, name.len() + value.len()) {
+        return None;
+    }
+    let old = find(pack, name).map(|(number, pair)| (number, pair.expiry));
+    times::edit(pack, |pack, times| {
+        put(pack, name, value);
+        match old {
+            Some((number, at)) => times[number] = expiry.after(at, now),
+            None => times.push(expiry.after(None, now)),
+        }
+    });
+    Some(Previous::of(old.map(|(_, at)| at), now))
 }
 
 impl Hash {
@@ -134,6 +191,7 @@ impl Hash {
     #[must_use]
     pub fn form(&self) -> HashForm<'_> {
         match self.0.get() {
+            Kind::Compact(pack) if has_times(pack) => HashForm::Timed,
             Kind::Compact(pack) => HashForm::Pack(pack),
             _ => HashForm::Table,
         }
@@ -145,7 +203,8 @@ impl Hash {
     pub fn expiring(&self) -> usize {
         match self.0.get() {
             Kind::Large(members) => members.expiring(),
-            _ => 0,
+            Kind::Compact(pack) => Times::of(pack).len(),
+            Kind::Other(never) => match *never {},
         }
     }
 
@@ -173,13 +232,13 @@ impl Hash {
 
     /// Converts a listpack to a table. Returns the table.
     fn make_table(&mut self, policy: &EncodingPolicy) -> &mut ElementTable<Field> {
-        if let Kind::Compact(pack) = self.0.get() {
+        if let Kind::Compact(_) = self.0.get() {
             let mut members = ElementTable::new(policy.seed);
             let mut digits = [itoa::Buffer::new(), itoa::Buffer::new()];
             let [name_digits, value_digits] = &mut digits;
-            for (field, value) in pack.pairs() {
+            for Pair { field, value, expiry } in self.iter() {
                 let (name, value) = (field.as_bytes(name_digits), value.as_bytes(value_digits));
-                members.insert(&Parts { name, value, ..Parts::default() });
+                members.insert(&Parts { name, value, expiry, ..Parts::default() });
             }
             self.0 = TaggedPtr::large(Box::new(members));
         }
@@ -199,40 +258,33 @@ impl Hash {
         if let Kind::Compact(_) = self.0.get() {
             let max_len = name.len().max(value.len());
             if max_len <= policy.hash.value
-                && !matches!(expiry, FieldExpiry::At(_))
-                && let Some(previous) = self.set_packed(name, value, policy)
+                && let Some(previous) = self.set_packed([name, value], expiry, now, policy)
             {
                 return previous;
             }
         }
         let slot = self.make_table(policy).slot(name);
         let old = slot.element().map(|element| element.expiry());
-        let previous = match old {
-            None => Previous::Absent,
-            Some(Some(at)) if at <= now => Previous::Expired,
-            Some(_) => Previous::Live,
-        };
-        let expiry = match expiry {
-            FieldExpiry::Clear => None,
-            FieldExpiry::At(at) => Some(at),
-            FieldExpiry::Keep => old.flatten().filter(|_| previous == Previous::Live),
-        };
-        slot.put(0, value, expiry);
-        previous
+        slot.put(0, value, expiry.after(old.flatten(), now));
+        Previous::of(old, now)
     }
 
     /// Sets a field in a listpack. Returns `None`, without changes, if it would get too large.
-    fn set_packed(&mut self, name: &[u8], value: &[u8], policy: &EncodingPolicy) -> Option<Previous> {
+    fn set_packed(
+        &mut self,
+        [name, value]: [&[u8]; 2],
+        expiry: FieldExpiry,
+        now: UnixMs,
+        policy: &EncodingPolicy,
+    ) -> Option<Previous> {
         let Kind::Compact(pack) = self.0.get_mut() else { unreachable!("checked by the caller") };
-        let previous = if let Some(old) = pack.find(name, 1).and_then(|pos| pack.next(pos)) {
-            pack.replace(old, value).ok()?;
-            Previous::Live
+        let previous = if has_times(pack) || matches!(expiry, FieldExpiry::At(_)) {
+            put_timed(pack, [name, value], expiry, now)?
         } else {
-            pack.push_pair(name, value).ok()?;
-            Previous::Absent
+            put(pack, name, value)?
         };
         // Checked even if no field was added, since the limit may have been lowered.
-        if pack.len() > policy.hash.entries.saturating_mul(2) {
+        if pack.len() / 2 > policy.hash.entries {
             self.make_table(policy);
         }
         Some(previous)
@@ -244,6 +296,9 @@ impl Hash {
     pub fn get(&self, name: &[u8], now: UnixMs) -> Option<Pair<'_>> {
         match self.0.get() {
             Kind::Large(members) => members.get(name).map(Pair::of).filter(|pair| pair.is_live(now)),
+            Kind::Compact(pack) if has_times(pack) => {
+                find(pack, name).map(|(_, pair)| pair).filter(|pair| pair.is_live(now))
+            }
             Kind::Compact(pack) => {
                 let pos = pack.find(name, 1)?;
                 Some(Pair { field: pack.get(pos), value: pack.get(pack.next(pos)?), expiry: None })
@@ -261,6 +316,16 @@ impl Hash {
                 let live = slot.element().is_some_and(|element| Pair::of(element).is_live(now));
                 live && slot.remove()
             }
+            Kind::Compact(pack) if has_times(pack) => {
+                let Some((number, _)) = find(pack, name).filter(|(_, pair)| pair.is_live(now)) else {
+                    return false;
+                };
+                times::edit(pack, |pack, times| {
+                    pack.seek(2 * number as isize).into_iter().for_each(|pos| _ = pack.remove_range(pos, 2));
+                    times.remove(number);
+                });
+                true
+            }
             Kind::Compact(pack) => {
                 let found = pack.find(name, 1);
                 found.is_some_and(|pos| pack.remove_range(pos, 2) > 0)
@@ -271,17 +336,22 @@ impl Hash {
 
     /// Sets or removes the expiry of a field. Returns false if the field does not exist.
     pub fn set_expiry(&mut self, name: &[u8], expiry: Option<UnixMs>, policy: &EncodingPolicy) -> bool {
-        if let Kind::Compact(pack) = self.0.get()
-            && (expiry.is_none() || pack.find(name, 1).is_none())
-        {
-            return pack.find(name, 1).is_some();
+        if let Kind::Compact(pack) = self.0.get_mut() {
+            let Some((number, pair)) = find(pack, name) else { return false };
+            if pair.expiry == expiry {
+                return true;
+            }
+            if has_room(pack, 0) {
+                times::edit(pack, |_, times| times[number] = expiry);
+                return true;
+            }
         }
         self.make_table(policy).slot(name).set_expiry(expiry)
     }
 
     /// Checks about `budget` of the fields that have an expiry, beginning at position `from`, and calls
     /// `visit` with the expired ones. Returns how many were checked, and the next position, `None` at the
-    /// end. Positions stay valid when the hash changes.
+    /// end. Positions stay valid when the hash changes. A listpack is checked completely.
     pub fn scan_expired(
         &self,
         from: u64,
@@ -293,7 +363,11 @@ impl Hash {
             Kind::Large(members) => {
                 members.scan_expired(from, now, budget, &mut |element| visit(element.name()))
             }
-            _ => (0, None),
+            _ => {
+                let expired = self.iter().filter(|pair| !pair.is_live(now));
+                expired.for_each(|pair| visit(pair.field.as_bytes(&mut itoa::Buffer::new())));
+                (self.expiring(), None)
+            }
         }
     }
 
@@ -322,6 +396,10 @@ impl Hash {
                 let picks = std::iter::repeat_with(|| members.random(rng).map(Pair::of)).take(TRIES);
                 let picked = picks.map_while(|pair| pair).find(|pair| pair.is_live(now));
                 picked.or_else(|| self.iter().find(|pair| pair.is_live(now)))
+            }
+            Kind::Compact(pack) if has_times(pack) => {
+                let live = || self.iter().filter(|pair| pair.is_live(now));
+                live().nth(rng.below(live().count().max(1) as u64) as usize)
             }
             Kind::Compact(pack) => {
                 let pos = pack.seek(2 * rng.below(self.len() as u64) as isize)?;
@@ -403,6 +481,7 @@ impl Collection for Hash {
         match self.form() {
             HashForm::Table => Encoding::Hashtable,
             HashForm::Pack(_) => Encoding::Listpack,
+            HashForm::Timed => Encoding::ListpackEx,
         }
     }
 

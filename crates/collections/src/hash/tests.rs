@@ -78,7 +78,7 @@ fn change(hash: &mut Hash, model: &mut Model, now: UnixMs, rng: &mut Rng, policy
 fn random_changes_match_btreemap() {
     for seed in 0..if cfg!(miri) { 2 } else { 60 } {
         let mut rng = Rng::from_seed(seed);
-        let policy = policy([512, 16, 0][rng.below(3) as usize], [64, 8][rng.below(2) as usize]);
+        let policy = policy([512, 16, 0][rng.below(3) as usize], [64, 8, 300][rng.below(3) as usize]);
         let (mut hash, mut model) = (Hash::default(), Model::new());
         let mut now = UnixMs(1_000);
         for _ in 0..if cfg!(miri) { 80 } else { 1_000 } {
@@ -134,7 +134,11 @@ fn encoding_follows_the_limits() {
     assert!(!hash.set_expiry(b"b", Some(UnixMs(9)), &policy) && hash.set_expiry(b"a", None, &policy));
     assert_eq!(hash.encoding(), packed);
     assert!(hash.set_expiry(b"a", Some(UnixMs(9)), &policy));
-    assert_eq!(hash.encoding(), table);
+    for (name, encoding) in [(b"b", Encoding::ListpackEx), (b"c", table)] {
+        hash.set(name, b"1", FieldExpiry::Clear, IGNORE_EXPIRY, &policy);
+        assert_eq!(hash.encoding(), encoding);
+        assert_eq!(hash.get(b"a", IGNORE_EXPIRY).unwrap().expiry, Some(UnixMs(9)));
+    }
     let mut hash = with(&[]);
     hash.maybe_convert(3, [&b"a"[..], b"b"].into_iter(), &policy);
     assert_eq!(hash.encoding(), table);
@@ -171,4 +175,27 @@ fn lowered_limit_applies_when_a_field_is_set() {
     assert!(matches!(hash.form(), HashForm::Pack(_)));
     assert_eq!(hash.set(b"a", b"1", FieldExpiry::Keep, UnixMs(0), &few), Previous::Live);
     assert!(matches!(hash.form(), HashForm::Table));
+}
+
+#[test]
+fn expiry_adds_ten_bytes_to_a_field_and_its_bytes_are_no_field() {
+    let (policy, mut hash) = (policy(128, 64), Hash::default());
+    for name in [b"a", b"b", b"c"] {
+        hash.set(name, b"value", FieldExpiry::At(UnixMs(i64::MAX)), UnixMs(0), &policy);
+    }
+    assert!(hash.allocated() <= 80, "{}", hash.allocated());
+    for name in [b"a", b"b", b"c"] {
+        hash.set_expiry(name, None, &policy);
+    }
+    assert!(hash.get(b"", UnixMs(0)).is_none() && !hash.remove(b"", UnixMs(0)));
+    assert_eq!((hash.len(), hash.expiring()), (3, 0));
+}
+
+#[test]
+fn very_long_listpack_becomes_a_table_with_its_times() {
+    let (policy, mut hash) = (policy(usize::MAX, 1 << 20), Hash::default());
+    for n in 0..3 {
+        hash.set(&[n], &[0; 50_000], FieldExpiry::At(UnixMs(n.into())), IGNORE_EXPIRY, &policy);
+    }
+    assert_eq!((hash.encoding(), hash.expiring()), (Encoding::Hashtable, 3));
 }

@@ -4,6 +4,7 @@ use super::options::{Fields, find_fields};
 use super::{FIELD, FIELDS, PER_FIELD, log_counted, log_fields};
 use crate::lifetime::{Conditions, Unit};
 use crate::prelude::*;
+use crate::values::hash::MAX_REDIS_EXPIRY;
 use tanist_keyspace::collections::Hash;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
@@ -177,6 +178,8 @@ pub(super) fn report_persisted(ctx: &mut Ctx<'_>, key: &[u8], changed: &[&[u8]])
     if !changed.is_empty() {
         ctx.changed_by(key, changed.len());
         ctx.hash_event("hpersist", key, changed.iter().copied());
+        // Redis ignores `HPERSIST` if it applies it after the former time, as a replica or from a file. It accepts a new time.
+        log_expiry(ctx, key, UnixMs(MAX_REDIS_EXPIRY), changed);
         log_counted(ctx, &[b"HPERSIST", key], changed.len(), changed);
     }
 }

@@ -16,7 +16,7 @@ pub(crate) const MAX_REDIS_EXPIRY: i64 = (1 << 46) - 1;
 pub(super) fn kind(hash: &Hash, version: RdbVersion) -> TypeCode {
     match hash.form() {
         HashForm::Pack(_) => TypeCode::HASH_LISTPACK,
-        HashForm::Table => table_kind(hash.expiring() > 0, version),
+        HashForm::Timed | HashForm::Table => table_kind(hash.expiring() > 0, version),
     }
 }
 

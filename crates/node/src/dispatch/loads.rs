@@ -88,7 +88,7 @@ impl Node {
         self.load_snapshot_users(users.as_deref(), outs);
         outs.push(Output::Discard(self.data.replace(data)));
         self.load_ledger(ledger.as_deref(), now, outs);
-        self.note_loaded(keys, now);
+        self.note_loaded(keys, now, outs);
         self.cluster.iter_mut().for_each(|cluster| cluster.found.snapshot = true);
         self.stats.load_expired_keys = expired;
         let saved = SavedLog { end: log, lineage, stream_db, checksum };
@@ -96,7 +96,14 @@ impl Node {
         Ok(keys)
     }
 
-    fn note_loaded(&mut self, keys: u64, now: Now) {
+    fn note_loaded(&mut self, keys: u64, now: Now, outs: &mut Outputs) {
+        let (used, limit) = (self.data.used_memory() as u64, self.config.maxmemory);
+        if limit > 0 && used > limit {
+            let text = format!(
+                "The loaded keys need {used} bytes, more than the maxmemory of {limit}. As a primary, this node evicts keys or refuses writes"
+            );
+            outs.log(LogLevel::Warning, text);
+        }
         self.stats.loaded_keys = keys;
         self.stats.dirty_since_save = 0;
         self.saving.note_saved(now);
@@ -212,7 +219,7 @@ impl Node {
         let Some(load) = self.log.load.take() else { return 0 };
         self.log.is_replaying = false;
         let keys = self.data.total_keys() as u64;
-        self.note_loaded(keys, now);
+        self.note_loaded(keys, now, outs);
         if load.is_start() {
             self.repl.copy.loaded_file = LoadedFile::AppendOnly;
             self.repl.restore.log_size = load.progress.total.unwrap_or_default();
@@ -271,7 +278,7 @@ impl Node {
             Ok((keys, expired)) => {
                 self.clients.mark_all_watchers();
                 self.clients.invalidate_all(outs);
-                self.note_loaded(keys, now);
+                self.note_loaded(keys, now, outs);
                 self.stats.load_expired_keys = expired;
                 outs.log(LogLevel::Warning, "DEBUG RELOAD has loaded the snapshot file");
                 b"+OK\r\n"

@@ -55,7 +55,7 @@ fn hexpire_checks_its_conditions() {
     check_replies(&[
         ("HSET h a 1 b 2", ":2"),
         ("HEXPIRE h 100 FIELDS 2 a zz", "[:1 :-2]"),
-        ("OBJECT ENCODING h", "hashtable"),
+        ("OBJECT ENCODING h", "listpackex"),
         ("HTTL h FIELDS 3 a b zz", "[:100 :-1 :-2]"),
         ("HPEXPIRETIME h FIELDS 1 a", &format!("[:{}]", NOW + 100_000)),
         ("HEXPIRE h 50 NX FIELDS 2 a b", "[:0 :1]"),
@@ -154,6 +154,12 @@ fn hsetex_checks_key_then_expiry_then_fields() {
 #[test]
 fn hash_commands_are_logged_as_effects() {
     let at = NOW + 10_000;
+    let persisted = |field| {
+        format!(
+            "MULTI; HPEXPIREAT h {} FIELDS 1 {field}; HPERSIST h FIELDS 1 {field}; EXEC",
+            (1u64 << 46) - 1
+        )
+    };
     for line in ["HSET h a 1", "HSETNX h a 1", "HINCRBY h a 1"] {
         logged(line, line);
     }
@@ -162,7 +168,7 @@ fn hash_commands_are_logged_as_effects() {
     logged("HSET h a 1; HGETEX h EX 10 FIELDS 2 a zz", &format!("HPEXPIREAT h {at} FIELDS 1 a"));
     logged("HSETEX h FNX EX 10 FIELDS 1 a 1", &format!("HSETEX h PXAT {at} FIELDS 1 a 1"));
     logged("HSETEX h EX 10 FIELDS 1 a 1; HINCRBY h a 1", &format!("HSETEX h PXAT {at} FIELDS 1 a 2"));
-    logged("HSETEX h EX 10 FIELDS 1 a 1; HGETEX h PERSIST FIELDS 2 a zz", "HPERSIST h FIELDS 1 a");
+    logged("HSETEX h EX 10 FIELDS 1 a 1; HGETEX h PERSIST FIELDS 2 a zz", &persisted("a"));
     logged("HSETEX h FIELDS 1 a 1", "HSET h a 1");
     logged("HSET h a 1; HGETDEL h FIELDS 2 a zz", "HDEL h a");
     logged("HSET h a 1 b 2; HPEXPIREAT h 1 FIELDS 2 a zz", "HDEL h a");
@@ -182,7 +188,7 @@ fn hash_commands_are_logged_as_effects() {
     );
     logged(
         "HSETEX h PX 5 FIELDS 1 a 1; HSETEX h PX 50 FIELDS 1 b 1; wait 6; HPERSIST h FIELDS 2 a b",
-        "HPERSIST h FIELDS 1 b",
+        &persisted("b"),
     );
     logged("HSETEX h PX 5 FIELDS 1 a 1; HSET h b 1; wait 6; HDEL h a b", "HDEL h b");
     logged("HSETEX h PX 5 FIELDS 1 a 1; HSET h b 1; HDEL h zz b", "HDEL h zz b");

@@ -12,6 +12,8 @@ struct Hashes {
     hashes: BTreeMap<String, Fields>,
     /// Whether a key has the encoding for large collections, `hashtable`. It does not return to `listpack`.
     large: BTreeMap<String, bool>,
+    /// The keys that have had an expiring field.
+    timed: std::collections::BTreeSet<String>,
 }
 
 /// An expiry, as absolute time and as TTL.
@@ -60,8 +62,8 @@ impl Hashes {
         let old = fields.insert(field.into(), (value.into(), end));
         *self.large.entry(key.into()).or_default() |= fields.len() > MAX_COMPACT_LEN
             || field.len() > MAX_COMPACT_ELEMENT
-            || value.len() > MAX_COMPACT_ELEMENT
-            || end.is_some();
+            || value.len() > MAX_COMPACT_ELEMENT;
+        self.timed.extend(end.map(|_| key.to_owned()));
         old.is_some_and(|(_, end)| end.is_some_and(|at| at <= now))
     }
 
@@ -71,6 +73,7 @@ impl Hashes {
         }
         self.hashes.retain(|_, fields| !fields.is_empty());
         let hashes = &self.hashes;
+        self.timed.retain(|key| hashes.contains_key(key));
         self.large.retain(|key, _| hashes.contains_key(key));
     }
 
@@ -351,9 +354,8 @@ impl Model for Hashes {
 
     /// Expired fields stay until they are removed; the model does not predict when.
     fn encoding(&self, key: &str) -> Option<&'static str> {
-        let plain = self.hashes.get(key)?.values().all(|(_, end)| end.is_none());
         let large = self.large.get(key)?;
-        plain.then_some(if *large { "hashtable" } else { "listpack" })
+        (!self.timed.contains(key)).then_some(if *large { "hashtable" } else { "listpack" })
     }
 
     /// A hash stays until its last expired field is removed.
