@@ -88,6 +88,9 @@ _tanist() {
             tanist__subcmd__cluster,migrate)
                 cmd="tanist__subcmd__cluster__subcmd__migrate"
                 ;;
+            tanist__subcmd__cluster,move)
+                cmd="tanist__subcmd__cluster__subcmd__move"
+                ;;
             tanist__subcmd__cluster,rebalance)
                 cmd="tanist__subcmd__cluster__subcmd__rebalance"
                 ;;
@@ -132,7 +135,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__cluster)
-            opts="-h --help create migrate add remove rebalance wait"
+            opts="-h --help create migrate add remove rebalance move wait"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -245,6 +248,44 @@ _tanist() {
                     return 0
                     ;;
                 --source-user)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --user)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --cacert)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --cert)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --key)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        tanist__subcmd__cluster__subcmd__move)
+            opts="-h --to --dry-run --yes --timeout --user --tls --cacert --cert --key --any-host --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --to)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1004,7 +1045,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__restore)
-            opts="-h --config --help"
+            opts="-h --config --ignore-slots --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

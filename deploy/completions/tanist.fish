@@ -91,13 +91,14 @@ complete -c tanist -n "__fish_tanist_using_subcommand leave" -l key -d 'Key of t
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance wait" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance wait" -f -a "create" -d 'Make a cluster of empty nodes'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance wait" -f -a "migrate" -d 'Copy a running cluster of Redis or Valkey, and end its writes'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance wait" -f -a "add" -d 'Add empty nodes to a cluster, and move slots to the new shards'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance wait" -f -a "remove" -d 'Remove nodes from a cluster, and empty them'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance wait" -f -a "rebalance" -d 'Move slots until the shards that have some are even'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance wait" -f -a "wait" -d 'Wait until a cluster of containers has no nodes but those in its description'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance move wait" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance move wait" -f -a "create" -d 'Make a cluster of empty nodes'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance move wait" -f -a "migrate" -d 'Copy a running cluster of Redis or Valkey, and end its writes'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance move wait" -f -a "add" -d 'Add empty nodes to a cluster, and move slots to the new shards'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance move wait" -f -a "remove" -d 'Remove nodes from a cluster, and empty them'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance move wait" -f -a "rebalance" -d 'Move slots until the shards that have some are even'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance move wait" -f -a "move" -d 'Move these slots with their keys to one shard'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance move wait" -f -a "wait" -d 'Wait until a cluster of containers has no nodes but those in its description'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l replicas -d 'Number of replicas in a shard' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync, in seconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l user -d 'Log in as this user, which needs all permissions [default: TANIST_USER, or default]' -r
@@ -171,6 +172,17 @@ complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_s
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l to -d 'Any node of the shard that gets them. The password is read from REDISCLI_AUTH or TANIST_PASSWORD' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync, in seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l user -d 'Log in as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l dry-run -d 'Only show the plan'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l yes -d 'Carry out the plan without asking'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l any-host -d 'Accept certificates of the authorities for any host'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -s h -l help -d 'Print help'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from wait" -l timeout -d 'Give up after this many seconds [default: never]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from wait" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l dir -d 'Directory of the group' -r -F
@@ -344,6 +356,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand check" -s y -l yes -d 'Wit
 complete -c tanist -n "__fish_tanist_using_subcommand check" -l accept-edit -d 'Accept the commands of an append-only file as they are, after you have edited it by hand'
 complete -c tanist -n "__fish_tanist_using_subcommand check" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l config -d 'The node\'s configuration file' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l ignore-slots -d 'In a cluster, also restore a backup that lacks slots of the shard. That deletes their keys'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l port -d 'Port of the node or sentinel [default: that of the node in TANIST_TOPOLOGY, or 6379]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r

@@ -205,6 +205,23 @@ slots\:"The number of slots"))' \
 '--help[Print help (see more with '\''--help'\'')]' \
 && ret=0
 ;;
+(move)
+_arguments "${_arguments_options[@]}" : \
+'--to=[Any node of the shard that gets them. The password is read from REDISCLI_AUTH or TANIST_PASSWORD]:HOST:PORT:_default' \
+'--timeout=[How long to wait for the nodes to agree and for a replica to be in sync, in seconds]:TIMEOUT:_default' \
+'--user=[Log in as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
+'(--yes)--dry-run[Only show the plan]' \
+'--yes[Carry out the plan without asking]' \
+'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--any-host[Accept certificates of the authorities for any host]' \
+'-h[Print help]' \
+'--help[Print help]' \
+':slots -- Slots and ranges, such as 0-99,200:_default' \
+&& ret=0
+;;
 (wait)
 _arguments "${_arguments_options[@]}" : \
 '--timeout=[Give up after this many seconds \[default\: never\]]:SECONDS:_default' \
@@ -444,6 +461,7 @@ _arguments "${_arguments_options[@]}" : \
 (restore)
 _arguments "${_arguments_options[@]}" : \
 '--config=[The node'\''s configuration file]:FILE:_files' \
+'--ignore-slots[In a cluster, also restore a backup that lacks slots of the shard. That deletes their keys]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
 '::backup -- A snapshot file \[default\: the node'\''s own files, such as an append-only file that was cut or put back\]:_files' \
@@ -561,6 +579,7 @@ _tanist__subcmd__cluster_commands() {
 'add:Add empty nodes to a cluster, and move slots to the new shards' \
 'remove:Remove nodes from a cluster, and empty them' \
 'rebalance:Move slots until the shards that have some are even' \
+'move:Move these slots with their keys to one shard' \
 'wait:Wait until a cluster of containers has no nodes but those in its description' \
     )
     _describe -t commands 'tanist cluster commands' commands "$@"
@@ -579,6 +598,11 @@ _tanist__subcmd__cluster__subcmd__create_commands() {
 _tanist__subcmd__cluster__subcmd__migrate_commands() {
     local commands; commands=()
     _describe -t commands 'tanist cluster migrate commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__cluster__subcmd__move_commands] )) ||
+_tanist__subcmd__cluster__subcmd__move_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist cluster move commands' commands "$@"
 }
 (( $+functions[_tanist__subcmd__cluster__subcmd__rebalance_commands] )) ||
 _tanist__subcmd__cluster__subcmd__rebalance_commands() {

@@ -239,6 +239,48 @@ fn restored_data_replaces_the_former_snapshots_at_once() {
 }
 
 #[test]
+fn restore_keeps_the_slots_that_its_backup_lacks() {
+    for appendonly in ["no", "yes"] {
+        let options = format!("--appendonly {appendonly}");
+        let [mut own, other] = [(); 2].map(|()| start_node(&options, Directory::new("restore").unwrap()));
+        let run = |words: String| command().args(words.split(' ')).output().unwrap();
+        let done = |words: String| support::succeeds(run(format!("cluster {words} --yes")), "done after");
+        done(format!("create {} {} --replicas 0", own.addr, other.addr));
+        // The keys are in the slots 3300 and 15495.
+        let (dir, port, address) = (own.dir.to_path_buf(), own.addr.port(), own.addr);
+        own.request("SET b saved").unwrap();
+        other.request("SET a live").unwrap();
+        own.request("SAVE").unwrap();
+        std::fs::copy(dir.join("dump.rdb"), dir.join("backup.rdb")).unwrap();
+        done(format!("move 15000-15500,16000 --to {address}"));
+        own.request("SET b mistake").unwrap();
+        let restore = |words: &str| {
+            let node = format!("-- --port {port} --cluster-enabled yes {options}");
+            command().args(format!("restore {words}{node}").split(' ')).current_dir(&dir).output().unwrap()
+        };
+        let stop = || {
+            let _ = support::connect(port).request(&["SHUTDOWN", "SAVE"]);
+            tanist_lab::wait_until("the end", || !text(&restore("absent.rdb ")).contains("running"));
+        };
+
+        stop();
+        support::fails(restore("backup.rdb "), "`tanist cluster move 15000-15500,16000 --to");
+        support::succeeds(restore(""), "Now start");
+        own.restart(std::time::Duration::from_secs(60)).unwrap();
+        done(format!("move 15000-15500,16000 --to {}", other.addr));
+        stop();
+        support::succeeds(restore("backup.rdb "), "Now start");
+        own.restart(std::time::Duration::from_secs(60)).unwrap();
+        tanist_lab::wait_until("the backup", || own.call("GET b").is_ok_and(|value| value == "saved"));
+        tanist_lab::wait_until("the other key", || other.call("GET a").is_ok_and(|value| value == "live"));
+
+        done(format!("move 15495 --to {address}"));
+        stop();
+        support::succeeds(restore("backup.rdb --ignore-slots "), "Now start");
+    }
+}
+
+#[test]
 fn plan_warns_if_moved_keys_would_wait_for_a_snapshot() {
     let cluster = Cluster::start("node-directive appendonly no\nnode-directive save 3600 1\n");
     assert_eq!(call(cluster.port, "SETRANGE {b}large 3000000 x"), "3000001");

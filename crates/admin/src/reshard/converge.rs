@@ -190,8 +190,15 @@ impl Convergence {
             Next::Balance => {
                 let is_small =
                     |shard: &Shard| shard.slots.len() * count * 100 < HashSlot::COUNT * (100 - SHORTFALL);
-                if !self.is_balanced && shards.iter().any(is_small) {
+                let small: Vec<Site> =
+                    shards.iter().filter(|s| is_small(s)).map(|s| s.primary().clone()).collect();
+                if !self.is_balanced && !small.is_empty() {
+                    let has_new_shard = shards.iter().any(|shard| shard.slots.is_empty());
                     planner.spread(&mut plan, shards, Aim::Even)?;
+                    // This only completes a growth. Another shard may be light because it waits for its restore.
+                    plan.steps.retain(|step| {
+                        has_new_shard || matches!(step, Step::Move { to, .. } if small.contains(to))
+                    });
                 }
                 self.is_balanced = plan.steps.is_empty();
             }

@@ -40,11 +40,6 @@ pub(crate) fn is_empty(node: &mut Client) -> Result<bool> {
     Ok(node.info("persistence")?.text("loading") != "1" && node.info("keyspace")?.is_empty())
 }
 
-/// Whether a node has save points, but no append-only file.
-pub(super) fn has_only_snapshots(node: &mut Client) -> Result<bool> {
-    Ok(node.setting("appendonly")? == "no" && !node.setting("save")?.is_empty())
-}
-
 /// Fails if a node would store none of the keys that it gets from a model which stores them.
 pub(super) fn require_files(
     (address, node): (&str, &mut Client),

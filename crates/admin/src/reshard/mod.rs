@@ -103,6 +103,17 @@ enum Change {
         #[command(flatten)]
         options: Options,
     },
+    /// Move these slots with their keys to one shard
+    Move {
+        /// Slots and ranges, such as 0-99,200
+        #[arg(value_parser = parse_slots)]
+        slots: Box<SlotSet>,
+        /// Any node of the shard that gets them. The password is read from REDISCLI_AUTH or TANIST_PASSWORD
+        #[arg(long, value_name = "HOST:PORT", value_parser = with_node_port)]
+        to: String,
+        #[command(flatten)]
+        run: Run,
+    },
     /// Wait until a cluster of containers has no nodes but those in its description
     ///
     /// The description is read from TANIST_TOPOLOGY or TANIST_NODES. When the command has ended, the other containers can be
@@ -191,6 +202,12 @@ impl Reshard {
                 options.change(await_moves, |planner| planner.remove(nodes))
             }
             Change::Rebalance { options } => options.change(Worker::settle, |planner| planner.rebalance()),
+            Change::Move { slots, to, run } => {
+                let mut worker = run.worker(to)?;
+                let survey = worker.settle()?;
+                let planner = Planner { cluster: &worker.cluster, survey: &survey, balancing: &BY_MEMORY };
+                run.offer(&planner.gather(slots, to)?, worker)
+            }
             Change::Wait { timeout } => await_description(timeout.map(Duration::from_secs)).map(|()| true),
         }
     }
@@ -239,6 +256,11 @@ impl Run {
         }
         Ok(answer != Answer::Declined)
     }
+}
+
+fn parse_slots(text: &str) -> Result<Box<SlotSet>> {
+    let slots = SlotSet::parse(&text.replace(", ", ",")).filter(|slots| !slots.is_empty());
+    slots.map(Box::new).context("expected slots from 0 to 16383 and ranges of them, such as 0-99,200")
 }
 
 /// Plans a cluster of these nodes, and directs the worker to it.

@@ -11,10 +11,11 @@ use tanist_types::{NodeId, SlotSet};
 
 use super::Balancing;
 use super::balance::{Holder, Shift, balance};
-use super::fitness::{differences, has_only_snapshots, is_empty, require_files, require_room};
+use super::fitness::{differences, is_empty, require_files, require_room};
 use super::measure::{Measure, Measured};
 use super::placement::{Shard, Site, place};
 use super::steps::Step;
+use super::stored::Storage;
 use crate::client::Lookup;
 use crate::cluster::{Cluster, Listed, Map, Survey, crowded_place};
 
@@ -205,6 +206,26 @@ impl Planner<'_> {
         Ok(plan)
     }
 
+    /// Plans to move slots to the shard of a node.
+    pub(super) fn gather(&self, slots: &SlotSet, name: &str) -> Result<Plan> {
+        let (mut plan, mut shards, node) = (Plan::default(), self.shards(), self.find(name)?);
+        let to = shards.iter().position(|shard| shard.nodes.iter().any(|own| own.id == node.site().id));
+        let to = to.with_context(|| format!("{name} is in no shard of the cluster"))?;
+        let unassigned = shards.iter().fold(slots.clone(), |rest, shard| rest.without(&shard.slots));
+        ensure!(
+            unassigned.is_empty(),
+            "no shard has the slots {unassigned}. Assign them with CLUSTER ADDSLOTSRANGE"
+        );
+        let shift =
+            |(from, shard): (usize, &Shard)| Shift { from, to, slots: shard.slots.intersection(slots) };
+        let shifts =
+            shards.iter().enumerate().map(shift).filter(|shift| shift.from != to && !shift.slots.is_empty());
+        let (shifts, measured) = (shifts.collect(), Measure::Memory.take(self.cluster, &self.survey.map)?);
+        self.add_moves(&mut plan, &mut shards, shifts, [&measured; 2])?;
+        plan.conclude(&shards, |slots| measured.describe(slots));
+        Ok(plan)
+    }
+
     pub(super) fn add(&self, names: &[String], replicas: Option<usize>) -> Result<Plan> {
         let (mut plan, mut shards, mut free, mut named) =
             (Plan::default(), self.shards(), Vec::new(), BTreeSet::new());
@@ -260,6 +281,12 @@ impl Planner<'_> {
                 model.address
             );
         }
+        let (own, usual) = (node.setting("masterauth")?, other.setting("masterauth")?);
+        ensure!(
+            !own.is_empty() || usual.is_empty() || node.setting("appendonly")?.is_empty(),
+            "{address} needs masterauth, like {}; it could not copy a primary",
+            model.address
+        );
         // As a witness, it could not vote for the other shards.
         let (own, usual) = (node.setting("tls-replication")?, other.setting("tls-replication")?);
         ensure!(
@@ -411,7 +438,7 @@ impl Planner<'_> {
         }
         for (to, bytes) in arriving {
             let mut target = connect(to)?;
-            if bytes >> 20 > 0 && has_only_snapshots(&mut target)? {
+            if bytes >> 20 > 0 && Storage::of(&mut target, Storage::Nothing)? == Storage::Snapshots {
                 warnings.push(format!(
                     "{} has no append-only file, so about {} MB of keys are on no disk until it has saved a snapshot. Take a backup \
                      first, and check that its disk has room",
@@ -450,15 +477,27 @@ impl Planner<'_> {
         let shifts = shifts.unwrap_or_default();
         let lacks_sizes = !shifts.is_empty() && self.balancing.by != Measure::Memory;
         let sizes = lacks_sizes.then(|| Measure::Memory.take(self.cluster, &self.survey.map).ok()).flatten();
-        plan.warnings.extend(self.check_targets(&shards, &shifts, sizes.as_ref().unwrap_or(&measured))?);
+        self.add_moves(plan, &mut shards, shifts, [&measured, sizes.as_ref().unwrap_or(&measured)])?;
+        shards.retain(|shard| !leaves(shard));
+        plan.conclude(&shards, |slots| measured.describe(slots));
+        Ok(())
+    }
+
+    /// Adds a step for each shift, and applies it to the shards. `measured` describes it, and `sizes` has its bytes.
+    fn add_moves(
+        &self,
+        plan: &mut Plan,
+        shards: &mut [Shard],
+        shifts: Vec<Shift>,
+        [measured, sizes]: [&Measured; 2],
+    ) -> Result<()> {
+        plan.warnings.extend(self.check_targets(shards, &shifts, sizes)?);
         for Shift { from, to, slots } in shifts {
             (shards[from].slots, shards[to].slots) =
                 (shards[from].slots.without(&slots), shards[to].slots.union(&slots));
             let (from, to) = (shards[from].primary().clone(), shards[to].primary().clone());
             plan.steps.push(Step::Move { from, to, amount: measured.describe(&slots), slots });
         }
-        shards.retain(|shard| !leaves(shard));
-        plan.conclude(&shards, |slots| measured.describe(slots));
         Ok(())
     }
 }

@@ -14,7 +14,7 @@ const WRITING: Duration = Duration::from_secs(600);
 
 /// How a node stores its keys.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-enum Storage {
+pub(super) enum Storage {
     AppendOnly,
     Snapshots,
     Nothing,
@@ -22,7 +22,7 @@ enum Storage {
 
 impl Storage {
     /// `assumed` is for a node that hides its save points and has not saved yet.
-    fn of(node: &mut Client, assumed: Storage) -> Result<Storage> {
+    pub(super) fn of(node: &mut Client, assumed: Storage) -> Result<Storage> {
         let info = node.info("persistence")?;
         if info.text("aof_enabled") == "1" {
             return Ok(Storage::AppendOnly);

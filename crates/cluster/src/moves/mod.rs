@@ -18,8 +18,9 @@
 //!
 //! - `ledger`: the entries; `message`: the messages; `store`: the data node.
 //! - `export` and `import`: the steps on the connection; `decision`: the later ones; `purge`: deleting keys.
-//! - `jobs` and `open_slots`: the commands of operators; `routes`: what clients get.
+//! - `jobs` and `open_slots`: the commands of operators; `routes`: what clients get; `coverage`: backups.
 
+mod coverage;
 mod decision;
 mod export;
 mod import;
@@ -48,6 +49,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use tanist_types::{HashSlot, LogPos, Mono, NodeId, Now, SlotSet};
 
+pub use coverage::{Coverage, Mismatch};
 pub use jobs::{Direction, Job, JobId, JobState};
 pub(crate) use message::{Notice, Transfer, parse_message};
 pub use store::{Progress, Store, Work};

@@ -102,6 +102,11 @@ impl Node {
     pub(super) fn snapshot_ledger(&self) -> Option<String> {
         self.cluster.as_ref()?.core.encode_ledger()
     }
+
+    /// Returns the slots for which a snapshot has all keys.
+    pub(super) fn snapshot_coverage(&self) -> Option<String> {
+        Some(self.cluster.as_ref()?.core.covered_slots(|slot| self.data.slot_len(slot) > 0).to_string())
+    }
 }
 
 /// The node, without the state of its cluster.

@@ -34,6 +34,7 @@ impl Node {
             functions: self.library_codes(),
             users: self.snapshot_users(),
             ledger: self.snapshot_ledger(),
+            covered: self.snapshot_coverage(),
         }
     }
 

@@ -68,6 +68,8 @@ pub(crate) struct SnapshotSource<'a> {
     pub(crate) users: Option<Vec<u8>>,
     /// The ledger of hand-overs.
     pub(crate) ledger: Option<String>,
+    /// The slots for which it has all keys.
+    pub(crate) covered: Option<String>,
     pub(crate) stored_use: StoredUse,
     pub(crate) redis_version: RedisVersion,
     pub(crate) rng: &'a mut Rng,
@@ -248,7 +250,7 @@ impl Downstream {
         now: Now,
         outs: &mut Outputs,
     ) {
-        let SnapshotSource { data, functions, users, ledger, stored_use, redis_version, rng } = from;
+        let SnapshotSource { data, functions, users, ledger, covered, stored_use, redis_version, rng } = from;
         let replicas = &self.links;
         let extras = data.stream_extras();
         let needs = SnapshotNeeds {
@@ -290,10 +292,12 @@ impl Downstream {
             functions: if filter == SnapshotFilter::Nothing { Vec::new() } else { functions },
             users,
             ledger,
+            covered,
         };
         if filter != SnapshotFilter::All {
             // Without the keys, it is the data of no position. A node that loads it must not continue the log.
-            let head = SnapshotInfo { log: None, lineage: None, users: None, ledger: None, ..head };
+            let head =
+                SnapshotInfo { log: None, lineage: None, users: None, ledger: None, covered: None, ..head };
             self.links.feed_snapshot(&empty_snapshot(version, &head));
             self.links.complete_snapshot();
             return;

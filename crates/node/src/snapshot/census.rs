@@ -4,6 +4,7 @@
 use super::statistics::Statistics;
 use crate::values::type_name;
 use std::collections::BTreeMap;
+use tanist_cluster::Coverage;
 use tanist_keyspace::{Expiry, Keyspace, StrValue};
 use tanist_rdb::RdbVersion;
 use tanist_types::{DbIndex, LogPos, ReplId};
@@ -23,6 +24,8 @@ pub struct Census {
     pub libraries: usize,
     /// Replication id and log position, if it has them.
     pub log: Option<(ReplId, LogPos)>,
+    /// The slots that it has.
+    pub coverage: Coverage,
     /// Its length in bytes.
     pub bytes: u64,
     /// The sizes of keys and values, if they were requested.
@@ -52,6 +55,7 @@ impl Census {
     pub(super) fn count(&mut self, data: &mut Keyspace, db: DbIndex, key: &[u8]) {
         let hash = data.hash(key);
         let Some(entry) = data.db(db).find(key, hash) else { return };
+        self.coverage.note_key(key);
         let counts = self.databases.entry(db).or_default();
         *counts.types.entry(type_name(entry.value())).or_default() += 1;
         counts.expiring += u64::from(entry.expiry().is_some());

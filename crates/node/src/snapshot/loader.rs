@@ -325,7 +325,15 @@ impl Loader {
                 Item::Aux { key, value } => match key {
                     b"repl-id" => self.repl_id = ReplId::parse(&value.to_vec()).ok(),
                     b"tanist-lineage" => self.loaded.lineage = String::from_utf8(value.to_vec()).ok(),
-                    b"tanist-slots" => self.loaded.ledger = Some(value.to_vec()),
+                    b"tanist-slots" => {
+                        let ledger = self.loaded.ledger.insert(value.to_vec());
+                        self.loaded.census.iter_mut().for_each(|census| census.coverage.note_ledger(ledger));
+                    }
+                    b"tanist-covered" => self
+                        .loaded
+                        .census
+                        .iter_mut()
+                        .for_each(|census| census.coverage.note_covered(&value.to_vec())),
                     b"tanist-users" => self.loaded.users = Some(value.to_vec()),
                     b"repl-offset" => {
                         self.repl_offset = number(value).and_then(|n| n.try_into().ok()).map(LogPos)
@@ -491,6 +499,7 @@ mod tests {
             functions: vec![b"code".to_vec()],
             users: None,
             ledger: None,
+            covered: None,
         }
     }
 

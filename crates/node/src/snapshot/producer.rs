@@ -53,6 +53,8 @@ pub(crate) struct SnapshotInfo {
     pub(crate) users: Option<Vec<u8>>,
     /// The ledger of the hand-overs of slots, in the same form.
     pub(crate) ledger: Option<String>,
+    /// In a cluster, the slots for which it has all keys, as text.
+    pub(crate) covered: Option<String>,
 }
 
 /// A snapshot being produced. The keyspace keeps the matching state until [`Producer::slice`] returns true.

@@ -52,6 +52,9 @@ impl RdbEncoder {
         if let Some(ledger) = &info.ledger {
             writer.aux("tanist-slots", Aux::Text(ledger.as_bytes()));
         }
+        if let Some(covered) = &info.covered {
+            writer.aux("tanist-covered", Aux::Text(covered.as_bytes()));
+        }
         writer.aux("aof-base", Aux::Number(info.is_base.into()));
         for code in &info.functions {
             writer.function(code);

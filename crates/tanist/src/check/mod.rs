@@ -11,7 +11,7 @@ pub(crate) mod redis_check_rdb;
 mod repair;
 mod report;
 mod rest;
-mod scan;
+pub(crate) mod scan;
 mod statistics;
 pub(crate) mod topology;
 

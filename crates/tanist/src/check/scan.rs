@@ -10,7 +10,7 @@ use tanist_config::ServerConfig;
 use tanist_resp::Args;
 
 /// How much of a file is good.
-pub(super) struct Scanned {
+pub(crate) struct Scanned {
     /// Offset after the last whole command or transaction.
     pub(super) whole: u64,
     /// What follows instead of the end of the file.
@@ -20,7 +20,7 @@ pub(super) struct Scanned {
 }
 
 /// Passes everything after offset `from` to `visit`, which can stop the scan.
-pub(super) fn scan(
+pub(crate) fn scan(
     file: &mut File,
     from: u64,
     visit: impl FnMut(&Item<'_>) -> ControlFlow<()>,
@@ -170,7 +170,7 @@ impl CommandCheck {
 }
 
 /// Whether the file begins with a snapshot. Continues at the beginning.
-pub(super) fn begins_with_snapshot(file: &mut File) -> Result<bool> {
+pub(crate) fn begins_with_snapshot(file: &mut File) -> Result<bool> {
     let mut head = Vec::new();
     file.by_ref().take(6).read_to_end(&mut head)?;
     file.rewind()?;

@@ -31,10 +31,10 @@ impl AppendOnlyFile {
 
     /// Returns what the node will load and how it recognises that, if there is anything.
     pub(super) fn identify(&self) -> Option<Result<(PathBuf, RestoreSource)>> {
-        let (shown, files) = if self.location.manifest.exists() {
-            (&self.location.dir, self.listed())
+        let shown = if self.location.manifest.exists() {
+            &self.location.dir
         } else if self.single.is_file() {
-            (&self.single, Ok(vec![self.single.clone()]))
+            &self.single
         } else if self.location.dir.exists() && !self.is_shared() {
             return Some(Err(anyhow!(
                 "nothing was changed: the manifest {} is missing",
@@ -48,8 +48,13 @@ impl AppendOnlyFile {
                 fs::metadata(file).with_context(|| format!("nothing was changed: no {}", file.display()));
             found.map(|file| file.len())
         };
-        let total = files.and_then(|files| files.iter().map(size).sum());
+        let total = self.files().and_then(|files| files.iter().map(size).sum());
         Some(total.map(|total| (shown.clone(), RestoreSource::Log(total))))
+    }
+
+    /// Returns the files that the node will load, in that order.
+    pub(super) fn files(&self) -> Result<Vec<PathBuf>> {
+        if self.location.manifest.exists() { self.listed() } else { Ok(vec![self.single.clone()]) }
     }
 
     /// Whether a running node uses the files.

@@ -3,6 +3,7 @@
 //! It only changes files, so it needs neither passwords nor certificates. The node does the rest (rule B6).
 
 mod append_only;
+mod slots;
 
 use std::fs::{self, File};
 use std::io::{self, Seek as _};
@@ -13,6 +14,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Error, Result, bail};
 use clap::Args;
 use tanist_admin::output::{print_result, print_stderr};
+use tanist_cluster::Coverage;
 use tanist_config::{CommandLine, ServerConfig};
 use tanist_replication::{
     DurableRole, PersistentState, Restoration, RestoreSource, decode_state, encode_state,
@@ -40,6 +42,9 @@ pub(crate) struct Restore {
     /// The node's configuration file
     #[arg(long, value_name = "FILE", required_unless_present = "directives")]
     config: Option<PathBuf>,
+    /// In a cluster, also restore a backup that lacks slots of the shard. That deletes their keys
+    #[arg(long)]
+    ignore_slots: bool,
     /// The options that the node is started with, such as --dir and --port
     #[arg(last = true, value_name = "DIRECTIVES")]
     directives: Vec<String>,
@@ -97,6 +102,14 @@ impl Restore {
                 None => bail!("{} has no data files: name a backup", dir.display()),
             },
         };
+        if config.cluster_enabled && !self.ignore_slots {
+            let coverage = match (&backup, identity) {
+                (Some(backup), _) => backup.coverage.clone(),
+                (None, RestoreSource::Snapshot(_)) => Snapshot::check(&snapshot)?.coverage,
+                (None, RestoreSource::Log(_)) => slots::coverage_of_log(&log.files()?)?,
+            };
+            slots::require_covered(&dir.join(lossless::path(&config.cluster_config_file)), &coverage)?;
+        }
         // All checks have passed. The changes begin here.
         run_blocking(StateFile::find(&Os, &dir, &config)).context("cannot find or rename the state file")?;
         if let Some(backup) = backup {
@@ -175,6 +188,7 @@ struct Snapshot<'a> {
     identity: RestoreSource,
     /// The number of databases that a node needs for it.
     databases: u32,
+    coverage: Coverage,
 }
 
 impl Snapshot<'_> {
@@ -211,7 +225,7 @@ impl Snapshot<'_> {
             .with_context(|| format!("cannot read {} again", path.display()))?;
         let identity = RestoreSource::Snapshot(Some(u64::from_le_bytes(checksum)).filter(|sum| *sum != 0));
         let databases = census.databases.keys().last().map_or(0, |db| u32::from(db.0) + 1);
-        Ok(Snapshot { path, file, identity, databases })
+        Ok(Snapshot { path, file, identity, databases, coverage: census.coverage })
     }
 }
 

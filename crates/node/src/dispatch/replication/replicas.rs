@@ -149,6 +149,7 @@ impl Node {
                 (self.library_codes(), self.snapshot_users(), self.snapshot_ledger());
             let stored_use = StoredUse::new(&self.config);
             let source = SnapshotSource {
+                covered: self.snapshot_coverage(),
                 data: &mut self.data,
                 functions,
                 users,
