@@ -46,7 +46,15 @@ pub(crate) fn ci() -> Result<()> {
     // Later builds replace the file, and then the system no longer reports its path.
     let xtask = std::env::current_exe()?;
     require_released_commit()?;
-    run_beside([IdleStep::new("sabotage", &xtask, &["sabotage"])], test_sources)?;
+    let with_own_builds = [
+        IdleStep::new("sabotage", &xtask, &["sabotage"]),
+        IdleStep::new("fuzz targets", &xtask, &["fuzz", "--seconds", FUZZ_SECONDS, "--seed", FUZZ_SEED]),
+    ];
+    run_beside(with_own_builds, || test_sources().and_then(|()| test_programs()))
+}
+
+/// Runs the simulator beside the tests of real processes.
+fn test_programs() -> Result<()> {
     let (tanist, simulator) = (keep("tanist")?, keep("tanist-sim")?);
     let computations = [
         IdleStep::new("sim", &simulator, &["--seeds", SEEDS]),
@@ -62,7 +70,6 @@ pub(crate) fn ci() -> Result<()> {
         IdleStep::new("sim of witnesses", &simulator, &["--seeds", FILE_SEEDS, "--stage", "witnesses"]),
         IdleStep::new("sim of mishaps", &simulator, &["--seeds", FILE_SEEDS, "--stage", "mishaps"]),
         IdleStep::new("sim of moves", &simulator, &["--seeds", MOVE_SEEDS, "--stage", "moves-short"]),
-        IdleStep::new("fuzz targets", &xtask, &["fuzz", "--seconds", FUZZ_SECONDS, "--seed", FUZZ_SEED]),
     ];
     run_beside(computations, || test_real_processes(&tanist))
 }
