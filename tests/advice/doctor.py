@@ -337,6 +337,11 @@ def replica_lacks_a_command(site):
     site.nodes[0].order("SADD set member")
 
 
+@case("replica-rejects-commands")
+def replica_lacks_a_command_that_was_not_used_yet(site):
+    site.nodes[2].restart('rename-command RENAME ""')
+
+
 @case("too-few-sentinels")
 def two_sentinels(site):
     site.sentinels.pop().stop()

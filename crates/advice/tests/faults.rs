@@ -42,6 +42,7 @@ fn worst_case_follows_from_the_settings_and_the_placement() {
     const SIX: &str = "shards 3; abc; node b 1; node c 1; node a 1";
     for (lines, fault, expected) in [
         ("abc", Fault::Process, "1 s of writes, 250 ms"),
+        ("shards 1; abc", Fault::HostCutOff, "writes without limit, 550 ms"),
         // Behind a firewall that rejects connections, the cut-off side stops only for a missing shard.
         ("shards 2; abc; node a 1", Fault::HostCutOff, "writes without limit, 550 ms"),
         ("abc", Fault::HostCutOff, "writes without limit, 550 ms"),
@@ -140,6 +141,7 @@ fn redis_does_not_start_without_a_command_of_its_log() {
     };
     assert!(loss("rename-command FLUSHALL \"\"").starts_with("nothing"));
     assert!(loss("rename-command DEL \"\"").starts_with("writes without limit"));
+    assert!(loss("rename-command SREM \"\"").starts_with("writes without limit"));
     assert!(loss("user default off").starts_with("writes without limit"));
     assert!(loss("user default off ~* +@all").starts_with("nothing"));
 }
@@ -522,5 +524,41 @@ fn requirements_are_not_met_if_a_replica_cannot_apply_the_writes_of_its_primary(
         let group = files(&[node, &format!("{node}; replicaof 10.0.0.1 6379; {line}")]).unwrap();
         let worst = report(&group).findings.into_iter().find(|it| it.rule == "settings-differ");
         assert_eq!(worst.map(|it| it.severity), is_found.then_some(Severity::Critical), "{line}");
+    }
+}
+
+#[test]
+fn include_starts_in_the_dir_above_it_and_changes_how_redis_reads_save_points() {
+    let mut patterns = Vec::new();
+    let text = b"include a.conf\ndir /data\ninclude b.conf\nsave 5 1\nsave 60 10000\n";
+    let mut include = |pattern: &str| {
+        patterns.push(pattern.to_owned());
+        Ok(Vec::new())
+    };
+    let file = [MemberFile::parse("f", text, &mut include).unwrap()];
+    assert_eq!(patterns, ["a.conf", "/data/b.conf"]);
+    for (program, points) in [(Program::Tanist, 2), (Program::Redis, 1)] {
+        assert_eq!(
+            Deployment::of_files(&file, program, None, None).unwrap().nodes[0].config.save.len(),
+            points
+        );
+    }
+}
+
+#[test]
+fn replica_of_redis_needs_the_commands_that_its_primary_sends() {
+    let severity = |group: &Deployment| {
+        report(group)
+            .findings
+            .into_iter()
+            .find(|it| it.rule == "replica-rejects-commands")
+            .map(|it| it.severity)
+    };
+    for (name, expected) in [("FLUSHALL", None), ("SREM", Some(Severity::Critical))] {
+        let node = format!("protected-mode no; rename-command {name} \"\"");
+        assert_eq!(
+            severity(&files(&[&node, &format!("{node}; replicaof 10.0.0.1 6379")]).unwrap()),
+            expected
+        );
     }
 }

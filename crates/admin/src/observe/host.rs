@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use rustix::fs::{FsWord, StatVfsMountFlags, statfs, statvfs};
-use tanist_advice::deployment::{Fields, Member, MemberFile, NodeHost, Program, read_node_file};
+use tanist_advice::deployment::{Fields, Member, MemberFile, Node, NodeHost, Program, read_node_file};
 use tanist_advice::units::Bytes;
 use tanist_aof::{Manifest, manifest_name};
 use tanist_config::{Loaded, ServerConfig};
@@ -19,8 +19,8 @@ const TICKS: f64 = 100.0;
 /// Maximum difference between the age of a process and the uptime that it has reported, in seconds.
 const MAX_AGE_ERROR: f64 = 10.0;
 
-/// The type of a file system in memory.
-const TMPFS: FsWord = 0x0102_1994;
+/// The types of the file systems in memory: tmpfs and ramfs.
+const IN_MEMORY: [FsWord; 2] = [0x0102_1994, 0x8584_58f6_u32 as FsWord];
 /// The type of the file system of a container.
 const OVERLAY: FsWord = 0x794c_7630;
 
@@ -119,7 +119,8 @@ fn apply_option(file: &mut Loaded, name: &str, config: &ServerConfig) {
 }
 
 /// Returns `None` for a node on another host.
-pub(super) fn of_node(member: &Member, info: &Fields, config: &ServerConfig) -> Option<NodeHost> {
+pub(super) fn of_node(node: &Node, info: &Fields) -> Option<NodeHost> {
+    let (member, config) = (&node.member, &*node.config);
     let (process, name) = (Process::of(member, info)?, info.text("config_file"));
     let text = Some(process.path(name))
         .filter(|path| path.is_file())
@@ -138,7 +139,8 @@ pub(super) fn of_node(member: &Member, info: &Fields, config: &ServerConfig) -> 
     // A file that a package or `cp -p` has put there can have an old time of modification.
     let changed = fs::metadata(process.path(name)).ok().and_then(|file| u64::try_from(file.ctime()).ok());
     let age = changed.and_then(|seconds| (UNIX_EPOCH + Duration::from_secs(seconds)).elapsed().ok());
-    let is_in_memory = |path: &str| statfs(process.path(path)).is_ok_and(|disk| disk.f_type == TMPFS);
+    let is_in_memory =
+        |path: &str| statfs(process.path(path)).is_ok_and(|disk| IN_MEMORY.contains(&disk.f_type));
     let (mut file, has_unknown) = read.and_then(Result::ok).unzip();
     if let Some(file) = &mut file {
         info.start_options(true).for_each(|name| apply_option(file, name, config));
@@ -148,6 +150,8 @@ pub(super) fn of_node(member: &Member, info: &Fields, config: &ServerConfig) -> 
     let named_dir = named_dir.filter(|dir| dir.starts_with('/'));
     let identity = |path: &str| fs::metadata(process.path(path)).ok().map(|dir| (dir.dev(), dir.ino()));
     let setting = |path| fs::read_to_string(path).unwrap_or_default();
+    let names = file.as_ref().filter(|_| node.is_config_hidden).map_or(config, |file| &file.config);
+    let lacks_append_only_file = !process.has_append_only_files(names, member.program);
     Some(NodeHost {
         names_its_dir: named_dir.is_some(),
         file_id: identity(name).filter(|_| file.is_some()),
@@ -156,7 +160,7 @@ pub(super) fn of_node(member: &Member, info: &Fields, config: &ServerConfig) -> 
         dir_id: identity("."),
         has_read_only_dir: process.obstacle_to_writing(&process.path(".")).is_some(),
         has_snapshot: process.path(&config.dbfilename).exists(),
-        lacks_append_only_file: !process.has_append_only_files(config, member.program),
+        lacks_append_only_file,
         has_invalid_line: is_refused || has_unknown == Some(true) && member.program == Program::Tanist,
         has_newer_file: !name.is_empty()
             && age.is_some_and(|age| age.as_secs() + 2 < info.number("uptime_in_seconds")),

@@ -1,6 +1,6 @@
 //! Reads the state of one data node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::thread::sleep;
 use std::time::{Duration, Instant, SystemTime};
@@ -74,7 +74,8 @@ impl NodeVisit {
         // The nodes of a cluster are each other's sentinels, and log in without a user.
         let sentinel_user = visit.read_clients().filter(|_| visit.map.is_none());
         visit.read_commands(sentinel_user.as_deref());
-        visit.state.host = host::of_node(&visit.node.member, &visit.state.info, &visit.node.config);
+        visit.state.write_commands = visit.read_write_commands();
+        visit.state.host = host::of_node(&visit.node, &visit.state.info);
         // These come last, because they wait while the node has no majority.
         visit.read_slow_log();
         visit.find_queue();
@@ -191,6 +192,24 @@ impl NodeVisit {
                 self.state.unavailable_commands.push(name.to_owned());
             }
         }
+    }
+
+    fn read_write_commands(&mut self) -> Option<BTreeSet<String>> {
+        let names: Vec<String> =
+            items(&self.ask("COMMAND LIST FILTERBY ACLCAT write")?).iter().filter_map(text).collect();
+        if self.node.member.program == Program::Tanist || names.is_empty() {
+            return Some(names.into_iter().collect());
+        }
+        // The list also has the original names of renamed commands.
+        let entries = self.ask(&format!("COMMAND INFO {}", names.join(" ")))?;
+        Some(
+            names
+                .into_iter()
+                .zip(items(&entries))
+                .filter(|(_, entry)| !items(entry).is_empty())
+                .map(|(name, _)| name)
+                .collect(),
+        )
     }
 
     fn read_slow_log(&mut self) {

@@ -26,6 +26,8 @@ pub struct MemberFile {
     /// Empty if the user has not named it.
     pub zone: String,
     statements: Vec<Statement>,
+    /// The positions of the `save` lines that follow an `include` in their file. In Redis and Valkey, each replaces the earlier ones.
+    late_saves: BTreeSet<usize>,
 }
 
 impl MemberFile {
@@ -49,11 +51,16 @@ impl MemberFile {
     ) -> Result<(), String> {
         let file = ConfigFile::parse(text)
             .map_err(|error| format!("{path}, line {}: {}", error.line, error.reason))?;
+        let mut has_included = false;
         for statement in file.statements() {
             let Some(pattern) = statement.text_args().pop().filter(|_| statement.name == "include") else {
+                self.late_saves
+                    .extend((has_included && statement.name == "save").then_some(self.statements.len()));
                 self.statements.push(statement.clone());
                 continue;
             };
+            has_included = true;
+            let pattern = self.in_last_dir(&pattern);
             for included in includes(&pattern).map_err(|why| format!("{path} includes {pattern}: {why}"))? {
                 *count += 1;
                 if depth >= MAX_INCLUDE_DEPTH || *count > MAX_INCLUDES {
@@ -63,6 +70,16 @@ impl MemberFile {
             }
         }
         Ok(())
+    }
+
+    /// Returns a path as it applies after the `dir` lines so far.
+    fn in_last_dir(&self, path: &str) -> String {
+        let dirs = self
+            .statements
+            .iter()
+            .filter(|line| line.name == "dir")
+            .filter_map(|line| line.text_args().pop());
+        dirs.chain([path.to_owned()]).collect::<std::path::PathBuf>().to_string_lossy().into_owned()
     }
 
     /// Whether it has lines of a topology file.
@@ -99,9 +116,13 @@ impl MemberFile {
     }
 
     /// Returns the directives of a server, and the lines of those that Tanist does not have. Their text may be a password.
-    fn load(&self) -> Result<(Loaded, Vec<String>), String> {
+    fn load(&self, program: Program) -> Result<(Loaded, Vec<String>), String> {
         let (mut loaded, mut unknown) = (Loaded::default(), Vec::new());
-        for line in self.statements.iter().filter(|line| line.name != "sentinel") {
+        for (position, line) in self.statements.iter().enumerate().filter(|(_, line)| line.name != "sentinel")
+        {
+            if program != Program::Tanist && self.late_saves.contains(&position) {
+                loaded.config.save.clear();
+            }
             match loaded.apply_line(line) {
                 Ok(()) => {}
                 Err(_) if Directive::find(&line.name).is_none() => {
@@ -204,7 +225,9 @@ pub fn read_node_file(
     text: &[u8],
     includes: &mut IncludeReader<'_>,
 ) -> Result<(Loaded, bool), String> {
-    MemberFile::parse(path, text, includes)?.load().map(|(loaded, unknown)| (loaded, !unknown.is_empty()))
+    MemberFile::parse(path, text, includes)?
+        .load(Program::Tanist)
+        .map(|(loaded, unknown)| (loaded, !unknown.is_empty()))
 }
 
 impl Deployment {
@@ -250,7 +273,7 @@ impl Deployment {
             if !configs.contains_key(&lines) {
                 configs.insert(
                     lines.clone(),
-                    Arc::new(as_in_container(parse(&lines)?.load()?.0, topology, heartbeat)),
+                    Arc::new(as_in_container(parse(&lines)?.load(Program::Tanist)?.0, topology, heartbeat)),
                 );
             }
             let (config, shard) = (configs[&lines].clone(), index % shards.max(1));
@@ -280,7 +303,7 @@ impl Deployment {
                 .map(|line| tanist_topology::directives::sentinel_line(line, name));
             let lines: Vec<String> = [monitor].into_iter().chain(lines).collect();
             let file = parse(&lines.iter().map(String::as_str).collect::<Vec<_>>())?;
-            let loaded = file.load()?.0;
+            let loaded = file.load(Program::Tanist)?.0;
             let mut sentinel = file
                 .sentinel(member(at, &loaded.config), name, &loaded)
                 .ok_or("the group has an invalid name")?;
@@ -320,7 +343,7 @@ impl Deployment {
         let (mut all, mut unplaced) = (Deployment { name, ..Deployment::default() }, Vec::new());
         let mut sentinel_configs = Vec::new();
         for (index, file) in files.iter().enumerate() {
-            let (loaded, unknown) = file.load()?;
+            let (loaded, unknown) = file.load(program)?;
             if let Some(line) = unknown.first().filter(|_| program == Program::Tanist) {
                 return Err(format!("{}, line {line}: Tanist has no such directive", file.path));
             } else if !unknown.is_empty() {

@@ -16,6 +16,13 @@ impl Deployment {
                 "The users in aclfile. The prediction assumes that they let the members log in.".to_owned(),
             );
         }
+        if self
+            .nodes
+            .iter()
+            .any(|node| !node.config.aclfile.is_empty() && node.config.appendonly && !node.member.is_tanist())
+        {
+            self.gaps.push("Whether aclfile restricts the user default. Redis before 8.8 and Valkey before 9.1 then skip the transactions in their append-only file.".to_owned());
+        }
         if self.is_cluster {
             return self.check_users();
         }

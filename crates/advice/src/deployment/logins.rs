@@ -1,21 +1,23 @@
 //! Which logins a node is known to refuse, by its users or its file.
 
 use tanist_acl::Password;
+use tanist_config::UserLine;
 use tanist_config::choice::AclPubsubDefault;
 use tanist_protocol::HELLO_CHANNEL;
 use tanist_text::glob;
 
 use super::Node;
 
+fn words(line: &UserLine) -> Vec<String> {
+    line.args.iter().map(|arg| String::from_utf8_lossy(arg).into_owned()).collect()
+}
+
 impl Node {
     /// Returns the rules of a user, which are none if it does not exist; `None` if they are not known.
     fn rules_of(&self, user: &str) -> Option<Vec<String>> {
         let config = &self.config;
         let of_file = || {
-            let lines =
-                config.lists.users.iter().map(|line| {
-                    line.args.iter().map(|arg| String::from_utf8_lossy(arg).into_owned()).collect()
-                });
+            let lines = config.lists.users.iter().map(words);
             (config.aclfile.is_empty() && self.state.is_none()).then(|| lines.collect())
         };
         let listed = self.state.as_ref().and_then(|state| state.users.as_ref());
@@ -37,7 +39,15 @@ impl Node {
             let excludes_writes = rules.iter().any(|rule| rule.starts_with('-') && !is_harmless(rule));
             has(["+@all", "allcommands"]) && has(["~*", "allkeys"]) && !excludes_writes
         };
-        self.rules_of("default").is_some_and(|rules| !rules.is_empty() && !is_full(&rules))
+        // The file counts at the next start.
+        let saved = self
+            .host()
+            .and_then(|host| host.file.as_ref())
+            .into_iter()
+            .flat_map(|file| &file.config.lists.users);
+        let mut saved = saved.map(words).filter(|words| words.first().is_some_and(|name| name == "default"));
+        let all = [self.rules_of("default"), saved.next_back().map(|words| words[1..].to_vec())];
+        all.iter().flatten().any(|rules| !rules.is_empty() && !is_full(rules))
     }
 
     /// Whether it is known not to have a user.

@@ -1,6 +1,6 @@
 //! What running members report about themselves, and what their hosts show.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tanist_config::Loaded;
@@ -31,6 +31,8 @@ pub struct NodeState {
     pub is_monitored: bool,
     /// The commands for replication and failovers that it lacks, or that the user of the sentinels may not run.
     pub unavailable_commands: Vec<String>,
+    /// The commands that change data. Of Redis and Valkey, only those that have not been renamed.
+    pub write_commands: Option<BTreeSet<String>>,
     /// The job queue whose keys it has.
     pub queue: Option<&'static str>,
     /// How much its log has grown in a second, if it is a primary.

@@ -14,8 +14,31 @@ const UNSYNCED: Duration = Duration::from_secs(4);
 /// The writes that the kernel has not stored by itself.
 const UNFLUSHED: Duration = Duration::from_secs(35);
 
-/// The commands that a server writes to its append-only file in the place of others, or by itself.
-const LOGGED: [&str; 7] = ["del", "unlink", "select", "multi", "exec", "set", "pexpireat"];
+/// The write commands that all servers since Redis 7 log in the place of others, or by themselves.
+const LOGGED_WRITES: [&str; 19] = [
+    "del",
+    "unlink",
+    "set",
+    "pexpireat",
+    "persist",
+    "sadd",
+    "srem",
+    "rpush",
+    "lpop",
+    "rpop",
+    "lmove",
+    "rpoplpush",
+    "hset",
+    "hdel",
+    "hmset",
+    "zadd",
+    "zpopmin",
+    "zpopmax",
+    "xclaim",
+];
+/// The other commands that a server may log although no client has sent them.
+const LOGGED_OTHERS: [&str; 9] =
+    ["select", "multi", "exec", "hpexpireat", "hpersist", "hsetex", "xgroup", "xadd", "xsetid"];
 
 /// Returns what the files of a node lack after a crash of its process, or after a power failure, with the reason.
 pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, &'static str) {
@@ -82,6 +105,9 @@ fn doubt_about_start(node: &Node) -> Option<&'static str> {
     let may_move = was_changed && config.enable_protected_configs != ProtectedAction::No;
     let has_uncertain_dir = file.is_some_and(|file| !file.config.dir.starts_with('/'))
         && host.is_some_and(|host| !host.names_its_dir);
+    let is_in_use = |rename: &Rename| {
+        state.write_commands.iter().any(|all| all.contains(&rename.old.to_ascii_lowercase()))
+    };
     let reverts = |name| node.would_revert(name);
     if reverts("appendonly") || reverts("dir") || reverts("dbfilename") && !config.appendonly {
         Some("its command line names other files than those that it writes")
@@ -100,6 +126,15 @@ fn doubt_about_start(node: &Node) -> Option<&'static str> {
         })
     {
         Some("its configuration file lets it evict keys")
+    } else if file
+        .is_some_and(|file| file.seen.contains_key("databases") && file.config.databases < config.databases)
+    {
+        Some("its configuration file has fewer databases than it uses now")
+    } else if config.appendonly
+        && !node.member.is_tanist()
+        && node.renames().into_iter().flatten().any(is_in_use)
+    {
+        Some("its configuration file renames a command that its append-only file may have")
     } else if host.is_some_and(|host| host.has_invalid_line) {
         Some("its configuration file is missing or has an invalid line, so it would not start")
     } else if config.appendonly && host.is_some_and(|host| host.lacks_append_only_file) {
@@ -117,6 +152,18 @@ fn doubt_about_start(node: &Node) -> Option<&'static str> {
     }
 }
 
+/// Returns a renamed command that Redis or Valkey logs by its original name, and then cannot apply.
+pub(crate) fn renamed_logged_command(node: &Node) -> Option<&'static str> {
+    let is_renamed = |name: &&str| {
+        node.renames().into_iter().flatten().any(|rename| rename.old.eq_ignore_ascii_case(name))
+    };
+    let known = node.state.as_ref().and_then(|state| state.write_commands.as_ref());
+    let missing = LOGGED_WRITES.into_iter().find(|name| known.is_some_and(|known| !known.contains(*name)));
+    missing
+        .or_else(|| LOGGED_WRITES.into_iter().chain(LOGGED_OTHERS).find(is_renamed))
+        .filter(|_| !node.member.is_tanist())
+}
+
 /// Returns why Redis or Valkey would not apply all of its own append-only file, and the remedy.
 pub(crate) fn obstacle_to_replay(node: &Node) -> Option<(&'static str, &'static str)> {
     if node.member.is_tanist() || !node.config.appendonly {
@@ -128,11 +175,10 @@ pub(crate) fn obstacle_to_replay(node: &Node) -> Option<(&'static str, &'static 
         version.split('.').map_while(|part| part.parse::<u32>().ok()).ge(first)
     };
     let ignores_user = is_since("redis_version", [8, 8]) || is_since("valkey_version", [9, 1]);
-    let is_logged = |rename: &Rename| LOGGED.iter().any(|name| rename.old.eq_ignore_ascii_case(name));
-    if node.renames().is_some_and(|renames| renames.iter().any(is_logged)) {
+    if renamed_logged_command(node).is_some() {
         Some((
             "it writes a renamed command to its append-only file, and then does not start",
-            "Stop the writers, send `BGREWRITEAOF`, and wait for its end. Then remove the `rename-command` lines for DEL, UNLINK, SELECT, MULTI, EXEC, SET and PEXPIREAT, and deny commands with ACL users instead.",
+            "Stop the writers, send `BGREWRITEAOF`, and wait for its end. Then remove the `rename-command` lines for MULTI, EXEC, SELECT and commands that change keys, and deny commands with ACL users instead.",
         ))
     } else if !ignores_user && node.restricts_default_user() {
         Some((

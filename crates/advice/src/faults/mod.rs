@@ -15,7 +15,7 @@ use crate::case::Case;
 use crate::deployment::{Member, Node, host_name};
 use crate::outcome::{Downtime, Fault, Loss};
 use election::Voters;
-pub(crate) use files::{obstacle_to_replay, snapshot_loss};
+pub(crate) use files::{obstacle_to_replay, renamed_logged_command, snapshot_loss};
 use scene::Scene;
 
 /// Time from the detection of a failure to the first write on the new primary.

@@ -269,7 +269,7 @@ impl<'a> Scene<'_, 'a> {
         let cut_off = self.case.shards.iter().filter(|nodes| nodes.iter().any(leads_there)).count();
         let lacks_a_shard =
             cut_off < self.case.shards.len() && self.primary.config.cluster_require_full_coverage;
-        2 * cut_off <= self.case.shards.len().max(2)
+        2 * cut_off <= self.case.shards.len()
             || self.case.is_spread_evenly(self.fault) && self.primary.member.is_tanist() && lacks_a_shard
             || !self.primary.member.is_tanist() && self.failover().is_ok()
     }

@@ -6,7 +6,7 @@ use super::Severity::{Critical, Note, Warning};
 use super::{Fix, Found, Rule, Source};
 use crate::case::Case;
 use crate::deployment::{Node, NodeState, host_name};
-use crate::faults::{obstacle_to_replay, snapshot_loss};
+use crate::faults::{obstacle_to_replay, renamed_logged_command, snapshot_loss};
 use crate::outcome::{Fault, Loss};
 use crate::requirements::Input;
 
@@ -458,8 +458,38 @@ fn version(node: &Node) -> Option<Vec<u32>> {
     text.split('.').take(2).map(|part| part.parse().ok()).collect()
 }
 
+/// Reports the write commands of a primary that its replica lacks. Tanist applies those of Tanist under any name.
+fn lacks_commands(primary: &Node, replica: &Node, found: &mut Found) {
+    const SHOWN: usize = 8;
+    let [Some(there), Some(here)] =
+        [primary, replica].map(|node| node.state.as_ref()?.write_commands.as_ref())
+    else {
+        return;
+    };
+    let lacking: Vec<String> = there.difference(here).map(|name| name.to_uppercase()).collect();
+    if lacking.is_empty() || primary.member.is_tanist() && replica.member.is_tanist() {
+        return;
+    }
+    let is_same_server =
+        primary.member.program == replica.member.program && version(primary) == version(replica);
+    let rest =
+        if lacking.len() > SHOWN { format!(" and {} more", lacking.len() - SHOWN) } else { String::new() };
+    let names = lacking[..lacking.len().min(SHOWN)].join(", ");
+    let evidence =
+        format!("it lacks write commands of its primary, so a failover can lose such writes: {names}{rest}");
+    found.at(&replica.member, if is_same_server { Critical } else { Warning }, evidence, Fix::Remedy);
+}
+
 fn rejects_commands(case: &Case<'_>, found: &mut Found) {
     for (primary, replica) in case.pairs() {
+        if let Some(name) = renamed_logged_command(replica) {
+            let evidence = format!(
+                "it has renamed {}, which its primary sends in the place of other commands",
+                name.to_uppercase()
+            );
+            found.at(&replica.member, Critical, evidence, Fix::at_restart("Remove that `rename-command` line from all nodes, and let the replicas copy the data again. Deny commands with ACL users instead."));
+        }
+        lacks_commands(primary, replica, found);
         let Some(NodeState { info, .. }) = &replica.state else { continue };
         for field in ["unexpected_error_replies", "tanist_apply_failures"]
             .into_iter()

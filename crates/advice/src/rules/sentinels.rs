@@ -310,6 +310,8 @@ fn unreachable(case: &Case<'_>, found: &mut Found) {
             );
         } else if has_other_hosts
             && is_loopback(&node.member.host)
+            // A name can mean a loopback address only here.
+            && node.member.name.rsplit_once(':').is_none_or(|(host, _)| is_loopback(host.trim_matches(['[', ']'])))
             && views(case, &node.member).next().is_some()
         {
             found.at(

@@ -13,13 +13,14 @@ use crate::requirements::Usage;
 use crate::units::counted;
 
 /// The directives whose change in a failover applications would notice. None of them is secret.
-const SHARED: [&str; 10] = [
+const SHARED: [&str; 11] = [
     "maxmemory",
     "maxmemory-policy",
     "appendonly",
     "appendfsync",
     "save",
     "databases",
+    "cluster-databases",
     "notify-keyspace-events",
     "min-replicas-to-write",
     "min-replicas-max-lag",
@@ -304,14 +305,18 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
             if there != here {
                 let evidence = format!("{name} is '{here}', but '{there}' on {role}");
                 let fix = match name {
-                    "databases" => Fix::at_restart(format!("Set `databases {there}` in its file.")),
+                    "databases" | "cluster-databases" => {
+                        Fix::at_restart(format!("Set `{name} {there}` in its file."))
+                    }
                     "min-replicas-to-write" if !replica.is_in_sync() => Fix::text(
                         "Restore the link of the replica first, without which the primary could refuse writes.",
                     ),
                     _ => Fix::Set(name, there),
                 };
                 let is_short = name == "maxmemory" && replica.is_too_small_for(primary)
-                    || name == "databases" && replica.config.databases < primary.config.databases;
+                    || name.ends_with("databases")
+                        && safety(replica, name) < safety(primary, name)
+                        && (name == "databases" || !replica.member.is_tanist());
                 found.at(&node.member, if is_short { Critical } else { Warning }, evidence, fix);
             }
         }
@@ -324,7 +329,15 @@ fn renames_differ(primary: &Node, replica: &Node, found: &mut Found) {
         let pair = |rename: &Rename| [&rename.old, &rename.new].map(|name| name.to_ascii_uppercase());
         Some(node.renames()?.iter().map(pair).filter(|[old, _]| !NEVER_LOGGED.contains(&&**old)).collect())
     };
-    let Some((there, here)) = names(primary).zip(names(replica)) else { return };
+    let Some((mut there, mut here)) = names(primary).zip(names(replica)) else { return };
+    // Tanist logs the original names, and applies them too.
+    if primary.member.is_tanist() {
+        there.clear();
+    }
+    if replica.member.is_tanist() {
+        there.retain(|[_, new]| !new.is_empty());
+        here.retain(|rename| there.contains(rename));
+    }
     let differing: BTreeSet<&str> = here.symmetric_difference(&there).map(|[old, _]| &**old).collect();
     if !differing.is_empty() {
         let evidence =
