@@ -206,6 +206,16 @@ def earlier_server_keeps_released_entries(lab):
     assert info(primary, "stats")["sync_full"] == "2"
 
 
+def failover_spares_a_replica_that_has_skipped_commands(lab):
+    primary = lab.start(lab.tanist)
+    replica = lab.replica(lab.older, primary)
+    sentinel = Member(lab.machine, [lab.options.program, "sentinel"], f"sentinel monitor g 127.0.0.1 {primary.port} 1")
+    wait("the sentinel", lambda: "slaves=1" in info(sentinel, "sentinel").get("master0", ""), TIMEOUT)
+    primary.call("HSETEX", "h", "EX", 100, "FIELDS", 1, "f", "v")
+    catch_up(replica, primary)
+    assert "has skipped commands" in run(lab.options.program, "failover", "--sentinel", f"127.0.0.1:{sentinel.port}", status=2)
+
+
 def unsupported_data_is_named_and_counted(lab):
     redis = lab.start(lab.redis)
     for line in ["ARSET a 5 x 12 1.5", "ARINSERT b y", "VADD v VALUES 2 1 2 e", "SET s 1", "SAVE"]:
@@ -348,6 +358,7 @@ CASES = [
     odd_arguments_that_redis_logs_are_replayed,
     files_and_payloads_are_read,
     earlier_server_keeps_released_entries,
+    failover_spares_a_replica_that_has_skipped_commands,
     unsupported_data_is_named_and_counted,
     stock_configuration_starts,
     group_is_replaced_and_restored_under_load,

@@ -52,8 +52,7 @@ impl Ctx<'_> {
         args: Args<'_, '_>,
         first_hash: Option<KeyHash>,
     ) -> (Outcome, Changes) {
-        let checks_fields =
-            self.command.family == Family::Hash && self.node.repl.needs_confirmation(&self.node.log);
+        let checks_fields = self.command.family == Family::Hash && self.node.data.has_expiring_fields();
         self.lend_data(first_hash, |ctx| {
             if checks_fields {
                 ctx.remove_hidden_fields_of_command(args);

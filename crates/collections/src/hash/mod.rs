@@ -117,7 +117,9 @@ impl FieldExpiry {
 
 /// Returns the number of a field in a listpack, and the field.
 fn find<'a>(pack: &'a Listpack, name: &[u8]) -> Option<(usize, Pair<'a>)> {
-    let (number, (field, value)) = pack.pairs().enumerate().find(|(_, (field, _))| field.eq_bytes(name))?;
+    let pos = pack.find(name, 1)?;
+    let (field, value) = (pack.get(pos), pack.get(pack.next(pos)?));
+    let number = std::iter::successors(pack.prev(pos), |pos| pack.prev(*pos)).count() / 2;
     Some((number, Pair { field, value, expiry: Times::of(pack).get(number) }))
 }
 
@@ -141,12 +143,12 @@ fn put_timed(
         return None;
     }
     let old = find(pack, name).map(|(number, pair)| (number, pair.expiry));
+    let (number, at) = old.unwrap_or((pack.len() / 2, None));
     times::edit(pack, |pack, times| {
-        put(pack, name, value);
-        match old {
-            Some((number, at)) => times[number] = expiry.after(at, now),
-            None => times.push(expiry.after(None, now)),
-        }
+        // There is room for it.
+        let _ =
+            if old.is_some() { put(pack, name, value).map(drop) } else { pack.push_pair(name, value).ok() };
+        times.set(number, expiry.after(at, now));
     });
     Some(Previous::of(old.map(|(_, at)| at), now))
 }
@@ -342,7 +344,7 @@ impl Hash {
                 return true;
             }
             if has_room(pack, 0) {
-                times::edit(pack, |_, times| times[number] = expiry);
+                times::edit(pack, |_, times| times.set(number, expiry));
                 return true;
             }
         }

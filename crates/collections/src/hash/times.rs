@@ -64,16 +64,34 @@ impl<'a> Times<'a> {
     }
 }
 
+/// The times that [`edit`] has taken out of a listpack.
+#[derive(Debug)]
+pub(super) struct EditedTimes(Vec<Record>);
+
+impl EditedTimes {
+    /// Sets or clears the time of the field with this number.
+    pub(super) fn set(&mut self, field: usize, at: Option<UnixMs>) {
+        let place =
+            self.0.binary_search_by_key(&field, number).map_or_else(|new| new..new, |old| old..old + 1);
+        self.0.splice(place, at.map(|at| record(field, at)));
+    }
+
+    /// Forgets a removed field. The later ones move up.
+    pub(super) fn remove(&mut self, field: usize) {
+        self.set(field, None);
+        for later in self.0.iter_mut().filter(|later| number(later) > field) {
+            *later = record(number(later) - 1, time(later));
+        }
+    }
+}
+
 /// Takes the times out of a listpack, so that `change` finds only fields and values there, and puts them back afterwards.
-/// `change` gets the time of each field. The caller has checked [`has_room`].
-pub(super) fn edit(pack: &mut Listpack, change: impl FnOnce(&mut Listpack, &mut Vec<Option<UnixMs>>)) {
-    let times = Times::of(pack);
-    let mut all = (0..pack.len() / 2).map(|field| times.get(field)).collect();
+/// The caller has checked [`has_room`].
+pub(super) fn edit(pack: &mut Listpack, change: impl FnOnce(&mut Listpack, &mut EditedTimes)) {
+    let mut times = EditedTimes(Times::of(pack).0.to_vec());
     if let Some(last) = pack.last().filter(|_| has_times(pack)) {
         pack.remove(last);
     }
-    change(pack, &mut all);
-    let records = all.iter().enumerate().filter_map(|(field, at)| Some(record(field, (*at)?)));
-    let bytes: Vec<u8> = records.flatten().collect();
-    pack.push_back(&bytes[..]).unwrap_or_else(|_| unreachable!("it is far below the limit"));
+    change(pack, &mut times);
+    pack.push_back(times.0.as_flattened()).unwrap_or_else(|_| unreachable!("it is far below the limit"));
 }

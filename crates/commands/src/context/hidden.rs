@@ -4,14 +4,23 @@
 //! waits for the removal like for any other change. Lookups of keys remove them anyway ([`Ctx::expire_if_due`]); this is
 //! for hash fields, and for commands that only skip expired keys.
 //!
+//! Without quorum commit, this is done only before a write to a hash that has expired as a whole.
+//!
 //! Rule (`docs/internals/invariants.md`): Q3.
 
 use super::Ctx;
+use crate::command::Flags;
 use crate::expiry::{fields_effect, remove_fields};
 use tanist_keyspace::Typed;
-use tanist_keyspace::collections::{Hash, IGNORE_EXPIRY};
+use tanist_keyspace::collections::{Collection as _, Hash, IGNORE_EXPIRY};
 use tanist_resp::Args;
-use tanist_types::DbIndex;
+use tanist_types::{DbIndex, UnixMs};
+
+fn expired_fields(hash: &Hash, now: UnixMs) -> Vec<Vec<u8>> {
+    let mut expired = Vec::new();
+    hash.scan_expired(0, now, usize::MAX, &mut |field| expired.push(field.to_vec()));
+    expired
+}
 
 impl Ctx<'_> {
     /// Whether expired data must be removed before a reply may omit it.
@@ -28,10 +37,24 @@ impl Ctx<'_> {
         }
     }
 
+    /// Removes a hash whose fields have all expired, if the key has an expiry. A new field would inherit that.
+    fn remove_dead_hash(&mut self, key: &[u8]) {
+        let now = self.wall();
+        let entry =
+            self.db().find_live(key, self.data.hash(key), now).filter(|entry| entry.expiry().is_some());
+        let Some(hash) = entry.and_then(|entry| Hash::of(entry.value())) else { return };
+        if hash.expiring() == hash.len() && !hash.iter().any(|pair| pair.is_live(now)) {
+            self.remove_fields(key, &expired_fields(hash, now));
+        }
+    }
+
     /// Removes the expired fields that a hash command may refer to. Every argument is taken for a field: it does no harm
     /// to remove another expired one.
     #[inline(never)]
     pub fn remove_hidden_fields_of_command(&mut self, args: Args<'_, '_>) {
+        if self.command.flags.has(Flags::WRITE) && self.env.may_expire() {
+            self.remove_dead_hash(args.at(1));
+        }
         match self.command.full_name {
             "hgetall" | "hkeys" | "hvals" => self.remove_all_hidden_fields(args.at(1)),
             _ => self.remove_hidden_fields(args.at(1), args.skip(2).iter()),
@@ -52,9 +75,7 @@ impl Ctx<'_> {
     /// Removes all expired fields of a hash. Only for commands that visit all fields anyway.
     pub(crate) fn remove_all_hidden_fields(&mut self, key: &[u8]) {
         let Some(hash) = self.hash_with_expiring_fields(key) else { return };
-        let mut expired = Vec::new();
-        hash.scan_expired(0, self.wall(), usize::MAX, &mut |field| expired.push(field.to_vec()));
-        self.remove_fields(key, &expired);
+        self.remove_fields(key, &expired_fields(hash, self.wall()));
     }
 
     fn hash_with_expiring_fields(&self, key: &[u8]) -> Option<&Hash> {

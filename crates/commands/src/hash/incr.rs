@@ -1,6 +1,7 @@
 //! `HINCRBY` and `HINCRBYFLOAT`.
 
-use super::{FIELD, log_timed, report_expired};
+use super::expire::log_expiry;
+use super::{FIELD, report_expired};
 use crate::prelude::*;
 use tanist_keyspace::collections::{FieldExpiry, Hash, Pair, Previous};
 use tanist_text::long_double::LongDouble;
@@ -44,12 +45,12 @@ fn add_to(
     edited.map_or_else(|| unreachable!("a missing hash is created"), |edited| edited.result)
 }
 
-/// Logs the new value, with the expiry of the field.
+/// Logs the new value, with the expiry of the field. Redis 7.4 has expiring fields, but no `HSETEX`.
 fn log_set(ctx: &mut Ctx<'_>, args: Args<'_, '_>, value: &str, expiry: Option<UnixMs>) {
     let (key, field, value) = (args.at(1), args.at(2), value.as_bytes());
-    match expiry {
-        None => ctx.effect(&[b"HSET", key, field, value]),
-        Some(at) => log_timed(ctx, &[b"HSETEX", key, b"PXAT"], at, 2, &[field, value]),
+    ctx.effect(&[b"HSET", key, field, value]);
+    if let Some(at) = expiry {
+        log_expiry(ctx, key, at, &[field]);
     }
 }
 

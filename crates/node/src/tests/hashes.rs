@@ -167,7 +167,12 @@ fn hash_commands_are_logged_as_effects() {
     logged("HSET h a 1; HEXPIRE h 10 NX FIELDS 1 a", &format!("HPEXPIREAT h {at} FIELDS 1 a"));
     logged("HSET h a 1; HGETEX h EX 10 FIELDS 2 a zz", &format!("HPEXPIREAT h {at} FIELDS 1 a"));
     logged("HSETEX h FNX EX 10 FIELDS 1 a 1", &format!("HSETEX h PXAT {at} FIELDS 1 a 1"));
-    logged("HSETEX h EX 10 FIELDS 1 a 1; HINCRBY h a 1", &format!("HSETEX h PXAT {at} FIELDS 1 a 2"));
+    logged(
+        "HSETEX h EX 10 FIELDS 1 a 1; HINCRBY h a 1",
+        &format!("MULTI; HSET h a 2; HPEXPIREAT h {at} FIELDS 1 a; EXEC"),
+    );
+    // The new field must not inherit the expiry of a key that is gone.
+    logged("HSETEX h PX 5 FIELDS 1 a 1; EXPIRE h 9; wait 6; HSET h b 1", "MULTI; HDEL h a; HSET h b 1; EXEC");
     logged("HSETEX h EX 10 FIELDS 1 a 1; HGETEX h PERSIST FIELDS 2 a zz", &persisted("a"));
     logged("HSETEX h FIELDS 1 a 1", "HSET h a 1");
     logged("HSET h a 1; HGETDEL h FIELDS 2 a zz", "HDEL h a");
