@@ -356,7 +356,12 @@ complete -c tanist -n "__fish_tanist_using_subcommand check" -s y -l yes -d 'Wit
 complete -c tanist -n "__fish_tanist_using_subcommand check" -l accept-edit -d 'Accept the commands of an append-only file as they are, after you have edited it by hand'
 complete -c tanist -n "__fish_tanist_using_subcommand check" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l config -d 'The node\'s configuration file' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l ignore-slots -d 'In a cluster, also restore a backup that lacks slots of the shard. That deletes their keys'
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l port -d 'Port of the node or sentinel [default: that of the node in TANIST_TOPOLOGY, or 6379]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r

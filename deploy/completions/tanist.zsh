@@ -461,10 +461,15 @@ _arguments "${_arguments_options[@]}" : \
 (restore)
 _arguments "${_arguments_options[@]}" : \
 '--config=[The node'\''s configuration file]:FILE:_files' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--ignore-slots[In a cluster, also restore a backup that lacks slots of the shard. That deletes their keys]' \
+'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
-'::backup -- A snapshot file \[default\: the node'\''s own files, such as an append-only file that was cut or put back\]:_files' \
+'::backup -- A snapshot file, or a copy of the directory of the append-only file \[default\: the node'\''s own files, such as an append-only file that was cut or put back\]:_files' \
 '*:directives -- The options that the node is started with, such as --dir and --port:_default' \
 && ret=0
 ;;

@@ -251,7 +251,21 @@ fn restore_keeps_the_slots_that_its_backup_lacks() {
         own.request("SET b saved").unwrap();
         other.request("SET a live").unwrap();
         own.request("SAVE").unwrap();
-        std::fs::copy(dir.join("dump.rdb"), dir.join("backup.rdb")).unwrap();
+        let backup = if appendonly == "yes" { "copy " } else { "copy/dump.rdb " };
+        let files = if appendonly == "yes" { "appendonlydir/." } else { "dump.rdb" };
+        let copy = |dir: &std::path::Path, from: &str, to: &str| {
+            assert!(
+                std::process::Command::new("cp")
+                    .args(["-r", from, to])
+                    .current_dir(dir)
+                    .status()
+                    .unwrap()
+                    .success()
+            );
+        };
+        std::fs::create_dir(dir.join("copy")).unwrap();
+        copy(&dir, files, "copy");
+        copy(&dir, "nodes.conf", "copy");
         done(format!("move 15000-15500,16000 --to {address}"));
         own.request("SET b mistake").unwrap();
         let restore = |words: &str| {
@@ -264,19 +278,24 @@ fn restore_keeps_the_slots_that_its_backup_lacks() {
         };
 
         stop();
-        support::fails(restore("backup.rdb "), "`tanist cluster move 15000-15500,16000 --to");
+        // The other node corrects an outdated map.
+        copy(&dir, "nodes.conf", "present");
+        for map in ["copy/nodes.conf", "present"] {
+            copy(&dir, map, "nodes.conf");
+            support::fails(restore(backup), "`tanist cluster move 15000-15500,16000 --to");
+        }
         support::succeeds(restore(""), "Now start");
         own.restart(std::time::Duration::from_secs(60)).unwrap();
         done(format!("move 15000-15500,16000 --to {}", other.addr));
         stop();
-        support::succeeds(restore("backup.rdb "), "Now start");
+        support::succeeds(restore(backup), "Now start");
         own.restart(std::time::Duration::from_secs(60)).unwrap();
         tanist_lab::wait_until("the backup", || own.call("GET b").is_ok_and(|value| value == "saved"));
         tanist_lab::wait_until("the other key", || other.call("GET a").is_ok_and(|value| value == "live"));
 
         done(format!("move 15495 --to {address}"));
         stop();
-        support::succeeds(restore("backup.rdb --ignore-slots "), "Now start");
+        support::succeeds(restore(&format!("{backup}--ignore-slots ")), "Now start");
     }
 }
 

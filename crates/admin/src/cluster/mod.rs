@@ -9,6 +9,7 @@ use std::thread;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use tanist_topology::{Endpoint, Kind};
+use tanist_types::SlotSet;
 
 use crate::account::{Account, Users};
 use crate::client::TlsOptions;
@@ -49,6 +50,32 @@ pub(crate) fn note_host_names(map: &Map) {
             tanist_runtime::tls::note_host_name(ip, &node.hostname);
         }
     }
+}
+
+/// Asks the other nodes in the `cluster-config-file` of a stopped node for the slots of its shard. Returns `None` if the file
+/// lists no other node. `password` is used if the environment has none.
+pub fn slots_of_stopped_node(
+    file: &str,
+    tls: &TlsOptions,
+    password: Option<&str>,
+) -> Option<Result<SlotSet>> {
+    /// Each silent node costs a timeout.
+    const ATTEMPTS: usize = 4;
+    let stored = Map::parse(file, "");
+    let (own, mut others) =
+        (stored.own()?, Vec::from_iter(stored.nodes().iter().filter(|node| !node.is_own)));
+    note_host_names(&stored);
+    others.sort_by_key(|node| node.slots.is_empty());
+    let ask = |node: &Listed| {
+        let mut cluster = Cluster::at(&node.address, tls, &Users::default())?;
+        cluster.account.password = cluster.account.password.or(password.map(str::to_owned));
+        let map = cluster.read(&node.address)?.map;
+        let primary =
+            map.primary_of(&own.id).with_context(|| format!("{} does not list this node", node.address))?;
+        Ok(primary.slot_set())
+    };
+    let mut replies = others.into_iter().take(ATTEMPTS).map(ask);
+    Some(replies.next()?.or_else(|error| replies.flatten().next().ok_or(error)))
 }
 
 impl Cluster {

@@ -23,10 +23,12 @@ pub struct Mismatch {
     pub lacking: SlotSet,
     /// The backup has these, with keys, and the shard does not.
     pub elsewhere: SlotSet,
+    /// The shard has these, and the backup does not show whether it has them. They have had no other owner under Tanist.
+    pub assumed: SlotSet,
 }
 
 impl Coverage {
-    /// Notes a key of a snapshot.
+    /// Notes a key of a snapshot, or one that a log writes.
     pub fn note_key(&mut self, key: &[u8]) {
         self.with_keys.insert(HashSlot::of(key));
     }
@@ -52,14 +54,15 @@ impl Coverage {
         self.recorded = self.recorded.without(&given).union(&kept.map(|(slot, _)| slot).collect());
     }
 
-    /// Compares the backup with the shard of the node that has this `cluster-config-file`.
+    /// Compares the backup with the shard of the node that has this `cluster-config-file`. `present` has the slots of the
+    /// shard by the map of a running node, which may be newer.
     ///
     /// # Errors
     /// Why a node would not start with that file.
-    pub fn compare(&self, file: &[u8]) -> Result<Mismatch, FileError> {
+    pub fn compare(&self, file: &[u8], present: Option<SlotSet>) -> Result<Mismatch, FileError> {
         let Some((map, _)) = nodes_file::parse(file)? else { return Ok(Mismatch::default()) };
         let claims = || map.own.claims.iter().filter(|(slot, claim)| !map.is_taken(*slot, Some(*claim)));
-        let own: SlotSet = claims().map(|(slot, _)| slot).collect();
+        let own = present.unwrap_or_else(|| claims().map(|(slot, _)| slot).collect());
         let unmoved: SlotSet =
             claims().filter(|(_, claim)| *claim == Generation::FIRST).map(|(slot, _)| slot).collect();
         let covered =
@@ -69,9 +72,11 @@ impl Coverage {
         let is_alone = map.records().count() == 1;
         let assumed = if is_alone || !self.is_exact && !is_of_other_shard { unmoved } else { SlotSet::new() };
         let elsewhere = Some(covered.without(&own)).filter(|slots| slots.overlaps(&self.with_keys));
+        let uncovered = own.without(&covered);
         Ok(Mismatch {
-            lacking: own.without(&covered).without(&assumed),
+            lacking: uncovered.without(&assumed),
             elsewhere: elsewhere.unwrap_or_default(),
+            assumed: if is_alone { SlotSet::new() } else { uncovered.intersection(&assumed) },
         })
     }
 }
@@ -79,14 +84,14 @@ impl Coverage {
 impl Cluster {
     /// Returns the slots for which a snapshot of this node has all keys.
     #[must_use]
-    pub fn covered_slots(&self, has_keys: impl Fn(HashSlot) -> bool) -> SlotSet {
-        // The map of a replica can be ahead of its log.
+    pub fn covered_slots(&self, is_in_sync: bool, has_keys: impl Fn(HashSlot) -> bool) -> SlotSet {
+        // The map of a replica without a link can be ahead of its log.
         let has_arrived = |slot| {
             let claim = self.map.generations.get(slot);
             claim <= Some(Generation::FIRST) || self.ledger().gained.get(slot) >= claim || has_keys(slot)
         };
         let own = HashSlot::all().filter(|slot| self.is_in_own_shard(*slot));
-        let slots: SlotSet = own.filter(|slot| self.member.is_primary || has_arrived(*slot)).collect();
+        let slots: SlotSet = own.filter(|slot| is_in_sync || has_arrived(*slot)).collect();
         slots.without(&self.hidden_slots())
     }
 }
@@ -106,7 +111,7 @@ mod tests {
              {b} 10.0.0.2:1@2 master - 0 0 2 connected 0-99 200-14999\n\
              vars currentEpoch 2 generations 0-99:1,100-199:2,200-16383:1\n"
         );
-        let Mismatch { lacking, elsewhere } = backup.compare(file.as_bytes()).unwrap();
+        let Mismatch { lacking, elsewhere, .. } = backup.compare(file.as_bytes(), None).unwrap();
         [lacking.to_string(), elsewhere.to_string()]
     }
 

@@ -105,7 +105,15 @@ impl Node {
 
     /// Returns the slots for which a snapshot has all keys.
     pub(super) fn snapshot_coverage(&self) -> Option<String> {
-        Some(self.cluster.as_ref()?.core.covered_slots(|slot| self.data.slot_len(slot) > 0).to_string())
+        let is_in_sync =
+            !self.is_replica() || self.repl.role.upstream().is_some_and(|up| up.link.is_streaming());
+        Some(
+            self.cluster
+                .as_ref()?
+                .core
+                .covered_slots(is_in_sync, |slot| self.data.slot_len(slot) > 0)
+                .to_string(),
+        )
     }
 }
 

@@ -1,13 +1,13 @@
 //! The append-only file of a stopped node. Other servers may have theirs in the same directory, under other names.
 
-use std::fs;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow};
 use tanist_aof::Manifest;
 use tanist_config::ServerConfig;
 use tanist_replication::RestoreSource;
-use tanist_runtime::durable::Lock;
+use tanist_runtime::durable::{FileSystem as _, Lock, Os, run_blocking};
 use tanist_storage::Location;
 use tanist_text::lossless;
 
@@ -55,6 +55,31 @@ impl AppendOnlyFile {
     /// Returns the files that the node will load, in that order.
     pub(super) fn files(&self) -> Result<Vec<PathBuf>> {
         if self.location.manifest.exists() { self.listed() } else { Ok(vec![self.single.clone()]) }
+    }
+
+    /// Returns the append-only file in a copy of the directory, if that is one.
+    pub(super) fn copy_in(&self, dir: &Path) -> Option<AppendOnlyFile> {
+        let manifest = dir.join(self.location.manifest.file_name()?);
+        let is_copy = manifest.is_file() && dir.canonicalize().ok() != self.location.dir.canonicalize().ok();
+        let location = Location { dir: dir.to_owned(), manifest, ..self.location.clone() };
+        is_copy.then(|| AppendOnlyFile { location, single: PathBuf::new() })
+    }
+
+    /// Replaces the files by those of `copy`, and keeps them under other names.
+    pub(super) fn install(&self, copy: &AppendOnlyFile) -> Result<()> {
+        let files = [copy.listed()?, vec![copy.location.manifest.clone()]].concat();
+        self.set_aside()?;
+        fs::create_dir_all(&self.location.dir)?;
+        // The manifest comes last, so that no node starts with a part of the files.
+        for from in files {
+            let to = self.location.dir.join(from.file_name().unwrap_or_default());
+            fs::copy(&from, &to)
+                .and_then(|_| File::open(&to)?.sync_all())
+                .with_context(|| format!("cannot write {}", to.display()))?;
+        }
+        [&self.location.manifest, &self.location.dir]
+            .into_iter()
+            .try_for_each(|path| Ok(run_blocking(Os.sync_directory_of(path))?))
     }
 
     /// Whether a running node uses the files.

@@ -1,6 +1,6 @@
 //! `tanist restore`: prepares a stopped node, so that its next start replaces the data of its group.
 //!
-//! It only changes files, so it needs neither passwords nor certificates. The node does the rest (rule B6).
+//! It only changes files; the node does the rest (rule B6). In a cluster, it first asks another node for the slots of the shard.
 
 mod append_only;
 mod slots;
@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Error, Result, bail};
 use clap::Args;
+use tanist_admin::client::TlsOptions;
 use tanist_admin::output::{print_result, print_stderr};
 use tanist_cluster::Coverage;
 use tanist_config::{CommandLine, ServerConfig};
@@ -29,6 +30,7 @@ use tanist_text::lossless;
 use tanist_types::Rng;
 
 use append_only::AppendOnlyFile;
+use slots::Shard;
 
 /// Replace the data of a group by a backup
 ///
@@ -37,7 +39,7 @@ use append_only::AppendOnlyFile;
 /// such sentinels, send 'TANIST RESTORE FROM <host> <port>' to the nodes that follow another address.
 #[derive(Args, Debug)]
 pub(crate) struct Restore {
-    /// A snapshot file [default: the node's own files, such as an append-only file that was cut or put back]
+    /// A snapshot file, or a copy of the directory of the append-only file [default: the node's own files, such as an append-only file that was cut or put back]
     backup: Option<PathBuf>,
     /// The node's configuration file
     #[arg(long, value_name = "FILE", required_unless_present = "directives")]
@@ -45,6 +47,8 @@ pub(crate) struct Restore {
     /// In a cluster, also restore a backup that lacks slots of the shard. That deletes their keys
     #[arg(long)]
     ignore_slots: bool,
+    #[command(flatten)]
+    tls: TlsOptions,
     /// The options that the node is started with, such as --dir and --port
     #[arg(last = true, value_name = "DIRECTIVES")]
     directives: Vec<String>,
@@ -85,7 +89,12 @@ impl Restore {
             result => result.with_context(|| format!("cannot lock {}", lock.display()))?,
         };
         give_to_owner(&lock, &dir)?;
-        let backup = self.backup.as_deref().map(Snapshot::check_backup).transpose()?;
+        let copy = self.backup.as_deref().and_then(|path| log.copy_in(path));
+        if copy.is_some() && !config.appendonly {
+            bail!("nothing was changed: the backup is an append-only file, so the node needs appendonly yes");
+        }
+        let backup =
+            self.backup.as_deref().filter(|_| copy.is_none()).map(Snapshot::check_backup).transpose()?;
         if let Some(Snapshot { databases, .. }) =
             backup.as_ref().filter(|backup| backup.databases > config.databases)
         {
@@ -96,19 +105,23 @@ impl Restore {
         }
         let (source, identity) = match &backup {
             Some(backup) => (backup.path.to_owned(), backup.identity),
-            None => match log.identify().filter(|_| config.appendonly) {
+            None => match copy.as_ref().unwrap_or(&log).identify().filter(|_| config.appendonly) {
                 Some(found) => found?,
                 None if snapshot.exists() => (snapshot.clone(), Snapshot::check(&snapshot)?.identity),
                 None => bail!("{} has no data files: name a backup", dir.display()),
             },
         };
-        if config.cluster_enabled && !self.ignore_slots {
+        if !self.ignore_slots
+            && let Some(shard) = Shard::find(&config, &dir, &self.tls)?
+        {
             let coverage = match (&backup, identity) {
                 (Some(backup), _) => backup.coverage.clone(),
                 (None, RestoreSource::Snapshot(_)) => Snapshot::check(&snapshot)?.coverage,
-                (None, RestoreSource::Log(_)) => slots::coverage_of_log(&log.files()?)?,
+                (None, RestoreSource::Log(_)) => {
+                    slots::coverage_of_log(&copy.as_ref().unwrap_or(&log).files()?)?
+                }
             };
-            slots::require_covered(&dir.join(lossless::path(&config.cluster_config_file)), &coverage)?;
+            shard.require_covered(&coverage, self.backup.is_none())?;
         }
         // All checks have passed. The changes begin here.
         run_blocking(StateFile::find(&Os, &dir, &config)).context("cannot find or rename the state file")?;
@@ -116,6 +129,7 @@ impl Restore {
             install(backup, &snapshot, &log)?;
             give_to_owner(&snapshot, &dir)?;
         } else {
+            copy.iter().try_for_each(|copy| log.install(copy))?;
             // Root may have copied them into place. A link may lead to a file that is not the node's.
             for path in
                 log.paths().iter().chain([&snapshot]).filter(|path| path.exists() && !path.is_symlink())

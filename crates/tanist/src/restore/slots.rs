@@ -1,37 +1,105 @@
 //! Compares the slots of a backup with those of the shard whose data it would replace.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Error, Result, ensure};
+use tanist_admin::client::TlsOptions;
+use tanist_admin::cluster::slots_of_stopped_node;
 use tanist_admin::output::print_stderr;
 use tanist_aof::Item;
-use tanist_cluster::{Coverage, MAX_FILE_SIZE, Mismatch};
+use tanist_cluster::{Coverage, MAX_FILE_SIZE, Mismatch, count_nodes};
+use tanist_config::ServerConfig;
 use tanist_runtime::durable;
+use tanist_text::lossless;
+use tanist_types::SlotSet;
 
 use crate::check::scan;
 
-/// Fails if a restore would delete the keys of slots that the backup lacks. `map` is the node's `cluster-config-file`.
-pub(super) fn require_covered(map: &Path, backup: &Coverage) -> Result<()> {
-    let unreadable = || format!("nothing was changed: cannot read {}", map.display());
-    let Some(file) = durable::read(map, MAX_FILE_SIZE).with_context(unreadable)? else { return Ok(()) };
-    let Mismatch { lacking, elsewhere } = backup.compare(&file).with_context(unreadable)?;
-    if !elsewhere.is_empty() {
-        print_stderr(format_args!(
-            "warning: the backup has keys that this shard would not serve, because it lacks their slots. To restore those \
-             too, in place of the keys that these slots have now, run `tanist cluster move {elsewhere} --to <this node>` \
-             while the node runs, and repeat the restore"
-        ));
+/// The commands of a log whose first argument is no key that they write.
+const WITHOUT_NEW_KEY: [&str; 18] = [
+    "acl", "bitop", "del", "eval", "evalsha", "flushall", "flushdb", "function", "msetex", "ping", "publish",
+    "replconf", "script", "select", "spublish", "swapdb", "unlink", "xgroup",
+];
+
+/// The shard of a stopped node.
+pub(super) struct Shard {
+    /// The node's `cluster-config-file`.
+    file: Vec<u8>,
+    /// Its slots according to a running node.
+    present: Option<SlotSet>,
+}
+
+impl Shard {
+    /// Returns `None` for a node that is in no cluster.
+    pub(super) fn find(config: &ServerConfig, dir: &Path, tls: &TlsOptions) -> Result<Option<Shard>> {
+        let named = dir.join(lossless::path(&config.cluster_config_file));
+        let read = |path: &Path| durable::read(path, MAX_FILE_SIZE);
+        let file =
+            read(&named).with_context(|| format!("nothing was changed: cannot read {}", named.display()))?;
+        // A container adds the directives of its cluster by itself, so the operator may have left them out.
+        let is_own = |file: &Vec<u8>| {
+            let address = format!(":{}@", config.main_port());
+            let has_own_line = || {
+                String::from_utf8_lossy(file)
+                    .lines()
+                    .any(|line| line.contains("myself") && line.contains(&address))
+            };
+            count_nodes(file).is_ok_and(|count| count > 1) && has_own_line()
+        };
+        let is_small =
+            |path: &PathBuf| path.metadata().is_ok_and(|file| file.is_file() && file.len() < MAX_FILE_SIZE);
+        let paths = fs::read_dir(dir)?.flatten().map(|entry| entry.path()).filter(is_small);
+        let mut others = paths.filter_map(|path| read(&path).ok()?);
+        let Some(file) = file.filter(|_| config.cluster_enabled).or_else(|| others.find(is_own)) else {
+            return Ok(None);
+        };
+        let password =
+            [&config.requirepass, &config.masterauth].into_iter().find(|password| !password.is_empty());
+        let reply = slots_of_stopped_node(&String::from_utf8_lossy(&file), tls, password.map(String::as_str));
+        let present = reply.transpose().unwrap_or_else(|why| {
+            print_stderr(format_args!(
+                "warning: no other node has reported the slots of this shard: {why:#}. They are read from this node's files. If \
+                 the shard has received others since those were written, the restore deletes their keys"
+            ));
+            None
+        });
+        Ok(Some(Shard { file, present }))
     }
-    ensure!(
-        lacking.is_empty(),
-        "nothing was changed: the backup lacks {} slots of this shard, so a restore would delete their keys. It is older than \
-         a move, or of another shard. To keep these keys, start the node, run `tanist cluster move {lacking} --to <node of \
-         another shard>`, and repeat the restore. To delete them, add --ignore-slots",
-        lacking.len()
-    );
-    Ok(())
+
+    /// Fails if a restore would delete the keys of slots that the backup lacks. `is_in_place`: the backup has replaced the node's files.
+    pub(super) fn require_covered(self, backup: &Coverage, is_in_place: bool) -> Result<()> {
+        let Mismatch { lacking, elsewhere, assumed } = backup
+            .compare(&self.file, self.present)
+            .context("nothing was changed: the cluster-config-file is invalid")?;
+        if !elsewhere.is_empty() {
+            print_stderr(format_args!(
+                "warning: the backup has keys that this shard would keep without serving them, because it lacks their slots. To \
+                 restore those too, in place of the keys that these slots have now, run `tanist cluster move {elsewhere} --to \
+                 <this node>` while the node runs, and repeat the restore"
+            ));
+        }
+        let first = if is_in_place {
+            "move these files away and put the node's own ones back, because it must not start with the backup. Then "
+        } else {
+            ""
+        };
+        ensure!(
+            lacking.is_empty(),
+            "nothing was changed: the backup lacks {} slots of this shard, so a restore would delete their keys. It is older than \
+             a move, or of another shard. To keep these keys, {first}start the node, run `tanist cluster move {lacking} --to <node \
+             of another shard>`, and repeat the restore. To delete them, add --ignore-slots",
+            lacking.len()
+        );
+        if !assumed.is_empty() {
+            print_stderr(
+                "warning: the backup does not list its slots. If it is of another shard, or older than a resharding under Redis or \
+                 Valkey, the restore deletes keys that it lacks. Check that before you start the node",
+            );
+        }
+        Ok(())
+    }
 }
 
 /// Reads the files of an append-only file, up to any damage.
@@ -54,8 +122,13 @@ fn read_file(path: &Path, coverage: &mut Coverage) -> Result<()> {
     scan::scan(&mut file, start, |item| {
         if let Item::Commands { batch, bytes, .. } = item {
             let commands = (0..batch.len()).map(|i| batch.args(i, bytes));
-            for ping in commands.filter(|args| args.len() == 2 && args.at(0).eq_ignore_ascii_case(b"PING")) {
-                coverage.note_ledger(ping.at(1));
+            for args in commands.filter(|args| args.len() > 1) {
+                let is = |name: &str| args.at(0).eq_ignore_ascii_case(name.as_bytes());
+                if is("ping") {
+                    coverage.note_ledger(args.at(1));
+                } else if !WITHOUT_NEW_KEY.into_iter().any(is) {
+                    coverage.note_key(args.at(1));
+                }
             }
         }
         ControlFlow::Continue(())
