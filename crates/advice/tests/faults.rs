@@ -287,7 +287,7 @@ fn running_node_is_judged_by_what_its_next_start_would_load() {
         assert_eq!(loss(lines, &[], host), "writes without limit");
     }
     assert_eq!(loss(always, &[], NodeHost { has_read_only_dir: true, ..saved.clone() }), "all data");
-    assert_eq!(loss("+save 1 1", &[("rdb_current_bgsave_time_sec", "8")], saved), "17 s of writes");
+    assert_eq!(loss("+save 1 1", &[("rdb_current_bgsave_time_sec", "8")], saved), "18 s of writes");
     assert_eq!(loss("+save 1 1", &[("db0", "keys=5")], NodeHost::default()), "writes without limit");
 }
 

@@ -195,18 +195,24 @@ impl NodeVisit {
     }
 
     fn read_write_commands(&mut self) -> Option<BTreeSet<String>> {
-        let names: Vec<String> =
-            items(&self.ask("COMMAND LIST FILTERBY ACLCAT write")?).iter().filter_map(text).collect();
-        if self.node.member.program == Program::Tanist || names.is_empty() {
+        let is_tanist = self.node.member.program == Program::Tanist;
+        let list = self.ask(if is_tanist { "COMMAND LIST FILTERBY ACLCAT write" } else { "COMMAND LIST" })?;
+        let names: Vec<String> = items(&list).iter().filter_map(text).collect();
+        if is_tanist || names.is_empty() {
             return Some(names.into_iter().collect());
         }
-        // The list also has the original names of renamed commands.
+        // The list has the original names of renamed commands, and those of modules are in no category.
         let entries = self.ask(&format!("COMMAND INFO {}", names.join(" ")))?;
+        let writes = |entry| {
+            items(entry)
+                .get(2)
+                .is_some_and(|flags| items(flags).iter().filter_map(text).any(|flag| flag == "write"))
+        };
         Some(
             names
                 .into_iter()
                 .zip(items(&entries))
-                .filter(|(_, entry)| !items(entry).is_empty())
+                .filter(|(_, entry)| writes(entry))
                 .map(|(name, _)| name)
                 .collect(),
         )

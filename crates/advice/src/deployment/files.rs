@@ -26,7 +26,8 @@ pub struct MemberFile {
     /// Empty if the user has not named it.
     pub zone: String,
     statements: Vec<Statement>,
-    /// The positions of the `save` lines that follow an `include` in their file. In Redis and Valkey, each replaces the earlier ones.
+    /// The positions of the `save` lines that follow an `include` in their file. In Redis and Valkey, each replaces the earlier ones,
+    /// as the first of the other lines does.
     late_saves: BTreeSet<usize>,
 }
 
@@ -117,10 +118,12 @@ impl MemberFile {
 
     /// Returns the directives of a server, and the lines of those that Tanist does not have. Their text may be a password.
     fn load(&self, program: Program) -> Result<(Loaded, Vec<String>), String> {
-        let (mut loaded, mut unknown) = (Loaded::default(), Vec::new());
+        let (mut loaded, mut unknown, mut has_saves) = (Loaded::default(), Vec::new(), false);
         for (position, line) in self.statements.iter().enumerate().filter(|(_, line)| line.name != "sentinel")
         {
-            if program != Program::Tanist && self.late_saves.contains(&position) {
+            let is_late = self.late_saves.contains(&position);
+            let is_first = line.name == "save" && !is_late && !std::mem::replace(&mut has_saves, true);
+            if program != Program::Tanist && (is_late || is_first) {
                 loaded.config.save.clear();
             }
             match loaded.apply_line(line) {
@@ -205,13 +208,13 @@ impl MemberFile {
             .iter()
             .find(|ip| !is_loopback(ip) && !ip.contains('*') && *ip != "0.0.0.0" && *ip != "::");
         let local = (!listens_widely(config)).then(|| "127.0.0.1".to_owned());
-        let own = [
-            &self.host,
-            &config.replica_announce_ip,
-            &config.cluster_announce_ip,
-            &config.cluster_announce_hostname,
-        ];
-        let all = own.into_iter().chain(&announced).chain(bound).chain(&local);
+        let own = [&self.host, &config.replica_announce_ip, &config.cluster_announce_ip];
+        let all = own
+            .into_iter()
+            .chain(&announced)
+            .chain(bound)
+            .chain([&config.cluster_announce_hostname])
+            .chain(&local);
         all.map(|host| canonical(host)).find(|host| !host.is_empty())
     }
 }

@@ -23,6 +23,25 @@ impl Deployment {
         {
             self.gaps.push("Whether aclfile restricts the user default. Redis before 8.8 and Valkey before 9.1 then skip the transactions in their append-only file.".to_owned());
         }
+        let is_relative = |node: &Node| !node.config.dir.starts_with('/');
+        let has_neighbour = |node: &Node| {
+            self.nodes
+                .iter()
+                .filter(|other| other.member.host == node.member.host && is_relative(other))
+                .count()
+                > 1
+        };
+        if self.nodes.iter().any(has_neighbour) {
+            self.gaps.push("Whether the nodes of a host are started in different directories. Their dir is relative, and in one directory they would overwrite each other's files.".to_owned());
+        }
+        if self
+            .sentinels
+            .iter()
+            .any(|sentinel| sentinel.node_login.as_ref().is_some_and(|(user, _)| !user.is_empty()))
+        {
+            self.gaps
+                .push("Whether the user of the sentinels may run all commands of a failover.".to_owned());
+        }
         if self.is_cluster {
             return self.check_users();
         }

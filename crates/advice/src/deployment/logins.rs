@@ -88,10 +88,12 @@ impl Node {
 
     /// Whether a user is known to lack one of the commands of a replica.
     pub(crate) fn denies_replication(&self, user: &str) -> bool {
-        ["psync", "replconf"].iter().any(|command| self.denies(user, command))
+        ["psync", "replconf"]
+            .iter()
+            .any(|command| self.denies(user, &[command, "@admin", "@slow", "@dangerous"]))
     }
 
-    /// Whether the user of a sentinel is known to lack the channel on which sentinels find each other.
+    /// Whether the user of a sentinel is known to lack the channel or the commands with which sentinels find each other.
     pub(crate) fn denies_hellos(&self, user: &str) -> bool {
         let allows = |rule: &String| match rule.to_ascii_lowercase().as_str() {
             "allchannels" => Some(true),
@@ -101,15 +103,19 @@ impl Node {
         let has_all = user == "default" || self.config.acl_pubsub_default == AclPubsubDefault::AllChannels;
         let rules = self.rules_of(user).filter(|rules| !rules.is_empty());
         rules.is_some_and(|rules| !rules.iter().rev().find_map(allows).unwrap_or(has_all))
+            || [["publish", "@pubsub", "@fast"], ["subscribe", "@pubsub", "@slow"]]
+                .iter()
+                .any(|names| self.denies(user, names))
     }
 
-    fn denies(&self, user: &str, command: &str) -> bool {
+    /// `names` are a command and its categories.
+    fn denies(&self, user: &str, names: &[&str]) -> bool {
         let allows = |rule: &String| match rule.to_ascii_lowercase().as_str() {
             "allcommands" => Some(true),
             "nocommands" => Some(false),
             rule => {
                 let (sign, name) = rule.split_at_checked(1).filter(|(sign, _)| ["+", "-"].contains(sign))?;
-                [command, "@all", "@admin", "@slow", "@dangerous"].contains(&name).then_some(sign == "+")
+                (name == "@all" || names.contains(&name)).then_some(sign == "+")
             }
         };
         let rules = self.rules_of(user).filter(|rules| !rules.is_empty());

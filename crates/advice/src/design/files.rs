@@ -90,14 +90,21 @@ impl Design {
             text,
             "  resources:\n    requests:\n      memory: {memory}Mi\n    limits:\n      memory: {memory}Mi"
         );
+        // A second pod on a host would satisfy `min-replicas-to-write` while that host is cut off.
+        let needs_own_hosts =
+            choices.replication == Replication::MinReplicas && choices.nodes() <= choices.hosts;
         _ = writeln!(text, "  persistence:\n    size: {disk}Gi");
         _ = writeln!(
             text,
             "  podAntiAffinityPreset: {}",
-            if pods <= choices.hosts { "hard" } else { "soft" }
+            if pods <= choices.hosts || needs_own_hosts { "hard" } else { "soft" }
         );
-        // A zone with one more host has that host's pods too.
-        let skew = if choices.hosts.is_multiple_of(choices.zones) { 1 } else { pods.div_ceil(choices.hosts) };
+        // A zone with one more host has that host's pods too. If the hosts have unequal numbers, that skew would allow a crowded zone.
+        let skew = if choices.hosts.is_multiple_of(choices.zones) || !pods.is_multiple_of(choices.hosts) {
+            1
+        } else {
+            pods / choices.hosts
+        };
         let keys = [
             ("kubernetes.io/hostname", choices.hosts, 1),
             ("topology.kubernetes.io/zone", choices.zones, skew),

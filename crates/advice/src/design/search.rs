@@ -186,16 +186,23 @@ impl Brief<'_> {
         let sized: Vec<(usize, Choices)> = sized.filter_map(|size| Some((filled(&size)?, size))).collect();
         let fewest = sized.iter().map(|(hosts, _)| *hosts).min().unwrap_or(1);
         let on = |hosts: usize| {
-            let (_, size) = sized
+            let mut fitting = sized
                 .iter()
-                .find(|(filled, size)| *filled <= hosts && hosts <= size.nodes().max(size.sentinels))?;
+                .filter(|(filled, size)| *filled <= hosts && hosts <= size.nodes().max(size.sentinels));
+            let first = fitting.next();
+            // One host can have both primaries of two shards, which then do not notice that they are cut off.
+            let second = fitting.next().filter(|(_, size)| size.shards == 3);
             // Named hosts belong to all zones in turn.
             let zones =
                 if needs.hosts.names.is_empty() { ZONES.min(needs.zones.count) } else { needs.zones.count };
             let zones = if needs.faults.contains(&Fault::Zone) { zones.min(hosts) } else { 1 };
-            Some(Choices { hosts, zones, ..size.clone() })
+            [first, second].into_iter().flatten().map(move |(_, size)| Choices {
+                hosts,
+                zones,
+                ..size.clone()
+            })
         };
-        (fewest..=fewest + EXTRA_HOSTS).filter_map(on).collect()
+        (fewest..=fewest + EXTRA_HOSTS).flat_map(on).collect()
     }
 
     /// Explains why no design meets the requirements.

@@ -126,9 +126,10 @@ fn doubt_about_start(node: &Node) -> Option<&'static str> {
         })
     {
         Some("its configuration file lets it evict keys")
-    } else if file
-        .is_some_and(|file| file.seen.contains_key("databases") && file.config.databases < config.databases)
-    {
+    } else if file.is_some_and(|file| {
+        (file.seen.contains_key("databases") || node.has_only_its_file())
+            && file.config.databases < config.databases
+    }) {
         Some("its configuration file has fewer databases than it uses now")
     } else if config.appendonly
         && !node.member.is_tanist()
@@ -194,7 +195,8 @@ pub(crate) fn obstacle_to_replay(node: &Node) -> Option<(&'static str, &'static 
 /// because a quiet time may not reach it.
 pub(crate) fn snapshot_loss(case: &Case<'_>, node: &Node) -> Loss {
     let reached = node.config.save.iter().filter(|point| point.changes <= 1);
-    let pause = reached.map(|point| Duration::from_secs(point.seconds)).min();
+    // Servers wait for more than that many whole seconds.
+    let pause = reached.map(|point| Duration::from_secs(point.seconds.saturating_add(1))).min();
     // The pause begins when a snapshot is complete, and the next one counts only when that is, too.
     let fields = ["rdb_last_bgsave_time_sec", "rdb_current_bgsave_time_sec"];
     let measured =

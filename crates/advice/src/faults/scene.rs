@@ -263,9 +263,11 @@ impl<'a> Scene<'_, 'a> {
     /// because a shard is missing.
     fn is_minority(&self) -> bool {
         let deployment = self.case.deployment;
-        // In files, any node can have become a primary.
-        let leads_there =
-            |node: &&Node| self.hits(&node.member) && (node.is_primary || !deployment.is_running);
+        // In files, any node can have become a primary. A place with most voters of a shard of Tanist elects one there.
+        let may_elect = self.primary.member.is_tanist() && !self.case.is_spread_evenly(self.fault);
+        let leads_there = |node: &&Node| {
+            self.hits(&node.member) && (node.is_primary || !deployment.is_running || may_elect)
+        };
         let cut_off = self.case.shards.iter().filter(|nodes| nodes.iter().any(leads_there)).count();
         let lacks_a_shard =
             cut_off < self.case.shards.len() && self.primary.config.cluster_require_full_coverage;

@@ -376,6 +376,8 @@ fn command_missing(case: &Case<'_>, found: &mut Found) {
             _ if has_sentinels => &["slaveof", "config", "client", "exec"],
             _ => &[],
         };
+        let of_monitoring: &[&str] =
+            if has_sentinels { &["ping", "info", "publish", "subscribe"] } else { &[] };
         let user = |other: &&Node| Some(other.config.masteruser.clone()).filter(|user| !user.is_empty());
         let users = shard.iter().filter(|other| other.state.is_some() && !other.is_config_hidden).map(user);
         let denied = users
@@ -397,7 +399,13 @@ fn command_missing(case: &Case<'_>, found: &mut Found) {
         let missing =
             renamed.chain(node.state.iter().flat_map(|state| state.unavailable_commands.iter().cloned()));
         let needed: Vec<String> = missing
-            .filter(|name| ["psync", "replconf"].iter().chain(of_sentinels).any(|needed| needed == name))
+            .filter(|name| {
+                ["psync", "replconf"]
+                    .iter()
+                    .chain(of_sentinels)
+                    .chain(of_monitoring)
+                    .any(|needed| needed == name)
+            })
             .collect();
         if !needed.is_empty() {
             found.at(
