@@ -214,6 +214,10 @@ def failover_spares_a_replica_that_has_skipped_commands(lab):
     primary.call("HSETEX", "h", "EX", 100, "FIELDS", 1, "f", "v")
     catch_up(replica, primary)
     assert "has skipped commands" in run(lab.options.program, "failover", "--sentinel", f"127.0.0.1:{sentinel.port}", status=2)
+    replica.call("CONFIG", "RESETSTAT")
+    replica.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", 1000)
+    environment = {**os.environ, "TANIST_SENTINELS": f"127.0.0.1:{sentinel.port}"}
+    assert "would evict keys" in run(lab.options.program, "step-down", "--port", primary.port, "--timeout", 1, status=2, env=environment)
 
 
 def unsupported_data_is_named_and_counted(lab):

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, bail};
 use clap::Args;
 use tanist_topology::Endpoint;
 
 use crate::account::Users;
-use crate::client::Lookup;
 use crate::host;
 use crate::output::print_result;
 use crate::remote::{Group, Target};
+use crate::successors::require_fit;
 use crate::switchover::Request;
 
 /// Replace the primary in a planned switchover, without losing a write
@@ -42,28 +42,16 @@ impl Failover {
             return Ok(print_result(format_args!("{to} is the primary of {} already", group.name))?);
         }
         if !self.allow_lost_writes {
-            require_all_writes(&mut group, to.as_ref())?;
+            let mut replicas = group.listed("REPLICAS")?;
+            replicas.retain(|replica| to.as_ref().is_none_or(|to| to == replica));
+            let primary = group.primary()?.to_string();
+            require_fit(&group.node_account, &primary, &replicas)?;
         }
         let request = to.as_ref().map_or(Request::any(self.allow_lost_writes), Request::To);
         let (primary, time) = group.switch_over(Duration::from_secs(self.timeout), request)?;
         let text = format!("{primary} is the primary of {} after {} ms", group.name, time.as_millis());
         Ok(print_result(text)?)
     }
-}
-
-/// Fails if a replica of Redis or Valkey that may be promoted has skipped commands, for example ones that it lacks.
-fn require_all_writes(group: &mut Group, to: Option<&Endpoint>) -> Result<()> {
-    for replica in group.listed("REPLICAS")?.iter().filter(|replica| to.is_none_or(|to| to == *replica)) {
-        let Ok(mut node) = group.node_account.connect(&replica.to_string()) else { continue };
-        let Ok(info) = node.info("default") else { continue };
-        let may_lead = !info.contains_key("tanist_version") && info.text("slave_priority") != "0";
-        ensure!(
-            !may_lead || info.number("unexpected_error_replies") == 0,
-            "{replica} has skipped commands of its primary, so it may lack acknowledged writes; its log names them. Choose \
-             another replica with --to. If you do not need those writes, reset its statistics with CONFIG RESETSTAT"
-        );
-    }
-    Ok(())
 }
 
 /// Returns the address under which the sentinel lists a node.

@@ -26,5 +26,6 @@ pub mod reshard;
 pub mod sentinels;
 pub mod signals;
 pub mod step_down;
+mod successors;
 pub mod suggest;
 pub mod switchover;

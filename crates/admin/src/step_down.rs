@@ -14,6 +14,7 @@ use crate::client::{Client, Fields, Login, Lookup, TlsOptions};
 use crate::environment::Group;
 use crate::output::print_progress;
 use crate::sentinels::OwnSentinel;
+use crate::successors::require_fit;
 use crate::switchover::{Request, Switchover};
 use crate::{local_node, sentinels};
 
@@ -87,6 +88,11 @@ impl StepDown {
                 let result = address.login(None).and_then(|mut sentinel| {
                     sentinel_account.log_in(&mut sentinel)?;
                     let name = group_of(&mut sentinel, given, &run_id)?;
+                    if !self.allow_lost_writes {
+                        let listed = sentinels::members(&mut sentinel, "REPLICAS", &name).unwrap_or_default();
+                        let replicas: Vec<_> = listed.iter().filter_map(sentinels::endpoint).collect();
+                        require_fit(&account, &node.address.to_string(), &replicas)?;
+                    }
                     let is_done = |_: &mut Client| Ok(node.is_replica().unwrap_or(false));
                     switchover.attempt((&address.to_string(), &mut sentinel), &name, deadline, is_done)
                 });

@@ -1,0 +1,33 @@
+//! Finds the replicas of a mixed group that would lose data in a planned switchover, although they have the whole log.
+
+use anyhow::{Result, ensure};
+use tanist_topology::Endpoint;
+
+use crate::account::Account;
+use crate::client::{Fields, Lookup};
+
+/// Fails if one of these replicas may be promoted, and lacks writes or would evict keys. Nodes that cannot be asked pass.
+pub(crate) fn require_fit(account: &Account, primary: &str, replicas: &[Endpoint]) -> Result<()> {
+    let info = |address: &str| account.connect(address).ok()?.info("default").ok();
+    let is_tanist = |info: &Fields| info.contains_key("tanist_version");
+    let is_primary_tanist = info(primary).as_ref().map(is_tanist);
+    for replica in replicas {
+        let Some(info) = info(&replica.to_string()).filter(|info| info.text("slave_priority") != "0") else {
+            continue;
+        };
+        ensure!(
+            is_tanist(&info) || info.number("unexpected_error_replies") == 0,
+            "{replica} has skipped commands of its primary, so it may lack acknowledged writes; its log names them. Give it \
+             replica-priority 0. If you do not need those writes, reset its statistics with CONFIG RESETSTAT"
+        );
+        // The servers need different amounts of memory for the same keys.
+        let used = info.number("used_memory").saturating_sub(info.number("mem_not_counted_for_evict"));
+        let limit = info.number("maxmemory");
+        let evicts = limit > 0 && used > limit + limit / 10 && info.text("maxmemory_policy") != "noeviction";
+        ensure!(
+            !evicts || is_primary_tanist != Some(!is_tanist(&info)),
+            "{replica} needs {used} bytes for the data, so it would evict keys as the primary. Raise its maxmemory of {limit}"
+        );
+    }
+    Ok(())
+}
