@@ -177,16 +177,29 @@ def emptied_primary_keeps_its_role(program, nodes):
     assert [(node.is_primary(), node.call("DBSIZE")) for node in primaries] == [(True, "0")] * 3
 
 
+def clock_that_is_ahead_gets_no_expiring_keys(machine, program, old):
+    [library] = pathlib.Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")
+    ahead = ["env", f"LD_PRELOAD={library}", "FAKETIME=+7200", "DONT_FAKE_MONOTONIC=1", program, "server"]
+    new = [Node(machine, ahead) for _ in range(3)]
+    assert "seconds ahead" in run(program, "cluster", "migrate", "--from", old[0], *new, "--yes", status=2)
+    own = Node(machine, [program, "server"])
+    run(program, "cluster", "create", own, "--replicas", 0, "--yes")
+    own.call("SET", "key", "value", "EX", 3600)
+    assert "seconds ahead" in run(program, "cluster", "add", new[0], "--cluster", own, "--yes", status=2)
+    assert own.call("GET", "key") == "value"
+
+
 def main():
     program, server = pathlib.Path(sys.argv[1]).resolve(), [*sys.argv[2:], "redis-server"][0]
     isolate()
     with Machine(TARGET) as machine:
         old = old_cluster(machine, server)
+        clock_that_is_ahead_gets_no_expiring_keys(machine, program, old)
         live(program, old, [Node(machine, [program, "server"], "appendonly yes", "quorum-commit yes") for _ in range(6)])
         on_the_same_files(program, old)
     with Machine(TARGET) as machine:
         emptied_primary_keeps_its_role(program, old_cluster(machine, server))
-    print("3 passed, 0 failed")
+    print("4 passed, 0 failed")
 
 
 main()

@@ -300,6 +300,16 @@ fn restore_keeps_the_slots_that_its_backup_lacks() {
 }
 
 #[test]
+fn removed_shard_passes_on_its_own_functions() {
+    let cluster = Cluster::start("");
+    let code = "#!lua name=lib\nredis.register_function('f', function() return 7 end)";
+    support::connect(cluster.port).request(&["FUNCTION", "LOAD", code]).unwrap();
+    let names = [0, 2].map(|i| ports::local(cluster.port + i).to_string()).join(" ");
+    cluster.expect(&format!("cluster remove {names} --cluster NODE --yes"), 0, "done after");
+    assert_eq!(call(cluster.port + 1, "FCALL f 1 {b}key"), "7");
+}
+
+#[test]
 fn plan_warns_if_moved_keys_would_wait_for_a_snapshot() {
     let cluster = Cluster::start("node-directive appendonly no\nnode-directive save 3600 1\n");
     assert_eq!(call(cluster.port, "SETRANGE {b}large 3000000 x"), "3000001");

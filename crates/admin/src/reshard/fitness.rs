@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 
 use crate::account::Account;
-use crate::client::{Client, Lookup, fields, flat};
+use crate::client::{Client, Lookup, fields, flat, items, text};
 
 /// A new node gets a warning if it differs from the cluster in one of these.
 const COMPARED: [&str; 8] = [
@@ -31,6 +31,23 @@ pub(super) fn require_room(account: &Account, successor: &str, primary: &str) ->
          same maxmemory and maxmemory-policy",
         used >> 20,
         limit >> 20
+    );
+    Ok(())
+}
+
+/// Fails if a node's clock is ahead of that of a model, so that it would delete the keys of that before their expiry.
+pub(super) fn require_same_time(
+    (address, node): (&str, &mut Client),
+    (of_model, model): (&str, &mut Client),
+) -> Result<()> {
+    const MAX_LEAD_SECONDS: u64 = 5;
+    let seconds = |server: &mut Client| -> Result<Option<u64>> {
+        Ok(items(&server.call(&["TIME"])?).first().and_then(text).and_then(|seconds| seconds.parse().ok()))
+    };
+    let lead = seconds(node)?.zip(seconds(model)?).map_or(0, |(own, usual)| own.saturating_sub(usual));
+    ensure!(
+        lead <= MAX_LEAD_SECONDS,
+        "the clock of {address} is {lead} seconds ahead of that of {of_model}, so keys would expire early"
     );
     Ok(())
 }

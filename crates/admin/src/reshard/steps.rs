@@ -238,6 +238,8 @@ impl Worker {
             }
             if target.slots.is_empty() {
                 self.copy_functions(source, target)?;
+            } else {
+                self.add_libraries(source, target)?;
             }
             let failure = self.export(source, target, &left, slots.len()).err().map(|why| format!("{why:#}"));
             ensure!(!self.is_stopped(), INTERRUPTED);
@@ -254,6 +256,23 @@ impl Worker {
         // A node that has been in the cluster before may have the same functions in libraries of other names.
         let restored = restore(b"REPLACE").or_else(|_| restore(b"FLUSH"));
         restored.map(drop).with_context(|| format!("cannot copy the functions to {}", target.address))
+    }
+
+    /// Gives a shard the libraries that only the source has. The moved keys may need them, and the source may be removed.
+    fn add_libraries(&self, source: &Listed, target: &Listed) -> Result<()> {
+        let libraries = |node: &Listed| -> Result<Vec<_>> {
+            let reply = self.connect(&node.address)?.call(&["FUNCTION", "LIST", "WITHCODE"])?;
+            Ok(items(&reply).iter().map(fields).collect())
+        };
+        let present = libraries(target)?;
+        for library in libraries(source)? {
+            let name = library.text("library_name");
+            if present.iter().all(|other| other.text("library_name") != name) {
+                self.send(&target.address, &["FUNCTION", "LOAD", library.text("library_code")])
+                    .with_context(|| format!("cannot copy the library {name} of {}", source.address))?;
+            }
+        }
+        Ok(())
     }
 
     /// Runs one job of the source to its end. `slots` are the last ones of `total`.

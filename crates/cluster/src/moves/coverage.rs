@@ -11,9 +11,20 @@ use tanist_types::{HashSlot, SlotSet};
 pub struct Coverage {
     /// The slots that they record as served or received.
     recorded: SlotSet,
-    /// Whether their shard had no others. Only a snapshot of a Tanist cluster records that.
-    is_exact: bool,
+    list: List,
     with_keys: SlotSet,
+    /// The slots that have left or have not arrived, so that their keys may be a remainder.
+    partial: SlotSet,
+}
+
+/// Whether the files list their slots, as the snapshots of a Tanist cluster do.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+enum List {
+    #[default]
+    Missing,
+    Exact,
+    /// A log follows it, which does not record the slots that an operator assigns.
+    OfBase,
 }
 
 /// How the slots of a backup differ from those of a shard.
@@ -33,25 +44,38 @@ impl Coverage {
         self.with_keys.insert(HashSlot::of(key));
     }
 
-    /// Notes the text of [`Cluster::covered_slots`], which follows the ledger in a snapshot.
-    pub fn note_covered(&mut self, text: &[u8]) {
-        if let Some(slots) = std::str::from_utf8(text).ok().and_then(SlotSet::parse) {
-            (self.recorded, self.is_exact) = (slots, true);
+    /// Notes a key that a log deletes. A shard deletes all keys of a slot that it does not keep.
+    pub fn note_removal(&mut self, key: &[u8]) {
+        let slot = HashSlot::of(key);
+        if self.partial.contains(slot) && self.with_keys.contains(slot) {
+            self.with_keys = self.with_keys.without(&SlotSet::from_iter([slot]));
         }
     }
 
-    /// Notes that a log follows. It does not record the slots that an operator assigns.
+    /// Notes the text of [`Cluster::covered_slots`], after the ledger of the same snapshot.
+    pub fn note_covered(&mut self, text: &[u8]) {
+        if let Some(slots) = parse(text) {
+            (self.recorded, self.list) = (slots, List::Exact);
+        }
+    }
+
+    /// Notes that a log follows the snapshot.
     pub fn note_log(&mut self) {
-        self.is_exact = false;
+        if self.list == List::Exact {
+            self.list = List::OfBase;
+        }
     }
 
     /// Notes the ledger of a snapshot, or the argument of a `PING` in a log.
     pub fn note_ledger(&mut self, entry: &[u8]) {
-        let Some(Ledger { gained, gone, .. }) = Ledger::parse(entry) else { return };
-        let kept = gained.iter().filter(|(slot, generation)| Some(*generation) > gone.get(*slot));
-        let given = gone.since(Generation::FIRST);
-        self.with_keys = self.with_keys.without(&given);
-        self.recorded = self.recorded.without(&given).union(&kept.map(|(slot, _)| slot).collect());
+        let Some(ledger) = Ledger::parse(entry) else { return };
+        let kept =
+            ledger.gained.iter().filter(|(slot, generation)| Some(*generation) > ledger.gone.get(*slot));
+        let (kept, given): (SlotSet, _) =
+            (kept.map(|(slot, _)| slot).collect(), ledger.gone.since(Generation::FIRST));
+        self.recorded = self.recorded.without(&given).union(&kept);
+        self.partial =
+            ledger.hidden().fold(self.partial.union(&given).without(&kept), |all, slots| all.union(slots));
     }
 
     /// Compares the backup with the shard of the node that has this `cluster-config-file`. `present` has the slots of the
@@ -65,13 +89,17 @@ impl Coverage {
         let own = present.unwrap_or_else(|| claims().map(|(slot, _)| slot).collect());
         let unmoved: SlotSet =
             claims().filter(|(_, claim)| *claim == Generation::FIRST).map(|(slot, _)| slot).collect();
-        let covered =
-            if self.is_exact { self.recorded.clone() } else { self.recorded.union(&self.with_keys) };
+        let covered = match self.list {
+            List::Missing => self.recorded.union(&self.with_keys.without(&self.partial)),
+            List::Exact | List::OfBase => self.recorded.clone(),
+        };
         let is_of_other_shard = !self.with_keys.is_empty() && !self.with_keys.overlaps(&own);
         // A node that is alone serves any backup, as one outside of a cluster does.
         let is_alone = map.records().count() == 1;
-        let assumed = if is_alone || !self.is_exact && !is_of_other_shard { unmoved } else { SlotSet::new() };
-        let elsewhere = Some(covered.without(&own)).filter(|slots| slots.overlaps(&self.with_keys));
+        let assumed =
+            if is_alone || self.list != List::Exact && !is_of_other_shard { unmoved } else { SlotSet::new() };
+        let elsewhere = Some(covered.union(&self.with_keys).without(&own))
+            .filter(|slots| slots.overlaps(&self.with_keys));
         let uncovered = own.without(&covered);
         Ok(Mismatch {
             lacking: uncovered.without(&assumed),
@@ -81,17 +109,30 @@ impl Coverage {
     }
 }
 
+fn parse(text: &[u8]) -> Option<SlotSet> {
+    SlotSet::parse(std::str::from_utf8(text).ok()?)
+}
+
 impl Cluster {
+    /// Notes the [`Cluster::covered_slots`] of the snapshot whose ledger was just loaded.
+    pub fn load_covered(&mut self, text: Option<&[u8]>) {
+        self.moves.loaded_slots = text.and_then(parse).unwrap_or_default();
+    }
+
     /// Returns the slots for which a snapshot of this node has all keys.
     #[must_use]
-    pub fn covered_slots(&self, is_in_sync: bool, has_keys: impl Fn(HashSlot) -> bool) -> SlotSet {
-        // The map of a replica without a link can be ahead of its log.
+    pub fn covered_slots(&self, has_keys: impl Fn(HashSlot) -> bool) -> SlotSet {
+        // The map of a replica can be ahead of its log.
         let has_arrived = |slot| {
             let claim = self.map.generations.get(slot);
             claim <= Some(Generation::FIRST) || self.ledger().gained.get(slot) >= claim || has_keys(slot)
         };
         let own = HashSlot::all().filter(|slot| self.is_in_own_shard(*slot));
-        let slots: SlotSet = own.filter(|slot| is_in_sync || has_arrived(*slot)).collect();
+        let slots: SlotSet = own
+            .filter(|slot| {
+                self.member.is_primary || self.moves.loaded_slots.contains(*slot) || has_arrived(*slot)
+            })
+            .collect();
         slots.without(&self.hidden_slots())
     }
 }
@@ -142,6 +183,23 @@ mod tests {
         for (fields, lacking) in [("gained=100-199:2", "-"), ("gone=150-199:2", "150-199")] {
             backup.note_ledger(format!("tanist-slots {} {fields}", "a".repeat(40)).as_bytes());
             assert_eq!(differences(&backup)[0], lacking);
+        }
+    }
+
+    #[test]
+    fn keys_of_an_aborted_import_cover_nothing() {
+        let id = "a".repeat(40);
+        let key = (0..)
+            .map(|n: u32| n.to_string())
+            .find(|key| HashSlot::of(key.as_bytes()).number() == 150)
+            .unwrap();
+        for list in [None, Some("15000-16383")] {
+            let mut backup = snapshot(list, KEY);
+            backup.note_log();
+            backup.note_ledger(format!("tanist-slots {id} copying={id}/{id}:0/{id}:0/2/100-199").as_bytes());
+            backup.note_key(key.as_bytes());
+            backup.note_ledger(format!("tanist-slots {id}").as_bytes());
+            assert_eq!(differences(&backup), ["100-199", "-"]);
         }
     }
 }

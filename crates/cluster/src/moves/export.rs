@@ -225,7 +225,7 @@ impl Cluster {
         if export.stage == Stage::Dialing
             && self.bus.links.get(&export.link).is_some_and(|link| link.is_open())
         {
-            self.offer(export, store);
+            self.offer(export, store, now);
         }
         if export.stage > Stage::Dialing && export.next_keepalive <= now.mono {
             export.next_keepalive = now.mono + KEEPALIVE;
@@ -243,13 +243,19 @@ impl Cluster {
         }
     }
 
-    fn offer(&mut self, export: &mut Export, store: &dyn Store) {
+    fn offer(&mut self, export: &mut Export, store: &dyn Store, now: Now) {
         let all = self.job(export.job).map(|job| job.slots.clone()).unwrap_or_default();
         let (handover, safety) = (export.handover.clone(), self.safety(store));
         self.bus.keep(export.link);
         self.send_transfer(
             export.link,
-            Transfer::Offer(Box::new(Offer { handover, job: export.job, all, safety })),
+            Transfer::Offer(Box::new(Offer {
+                handover,
+                job: export.job,
+                all,
+                safety,
+                clock: store.has_expiring().then(|| now.wall()),
+            })),
         );
         export.stage = Stage::Offered;
     }

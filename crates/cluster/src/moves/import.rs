@@ -13,6 +13,9 @@ use tanist_types::{LogPos, Mono, NodeId, Now, SlotSet};
 
 const UNEXPECTED: &str = "it has sent an unexpected message";
 
+/// How far the clock of a target may be ahead, including the delay of the offer. Expiry times are absolute.
+const MAX_CLOCK_LEAD_MS: i64 = 5000;
+
 /// An offer that waits for its turn.
 #[derive(Debug)]
 pub(super) struct Offered {
@@ -21,6 +24,8 @@ pub(super) struct Offered {
     offer: Box<Offer>,
     /// When it has arrived, or the import before it has last run.
     since: Mono,
+    /// By how many milliseconds this node's clock was ahead of the time in the offer.
+    lead: i64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -85,7 +90,8 @@ impl Cluster {
         import.iter_mut().for_each(|import| import.last_message = now.mono);
         match (transfer, import) {
             (Transfer::Offer(offer), None) if !is_queued => {
-                term.offers.push_back(Offered { link, from, offer, since: now.mono });
+                let lead = offer.clock.map_or(0, |there| now.wall().0.saturating_sub(there.0));
+                term.offers.push_back(Offered { link, from, offer, since: now.mono, lead });
                 self.bus.keep(link);
             }
             (Transfer::Data(bytes), import) if bytes.is_empty() => {
@@ -187,6 +193,11 @@ impl Cluster {
             refuse("its request has ended")
         } else if let Some(lack) = self.safety(store).shortfall(*safety) {
             refuse(&format!("{lack}, so it could lose what the source has acknowledged"))
+        } else if offered.lead > MAX_CLOCK_LEAD_MS {
+            refuse(&format!(
+                "its clock is {} seconds ahead, so it would delete keys before their expiry",
+                offered.lead / 1000
+            ))
         } else if ledger.import.is_some() || self.moves.term.unclaimed.is_some() {
             defer("its last import is not finished")
         } else if ledger.released.as_ref().is_some_and(|released| released.slots.overlaps(&handover.slots)) {

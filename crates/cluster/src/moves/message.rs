@@ -5,7 +5,7 @@ use super::ledger::{Handover, HandoverId};
 use crate::claims::Generation;
 use crate::message::{Message, parsed, text};
 use tanist_resp::{Args, encode_command};
-use tanist_types::SlotSet;
+use tanist_types::{SlotSet, UnixMs};
 
 /// Maximum length of a reason, in characters.
 const MAX_REASON: usize = 500;
@@ -18,6 +18,8 @@ pub(crate) struct Offer {
     pub(crate) job: JobId,
     pub(crate) all: SlotSet,
     pub(crate) safety: Safety,
+    /// The time of the source, if it has keys or fields that expire.
+    pub(crate) clock: Option<UnixMs>,
 }
 
 /// How a shard keeps its keys.
@@ -86,10 +88,11 @@ impl Transfer {
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         match self {
             Transfer::Offer(offer) => {
-                let Offer { handover, job, all, safety } = &**offer;
+                let Offer { handover, job, all, safety, clock } = &**offer;
                 let flags = [safety.has_quorum_commit, safety.has_replica, safety.has_file]
                     .map(|flag| flag.to_string());
-                let words = [[handover.to_string(), job.to_string(), all.to_string()], flags].concat();
+                let mut words = [[handover.to_string(), job.to_string(), all.to_string()], flags].concat();
+                words.extend(clock.map(|at| at.0.to_string()));
                 encode(out, "OFFER", &words);
             }
             Transfer::Accept(generation) => encode(out, "ACCEPT", &[generation.0.to_string()]),
@@ -135,6 +138,7 @@ pub(crate) fn parse_message(args: Args<'_, '_>) -> Option<Message> {
                 has_replica: parsed(word(6))?,
                 has_file: parsed(word(7))?,
             },
+            clock: parsed(word(8)).map(UnixMs),
         }))),
         b"ACCEPT" => Message::Transfer(Transfer::Accept(Generation(parsed(word(2))?))),
         b"ABORT" => Message::Transfer(Transfer::Abort(reason(2)?)),

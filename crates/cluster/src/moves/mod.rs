@@ -33,7 +33,7 @@ mod routes;
 mod store;
 
 use crate::bus::{Action, LinkId};
-use crate::claims::Claims;
+use crate::claims::{Claims, Generation};
 use crate::cluster::Cluster;
 use crate::message::Message;
 use decision::Confirmation;
@@ -71,6 +71,8 @@ pub(crate) struct Moves {
     ledger: Ledger,
     /// The files have a ledger from before Redis or Valkey ran on them, which the next entry of the log must end.
     has_void_ledger: bool,
+    /// The slots of the last loaded snapshot that have not left since. After a restore, the ledger lacks their arrival.
+    loaded_slots: SlotSet,
     jobs: Jobs,
     term: Term,
 }
@@ -141,6 +143,7 @@ impl Cluster {
 
     fn apply(&mut self, entry: Ledger, now: Now) {
         let changes_owners = !entry.gained.is_empty() || !entry.gone.is_empty();
+        self.moves.loaded_slots = self.moves.loaded_slots.without(&entry.gone.since(Generation::FIRST));
         self.moves.ledger.apply(entry);
         self.moves.has_void_ledger = false;
         self.bus.actions.push(Action::Masked);
@@ -191,7 +194,7 @@ impl Cluster {
     #[inline]
     #[must_use]
     pub fn has_moves(&self) -> bool {
-        let Moves { ledger, jobs, term, has_void_ledger } = &self.moves;
+        let Moves { ledger, jobs, term, has_void_ledger, .. } = &self.moves;
         (!ledger.is_at_rest() || *has_void_ledger) && self.member.is_primary
             || !jobs.running.is_empty()
             || term.import.is_some()

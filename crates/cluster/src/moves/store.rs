@@ -40,6 +40,9 @@ pub trait Store {
     /// Whether the node has an append-only file.
     fn has_file(&self) -> bool;
 
+    /// Whether it has keys or fields that expire.
+    fn has_expiring(&self) -> bool;
+
     /// Returns why the node cannot begin or continue a hand-over, such as "its disk has failed".
     fn obstacle(&self) -> Option<String>;
 

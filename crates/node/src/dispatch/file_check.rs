@@ -39,7 +39,9 @@ impl Node {
         let mut outs = Outputs::new();
         self.replace_libraries(&loaded.functions, &mut outs).map_err(LoadError::Functions)?;
         outs.drain().for_each(drop::<Output>);
-        let census = loaded.census.take().unwrap_or_default();
+        let mut census = loaded.census.take().unwrap_or_default();
+        loaded.slots.ledger.iter().for_each(|text| census.coverage.note_ledger(text));
+        loaded.slots.covered.iter().for_each(|text| census.coverage.note_covered(text));
         let libraries = loaded.functions.len();
         Ok(Census { version, libraries, log: loaded.log, empty: loaded.empty, bytes, ..*census })
     }

@@ -73,7 +73,7 @@ impl Node {
             stream_db,
             functions,
             users,
-            ledger,
+            slots,
             keys,
             expired,
             empty,
@@ -87,7 +87,7 @@ impl Node {
         self.replace_libraries(&functions, outs).map_err(LoadError::Functions)?;
         self.load_snapshot_users(users.as_deref(), outs);
         outs.push(Output::Discard(self.data.replace(data)));
-        self.load_ledger(ledger.as_deref(), now, outs);
+        self.load_ledger(&slots, now, outs);
         self.note_loaded(keys, now, outs);
         self.cluster.iter_mut().for_each(|cluster| cluster.found.snapshot = true);
         self.stats.load_expired_keys = expired;
@@ -153,7 +153,7 @@ impl Node {
             outs.push(Output::Discard(self.data.replace(base.data)));
             self.load_snapshot_users(base.users.as_deref().filter(|_| load.is_start()), outs);
             if load.is_start() {
-                self.load_ledger(base.ledger.as_deref(), now, outs);
+                self.load_ledger(&base.slots, now, outs);
             }
             if load.is_start()
                 && let Some((id, position)) = base.log

@@ -7,6 +7,7 @@ use crate::log::file::Stage;
 use crate::node::Node;
 use crate::output::Outputs;
 use crate::snapshot::PIECE_THRESHOLD;
+use crate::snapshot::SlotFields;
 use crate::transfer::{Incoming, Outgoing};
 use tanist_cluster::{Progress, Store, Work};
 use tanist_config::choice::MaxmemoryPolicy;
@@ -93,8 +94,11 @@ impl Node {
     }
 
     /// Replaces the ledger by that of the data which has just replaced this node's own.
-    pub(super) fn load_ledger(&mut self, text: Option<&[u8]>, now: Now, outs: &mut Outputs) {
-        self.cluster.iter_mut().for_each(|cluster| cluster.core.load_ledger(text, now));
+    pub(super) fn load_ledger(&mut self, slots: &SlotFields, now: Now, outs: &mut Outputs) {
+        if let Some(cluster) = &mut self.cluster {
+            cluster.core.load_ledger(slots.ledger.as_deref(), now);
+            cluster.core.load_covered(slots.covered.as_deref());
+        }
         self.mask_slots(outs);
     }
 
@@ -105,15 +109,7 @@ impl Node {
 
     /// Returns the slots for which a snapshot has all keys.
     pub(super) fn snapshot_coverage(&self) -> Option<String> {
-        let is_in_sync =
-            !self.is_replica() || self.repl.role.upstream().is_some_and(|up| up.link.is_streaming());
-        Some(
-            self.cluster
-                .as_ref()?
-                .core
-                .covered_slots(is_in_sync, |slot| self.data.slot_len(slot) > 0)
-                .to_string(),
-        )
+        Some(self.cluster.as_ref()?.core.covered_slots(|slot| self.data.slot_len(slot) > 0).to_string())
     }
 }
 
@@ -198,6 +194,11 @@ impl Store for NodeStore<'_> {
 
     fn has_file(&self) -> bool {
         self.node.config.appendonly
+    }
+
+    fn has_expiring(&self) -> bool {
+        let data = &self.node.data;
+        data.has_expiring_fields() || (0..data.databases()).any(|db| data.db(DbIndex(db)).expires_len() > 0)
     }
 
     fn obstacle(&self) -> Option<String> {

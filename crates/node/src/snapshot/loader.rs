@@ -65,6 +65,15 @@ impl From<DuplicateKey> for LoadError {
     }
 }
 
+/// What a snapshot of a cluster says about its slots.
+#[derive(Debug, Default)]
+pub(crate) struct SlotFields {
+    /// The ledger of the hand-overs, as the argument of its entry in a log.
+    pub(crate) ledger: Option<Vec<u8>>,
+    /// The slots for which it has all keys.
+    pub(crate) covered: Option<Vec<u8>>,
+}
+
 /// A loaded snapshot.
 #[derive(Debug)]
 pub(crate) struct Loaded {
@@ -79,8 +88,7 @@ pub(crate) struct Loaded {
     pub(crate) functions: Vec<Vec<u8>>,
     /// The replicated users, as the argument of their entry in a log.
     pub(crate) users: Option<Vec<u8>>,
-    /// The ledger of the hand-overs of slots, in the same form.
-    pub(crate) ledger: Option<Vec<u8>>,
+    pub(crate) slots: SlotFields,
     pub(crate) keys: u64,
     /// Number of expired keys.
     pub(crate) expired: u64,
@@ -264,7 +272,7 @@ impl Loader {
                 stream_db: None,
                 functions: Vec::new(),
                 users: None,
-                ledger: None,
+                slots: SlotFields::default(),
                 keys: 0,
                 expired: 0,
                 empty: 0,
@@ -325,15 +333,8 @@ impl Loader {
                 Item::Aux { key, value } => match key {
                     b"repl-id" => self.repl_id = ReplId::parse(&value.to_vec()).ok(),
                     b"tanist-lineage" => self.loaded.lineage = String::from_utf8(value.to_vec()).ok(),
-                    b"tanist-slots" => {
-                        let ledger = self.loaded.ledger.insert(value.to_vec());
-                        self.loaded.census.iter_mut().for_each(|census| census.coverage.note_ledger(ledger));
-                    }
-                    b"tanist-covered" => self
-                        .loaded
-                        .census
-                        .iter_mut()
-                        .for_each(|census| census.coverage.note_covered(&value.to_vec())),
+                    b"tanist-slots" => self.loaded.slots.ledger = Some(value.to_vec()),
+                    b"tanist-covered" => self.loaded.slots.covered = Some(value.to_vec()),
                     b"tanist-users" => self.loaded.users = Some(value.to_vec()),
                     b"repl-offset" => {
                         self.repl_offset = number(value).and_then(|n| n.try_into().ok()).map(LogPos)

@@ -15,7 +15,7 @@ pub(crate) mod usage;
 pub use census::{Census, DatabaseCensus};
 pub(crate) use file::{NewSave, Reload, ReloadKeep, SaveKind, Saving, key_delay};
 pub use loader::LoadError;
-pub(crate) use loader::{Loaded, Loader, Progress};
+pub(crate) use loader::{Loaded, Loader, Progress, SlotFields};
 pub(crate) use producer::{Format, PIECE_THRESHOLD, Producer, RdbFormat, SnapshotInfo};
 pub(crate) use rdb::empty_snapshot;
 pub use statistics::{Distribution, Statistics, TypeStatistics};

@@ -1,6 +1,7 @@
 //! The append-only file of a stopped node. Other servers may have theirs in the same directory, under other names.
 
 use std::fs::{self, File};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow};
@@ -68,15 +69,27 @@ impl AppendOnlyFile {
     /// Replaces the files by those of `copy`, and keeps them under other names.
     pub(super) fn install(&self, copy: &AppendOnlyFile) -> Result<()> {
         let files = [copy.listed()?, vec![copy.location.manifest.clone()]].concat();
+        let staging = self.location.dir.with_extension("restoring");
+        let staged = |file: &Path| staging.join(file.file_name().unwrap_or_default());
+        // The node keeps its own files until the copy is complete.
+        let stage = |from: &PathBuf| {
+            let mut to = File::create(staged(from))?;
+            io::copy(&mut File::open(from)?, &mut to).and_then(|_| to.sync_all())
+        };
+        fs::create_dir_all(&staging)
+            .and_then(|()| files.iter().try_for_each(stage))
+            .inspect_err(|_| files.iter().for_each(|file| _ = fs::remove_file(staged(file))))
+            .with_context(|| {
+                format!("nothing was changed: cannot copy the backup to {}", staging.display())
+            })?;
         self.set_aside()?;
         fs::create_dir_all(&self.location.dir)?;
         // The manifest comes last, so that no node starts with a part of the files.
-        for from in files {
-            let to = self.location.dir.join(from.file_name().unwrap_or_default());
-            fs::copy(&from, &to)
-                .and_then(|_| File::open(&to)?.sync_all())
-                .with_context(|| format!("cannot write {}", to.display()))?;
+        for file in &files {
+            fs::rename(staged(file), self.location.dir.join(file.file_name().unwrap_or_default()))?;
         }
+        // An interrupted run may have left other files there.
+        _ = fs::remove_dir(&staging);
         [&self.location.manifest, &self.location.dir]
             .into_iter()
             .try_for_each(|path| Ok(run_blocking(Os.sync_directory_of(path))?))

@@ -111,9 +111,12 @@ impl Restore {
                 None => bail!("{} has no data files: name a backup", dir.display()),
             },
         };
-        if !self.ignore_slots
-            && let Some(shard) = Shard::find(&config, &dir, &self.tls)?
-        {
+        let shard =
+            if self.ignore_slots { None } else { Shard::find(&config, &dir, states.len() < 2, &self.tls)? };
+        if shard.is_none() && !self.ignore_slots && has_state {
+            slots::require_no_shard(stored_state(state)?.as_ref(), &config)?;
+        }
+        if let Some(shard) = shard {
             let coverage = match (&backup, identity) {
                 (Some(backup), _) => backup.coverage.clone(),
                 (None, RestoreSource::Snapshot(_)) => Snapshot::check(&snapshot)?.coverage,
@@ -210,7 +213,8 @@ impl Snapshot<'_> {
     fn check_backup(path: &Path) -> Result<Snapshot<'_>> {
         if path.is_dir() || path.extension().is_some_and(|e| e == "aof" || e == "manifest") {
             bail!(
-                "{} is no snapshot file. Put append-only files in the place of the node's own ones, and name no backup",
+                "{} is no snapshot file. For an append-only file, name the directory, whose manifest needs the same name as the \
+                 node's. To restore the node's own files, name no backup",
                 path.display()
             );
         }
@@ -307,11 +311,15 @@ fn reach(state: &PersistentState, config: &ServerConfig) -> String {
     }
 }
 
+/// Returns `None` for a state file that is missing or damaged.
+fn stored_state(path: &Path) -> io::Result<Option<PersistentState>> {
+    Ok(durable::read(path, u64::MAX)?.and_then(|bytes| decode_state(&bytes).ok()))
+}
+
 /// Writes the request into the state file, and returns the new state. A missing or damaged file is that of a new node.
 fn request(path: &Path, source: RestoreSource) -> io::Result<PersistentState> {
     let mut rng = Rng::from_seed(tanist_runtime::seed::seed()?);
-    let stored = durable::read(path, u64::MAX)?.and_then(|bytes| decode_state(&bytes).ok());
-    let stored = stored.unwrap_or_else(|| PersistentState::fresh(&mut rng));
+    let stored = stored_state(path)?.unwrap_or_else(|| PersistentState::fresh(&mut rng));
     let state =
         PersistentState { restoration: Some(Restoration::Requested(Some(source))), created: None, ..stored };
     durable::write(path, &encode_state(&state)).map(|()| state)

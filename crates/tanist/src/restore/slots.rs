@@ -9,8 +9,9 @@ use tanist_admin::client::TlsOptions;
 use tanist_admin::cluster::slots_of_stopped_node;
 use tanist_admin::output::print_stderr;
 use tanist_aof::Item;
-use tanist_cluster::{Coverage, MAX_FILE_SIZE, Mismatch, count_nodes};
+use tanist_cluster::{Coverage, MAX_FILE_SIZE, Mismatch, count_nodes, shard_of_group};
 use tanist_config::ServerConfig;
+use tanist_replication::PersistentState;
 use tanist_runtime::durable;
 use tanist_text::lossless;
 use tanist_types::SlotSet;
@@ -18,9 +19,9 @@ use tanist_types::SlotSet;
 use crate::check::scan;
 
 /// The commands of a log whose first argument is no key that they write.
-const WITHOUT_NEW_KEY: [&str; 18] = [
-    "acl", "bitop", "del", "eval", "evalsha", "flushall", "flushdb", "function", "msetex", "ping", "publish",
-    "replconf", "script", "select", "spublish", "swapdb", "unlink", "xgroup",
+const WITHOUT_NEW_KEY: [&str; 16] = [
+    "acl", "bitop", "eval", "evalsha", "flushall", "flushdb", "function", "msetex", "ping", "publish",
+    "replconf", "script", "select", "spublish", "swapdb", "xgroup",
 ];
 
 /// The shard of a stopped node.
@@ -32,8 +33,13 @@ pub(super) struct Shard {
 }
 
 impl Shard {
-    /// Returns `None` for a node that is in no cluster.
-    pub(super) fn find(config: &ServerConfig, dir: &Path, tls: &TlsOptions) -> Result<Option<Shard>> {
+    /// Returns `None` for a node that is in no cluster. `has_own_dir`: no other node has a state file in `dir`.
+    pub(super) fn find(
+        config: &ServerConfig,
+        dir: &Path,
+        has_own_dir: bool,
+        tls: &TlsOptions,
+    ) -> Result<Option<Shard>> {
         let named = dir.join(lossless::path(&config.cluster_config_file));
         let read = |path: &Path| durable::read(path, MAX_FILE_SIZE);
         let file =
@@ -46,7 +52,7 @@ impl Shard {
                     .lines()
                     .any(|line| line.contains("myself") && line.contains(&address))
             };
-            count_nodes(file).is_ok_and(|count| count > 1) && has_own_line()
+            count_nodes(file).is_ok_and(|count| count > 1) && (has_own_dir || has_own_line())
         };
         let is_small =
             |path: &PathBuf| path.metadata().is_ok_and(|file| file.is_file() && file.len() < MAX_FILE_SIZE);
@@ -95,11 +101,26 @@ impl Shard {
         if !assumed.is_empty() {
             print_stderr(
                 "warning: the backup does not list its slots. If it is of another shard, or older than a resharding under Redis or \
-                 Valkey, the restore deletes keys that it lacks. Check that before you start the node",
+                 Valkey, the restore deletes keys that it lacks. To go back, put the former files in place before \
+                 you start the node",
             );
         }
         Ok(())
     }
+}
+
+/// Fails if a node whose map was not found has been in a shard.
+pub(super) fn require_no_shard(state: Option<&PersistentState>, config: &ServerConfig) -> Result<()> {
+    const WHAT: &str =
+        "the node's cluster-config-file was not found, so the slots of the backup cannot be compared";
+    ensure!(
+        state.and_then(|state| shard_of_group(state.group.as_deref()?)).is_none(),
+        "nothing was changed: {WHAT}. Add --cluster-enabled yes and --cluster-config-file after --, or restore with --ignore-slots"
+    );
+    if config.cluster_enabled {
+        print_stderr(format_args!("warning: {WHAT}"));
+    }
+    Ok(())
 }
 
 /// Reads the files of an append-only file, up to any damage.
@@ -126,6 +147,8 @@ fn read_file(path: &Path, coverage: &mut Coverage) -> Result<()> {
                 let is = |name: &str| args.at(0).eq_ignore_ascii_case(name.as_bytes());
                 if is("ping") {
                     coverage.note_ledger(args.at(1));
+                } else if is("unlink") || is("del") {
+                    args.skip(1).iter().for_each(|key| coverage.note_removal(key));
                 } else if !WITHOUT_NEW_KEY.into_iter().any(is) {
                     coverage.note_key(args.at(1));
                 }

@@ -10,7 +10,7 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use tanist_types::SlotSet;
 
-use super::fitness::{differences, is_empty};
+use super::fitness::{differences, is_empty, require_same_time};
 use super::plan::{Named, Plan, Planner};
 use super::steps::{Step, Worker};
 use super::{Answer, BY_MEMORY, Run, carry_out, converge, creation, show};
@@ -113,6 +113,7 @@ impl Migrate {
             all.extend(&self.nodes);
         }
         for new in all {
+            require_same_time((new, &mut worker.connect(new)?), (old, &mut source.connect(old)?))?;
             plan.warnings
                 .extend(differences((new, &mut worker.connect(new)?), (old, &mut source.connect(old)?))?);
         }

@@ -85,7 +85,7 @@ impl Node {
         self.repl.replicas.close_all(outs);
         self.repl.replicas.abort_snapshot(&mut self.data, outs);
         outs.push(Output::Discard(self.data.flush_all()));
-        self.load_ledger(None, now, outs);
+        self.load_ledger(&Default::default(), now, outs);
         self.clients.mark_all_watchers();
         self.clients.sessions.discard_writes();
         self.clients.invalidate_all(outs);
@@ -115,7 +115,7 @@ impl Node {
         self.repl.replicas.close_all(outs);
         self.repl.replicas.abort_snapshot(&mut self.data, outs);
         outs.push(Output::Discard(self.data.replace(loaded.data)));
-        self.load_ledger(loaded.ledger.as_deref(), now, outs);
+        self.load_ledger(&loaded.slots, now, outs);
         self.clients.mark_all_watchers();
         self.clients.sessions.discard_writes();
         self.clients.invalidate_all(outs);
