@@ -186,6 +186,9 @@ def clock_that_is_ahead_gets_no_expiring_keys(machine, program, old):
     run(program, "cluster", "create", own, "--replicas", 0, "--yes")
     own.call("SET", "key", "value", "EX", 3600)
     assert "seconds ahead" in run(program, "cluster", "add", new[0], "--cluster", own, "--yes", status=2)
+    own.call("CLUSTER", "MEET", new[0].host, 6379)
+    await_agreement([own, new[0]])
+    assert "seconds ahead" in run(program, "cluster", "move", "0-16383", "--to", new[0], "--yes", status=2)
     assert own.call("GET", "key") == "value"
 
 

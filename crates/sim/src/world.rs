@@ -652,7 +652,9 @@ pub(crate) fn sentinel_conf(plan: &Plan) -> String {
 fn host(id: HostId, plan: &Plan, rng: &mut Rng) -> Host {
     let mut host_rng = Rng::from_seed(rng.next_u64());
     let drift = host_rng.below(2 * plan.clocks.drift_ppm + 1) as i64 - plan.clocks.drift_ppm as i64;
-    let skew = plan.clocks.skew.as_micros() as u64;
+    // A target refuses expiring keys if its clock is far ahead, which would leave few moves to test.
+    let skew =
+        if plan.moves_slots { plan.clocks.skew.min(ms(2_000)) } else { plan.clocks.skew }.as_micros() as u64;
     let offset = host_rng.below(2 * skew + 1) as i64 - skew as i64;
     let base = Mono::from_millis(host_rng.below(1_000_000));
     Host {

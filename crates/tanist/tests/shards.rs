@@ -305,7 +305,11 @@ fn removed_shard_passes_on_its_own_functions() {
     let code = "#!lua name=lib\nredis.register_function('f', function() return 7 end)";
     support::connect(cluster.port).request(&["FUNCTION", "LOAD", code]).unwrap();
     let names = [0, 2].map(|i| ports::local(cluster.port + i).to_string()).join(" ");
-    cluster.expect(&format!("cluster remove {names} --cluster NODE --yes"), 0, "done after");
+    let remove = format!("cluster remove {names} --cluster NODE --yes");
+    support::connect(cluster.port + 1).request(&["FUNCTION", "LOAD", &code.replace('7', "6")]).unwrap();
+    cluster.expect(&remove, 2, "has this code of the library lib");
+    assert_eq!(call(cluster.port + 1, "FUNCTION DELETE lib"), "OK");
+    cluster.expect(&remove, 0, "done after");
     assert_eq!(call(cluster.port + 1, "FCALL f 1 {b}key"), "7");
 }
 

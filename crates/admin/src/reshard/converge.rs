@@ -11,7 +11,7 @@ use tanist_types::HashSlot;
 
 use super::BY_MEMORY;
 use super::create::even_layout;
-use super::fitness::{is_empty, require_files};
+use super::fitness::{is_empty, require_files, require_same_time};
 use super::placement::{Shard, Site};
 use super::plan::{Aim, Named, Plan, Planner, meeting};
 use super::shape::{self, Next};
@@ -211,10 +211,9 @@ impl Convergence {
 fn admission(planner: &Planner<'_>, site: &Site, theirs: &Map) -> Result<Step> {
     let mut node = planner.cluster.account.connect(&site.address)?;
     if let Some(model) = planner.survey.map.owners().next() {
-        require_files(
-            (&site.address, &mut node),
-            (&model.address, &mut planner.cluster.account.connect(&model.address)?),
-        )?;
+        let mut other = planner.cluster.account.connect(&model.address)?;
+        require_files((&site.address, &mut node), (&model.address, &mut other))?;
+        require_same_time((&site.address, &mut node), (&model.address, &mut other))?;
     }
     ensure!(
         is_empty(&mut node)?,

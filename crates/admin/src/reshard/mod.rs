@@ -4,7 +4,7 @@
 //!
 //! - `plan` and `create` list the steps, with `placement` for the roles, and `measure` and `balance` for the slots.
 //! - `fitness` compares a node with the one whose keys it gets.
-//! - `steps` carries them out.
+//! - `steps` carries them out, and copies `functions`.
 //! - `converge` plans without an operator, one change of `shape` at a time. `enrol` plans for `tanist join`.
 //! - `migrate` fills a new cluster with the data of a running one.
 
@@ -14,6 +14,7 @@ mod create;
 #[cfg(feature = "join")]
 mod enrol;
 mod fitness;
+mod functions;
 mod measure;
 mod migrate;
 mod placement;

@@ -11,7 +11,7 @@ use tanist_types::{NodeId, SlotSet};
 
 use super::Balancing;
 use super::balance::{Holder, Shift, balance};
-use super::fitness::{differences, is_empty, require_files, require_room};
+use super::fitness::{differences, is_empty, require_files, require_room, require_same_time};
 use super::measure::{Measure, Measured};
 use super::placement::{Shard, Site, place};
 use super::steps::Step;
@@ -295,6 +295,7 @@ impl Planner<'_> {
             model.address
         );
         require_files((address, &mut node), (&model.address, &mut other))?;
+        require_same_time((address, &mut node), (&model.address, &mut other))?;
         warnings.extend(differences((address, &mut node), (&model.address, &mut other))?);
         Ok(())
     }

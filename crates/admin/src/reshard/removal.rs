@@ -79,7 +79,7 @@ impl Worker {
              them, delete them with FLUSHALL, and repeat the command",
             node.address
         );
-        Ok(())
+        if node.primary.is_some() { Ok(()) } else { self.require_libraries_elsewhere(&survey.map, node) }
     }
 
     /// Has all nodes forget one, if it still has the role that it had `before`.

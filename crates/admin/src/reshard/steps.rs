@@ -241,38 +241,16 @@ impl Worker {
             } else {
                 self.add_libraries(source, target)?;
             }
+            if source.slot_set().is_subset(&left) && !target.slots.is_empty() {
+                self.require_libraries_elsewhere(&map, source)?;
+            }
             let failure = self.export(source, target, &left, slots.len()).err().map(|why| format!("{why:#}"));
+            // One may have been loaded during the move. A failover since then is found in the next round.
+            _ = self.add_libraries(source, target);
             ensure!(!self.is_stopped(), INTERRUPTED);
             failure.iter().for_each(|why| print_progress(format_args!("   the move has stopped: {why}")));
             failures.push(failure.unwrap_or_else(|| "they have returned".to_owned()));
         }
-    }
-
-    /// Gives a new shard the functions that the applications call on the others.
-    fn copy_functions(&self, source: &Listed, target: &Listed) -> Result<()> {
-        let Value::Bulk(dump) = self.send(&source.address, &["FUNCTION", "DUMP"])? else { return Ok(()) };
-        let mut client = self.connect(&target.address)?;
-        let mut restore = |policy: &[u8]| client.request(&[&b"FUNCTION"[..], b"RESTORE", &dump, policy]);
-        // A node that has been in the cluster before may have the same functions in libraries of other names.
-        let restored = restore(b"REPLACE").or_else(|_| restore(b"FLUSH"));
-        restored.map(drop).with_context(|| format!("cannot copy the functions to {}", target.address))
-    }
-
-    /// Gives a shard the libraries that only the source has. The moved keys may need them, and the source may be removed.
-    fn add_libraries(&self, source: &Listed, target: &Listed) -> Result<()> {
-        let libraries = |node: &Listed| -> Result<Vec<_>> {
-            let reply = self.connect(&node.address)?.call(&["FUNCTION", "LIST", "WITHCODE"])?;
-            Ok(items(&reply).iter().map(fields).collect())
-        };
-        let present = libraries(target)?;
-        for library in libraries(source)? {
-            let name = library.text("library_name");
-            if present.iter().all(|other| other.text("library_name") != name) {
-                self.send(&target.address, &["FUNCTION", "LOAD", library.text("library_code")])
-                    .with_context(|| format!("cannot copy the library {name} of {}", source.address))?;
-            }
-        }
-        Ok(())
     }
 
     /// Runs one job of the source to its end. `slots` are the last ones of `total`.

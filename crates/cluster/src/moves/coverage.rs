@@ -23,8 +23,8 @@ enum List {
     #[default]
     Missing,
     Exact,
-    /// A log follows it, which does not record the slots that an operator assigns.
-    OfBase,
+    /// A log records the slots that arrive in moves, but not those that an operator assigns.
+    OfLog,
 }
 
 /// How the slots of a backup differ from those of a shard.
@@ -61,9 +61,7 @@ impl Coverage {
 
     /// Notes that a log follows the snapshot.
     pub fn note_log(&mut self) {
-        if self.list == List::Exact {
-            self.list = List::OfBase;
-        }
+        self.list = List::OfLog;
     }
 
     /// Notes the ledger of a snapshot, or the argument of a `PING` in a log.
@@ -91,7 +89,7 @@ impl Coverage {
             claims().filter(|(_, claim)| *claim == Generation::FIRST).map(|(slot, _)| slot).collect();
         let covered = match self.list {
             List::Missing => self.recorded.union(&self.with_keys.without(&self.partial)),
-            List::Exact | List::OfBase => self.recorded.clone(),
+            List::Exact | List::OfLog => self.recorded.clone(),
         };
         let is_of_other_shard = !self.with_keys.is_empty() && !self.with_keys.overlaps(&own);
         // A node that is alone serves any backup, as one outside of a cluster does.

@@ -254,7 +254,7 @@ impl Cluster {
                 job: export.job,
                 all,
                 safety,
-                clock: store.has_expiring().then(|| now.wall()),
+                clock: Some(now.wall()),
             })),
         );
         export.stage = Stage::Offered;

@@ -46,6 +46,8 @@ pub(super) struct Import {
     pub(super) link: LinkId,
     pub(super) job: JobId,
     source: NodeId,
+    /// See [`Offered::lead`].
+    lead: i64,
     stage: Stage,
     unapplied: VecDeque<Vec<u8>>,
     /// Bytes of the copy that have arrived, that were applied, and that were reported as applied.
@@ -193,11 +195,6 @@ impl Cluster {
             refuse("its request has ended")
         } else if let Some(lack) = self.safety(store).shortfall(*safety) {
             refuse(&format!("{lack}, so it could lose what the source has acknowledged"))
-        } else if offered.lead > MAX_CLOCK_LEAD_MS {
-            refuse(&format!(
-                "its clock is {} seconds ahead, so it would delete keys before their expiry",
-                offered.lead / 1000
-            ))
         } else if ledger.import.is_some() || self.moves.term.unclaimed.is_some() {
             defer("its last import is not finished")
         } else if ledger.released.as_ref().is_some_and(|released| released.slots.overlaps(&handover.slots)) {
@@ -222,7 +219,7 @@ impl Cluster {
     }
 
     fn begin_import(&mut self, offered: Offered, store: &mut dyn Store, now: Now) {
-        let Offered { link, from, offer, .. } = offered;
+        let Offered { link, from, offer, lead, .. } = offered;
         self.note_import(&offer, from, now);
         let Offer { mut handover, job, .. } = *offer;
         let ledger = self.ledger();
@@ -248,6 +245,7 @@ impl Cluster {
             link,
             job,
             source: from,
+            lead,
             stage: Stage::Clearing,
             unapplied: VecDeque::new(),
             received: 0,
@@ -313,6 +311,12 @@ impl Cluster {
         if let Some(bytes) = import.unapplied.pop_front() {
             import.is_whole = store.import(&import.handover.slots, &bytes)?;
             import.applied += bytes.len() as u64;
+            if import.lead > MAX_CLOCK_LEAD_MS && store.has_expiring() {
+                let seconds = import.lead / 1000;
+                return Err(format!(
+                    "its clock is {seconds} seconds ahead, so it would delete keys before their expiry"
+                ));
+            }
             self.obstacle_to_import(store).map_or(Ok(()), Err)?;
         }
         self.moves.term.has_work |= !import.unapplied.is_empty();

@@ -18,7 +18,7 @@ pub(crate) struct Offer {
     pub(crate) job: JobId,
     pub(crate) all: SlotSet,
     pub(crate) safety: Safety,
-    /// The time of the source, if it has keys or fields that expire.
+    /// The time of the source. Earlier versions do not send it.
     pub(crate) clock: Option<UnixMs>,
 }
 

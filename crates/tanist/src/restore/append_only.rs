@@ -69,16 +69,16 @@ impl AppendOnlyFile {
     /// Replaces the files by those of `copy`, and keeps them under other names.
     pub(super) fn install(&self, copy: &AppendOnlyFile) -> Result<()> {
         let files = [copy.listed()?, vec![copy.location.manifest.clone()]].concat();
-        let staging = self.location.dir.with_extension("restoring");
+        let staging = self.location.dir.with_extension(format!("temp-{}", std::process::id()));
         let staged = |file: &Path| staging.join(file.file_name().unwrap_or_default());
         // The node keeps its own files until the copy is complete.
         let stage = |from: &PathBuf| {
             let mut to = File::create(staged(from))?;
             io::copy(&mut File::open(from)?, &mut to).and_then(|_| to.sync_all())
         };
-        fs::create_dir_all(&staging)
-            .and_then(|()| files.iter().try_for_each(stage))
-            .inspect_err(|_| files.iter().for_each(|file| _ = fs::remove_file(staged(file))))
+        let discard = |_: &io::Error| _ = fs::remove_dir_all(&staging);
+        fs::create_dir(&staging)
+            .and_then(|()| files.iter().try_for_each(stage).inspect_err(discard))
             .with_context(|| {
                 format!("nothing was changed: cannot copy the backup to {}", staging.display())
             })?;
@@ -88,8 +88,7 @@ impl AppendOnlyFile {
         for file in &files {
             fs::rename(staged(file), self.location.dir.join(file.file_name().unwrap_or_default()))?;
         }
-        // An interrupted run may have left other files there.
-        _ = fs::remove_dir(&staging);
+        fs::remove_dir(&staging)?;
         [&self.location.manifest, &self.location.dir]
             .into_iter()
             .try_for_each(|path| Ok(run_blocking(Os.sync_directory_of(path))?))

@@ -124,7 +124,8 @@ impl Restore {
                     slots::coverage_of_log(&copy.as_ref().unwrap_or(&log).files()?)?
                 }
             };
-            shard.require_covered(&coverage, self.backup.is_none())?;
+            let is_own = |path: &Path| fs::canonicalize(path).ok() == fs::canonicalize(&snapshot).ok();
+            shard.require_covered(&coverage, self.backup.as_deref().is_none_or(is_own))?;
         }
         // All checks have passed. The changes begin here.
         run_blocking(StateFile::find(&Os, &dir, &config)).context("cannot find or rename the state file")?;

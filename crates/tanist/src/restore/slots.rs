@@ -79,15 +79,23 @@ impl Shard {
         let Mismatch { lacking, elsewhere, assumed } = backup
             .compare(&self.file, self.present)
             .context("nothing was changed: the cluster-config-file is invalid")?;
+        // A running node changes the files that are in place.
+        let again = if is_in_place {
+            "repeat the restore with that copy as the backup"
+        } else {
+            "repeat the restore"
+        };
         if !elsewhere.is_empty() {
+            let first =
+                if is_in_place { "copy these files elsewhere before you start the node, " } else { "" };
             print_stderr(format_args!(
-                "warning: the backup has keys that this shard would keep without serving them, because it lacks their slots. To \
-                 restore those too, in place of the keys that these slots have now, run `tanist cluster move {elsewhere} --to \
-                 <this node>` while the node runs, and repeat the restore"
+                "warning: the backup may have keys that this shard would keep without serving them, because it lacks their slots. \
+                 To restore those too, in place of the keys that these slots have now, {first}run `tanist cluster move {elsewhere} \
+                 --to <this node>` while the node runs, and {again}"
             ));
         }
         let first = if is_in_place {
-            "move these files away and put the node's own ones back, because it must not start with the backup. Then "
+            "copy these files elsewhere and put the node's own ones back, because it must not start with the backup. Then "
         } else {
             ""
         };
@@ -95,7 +103,7 @@ impl Shard {
             lacking.is_empty(),
             "nothing was changed: the backup lacks {} slots of this shard, so a restore would delete their keys. It is older than \
              a move, or of another shard. To keep these keys, {first}start the node, run `tanist cluster move {lacking} --to <node \
-             of another shard>`, and repeat the restore. To delete them, add --ignore-slots",
+             of another shard>`, and {again}. To delete them, add --ignore-slots",
             lacking.len()
         );
         if !assumed.is_empty() {

@@ -113,7 +113,12 @@ impl Migrate {
             all.extend(&self.nodes);
         }
         for new in all {
-            require_same_time((new, &mut worker.connect(new)?), (old, &mut source.connect(old)?))?;
+            for Listed { address, .. } in source.map.owners() {
+                require_same_time(
+                    (new, &mut worker.connect(new)?),
+                    (address, &mut source.connect(address)?),
+                )?;
+            }
             plan.warnings
                 .extend(differences((new, &mut worker.connect(new)?), (old, &mut source.connect(old)?))?);
         }
