@@ -1,14 +1,29 @@
 //! Finds the replicas of a mixed group that would lose data in a planned switchover, although they have the whole log.
 
-use anyhow::{Result, ensure};
+use std::io;
+
+use anyhow::{Error, Result, ensure};
 use tanist_topology::Endpoint;
 
 use crate::account::Account;
 use crate::client::{Fields, Lookup};
+use crate::output::print_stderr;
 
-/// Fails if one of these replicas may be promoted, and lacks writes or would evict keys. Nodes that cannot be asked pass.
+/// Fails if one of these replicas may be promoted, and lacks writes or would evict keys. A node that cannot be asked passes, with a
+/// warning if it refuses the login.
 pub(crate) fn require_fit(account: &Account, primary: &str, replicas: &[Endpoint]) -> Result<()> {
-    let info = |address: &str| account.connect(address).ok()?.info("default").ok();
+    let info = |address: &str| {
+        let read = account.connect(address).and_then(|mut node| Ok(node.info("default")?));
+        let is_refusal = |why: &&Error| {
+            why.downcast_ref::<io::Error>().is_some_and(|why| why.kind() == io::ErrorKind::PermissionDenied)
+        };
+        if let Some(why) = read.as_ref().err().filter(is_refusal) {
+            print_stderr(format_args!(
+                "warning: the data and the memory of {address} are not checked: {why:#}"
+            ));
+        }
+        read.ok()
+    };
     let is_tanist = |info: &Fields| info.contains_key("tanist_version");
     let is_primary_tanist = info(primary).as_ref().map(is_tanist);
     for replica in replicas {
@@ -17,8 +32,8 @@ pub(crate) fn require_fit(account: &Account, primary: &str, replicas: &[Endpoint
         };
         ensure!(
             is_tanist(&info) || info.number("unexpected_error_replies") == 0,
-            "{replica} has skipped commands of its primary, so it may lack acknowledged writes; its log names them. Give it \
-             replica-priority 0. If you do not need those writes, reset its statistics with CONFIG RESETSTAT"
+            "{replica} has skipped commands of its primary, so it may lack acknowledged writes; its log names them. Remove the \
+             cause and restart it without its data files, or give it replica-priority 0; a restart with them hides the gap. If you do not need those writes, reset its statistics with CONFIG RESETSTAT"
         );
         // The servers need different amounts of memory for the same keys.
         let used = info.number("used_memory").saturating_sub(info.number("mem_not_counted_for_evict"));

@@ -62,7 +62,7 @@ impl AppendOnlyFile {
     pub(super) fn copy_in(&self, dir: &Path) -> Option<AppendOnlyFile> {
         let manifest = dir.join(self.location.manifest.file_name()?);
         let is_copy = manifest.is_file() && dir.canonicalize().ok() != self.location.dir.canonicalize().ok();
-        let location = Location { dir: dir.to_owned(), manifest, ..self.location.clone() };
+        let location = Location { dir: dir.to_owned(), manifest };
         is_copy.then(|| AppendOnlyFile { location, single: PathBuf::new() })
     }
 
