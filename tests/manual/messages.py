@@ -524,6 +524,7 @@ ELSEWHERE = [
     ("tanist up --topology", "tests/advice/designs.py", '"--topology", file'),
     ("tanist cluster add", "crates/tanist/tests/shards.rs", "cluster add {names}"),
     ("tanist cluster remove", "crates/tanist/tests/shards.rs", "cluster remove {} --cluster NODE --yes"),
+    ("CONFIG RESETSTAT", "tests/compat/redis_8.py", '"CONFIG", "RESETSTAT"'),
     ("tanist cluster move", "crates/tanist/tests/shards.rs", "fn restore_keeps_the_slots_that_its_backup_lacks"),
     ("redis-cli --cluster fix", "tests/compat/cluster_operators.py", 'cli("fix"'),
     ("redis-cli --rdb", "tests/interop/src/cases/mod.rs", "tools::rdb"),
