@@ -314,6 +314,20 @@ fn removed_shard_passes_on_its_own_functions() {
 }
 
 #[test]
+fn add_refuses_a_node_without_files_if_only_the_replicas_have_some() {
+    let cluster = Cluster::start("node-directive appendonly no\nnode-directive save 3600 1\n");
+    let bare = start_node("--appendonly no", Directory::new("bare").unwrap());
+    for port in [cluster.port, cluster.port + 1, bare.addr.port()] {
+        support::connect(port).request(&["CONFIG", "SET", "save", ""]).unwrap();
+    }
+    cluster.expect(
+        &format!("cluster add {} --cluster NODE --dry-run", bare.addr),
+        2,
+        "neither save points nor",
+    );
+}
+
+#[test]
 fn plan_warns_if_moved_keys_would_wait_for_a_snapshot() {
     let cluster = Cluster::start("node-directive appendonly no\nnode-directive save 3600 1\n");
     assert_eq!(call(cluster.port, "SETRANGE {b}large 3000000 x"), "3000001");

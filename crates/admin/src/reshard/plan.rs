@@ -295,6 +295,10 @@ impl Planner<'_> {
             model.address
         );
         require_files((address, &mut node), (&model.address, &mut other))?;
+        // Some clusters let only their replicas store the data.
+        for replica in self.survey.map.replicas(model).filter(|replica| self.survey.replies(replica)) {
+            require_files((address, &mut node), (&replica.address, &mut account.connect(&replica.address)?))?;
+        }
         require_same_time((address, &mut node), (&model.address, &mut other))?;
         warnings.extend(differences((address, &mut node), (&model.address, &mut other))?);
         Ok(())
