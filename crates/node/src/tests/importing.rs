@@ -43,8 +43,15 @@ fn import_source_updates_expired_data_others_replace() {
     assert_eq!(w.run(source, "APPEND old 1"), ":2");
     assert_eq!(w.run(source, "HINCRBY h f 1"), ":2");
     assert_eq!(w.run(source, "PEXPIREAT new 1000"), ":1");
-    let logged =
-        ["SELECT 0", "APPEND old 1", "HSETEX h PXAT 1700000000010 FIELDS 1 f 2", "PEXPIREAT new 1000"];
+    let logged = [
+        "SELECT 0",
+        "APPEND old 1",
+        "MULTI",
+        "HSET h f 2",
+        "HPEXPIREAT h 1700000000010 FIELDS 1 f",
+        "EXEC",
+        "PEXPIREAT new 1000",
+    ];
     assert_eq!(w.recorded(), logged, "the source may set an expiry in the past");
     assert_eq!(w.run(source, "GET new"), "2");
     assert_eq!(w.run(other, "APPEND old 1"), ":1");

@@ -92,6 +92,11 @@ trait Model: Default {
     /// Returns whether `key` exists, or `None` if the model does not predict it.
     fn exists(&self, key: &str) -> Option<bool>;
 
+    /// Returns whether `key` has only expired elements.
+    fn is_dead(&self, _key: &str, _now: i64) -> bool {
+        false
+    }
+
     /// Returns read-only steps that check all of `key`.
     fn read_steps(&mut self, _key: &'static str, _now: i64) -> Vec<Step> {
         Vec::new()

@@ -363,6 +363,10 @@ impl Model for Hashes {
         Some(self.hashes.contains_key(key))
     }
 
+    fn is_dead(&self, key: &str, now: i64) -> bool {
+        self.hashes.contains_key(key) && self.live(key, now).is_empty()
+    }
+
     fn replica_reads(key: &str) -> Vec<String> {
         let fields: Vec<String> = (0..14).flat_map(|n| [n.to_string(), format!("m{n}")]).collect();
         vec![format!("HGETALL {key}"), format!("HPEXPIRETIME {key} {}", fields_option(&fields))]

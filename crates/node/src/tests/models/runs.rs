@@ -126,8 +126,15 @@ impl<M: Model> Run<M> {
         if let Some(key) = plan.set_expiry {
             self.set_expiry(key)?;
         }
-        self.events();
         let now = self.w.now.wall().0;
+        // A write would first remove such a key if it has an expiry, which the models do not have.
+        for key in KEYS {
+            if self.model.is_dead(key, now) && self.timed.remove(key) {
+                self.record_line(format!("PERSIST {key}"));
+                self.run(&format!("PERSIST {key}"));
+            }
+        }
+        self.events();
         let step = self.model.step(&mut Dice(Rng::from_seed(plan.seed)), now);
         self.run_step(step)?;
         let Some(key) = plan.restore else { return Ok(()) };
