@@ -19,12 +19,9 @@ const COMPARED: [&str; 8] = [
 
 /// Fails if a replica would evict or expire keys, or refuse writes, as soon as it has replaced its primary. Until then it ignores its limit.
 pub(super) fn require_room(account: &Account, successor: &str, primary: &str) -> Result<()> {
-    let (own, usual) =
-        (account.connect(successor)?.info("memory")?, account.connect(primary)?.info("memory")?);
-    require_same_time(
-        (successor, &mut account.connect(successor)?),
-        (primary, &mut account.connect(primary)?),
-    )?;
+    let (mut node, mut model) = (account.connect(successor)?, account.connect(primary)?);
+    let (own, usual) = (node.info("memory")?, model.info("memory")?);
+    require_same_time((successor, &mut node), (primary, &mut model))?;
     let (limit, former) = (own.number("maxmemory"), usual.number("maxmemory"));
     let used = own.number("used_memory").saturating_sub(own.number("mem_not_counted_for_evict"));
     let is_stricter =

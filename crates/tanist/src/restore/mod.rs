@@ -103,11 +103,14 @@ impl Restore {
                 config.databases
             );
         }
-        let (source, identity) = match &backup {
-            Some(backup) => (backup.path.to_owned(), backup.identity),
+        let ((source, identity), of_snapshot) = match &backup {
+            Some(backup) => ((backup.path.to_owned(), backup.identity), Some(backup.coverage.clone())),
             None => match copy.as_ref().unwrap_or(&log).identify().filter(|_| config.appendonly) {
-                Some(found) => found?,
-                None if snapshot.exists() => (snapshot.clone(), Snapshot::check(&snapshot)?.identity),
+                Some(found) => (found?, None),
+                None if snapshot.exists() => {
+                    let own = Snapshot::check(&snapshot)?;
+                    ((snapshot.clone(), own.identity), Some(own.coverage))
+                }
                 None => bail!("{} has no data files: name a backup", dir.display()),
             },
         };
@@ -117,12 +120,9 @@ impl Restore {
             slots::require_no_shard(stored_state(state)?.as_ref(), &config)?;
         }
         if let Some(shard) = shard {
-            let coverage = match (&backup, identity) {
-                (Some(backup), _) => backup.coverage.clone(),
-                (None, RestoreSource::Snapshot(_)) => Snapshot::check(&snapshot)?.coverage,
-                (None, RestoreSource::Log(_)) => {
-                    slots::coverage_of_log(&copy.as_ref().unwrap_or(&log).files()?)?
-                }
+            let coverage = match of_snapshot {
+                Some(coverage) => coverage,
+                None => slots::coverage_of_log(&copy.as_ref().unwrap_or(&log).files()?)?,
             };
             let is_own = |path: &Path| fs::canonicalize(path).ok() == fs::canonicalize(&snapshot).ok();
             shard.require_covered(&coverage, self.backup.as_deref().is_none_or(is_own))?;

@@ -113,14 +113,11 @@ impl Migrate {
             all.extend(&self.nodes);
         }
         for new in all {
+            let mut node = worker.connect(new)?;
             for Listed { address, .. } in source.map.owners() {
-                require_same_time(
-                    (new, &mut worker.connect(new)?),
-                    (address, &mut source.connect(address)?),
-                )?;
+                require_same_time((new, &mut node), (address, &mut source.connect(address)?))?;
             }
-            plan.warnings
-                .extend(differences((new, &mut worker.connect(new)?), (old, &mut source.connect(old)?))?);
+            plan.warnings.extend(differences((new, &mut node), (old, &mut source.connect(old)?))?);
         }
         Ok(plan)
     }
