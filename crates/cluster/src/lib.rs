@@ -35,7 +35,9 @@ pub use admin::{Refusal, Reset};
 pub use bus::{Action, Ends, Level, LinkId, Service};
 pub use cluster::{Cluster, Mates, Member, Place, Primary, Route, SaveId};
 pub use describe::{EndpointKind, Viewer};
-pub use moves::{Coverage, Direction, Job, JobId, JobState, Mismatch, Progress, Store, Work};
+pub use moves::{
+    COVERED_PREFIX, Coverage, Direction, Job, JobId, JobState, LedgerChange, Mismatch, Progress, Store, Work,
+};
 pub use nodes_file::{FileError, MAX_FILE_SIZE, count_nodes};
 pub use record::{Address, Record};
 pub use settings::Settings;

@@ -4,7 +4,12 @@ use super::ledger::Ledger;
 use crate::claims::Generation;
 use crate::cluster::Cluster;
 use crate::nodes_file::{self, FileError};
-use tanist_types::{HashSlot, SlotSet};
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use tanist_types::{HashSlot, ShardId, SlotSet};
+
+/// A base of commands lists its slots in the argument of a `PING`, after this text.
+pub const COVERED_PREFIX: &str = "tanist-covered ";
 
 /// What the files of a backup say about their slots.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -12,9 +17,27 @@ pub struct Coverage {
     /// The slots that they record as served or received.
     recorded: SlotSet,
     list: List,
-    with_keys: SlotSet,
+    /// The slots that a log writes to although no move hides them, so that the shard has served them.
+    written: SlotSet,
     /// The slots that have left or have not arrived, so that their keys may be a remainder.
     partial: SlotSet,
+    keys: Keys,
+    /// The shard of the last ledger.
+    shard: Option<ShardId>,
+}
+
+/// The hashes of the keys of each slot. A key that is in several databases counts once.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+struct Keys(BTreeMap<HashSlot, BTreeSet<u64>>);
+
+impl Keys {
+    fn hash(key: &[u8]) -> u64 {
+        BuildHasherDefault::<DefaultHasher>::default().hash_one(key)
+    }
+
+    fn slots(&self) -> SlotSet {
+        self.0.iter().filter(|(_, keys)| !keys.is_empty()).map(|(slot, _)| *slot).collect()
+    }
 }
 
 /// Whether the files list their slots, as the snapshots of a Tanist cluster do.
@@ -34,22 +57,36 @@ pub struct Mismatch {
     pub lacking: SlotSet,
     /// The backup has these, with keys, and the shard does not.
     pub elsewhere: SlotSet,
+    /// The backup has keys of these although it does not cover them, and the shard does not have them.
+    pub remainder: SlotSet,
     /// The shard has these, and the backup does not show whether it has them. They have had no other owner under Tanist.
     pub assumed: SlotSet,
 }
 
 impl Coverage {
-    /// Notes a key of a snapshot, or one that a log writes.
+    /// Notes a key of a snapshot.
     pub fn note_key(&mut self, key: &[u8]) {
-        self.with_keys.insert(HashSlot::of(key));
+        self.keys.0.entry(HashSlot::of(key)).or_default().insert(Keys::hash(key));
     }
 
-    /// Notes a key that a log deletes. A shard deletes all keys of a slot that it does not keep.
-    pub fn note_removal(&mut self, key: &[u8]) {
+    /// Notes a key that a command writes. A base of commands may have keys that its shard did not serve, so it counts like
+    /// a snapshot until [`Coverage::begin_log`].
+    pub fn note_write(&mut self, key: &[u8]) {
+        self.note_key(key);
         let slot = HashSlot::of(key);
-        if self.partial.contains(slot) && self.with_keys.contains(slot) {
-            self.with_keys = self.with_keys.without(&SlotSet::from_iter([slot]));
+        if self.list != List::Exact && !self.partial.contains(slot) {
+            self.written.insert(slot);
         }
+    }
+
+    /// Notes a key that a command deletes.
+    pub fn note_removal(&mut self, key: &[u8]) {
+        self.keys.0.entry(HashSlot::of(key)).or_default().remove(&Keys::hash(key));
+    }
+
+    /// Notes a `FLUSHALL`.
+    pub fn note_flush(&mut self) {
+        self.keys = Keys::default();
     }
 
     /// Notes the text of [`Cluster::covered_slots`], after the ledger of the same snapshot.
@@ -59,21 +96,40 @@ impl Coverage {
         }
     }
 
-    /// Notes that a log follows the snapshot.
-    pub fn note_log(&mut self) {
+    /// Notes that the base has ended, and a log follows.
+    pub fn begin_log(&mut self) {
+        if self.list == List::Missing {
+            self.written = self.written.union(&self.keys.slots().without(&self.partial));
+        }
         self.list = List::OfLog;
     }
 
     /// Notes the ledger of a snapshot, or the argument of a `PING` in a log.
-    pub fn note_ledger(&mut self, entry: &[u8]) {
+    pub fn note_entry(&mut self, entry: &[u8]) {
+        if let Some(text) = entry.strip_prefix(COVERED_PREFIX.as_bytes()) {
+            return self.note_covered(text);
+        }
         let Some(ledger) = Ledger::parse(entry) else { return };
+        // Redis or Valkey has run on the files, and may have moved slots.
+        let is_void = self.shard.is_some_and(|shard| Some(shard) != ledger.shard)
+            && Ledger { shard: None, ..ledger.clone() } == Ledger::EMPTY;
+        if is_void {
+            self.written = self.written.union(&self.recorded).intersection(&self.keys.slots());
+            (self.recorded, self.partial) = Default::default();
+        }
+        self.shard = ledger.shard;
         let kept =
             ledger.gained.iter().filter(|(slot, generation)| Some(*generation) > ledger.gone.get(*slot));
         let (kept, given): (SlotSet, _) =
             (kept.map(|(slot, _)| slot).collect(), ledger.gone.since(Generation::FIRST));
-        self.recorded = self.recorded.without(&given).union(&kept);
+        // The shard deletes its old keys of the slots that it imports.
+        let deleted = ledger.import.iter().fold(given.clone(), |all, (import, _)| all.union(&import.slots));
+        self.recorded = self.recorded.without(&deleted).union(&kept);
         self.partial =
             ledger.hidden().fold(self.partial.union(&given).without(&kept), |all, slots| all.union(slots));
+        // A source that has released slots may get them back with all keys.
+        let released = ledger.released.map(|handover| handover.slots).unwrap_or_default();
+        self.written = self.written.without(&self.partial.without(&released));
     }
 
     /// Compares the backup with the shard of the node that has this `cluster-config-file`. `present` has the slots of the
@@ -87,21 +143,22 @@ impl Coverage {
         let own = present.unwrap_or_else(|| claims().map(|(slot, _)| slot).collect());
         let unmoved: SlotSet =
             claims().filter(|(_, claim)| *claim == Generation::FIRST).map(|(slot, _)| slot).collect();
+        let with_keys = self.keys.slots();
         let covered = match self.list {
-            List::Missing => self.recorded.union(&self.with_keys.without(&self.partial)),
-            List::Exact | List::OfLog => self.recorded.clone(),
+            List::Missing => self.recorded.union(&with_keys.without(&self.partial)),
+            List::Exact | List::OfLog => self.recorded.union(&self.written),
         };
-        let is_of_other_shard = !self.with_keys.is_empty() && !self.with_keys.overlaps(&own);
+        let is_of_other_shard = !with_keys.is_empty() && !with_keys.overlaps(&own);
         // A node that is alone serves any backup, as one outside of a cluster does.
         let is_alone = map.records().count() == 1;
         let assumed =
             if is_alone || self.list != List::Exact && !is_of_other_shard { unmoved } else { SlotSet::new() };
-        let elsewhere = Some(covered.union(&self.with_keys).without(&own))
-            .filter(|slots| slots.overlaps(&self.with_keys));
+        let elsewhere = Some(covered.without(&own)).filter(|slots| slots.overlaps(&with_keys));
         let uncovered = own.without(&covered);
         Ok(Mismatch {
             lacking: uncovered.without(&assumed),
             elsewhere: elsewhere.unwrap_or_default(),
+            remainder: with_keys.without(&covered).without(&own),
             assumed: if is_alone { SlotSet::new() } else { uncovered.intersection(&assumed) },
         })
     }
@@ -143,15 +200,70 @@ mod tests {
     const KEY: &[u8] = b"a";
 
     /// Compares with a shard that has had 15000-16383 from the beginning, and has received 100-199.
-    fn differences(backup: &Coverage) -> [String; 2] {
+    fn mismatch(backup: &Coverage) -> Mismatch {
         let [a, b] = ["a", "b"].map(|digit| digit.repeat(40));
         let file = format!(
             "{a} 10.0.0.1:1@2 myself,master - 0 0 1 connected 100-199 15000-16383\n\
              {b} 10.0.0.2:1@2 master - 0 0 2 connected 0-99 200-14999\n\
              vars currentEpoch 2 generations 0-99:1,100-199:2,200-16383:1\n"
         );
-        let Mismatch { lacking, elsewhere, .. } = backup.compare(file.as_bytes(), None).unwrap();
+        backup.compare(file.as_bytes(), None).unwrap()
+    }
+
+    fn differences(backup: &Coverage) -> [String; 2] {
+        let Mismatch { lacking, elsewhere, .. } = mismatch(backup);
         [lacking.to_string(), elsewhere.to_string()]
+    }
+
+    fn key_in(slot: usize) -> String {
+        let is_in_slot = |key: &String| usize::from(HashSlot::of(key.as_bytes()).number()) == slot;
+        (0..).map(|n: u32| n.to_string()).find(is_in_slot).unwrap()
+    }
+
+    fn entry(backup: &mut Coverage, shard: &str, fields: &str) {
+        backup.note_entry(format!("tanist-slots {} {fields}", shard.repeat(40)).trim_end().as_bytes());
+    }
+
+    #[test]
+    fn log_covers_the_slots_that_it_writes_to_until_they_leave() {
+        let mut backup = snapshot(Some("-"), KEY);
+        backup.begin_log();
+        backup.note_write(key_in(100).as_bytes());
+        assert_eq!(differences(&backup)[0], "101-199");
+        entry(&mut backup, "a", "gone=100:1");
+        assert_eq!(differences(&backup)[0], "100-199");
+    }
+
+    #[test]
+    fn base_of_commands_covers_its_list_and_not_its_ledger_or_keys() {
+        let mut backup = Coverage::default();
+        entry(&mut backup, "a", "gained=100-199:2");
+        backup.note_entry(b"tanist-covered 100-149,15000-16383");
+        backup.note_write(key_in(150).as_bytes());
+        backup.begin_log();
+        assert_eq!(differences(&backup)[0], "150-199");
+    }
+
+    #[test]
+    fn slots_without_keys_are_not_covered_after_another_server_has_run_on_the_log() {
+        let mut backup = snapshot(Some("15000-16383"), key_in(100).as_bytes());
+        backup.note_key(KEY);
+        backup.begin_log();
+        entry(&mut backup, "a", "gained=100-199:2");
+        entry(&mut backup, "c", "");
+        assert_eq!(differences(&backup)[0], "101-199");
+    }
+
+    #[test]
+    fn keys_that_a_move_has_not_deleted_are_a_remainder() {
+        let mut backup = snapshot(Some("100-199,3300,15000-16383"), KEY);
+        backup.begin_log();
+        ["{b}1", "{b}2"].iter().for_each(|key| backup.note_write(key.as_bytes()));
+        entry(&mut backup, "a", "gone=3300:1");
+        for (key, remainder) in [("{b}1", "3300"), ("{b}2", "-")] {
+            backup.note_removal(key.as_bytes());
+            assert_eq!(mismatch(&backup).remainder.to_string(), remainder);
+        }
     }
 
     fn snapshot(covered: Option<&str>, key: &[u8]) -> Coverage {
@@ -177,9 +289,9 @@ mod tests {
     #[test]
     fn log_covers_the_slots_that_it_has_received_and_not_given_away() {
         let mut backup = snapshot(Some("-"), KEY);
-        backup.note_log();
+        backup.begin_log();
         for (fields, lacking) in [("gained=100-199:2", "-"), ("gone=150-199:2", "150-199")] {
-            backup.note_ledger(format!("tanist-slots {} {fields}", "a".repeat(40)).as_bytes());
+            backup.note_entry(format!("tanist-slots {} {fields}", "a".repeat(40)).as_bytes());
             assert_eq!(differences(&backup)[0], lacking);
         }
     }
@@ -187,16 +299,13 @@ mod tests {
     #[test]
     fn keys_of_an_aborted_import_cover_nothing() {
         let id = "a".repeat(40);
-        let key = (0..)
-            .map(|n: u32| n.to_string())
-            .find(|key| HashSlot::of(key.as_bytes()).number() == 150)
-            .unwrap();
+        let key = key_in(150);
         for list in [None, Some("15000-16383")] {
             let mut backup = snapshot(list, KEY);
-            backup.note_log();
-            backup.note_ledger(format!("tanist-slots {id} copying={id}/{id}:0/{id}:0/2/100-199").as_bytes());
-            backup.note_key(key.as_bytes());
-            backup.note_ledger(format!("tanist-slots {id}").as_bytes());
+            backup.begin_log();
+            backup.note_entry(format!("tanist-slots {id} copying={id}/{id}:0/{id}:0/2/100-199").as_bytes());
+            backup.note_write(key.as_bytes());
+            backup.note_entry(format!("tanist-slots {id}").as_bytes());
             assert_eq!(differences(&backup), ["100-199", "-"]);
         }
     }

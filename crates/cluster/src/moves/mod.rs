@@ -49,7 +49,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use tanist_types::{HashSlot, LogPos, Mono, NodeId, Now, SlotSet};
 
-pub use coverage::{Coverage, Mismatch};
+pub use coverage::{COVERED_PREFIX, Coverage, Mismatch};
 pub use jobs::{Direction, Job, JobId, JobState};
 pub(crate) use message::{Notice, Transfer, parse_message};
 pub use store::{Progress, Store, Work};
@@ -64,6 +64,15 @@ const HELD_WRITES: &str = "its writes are paused, or wait for its disk";
 const WINDOW: u64 = 256 << 10;
 /// Maximum number of notices that wait. Further ones are dropped, and their senders repeat them.
 const MAX_NOTICES: usize = 256;
+
+/// The effect of an entry of the ledger.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum LedgerChange {
+    /// The shard has received slots, whose source is about to delete their keys.
+    SlotsGained,
+    /// Any other step of a hand-over.
+    Other,
+}
 
 /// The state of this node's moves.
 #[derive(Debug, Default)]
@@ -136,9 +145,15 @@ impl Cluster {
         self.bus.actions.push(Action::Masked);
     }
 
-    /// Applies the argument of a `PING` in another node's log or in a file. Returns whether it was a change of the ledger.
-    pub fn apply_ledger_entry(&mut self, entry: &[u8], now: Now) -> bool {
-        Ledger::parse(entry).map(|entry| self.apply(entry, now)).is_some()
+    /// Applies the argument of a `PING` in another node's log or in a file. Returns `None` unless it changes the ledger.
+    pub fn apply_ledger_entry(&mut self, entry: &[u8], now: Now) -> Option<LedgerChange> {
+        if let Some(text) = entry.strip_prefix(COVERED_PREFIX.as_bytes()) {
+            self.load_covered(Some(text));
+        }
+        let entry = Ledger::parse(entry)?;
+        let change = if entry.gained.is_empty() { LedgerChange::Other } else { LedgerChange::SlotsGained };
+        self.apply(entry, now);
+        Some(change)
     }
 
     fn apply(&mut self, entry: Ledger, now: Now) {

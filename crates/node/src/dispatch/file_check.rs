@@ -40,7 +40,7 @@ impl Node {
         self.replace_libraries(&loaded.functions, &mut outs).map_err(LoadError::Functions)?;
         outs.drain().for_each(drop::<Output>);
         let mut census = loaded.census.take().unwrap_or_default();
-        loaded.slots.ledger.iter().for_each(|text| census.coverage.note_ledger(text));
+        loaded.slots.ledger.iter().for_each(|text| census.coverage.note_entry(text));
         loaded.slots.covered.iter().for_each(|text| census.coverage.note_covered(text));
         let libraries = loaded.functions.len();
         Ok(Census { version, libraries, log: loaded.log, empty: loaded.empty, bytes, ..*census })

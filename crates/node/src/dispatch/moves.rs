@@ -9,7 +9,7 @@ use crate::output::Outputs;
 use crate::snapshot::PIECE_THRESHOLD;
 use crate::snapshot::SlotFields;
 use crate::transfer::{Incoming, Outgoing};
-use tanist_cluster::{Progress, Store, Work};
+use tanist_cluster::{LedgerChange, Progress, Store, Work};
 use tanist_config::choice::MaxmemoryPolicy;
 use tanist_keyspace::{Cursor, Masks};
 use tanist_resp::encode_command;
@@ -85,12 +85,16 @@ impl Node {
 
     /// Applies the argument of a `PING` of the primary or of the append-only file, if it changes the ledger.
     pub(super) fn apply_ledger_entry(&mut self, argument: &[u8], now: Now, outs: &mut Outputs) {
-        if self.cluster.as_mut().is_some_and(|cluster| cluster.core.apply_ledger_entry(argument, now)) {
-            self.stats.dirty_since_save += 1;
-            // HO4: the hand-over waits for this file too, whatever `appendfsync` is.
-            self.log.file.want_sync();
-            self.mask_slots(outs);
+        let core = self.cluster.as_mut().map(|cluster| &mut cluster.core);
+        let Some(change) = core.and_then(|core| core.apply_ledger_entry(argument, now)) else { return };
+        self.stats.dirty_since_save += 1;
+        // HO4: the hand-over waits for this file too, whatever `appendfsync` is.
+        self.log.file.want_sync();
+        // The primary may leave the snapshots to its replicas.
+        if change == LedgerChange::SlotsGained && self.log.file.stage == Stage::Off && !self.is_loading() {
+            self.saving.request(&self.config, now.mono);
         }
+        self.mask_slots(outs);
     }
 
     /// Replaces the ledger by that of the data which has just replaced this node's own.

@@ -4,6 +4,7 @@ use super::rdb::RdbEncoder;
 use crate::snapshot::usage::StoredUse;
 use crate::values::commands::{CommandEncoder, put_library};
 use tanist_aof::{Header, put_timestamp};
+use tanist_cluster::COVERED_PREFIX;
 use tanist_keyspace::Keyspace;
 use tanist_rdb::RdbVersion;
 use tanist_resp::encode_command;
@@ -34,7 +35,7 @@ pub(crate) struct RdbFormat {
     pub(crate) stored_use: StoredUse,
 }
 
-/// Metadata of a snapshot. Commands are written with time, log position, libraries, users and ledger only.
+/// Metadata of a snapshot. Commands are written with time, log position, libraries, users, ledger and slots only.
 #[derive(Clone, Debug)]
 pub(crate) struct SnapshotInfo {
     /// Time of its start.
@@ -108,6 +109,9 @@ impl Producer {
                 info.ledger
                     .iter()
                     .for_each(|ledger| encode_command(&mut head, &[b"PING", ledger.as_bytes()]));
+                if let Some(slots) = info.covered.as_ref().filter(|_| total > 0 || info.ledger.is_some()) {
+                    encode_command(&mut head, &[b"PING", format!("{COVERED_PREFIX}{slots}").as_bytes()]);
+                }
                 Encoder::Commands { encoder: CommandEncoder::default(), head, position }
             }
         };

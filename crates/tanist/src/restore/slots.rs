@@ -19,9 +19,9 @@ use tanist_types::SlotSet;
 use crate::check::scan;
 
 /// The commands of a log whose first argument is no key that they write.
-const WITHOUT_NEW_KEY: [&str; 16] = [
-    "acl", "bitop", "eval", "evalsha", "flushall", "flushdb", "function", "msetex", "ping", "publish",
-    "replconf", "script", "select", "spublish", "swapdb", "xgroup",
+const WITHOUT_NEW_KEY: [&str; 15] = [
+    "acl", "bitop", "eval", "evalsha", "flushdb", "function", "msetex", "ping", "publish", "replconf",
+    "script", "select", "spublish", "swapdb", "xgroup",
 ];
 
 /// The shard of a stopped node.
@@ -76,7 +76,7 @@ impl Shard {
 
     /// Fails if a restore would delete the keys of slots that the backup lacks. `is_in_place`: the backup has replaced the node's files.
     pub(super) fn require_covered(self, backup: &Coverage, is_in_place: bool) -> Result<()> {
-        let Mismatch { lacking, elsewhere, assumed } = backup
+        let Mismatch { lacking, elsewhere, remainder, assumed } = backup
             .compare(&self.file, self.present)
             .context("nothing was changed: the cluster-config-file is invalid")?;
         // A running node changes the files that are in place.
@@ -85,13 +85,20 @@ impl Shard {
         } else {
             "repeat the restore"
         };
+        let first = if is_in_place { "copy these files elsewhere before you start the node, " } else { "" };
         if !elsewhere.is_empty() {
-            let first =
-                if is_in_place { "copy these files elsewhere before you start the node, " } else { "" };
             print_stderr(format_args!(
                 "warning: the backup may have keys that this shard would keep without serving them, because it lacks their slots. \
                  To restore those too, in place of the keys that these slots have now, {first}run `tanist cluster move {elsewhere} \
                  --to <this node>` while the node runs, and {again}"
+            ));
+        }
+        // The remedy turns the comparison off, so it is offered only when that has passed.
+        if !remainder.is_empty() && lacking.is_empty() {
+            print_stderr(format_args!(
+                "warning: the backup may have keys of slots that its shard did not serve at that time. This shard keeps them \
+                 without serving them. To serve them, in place of all keys that these slots have now, {first}run `tanist cluster \
+                 move {remainder} --to <this node>` while the node runs, and {again}, adding --ignore-slots"
             ));
         }
         let first = if is_in_place {
@@ -137,8 +144,8 @@ pub(super) fn coverage_of_log(files: &[PathBuf]) -> Result<Coverage> {
     for path in files {
         read_file(path, &mut coverage)
             .with_context(|| format!("nothing was changed: cannot read {}", path.display()))?;
+        coverage.begin_log();
     }
-    coverage.note_log();
     Ok(coverage)
 }
 
@@ -147,18 +154,23 @@ fn read_file(path: &Path, coverage: &mut Coverage) -> Result<()> {
     if scan::begins_with_snapshot(&mut file)? {
         let census = tanist_server::check_snapshot(&mut file).map_err(Error::msg)?;
         (*coverage, start) = (census.coverage, census.bytes);
+        coverage.begin_log();
     }
     scan::scan(&mut file, start, |item| {
         if let Item::Commands { batch, bytes, .. } = item {
             let commands = (0..batch.len()).map(|i| batch.args(i, bytes));
-            for args in commands.filter(|args| args.len() > 1) {
+            for args in commands.filter(|args| !args.is_empty()) {
                 let is = |name: &str| args.at(0).eq_ignore_ascii_case(name.as_bytes());
-                if is("ping") {
-                    coverage.note_ledger(args.at(1));
+                if is("flushall") {
+                    coverage.note_flush();
+                } else if args.len() == 1 {
+                    continue;
+                } else if is("ping") {
+                    coverage.note_entry(args.at(1));
                 } else if is("unlink") || is("del") {
                     args.skip(1).iter().for_each(|key| coverage.note_removal(key));
                 } else if !WITHOUT_NEW_KEY.into_iter().any(is) {
-                    coverage.note_key(args.at(1));
+                    coverage.note_write(args.at(1));
                 }
             }
         }
