@@ -9,6 +9,14 @@ use crate::account::Account;
 use crate::client::{Fields, Lookup};
 use crate::output::print_stderr;
 
+/// Returns the memory of a node that counts for `maxmemory`, and that limit, from its `INFO`.
+pub(crate) fn used_and_limit(info: &Fields) -> (usize, usize) {
+    (
+        info.number("used_memory").saturating_sub(info.number("mem_not_counted_for_evict")),
+        info.number("maxmemory"),
+    )
+}
+
 /// Fails if one of these replicas may be promoted, and lacks writes or would evict keys. A node that cannot be asked passes, with a
 /// warning if it refuses the login.
 pub(crate) fn require_fit(account: &Account, primary: &str, replicas: &[Endpoint]) -> Result<()> {
@@ -36,8 +44,7 @@ pub(crate) fn require_fit(account: &Account, primary: &str, replicas: &[Endpoint
              cause and restart it without its data files, or give it replica-priority 0; a restart with them hides the gap. If you do not need those writes, reset its statistics with CONFIG RESETSTAT"
         );
         // The servers need different amounts of memory for the same keys.
-        let used = info.number("used_memory").saturating_sub(info.number("mem_not_counted_for_evict"));
-        let limit = info.number("maxmemory");
+        let (used, limit) = used_and_limit(&info);
         let evicts = limit > 0 && used > limit + limit / 10 && info.text("maxmemory_policy") != "noeviction";
         ensure!(
             !evicts || is_primary_tanist != Some(!is_tanist(&info)),

@@ -314,7 +314,7 @@ fn removed_shard_passes_on_its_own_functions() {
 }
 
 #[test]
-fn add_refuses_a_node_without_files_if_only_the_replicas_have_some() {
+fn files_of_replicas_count_if_their_primaries_have_none() {
     let cluster = Cluster::start("node-directive appendonly no\nnode-directive save 3600 1\n");
     let bare = start_node("--appendonly no", Directory::new("bare").unwrap());
     for port in [cluster.port, cluster.port + 1, bare.addr.port()] {
@@ -325,6 +325,15 @@ fn add_refuses_a_node_without_files_if_only_the_replicas_have_some() {
         2,
         "neither save points nor",
     );
+    assert_eq!(call(cluster.port, "SETRANGE {b}large 3000000 x"), "3000001");
+    let shift = format!("cluster move 3300 --to {}", ports::local(cluster.port + 1));
+    cluster.expect(&format!("{shift} --yes"), 0, "are on no disk until");
+    tanist_lab::wait_until("a snapshot", || {
+        !call(cluster.port + 3, "INFO persistence").contains("rdb_saves:0")
+    });
+    support::connect(cluster.port + 2).request(&["CONFIG", "SET", "save", ""]).unwrap();
+    let back = format!("cluster move 3300 --to {} --dry-run", ports::local(cluster.port));
+    cluster.expect(&back, 0, "neither save points nor");
 }
 
 #[test]
@@ -397,9 +406,8 @@ fn cluster_grows_is_balanced_and_shrinks_with_all_its_keys_and_functions() {
     );
     cluster.expect(&format!("cluster add {names} --cluster NODE --replicas 0"), 2, "would have no replica");
     for spare in &spares {
-        // As on a node that has been in the cluster before.
-        let stale = "#!lua name=old\nredis.register_function('f', function() return 6 end)";
-        support::connect(spare.addr.port()).request(&["FUNCTION", "LOAD", stale]).unwrap();
+        let own = "#!lua name=old\nredis.register_function('f', function() return 6 end)";
+        support::connect(spare.addr.port()).request(&["FUNCTION", "LOAD", own]).unwrap();
     }
     let add = format!("cluster add {names} --cluster NODE --by slots");
     cluster.expect(&add, 1, "nothing was changed");
@@ -409,6 +417,15 @@ fn cluster_grows_is_balanced_and_shrinks_with_all_its_keys_and_functions() {
         &format!("{} (a), {} (b): 5460 slots", spares[0].addr, spares[1].addr),
     );
     assert!(call(new, "CLUSTER INFO").contains("cluster_known_nodes:1"));
+    // The replica, and then the primary, would lose the only copy of a library.
+    for spare in spares.iter().rev() {
+        cluster.expect(
+            &format!("{add} --yes"),
+            2,
+            &format!("only {} has this code of the library old", spare.addr),
+        );
+        assert_eq!(spare.request("FUNCTION DELETE old").unwrap(), "OK");
+    }
     cluster.expect(&format!("{add} --yes"), 0, "3 shards serve all slots");
     cluster.expect(&format!("{add} --yes"), 0, "nothing to do");
     assert_eq!((count(&[cluster.port, cluster.port + 1, new]), &*call(new, "FCALL f 0")), (keys, "7"));

@@ -11,6 +11,7 @@ use tanist_protocol::{DiskCondition, NodeRole, NodeStatus, info};
 use super::{Facts, Node, QuorumMember, Rejection, Sentinel};
 use crate::client::{Fields, Lookup};
 use crate::sentinels::{self, is_usable};
+use crate::successors::used_and_limit;
 use crate::suggest::Access;
 
 /// The refusal of a primary that does not reply to a write.
@@ -236,18 +237,10 @@ fn disk(node: &Node) -> Option<String> {
     })
 }
 
-/// Returns the memory of a node that counts for `maxmemory`, and that limit.
-fn used_and_limit(Node { info, .. }: &Node) -> (usize, usize) {
-    (
-        info.number("used_memory").saturating_sub(info.number("mem_not_counted_for_evict")),
-        info.number("maxmemory"),
-    )
-}
-
 /// Checks that a replica that may be promoted would have memory for its keys and for writes. It ignores `maxmemory` until then.
 fn memory(replica: &Node, primary: &Node) -> Option<String> {
     let Node { address, info, .. } = replica;
-    let (used, limit) = used_and_limit(replica);
+    let (used, limit) = used_and_limit(&replica.info);
     if limit == 0 || used <= limit || !replica.may_lead() {
         return None;
     }
@@ -266,7 +259,7 @@ fn memory(replica: &Node, primary: &Node) -> Option<String> {
         ));
     }
     // A primary near its limit evicts keys itself, though only a few, and a lower limit on the replica is a choice.
-    let (primary_used, primary_limit) = used_and_limit(primary);
+    let (primary_used, primary_limit) = used_and_limit(&primary.info);
     let keeps_more =
         primary_used < primary_limit - primary_limit / 10 || used > primary_used + primary_used / 4;
     ((1..=limit).contains(&primary_limit) && keeps_more).then(|| {

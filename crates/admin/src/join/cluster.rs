@@ -10,7 +10,7 @@ use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind};
 
 use super::login::Logins;
 use super::node::{LocalNode, REPLY_TIMEOUT, binds_only_loopback};
-use super::settings::Settings;
+use super::settings::{Settings, stores_data};
 use super::{Join, this_host, unread};
 use crate::account::Account;
 use crate::client::{self, Client, Lookup};
@@ -59,6 +59,14 @@ pub(super) fn peers(group: &Group, logins: &Logins) -> Vec<Peer> {
 
 fn is_in_cluster_mode(node: &mut Client) -> Result<bool> {
     Ok(node.info("cluster")?.text("cluster_enabled") == "1")
+}
+
+/// Whether any node in the cluster of `member` stores its keys. One that cannot be asked may do so.
+fn has_storing_node(member: &mut Client, logins: &Logins) -> Result<bool> {
+    let map = Reading::read(member, "")?.map;
+    let mut others = map.nodes().iter().filter(|node| !node.is_own);
+    Ok(others
+        .any(|node| account(logins).connect(&node.address).map_or(true, |mut node| stores_data(&mut node))))
 }
 
 impl Join {
@@ -116,6 +124,9 @@ impl Join {
             }
             if !self.own_settings {
                 settings = Settings::compare(client, address, &mut node.client)?;
+                if settings.ends_persistence() && has_storing_node(client, logins)? {
+                    settings.keep_snapshots();
+                }
             }
         }
         let lines = match is_in_cluster_mode(&mut node.client)? {

@@ -11,7 +11,7 @@ use tanist_types::HashSlot;
 
 use super::BY_MEMORY;
 use super::create::even_layout;
-use super::fitness::{is_empty, require_files, require_same_time};
+use super::fitness::is_empty;
 use super::placement::{Shard, Site};
 use super::plan::{Aim, Named, Plan, Planner, meeting};
 use super::shape::{self, Next};
@@ -210,11 +210,7 @@ impl Convergence {
 /// Returns the next step that adds a described node. One with keys is left to the operator.
 fn admission(planner: &Planner<'_>, site: &Site, theirs: &Map) -> Result<Step> {
     let mut node = planner.cluster.account.connect(&site.address)?;
-    if let Some(model) = planner.survey.map.owners().next() {
-        let mut other = planner.cluster.account.connect(&model.address)?;
-        require_files((&site.address, &mut node), (&model.address, &mut other))?;
-        require_same_time((&site.address, &mut node), (&model.address, &mut other))?;
-    }
+    planner.require_alike((&site.address, &mut node))?;
     ensure!(
         is_empty(&mut node)?,
         "{} has keys, and is not in the cluster. If you do not need them, delete its files and restart it",

@@ -1,9 +1,11 @@
 //! Compares a node with the one whose keys it gets, so that it keeps them as well.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 
+use super::stored::Storage;
 use crate::account::Account;
 use crate::client::{Client, Lookup, fields, flat, items, text};
+use crate::successors::used_and_limit;
 
 /// A new node gets a warning if it differs from the cluster in one of these.
 const COMPARED: [&str; 8] = [
@@ -18,12 +20,11 @@ const COMPARED: [&str; 8] = [
 ];
 
 /// Fails if a replica would evict or expire keys, or refuse writes, as soon as it has replaced its primary. Until then it ignores its limit.
-pub(super) fn require_room(account: &Account, successor: &str, primary: &str) -> Result<()> {
+pub(super) fn require_able_successor(account: &Account, successor: &str, primary: &str) -> Result<()> {
     let (mut node, mut model) = (account.connect(successor)?, account.connect(primary)?);
     let (own, usual) = (node.info("memory")?, model.info("memory")?);
     require_same_time((successor, &mut node), (primary, &mut model))?;
-    let (limit, former) = (own.number("maxmemory"), usual.number("maxmemory"));
-    let used = own.number("used_memory").saturating_sub(own.number("mem_not_counted_for_evict"));
+    let ((used, limit), former) = (used_and_limit(&own), usual.number("maxmemory"));
     let is_stricter =
         limit < former || former == 0 || own.text("maxmemory_policy") != usual.text("maxmemory_policy");
     ensure!(
@@ -56,6 +57,24 @@ pub(super) fn require_same_time(
 /// Whether a node has no keys, and is not loading any.
 pub(crate) fn is_empty(node: &mut Client) -> Result<bool> {
     Ok(node.info("persistence")?.text("loading") != "1" && node.info("keyspace")?.is_empty())
+}
+
+/// Returns the node of a shard that stores its keys best, with a connection. Some clusters spare their primaries the files.
+/// The first address is that of the primary, which must reply.
+pub(super) fn storing_node<'a>(
+    shard: impl IntoIterator<Item = &'a str>,
+    connect: impl Fn(&str) -> Result<Client>,
+) -> Result<(&'a str, Client)> {
+    let mut nodes = shard.into_iter().map(|address| {
+        let mut node = connect(address)?;
+        anyhow::Ok((Storage::of(&mut node, Storage::Nothing)?, address, node))
+    });
+    let primary = nodes.next().context("a shard has no node")??;
+    let (_, address, node) = match primary.0 {
+        Storage::Nothing => nodes.flatten().find(|node| node.0 != Storage::Nothing).unwrap_or(primary),
+        Storage::AppendOnly | Storage::Snapshots => primary,
+    };
+    Ok((address, node))
 }
 
 /// Fails if a node would store none of the keys that it gets from a model which stores them.

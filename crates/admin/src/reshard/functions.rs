@@ -13,13 +13,22 @@ use crate::output::print_stderr;
 type Libraries = BTreeMap<String, Vec<u8>>;
 
 impl Worker {
-    /// Gives a new shard the functions that the applications call on the others.
-    pub(super) fn copy_functions(&self, source: &Listed, target: &Listed) -> Result<()> {
+    /// Gives a new shard the functions that the applications call on the others. If its own libraries conflict with those, they
+    /// are deleted, unless it has the only copy of one.
+    pub(super) fn copy_functions(&self, map: &Map, source: &Listed, target: &Listed) -> Result<()> {
+        let (present, mut client) = (self.libraries(target)?, self.connect(&target.address)?);
+        let fits = self.libraries(source)?.iter().all(|(name, code)| match present.get(name) {
+            Some(own) => own == code,
+            None => client.request(&[&b"FUNCTION"[..], b"LOAD", code]).is_ok(),
+        });
+        if fits {
+            return Ok(());
+        }
+        self.require_libraries_elsewhere(map, target).with_context(|| {
+            format!("the functions of {} conflict with those of the cluster", target.address)
+        })?;
         let Value::Bulk(dump) = self.send(&source.address, &["FUNCTION", "DUMP"])? else { return Ok(()) };
-        let mut client = self.connect(&target.address)?;
-        let mut restore = |policy: &[u8]| client.request(&[&b"FUNCTION"[..], b"RESTORE", &dump, policy]);
-        // A node that has been in the cluster before may have the same functions in libraries of other names.
-        let restored = restore(b"REPLACE").or_else(|_| restore(b"FLUSH"));
+        let restored = client.request(&[&b"FUNCTION"[..], b"RESTORE", &dump, b"FLUSH"]);
         restored.map(drop).with_context(|| format!("cannot copy the functions to {}", target.address))
     }
 

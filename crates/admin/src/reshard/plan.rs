@@ -11,12 +11,14 @@ use tanist_types::{NodeId, SlotSet};
 
 use super::Balancing;
 use super::balance::{Holder, Shift, balance};
-use super::fitness::{differences, is_empty, require_files, require_room, require_same_time};
+use super::fitness::{
+    differences, is_empty, require_able_successor, require_files, require_same_time, storing_node,
+};
 use super::measure::{Measure, Measured};
 use super::placement::{Shard, Site, place};
 use super::steps::Step;
 use super::stored::Storage;
-use crate::client::Lookup;
+use crate::client::{Client, Lookup};
 use crate::cluster::{Cluster, Listed, Map, Survey, crowded_place};
 
 /// What a command is about to do.
@@ -294,14 +296,30 @@ impl Planner<'_> {
             "{address} needs tls-replication {usual}, like {}",
             model.address
         );
-        require_files((address, &mut node), (&model.address, &mut other))?;
-        // Some clusters let only their replicas store the data.
-        for replica in self.survey.map.replicas(model).filter(|replica| self.survey.replies(replica)) {
-            require_files((address, &mut node), (&replica.address, &mut account.connect(&replica.address)?))?;
-        }
-        require_same_time((address, &mut node), (&model.address, &mut other))?;
+        self.require_alike((address, &mut node))?;
         warnings.extend(differences((address, &mut node), (&model.address, &mut other))?);
         Ok(())
+    }
+
+    /// Fails if a new node stores nothing although a shard does, or its clock is ahead of that of a primary.
+    pub(super) fn require_alike(&self, (address, node): (&str, &mut Client)) -> Result<()> {
+        let connect = |address: &str| self.cluster.account.connect(address);
+        for primary in self.survey.map.owners().filter(|primary| self.survey.replies(primary)) {
+            let (storing, mut model) = storing_node(self.replying_nodes(&primary.id), connect)?;
+            require_files((address, node), (storing, &mut model))?;
+            require_same_time((address, node), (&primary.address, &mut connect(&primary.address)?))?;
+        }
+        Ok(())
+    }
+
+    /// Returns the addresses of a primary and of its replicas that reply.
+    fn replying_nodes(&self, primary: &str) -> impl Iterator<Item = &str> {
+        let primary = self.survey.map.node(primary);
+        let replicas = primary.into_iter().flat_map(|primary| self.survey.map.replicas(primary));
+        primary
+            .into_iter()
+            .chain(replicas.filter(|node| self.survey.replies(node)))
+            .map(|node| &*node.address)
     }
 
     pub(super) fn remove(&self, names: &[String]) -> Result<Plan> {
@@ -382,7 +400,7 @@ impl Planner<'_> {
                 shard.primary().address
             );
             if let Some(primary) = former.first().filter(|_| loses_primary) {
-                require_room(&self.cluster.account, &shard.primary().address, &primary.address)?;
+                require_able_successor(&self.cluster.account, &shard.primary().address, &primary.address)?;
             }
             former.iter().try_for_each(|node| self.require_stored_copy(&shard.nodes, node))?;
             // In a larger shard, the successor may be no member of quorum commit before replicas have left.
@@ -430,24 +448,28 @@ impl Planner<'_> {
     /// warnings about shards that would not store them.
     fn check_targets(&self, shards: &[Shard], shifts: &[Shift], measured: &Measured) -> Result<Vec<String>> {
         let connect = |at: usize| self.cluster.account.connect(&shards[at].primary().address);
+        let storing = |at: usize| {
+            let replies =
+                |site: &&Site| self.survey.map.node(&site.id).is_none_or(|node| self.survey.replies(node));
+            let nodes = shards[at].nodes[..1].iter().chain(shards[at].nodes[1..].iter().filter(replies));
+            storing_node(nodes.map(|site| &*site.address), |address| self.cluster.account.connect(address))
+        };
         let (mut arriving, mut warnings) = (BTreeMap::<usize, usize>::new(), Vec::new());
         for Shift { from, to, slots } in shifts {
-            let (mut source, mut target) = (connect(*from)?, connect(*to)?);
-            let bytes = source.info("memory")?.number("used_memory_dataset");
+            let bytes = connect(*from)?.info("memory")?.number("used_memory_dataset");
             *arriving.entry(*to).or_default() +=
                 (bytes as f64 * measured.share(slots, &shards[*from].slots)) as usize;
-            let [from, to] = [from, to].map(|at| &*shards[*at].primary().address);
+            let ((from, mut source), (to, mut target)) = (storing(*from)?, storing(*to)?);
             warnings.extend(
                 require_files((to, &mut target), (from, &mut source)).err().map(|why| why.to_string()),
             );
         }
         for (to, bytes) in arriving {
-            let mut target = connect(to)?;
-            if bytes >> 20 > 0 && Storage::of(&mut target, Storage::Nothing)? == Storage::Snapshots {
+            let (mut target, (address, mut storing)) = (connect(to)?, storing(to)?);
+            if bytes >> 20 > 0 && Storage::of(&mut storing, Storage::Nothing)? == Storage::Snapshots {
                 warnings.push(format!(
-                    "{} has no append-only file, so about {} MB of keys are on no disk until it has saved a snapshot. Take a backup \
+                    "{address} has no append-only file, so about {} MB of keys are on no disk until it has saved a snapshot. Take a backup \
                      first, and check that its disk has room",
-                    shards[to].primary().address,
                     bytes >> 20
                 ));
             }

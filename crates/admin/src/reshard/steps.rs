@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use tanist_types::SlotSet;
 
-use super::fitness::require_room;
+use super::fitness::require_able_successor;
 use super::placement::{Shard, Site};
 use crate::client::{Client, Lookup, Value, fields, items};
 use crate::cluster::{Cluster, Listed, Map, Survey};
@@ -181,7 +181,7 @@ impl Worker {
                     if let Some(why) = survey.map.node(&node.id).and_then(|own| survey.disk_note(own)) {
                         ensure!(survey.disk_note(primary).is_some(), "{} {why}", node.address);
                     }
-                    require_room(&self.cluster.account, &node.address, &primary.address)?;
+                    require_able_successor(&self.cluster.account, &node.address, &primary.address)?;
                     self.send_to(&node.id, &node.address, &["CLUSTER", "FAILOVER"])?;
                 }
                 self.await_role(node, |own| own.primary.is_none())
@@ -237,7 +237,7 @@ impl Worker {
                 bail!("{} slots remain on {}: {why}", left.len(), source.address);
             }
             if target.slots.is_empty() {
-                self.copy_functions(source, target)?;
+                self.copy_functions(&map, source, target)?;
             } else {
                 self.add_libraries(source, target)?;
             }

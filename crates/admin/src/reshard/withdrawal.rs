@@ -207,6 +207,12 @@ impl Worker {
         let has_keys =
             |node: &&Listed| survey.map.owners().any(|owner| node.primary.as_ref() == Some(&owner.id));
         let Some(node) = survey.map.node(&site.id).filter(has_keys) else {
+            // A primary without slots deletes its libraries when it copies another one.
+            if let Some(node) =
+                survey.map.node(&site.id).filter(|node| node.primary.is_none() && survey.map.has_owners())
+            {
+                self.require_libraries_elsewhere(&survey.map, node)?;
+            }
             return self.send_to(&site.id, &site.address, command);
         };
         self.await_stored_keys(survey, node)?;

@@ -10,7 +10,7 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use tanist_types::SlotSet;
 
-use super::fitness::{differences, is_empty, require_same_time};
+use super::fitness::{differences, is_empty, require_files, require_same_time, storing_node};
 use super::plan::{Named, Plan, Planner};
 use super::steps::{Step, Worker};
 use super::{Answer, BY_MEMORY, Run, carry_out, converge, creation, show};
@@ -112,11 +112,21 @@ impl Migrate {
         if all.is_empty() {
             all.extend(&self.nodes);
         }
+        let mut models = Vec::new();
+        for primary in source.map.owners() {
+            let nodes =
+                [primary].into_iter().chain(source.map.replicas(primary).filter(|node| !node.is_failing));
+            models.push(storing_node(nodes.map(|node| &*node.address), |address| source.connect(address))?);
+        }
         for new in all {
             let mut node = worker.connect(new)?;
             for Listed { address, .. } in source.map.owners() {
                 require_same_time((new, &mut node), (address, &mut source.connect(address)?))?;
             }
+            let lack = models
+                .iter_mut()
+                .find_map(|(old, model)| require_files((new, &mut node), (old, model)).err());
+            plan.warnings.extend(lack.map(|why| why.to_string()));
             plan.warnings.extend(differences((new, &mut node), (old, &mut source.connect(old)?))?);
         }
         Ok(plan)
