@@ -226,6 +226,12 @@ def unsupported_data_is_named_and_counted(lab):
         redis.call(*line.split())
     assert "keys by type: array 2, vectorset 1" in run(lab.options.program, "check", redis.directory / "dump.rdb", status=1)
     assert "array is not supported" in lab.start(lab.tanist).call("RESTORE", "a", 0, redis.connect().call("DUMP", "a"))
+    # A sentinel of Redis must not promote the empty replica.
+    replica = lab.start(lab.tanist)
+    redis.call("CONFIG", "SET", "repl-diskless-sync-delay", 0)
+    replica.call("REPLICAOF", "127.0.0.1", redis.port)
+    wait("the refusal", lambda: info(replica, "replication").get("slave_priority") == "0", TIMEOUT)
+    replica.call("REPLICAOF", "NO", "ONE")
     for kept, removed in [("array", ["v"]), ("vectorset", ["a", "b"])]:
         redis = lab.start(lab.redis, snapshot=redis.directory / "dump.rdb")
         redis.call("VADD", "v", "VALUES", 2, 1, 2, "e")

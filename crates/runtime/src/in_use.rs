@@ -1,12 +1,13 @@
 //! Shows tools that a running node uses a file, even if they are in another network or process namespace.
 //!
 //! The mark is a shared lock on one byte of the file's directory, chosen by the file's name. So it creates no file, outlasts
-//! the replacement of the file, and does not concern other nodes in the directory. Only the C library offers such a lock,
-//! which needs `unsafe`.
+//! the replacement of the file, and does not concern other nodes in the directory. Only the C library offers such a lock
+//! and the leases that find the files of other programs, which needs `unsafe`.
 #![allow(unsafe_code)]
 
 use crate::durable::directory_of;
 use std::fs::File;
+use std::io;
 use std::os::fd::AsRawFd as _;
 use std::path::Path;
 
@@ -43,6 +44,39 @@ fn control(directory: &File, path: &Path, command: libc::c_int, kind: libc::c_in
     // SAFETY: the descriptor is open, and both commands take a pointer to a `flock`, which is valid during the call.
     let result = unsafe { libc::fcntl(directory.as_raw_fd(), command, &raw mut lock) };
     (result == 0).then_some(lock.l_type.into())
+}
+
+/// Whether the file is also open through another descriptor. Returns `None` for a file of another user, and on file
+/// systems that other hosts may use.
+pub(crate) fn is_open_elsewhere(file: &File) -> Option<bool> {
+    denies_lease(file, libc::F_WRLCK)
+}
+
+/// Whether a process has the file open for writing, as far as the kernel can tell. Redis and Valkey hold no lock.
+#[must_use]
+pub fn is_open_for_writing(path: &Path) -> bool {
+    path.is_file() && File::open(path).is_ok_and(|file| denies_lease(&file, libc::F_RDLCK) == Some(true))
+}
+
+/// Whether the kernel denies a lease of this `kind` because of another descriptor.
+fn denies_lease(file: &File, kind: libc::c_int) -> Option<bool> {
+    /// The types of NFS, FUSE, SMB2, CIFS and 9P.
+    const REMOTE: [u32; 5] = [0x6969, 0x6573_5546, 0xfe53_4d42, 0xff53_4d42, 0x0102_1997];
+    const F_SETSIG: libc::c_int = 10;
+    if REMOTE.contains(&(rustix::fs::fstatfs(file).ok()?.f_type as u32)) {
+        return None;
+    }
+    // SAFETY: the descriptor is open, and these requests take an integer.
+    let request = |name, value: libc::c_int| unsafe { libc::fcntl(file.as_raw_fd(), name, value) } == 0;
+    // A process that opens the file during the lease causes a signal here. The default one would end this process.
+    if !request(F_SETSIG, libc::SIGURG) {
+        return None;
+    }
+    if request(libc::F_SETLEASE, kind) {
+        request(libc::F_SETLEASE, libc::F_UNLCK);
+        return Some(false);
+    }
+    (io::Error::last_os_error().kind() == io::ErrorKind::WouldBlock).then_some(true)
 }
 
 #[cfg(test)]

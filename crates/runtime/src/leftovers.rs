@@ -3,14 +3,11 @@
 //! The directory may be shared with running servers, also with Redis, or with servers in other containers, whose
 //! process ids mean nothing here. So the kernel is asked whether any process has the file open: it grants a write lease
 //! only if none has. Redis closes a file shortly before it renames it, so the file must also be unchanged for a moment.
-//!
-//! `unsafe` is needed for the lease, which has no safe wrapper.
-#![allow(unsafe_code)]
 
+use crate::in_use::is_open_elsewhere;
 use rustix::fs::{Mode, OFlags};
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -168,26 +165,4 @@ fn remove_if_abandoned(path: &Path, min_age: Duration) -> bool {
         Err(error) => tracing::warn!("Can't delete the abandoned file {name}: {}", describe(&error)),
     }
     true
-}
-
-/// Whether the file is also open through another descriptor. Returns `None` for a file of another user, and on file
-/// systems that other hosts may use.
-fn is_open_elsewhere(file: &File) -> Option<bool> {
-    /// The types of NFS, FUSE, SMB2, CIFS and 9P.
-    const REMOTE: [u32; 5] = [0x6969, 0x6573_5546, 0xfe53_4d42, 0xff53_4d42, 0x0102_1997];
-    const F_SETSIG: libc::c_int = 10;
-    if REMOTE.contains(&(rustix::fs::fstatfs(file).ok()?.f_type as u32)) {
-        return None;
-    }
-    // SAFETY: the descriptor is open, and these requests take an integer.
-    let request = |name, value: libc::c_int| unsafe { libc::fcntl(file.as_raw_fd(), name, value) } == 0;
-    // A process that opens the file during the lease causes a signal here. The default one would end this process.
-    if !request(F_SETSIG, libc::SIGURG) {
-        return None;
-    }
-    if request(libc::F_SETLEASE, libc::F_WRLCK) {
-        request(libc::F_SETLEASE, libc::F_UNLCK);
-        return Some(false);
-    }
-    (io::Error::last_os_error().kind() == io::ErrorKind::WouldBlock).then_some(true)
 }

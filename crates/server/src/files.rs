@@ -14,11 +14,12 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::thread::{self, Thread};
 use std::time::Duration;
+use tanist_aof::Manifest;
 use tanist_config::ServerConfig;
 use tanist_node::{Appender, FileTask, Location, Node, Outputs};
 use tanist_runtime::KernelTimer;
 use tanist_runtime::durable::{Os, run_blocking};
-use tanist_runtime::in_use::InUse;
+use tanist_runtime::in_use::{InUse, is_open_for_writing};
 use tanist_storage::{AppendOnlyFiles, Host, Job, StateFile, Turn};
 use tanist_text::lossless;
 use tanist_types::{Mono, Now};
@@ -45,6 +46,20 @@ struct LogThreads {
 /// A state to write, with its number.
 pub(crate) struct State(u64, Vec<u8>);
 
+/// Fails if a server that holds no lock appends to the files.
+fn require_no_writer(config: &ServerConfig, location: &Location) -> std::io::Result<()> {
+    let manifest = std::fs::read(&location.manifest).ok().and_then(|text| Manifest::parse(&text).ok());
+    let listed = manifest.iter().flat_map(Manifest::files).map(|file| location.path(&file.name));
+    let single = lossless::path(&config.dir).join(lossless::path(&config.appendfilename));
+    match listed.chain([single]).find(|path| is_open_for_writing(path)) {
+        Some(path) => Err(std::io::Error::other(format!(
+            "another program writes to {}; stop it first, or give each server its own 'dir'",
+            path.display()
+        ))),
+        None => Ok(()),
+    }
+}
+
 impl Files {
     pub(crate) fn new(state_file: &Path) -> (Files, Receiver<State>) {
         let (states, receiver) = channel();
@@ -66,7 +81,7 @@ impl Files {
             return Ok(());
         }
         let location = Location::of(config);
-        let claimed = self.log.claim(&Os, &location);
+        let claimed = self.log.claim(&Os, &location).and_then(|()| require_no_writer(config, &location));
         claimed.map_err(|why| format!("Can't use the append-only file in {}: {why}", location.dir.display()))
     }
 

@@ -181,7 +181,7 @@ impl Repl {
             let seconds = since.map_or(-1, |at| now.mono.since(at).as_secs() as i64);
             line("master_link_down_since_seconds", &seconds);
         }
-        line("slave_priority", &self.priority(config));
+        line("slave_priority", &self.priority_in_info(config));
         line("slave_read_only", &u8::from(config.replica_read_only));
         line("replica_announced", &u8::from(config.replica_announced));
     }

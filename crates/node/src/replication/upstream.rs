@@ -86,6 +86,8 @@ pub(crate) struct Upstream {
     pub(super) not_before: Mono,
     /// Counts the snapshots in a row that could not be stored.
     unstored: Backoff,
+    /// Counts those that could not be loaded, if the last one could not.
+    pub(super) refused: Option<Backoff>,
 }
 
 /// Reason to pause reading from the primary.
@@ -133,6 +135,7 @@ impl Upstream {
             last_failure: String::new(),
             not_before: Mono::ZERO,
             unstored: Backoff::default(),
+            refused: None,
             source: Source::Group,
             is_foreign: false,
         }
@@ -200,7 +203,7 @@ impl Upstream {
         self.take_over = false;
         self.next_ack = now.mono + ACK_PERIOD;
         self.ack_now = true;
-        self.unstored = Backoff::default();
+        (self.unstored, self.refused) = (Backoff::default(), None);
         self.link.loaded(now.mono)
     }
 
@@ -465,6 +468,7 @@ impl Repl {
                 up.not_before = self.copy.stalls.backoff.fail(now.mono);
             }
             LinkFault::Storage(_) => up.not_before = up.unstored.fail(now.mono),
+            LinkFault::Snapshot(_) => up.not_before = up.refused.get_or_insert_default().fail(now.mono),
             _ => {}
         }
         let refusal = match fault {

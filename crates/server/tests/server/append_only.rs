@@ -151,6 +151,21 @@ fn own_files_without_a_manifest_are_set_aside() {
     server.stop();
 }
 
+/// Redis holds no lock. A program that only reads the files, as for a backup, is no obstacle.
+#[test]
+fn server_does_not_start_with_files_that_another_program_appends_to() {
+    let dir = directory(
+        "appended",
+        &[(MANIFEST, b"file appendonly.aof.1.incr.aof seq 1 type i\n"), (INCREMENT, COMMAND)],
+    );
+    let writer = fs::File::options().append(true).open(dir.join(INCREMENT)).unwrap();
+    let text = refused_start(&dir, &["--appendonly", "yes"]);
+    assert!(text.contains("another program writes to"), "{text}");
+    drop(writer);
+    let _reader = fs::File::open(dir.join(INCREMENT)).unwrap();
+    assert_eq!(Server::start_in(dir, &["--appendonly", "yes"]).connect().command("DBSIZE"), "1");
+}
+
 /// Each would append to the files of the other, and delete them in a rewrite.
 #[test]
 fn two_servers_do_not_share_an_append_only_file() {
