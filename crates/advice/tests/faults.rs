@@ -562,3 +562,33 @@ fn replica_of_redis_needs_the_commands_that_its_primary_sends() {
         );
     }
 }
+
+#[test]
+fn sentinels_need_the_commands_for_monitoring_and_promotion() {
+    for (line, missing) in [
+        ("user s on >p &* +@all", None),
+        ("user s on >p &* +ping +info +@pubsub +slaveof +@transaction", None),
+        ("user s on >p &* +ping +info +@pubsub", Some("EXEC, MULTI, SLAVEOF")),
+        ("user s on >p &* +@all -@dangerous", Some("INFO, SLAVEOF")),
+        ("user s on >p &* +@all; rename-command SUBSCRIBE \"\"", Some("SUBSCRIBE")),
+    ] {
+        let node = format!("protected-mode no; {line}");
+        let sentinel = "sentinel monitor g 10.0.0.1 6379 1; sentinel auth-user g s; sentinel auth-pass g p";
+        let group = files(&[&node, &format!("{node}; replicaof 10.0.0.1 6379"), sentinel]).unwrap();
+        let found = report(&group).findings.into_iter().find(|it| it.rule == "failover-command-missing");
+        assert_eq!(found.as_ref().and_then(|it| it.evidence.rsplit(": ").next()), missing, "{line}");
+    }
+}
+
+#[test]
+fn first_save_line_of_a_later_include_replaces_the_earlier_ones_in_redis() {
+    let mut include = |path: &str| {
+        let bytes = if path == "local.conf" { b"save 60 10000\n".to_vec() } else { Vec::new() };
+        Ok(vec![tanist_config::Included { path: path.to_owned(), bytes }])
+    };
+    let file =
+        [MemberFile::parse("f", b"include common.conf\nsave 5 1\ninclude local.conf\n", &mut include)
+            .unwrap()];
+    let nodes = Deployment::of_files(&file, Program::Redis, None, None).unwrap().nodes;
+    assert_eq!(nodes[0].config.save.iter().map(|point| point.seconds).collect::<Vec<_>>(), [60]);
+}

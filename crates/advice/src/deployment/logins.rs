@@ -108,6 +108,27 @@ impl Node {
                 .any(|names| self.denies(user, names))
     }
 
+    /// Returns the commands for monitoring and promotion that the user of a sentinel is known to lack.
+    pub(crate) fn denied_to_sentinel(&self, user: &str) -> Vec<&'static str> {
+        const NEEDED: [&[&str]; 5] = [
+            &["ping", "@fast", "@connection"],
+            &["info", "@slow", "@dangerous"],
+            &["slaveof", "@admin", "@slow", "@dangerous"],
+            &["multi", "@fast", "@transaction"],
+            &["exec", "@slow", "@transaction"],
+        ];
+        // Tanist promotes with a command of its own, which either of these rules or the permission for `SLAVEOF` allows.
+        let allows = |rule: &String| {
+            ["+tanist", "+replicaof"].iter().any(|own| rule.to_ascii_lowercase().starts_with(own))
+        };
+        let needed = match self.member.is_tanist() {
+            true if self.rules_of(user).iter().flatten().any(allows) => &NEEDED[..2],
+            true => &NEEDED[..3],
+            false => &NEEDED,
+        };
+        needed.iter().filter(|names| self.denies(user, names)).map(|names| names[0]).collect()
+    }
+
     /// `names` are a command and its categories.
     fn denies(&self, user: &str, names: &[&str]) -> bool {
         let allows = |rule: &String| match rule.to_ascii_lowercase().as_str() {

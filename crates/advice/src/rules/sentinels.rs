@@ -172,7 +172,14 @@ fn departed(case: &Case<'_>, found: &mut Found) {
     {
         if views(case, member).any(|(_, is_unusable)| is_unusable) {
             let fix = match case.sentinels().all(|sentinel| sentinel.member.is_tanist()) {
-                true => format!("Start it, or run `tanist leave {}`.", member.name),
+                true => {
+                    let asked = views(case, member).next().map(|(sentinel, _)| &*sentinel.member.name);
+                    format!(
+                        "Start it, or run `tanist leave {} --sentinel {}`.",
+                        member.name,
+                        asked.unwrap_or_default()
+                    )
+                }
                 false => format!(
                     "Start it, or send one sentinel after the other `SENTINEL RESET {}`.",
                     quoted(&case.deployment.name)

@@ -398,7 +398,7 @@ fn command_missing(case: &Case<'_>, found: &mut Found) {
         let renamed = renamed.filter(|name| !is_known(name));
         let missing =
             renamed.chain(node.state.iter().flat_map(|state| state.unavailable_commands.iter().cloned()));
-        let needed: Vec<String> = missing
+        let mut needed: Vec<String> = missing
             .filter(|name| {
                 ["psync", "replconf"]
                     .iter()
@@ -407,6 +407,14 @@ fn command_missing(case: &Case<'_>, found: &mut Found) {
                     .any(|needed| needed == name)
             })
             .collect();
+        // A running node has checked the commands itself.
+        let logins = case
+            .sentinels()
+            .filter_map(|sentinel| sentinel.node_login.as_ref())
+            .filter(|_| node.state.is_none());
+        let users = logins.map(|(user, _)| if user.is_empty() { "default" } else { user });
+        let denied: BTreeSet<&str> = users.flat_map(|user| node.denied_to_sentinel(user)).collect();
+        needed.extend(denied.into_iter().map(str::to_owned));
         if !needed.is_empty() {
             found.at(
                 &node.member,
