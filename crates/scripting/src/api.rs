@@ -253,10 +253,11 @@ pub(crate) fn register_function(lua: &mut Lua) -> LuaResult {
 /// Reads the named arguments from the table in argument 1.
 fn read_named_arguments(lua: &mut Lua) -> Result<Registered, LuaError> {
     let fail = |text: &'static str| Err(LuaError::Table(text.into()));
-    let (mut name, mut description, mut flags, mut callback) = (None, None, Flags::default(), false);
+    let (mut name, mut description, mut flags, mut callback) = (None, None, Flags::default(), None);
     lua.push_nil();
     while lua.next(1) {
-        match (lua.kind(2), lua.bytes(2).unwrap_or_default()) {
+        let key = lua.bytes(2).unwrap_or_default().to_ascii_lowercase();
+        match (lua.kind(2), key.as_slice()) {
             (Kind::String, b"function_name") => match lua.text(3) {
                 Some(text) => name = Some(text.to_vec()),
                 None => {
@@ -273,7 +274,7 @@ fn read_named_arguments(lua: &mut Lua) -> Result<Registered, LuaError> {
                 if lua.kind(3) != Kind::Function {
                     return fail("callback argument given to server.register_function must be a function");
                 }
-                callback = true;
+                callback = lua.bytes(2).and_then(|key| String::from_utf8(key.to_vec()).ok());
             }
             (Kind::String, b"flags") => {
                 if lua.kind(3) != Kind::Table {
@@ -290,11 +291,11 @@ fn read_named_arguments(lua: &mut Lua) -> Result<Registered, LuaError> {
     let Some(name) = name else {
         return fail("server.register_function must get a function name argument");
     };
-    if !callback {
+    let Some(callback) = callback else {
         return fail("server.register_function must get a callback argument");
-    }
+    };
     // Stored last: errors above would leak it.
-    lua.field(1, "callback");
+    lua.field(1, &callback);
     let function = FunctionRef::of(lua);
     Ok(Registered { name, description, flags, function })
 }
@@ -306,7 +307,7 @@ fn read_flags(lua: &mut Lua) -> Result<Flags, LuaError> {
         lua.raw_get_at(3, i);
         match lua.kind(-1) {
             Kind::Nil => break,
-            Kind::String if flags.add(lua.bytes(-1).unwrap_or_default()) => {}
+            Kind::String if flags.add(&lua.bytes(-1).unwrap_or_default().to_ascii_lowercase()) => {}
             _ => return Err(LuaError::Table("unknown flag given".into())),
         }
         lua.pop(1);

@@ -100,7 +100,10 @@ pub(crate) fn library_name(code: &[u8]) -> Result<Vec<u8>, String> {
         if matches!(code.get(2), Some(b' ' | b'\t')) { Vec::new() } else { parts.next().unwrap_or_default() };
     let mut name = None;
     for part in parts {
-        let Some(value) = part.strip_prefix(b"name=").filter(|_| part.is_ascii()) else {
+        let value = part
+            .split_at_checked(5)
+            .and_then(|(key, value)| key.eq_ignore_ascii_case(b"name=").then_some(value));
+        let Some(value) = value.filter(|_| part.is_ascii()) else {
             return Err(format!("ERR Invalid metadata value given: {}", String::from_utf8_lossy(&part)));
         };
         if name.replace(value.to_vec()).is_some() {
@@ -169,7 +172,7 @@ mod tests {
 
     #[test]
     fn library_name_is_read_from_the_first_line() {
-        assert_eq!(library_name(b"#!LUA name=a_1\nx"), Ok(b"a_1".to_vec()));
+        assert_eq!(library_name(b"#!LUA NAME=a_1\nx"), Ok(b"a_1".to_vec()));
         assert_eq!(library_name(b"#!lua name='q'\nx"), Ok(b"q".to_vec()));
         for (code, text) in [
             ("x", "ERR Missing library metadata"),

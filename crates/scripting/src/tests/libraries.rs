@@ -223,7 +223,7 @@ fn bit_operations_use_32_bits() {
 }
 
 const LIBRARY: &[u8] = b"#!lua name=lib\nlocal n = 0\nredis.register_function('add', function(keys, args) n = n + #keys return n end)\n\
-    redis.register_function{function_name='ro', callback=function() return 1 end, flags={'no-writes'}, description='reads'}";
+    redis.register_function{FUNCTION_NAME='ro', Callback=function() return 1 end, flags={'NO-WRITES'}, description='reads'}";
 
 #[test]
 fn libraries_register_functions_or_fail_without_effect() {
