@@ -212,6 +212,10 @@ impl LocalNode {
             node.request(&["CONFIG", "SET", "replicate-users", "no"])?;
         }
         settings.apply(node)?;
+        if self.state.is_open && settings.has_user("default") {
+            // Sentinels of Redis that have connected before their user existed would stay logged in as this one.
+            node.call(&["CLIENT", "KILL", "USER", "default", "SKIPME", "yes"])?;
+        }
         // A member keeps the address under which the group has it.
         let is_member = self.state.is_linked || self.state.has_replicas;
         let is_clone = plan.is_of_neighbour(&setting(node, "replica-announce-ip")?);

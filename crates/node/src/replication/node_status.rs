@@ -170,14 +170,9 @@ impl Repl {
         if self.copy.stalls.has_partial_entry() { 0 } else { config.replica_priority }
     }
 
-    /// The priority in `INFO`. A sentinel of Redis would also promote a node that is empty because it has refused a snapshot.
+    /// The priority in `INFO`. A sentinel of Redis would also promote a node that lacks the data because it has refused its snapshot.
     pub(super) fn priority_in_info(&self, config: &ServerConfig) -> u32 {
-        let lacks_data = self.copy.erased.is_some() || !self.copy.is_inherited;
-        if lacks_data && self.role.upstream().is_some_and(|up| up.refused.is_some()) {
-            0
-        } else {
-            self.priority(config)
-        }
+        if self.role.upstream().is_some_and(|up| up.refused.is_some()) { 0 } else { self.priority(config) }
     }
 
     /// The role as sent to sentinels.

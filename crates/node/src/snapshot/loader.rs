@@ -37,7 +37,11 @@ impl fmt::Display for LoadError {
         match self {
             LoadError::Rdb(e) => e.fmt(f),
             LoadError::Unsupported(types) => {
-                let all: Vec<String> = types.iter().map(|(name, keys)| format!("{name} {keys}")).collect();
+                let count = |(name, keys): (&String, &u64)| match keys {
+                    0 => format!("none, but data of a module ({name}), such as a search index"),
+                    _ => format!("{name} {keys}"),
+                };
+                let all: Vec<String> = types.iter().map(count).collect();
                 write!(
                     f,
                     "arrays, vector sets and the data of modules are not supported; keys by type: {}",
