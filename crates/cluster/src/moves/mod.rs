@@ -1,4 +1,4 @@
-//! Moves slots with their keys to another shard (rules HO1 to HO8 in `docs/internals/invariants.md`).
+//! Moves slots with their keys to another shard (rules HO1 to HO10 in `docs/internals/invariants.md`).
 //!
 //! An operator starts a *job*, which the primary of the source divides into *hand-overs*. Each one has these steps, and each
 //! word in capitals is an entry in the log of a shard:
@@ -143,6 +143,18 @@ impl Cluster {
     pub(crate) fn void_ledger(&mut self) {
         self.moves.has_void_ledger = std::mem::take(&mut self.moves.ledger).shard.is_some();
         self.bus.actions.push(Action::Masked);
+    }
+
+    /// HO10: keeps the ledger of a backup that was loaded at this start from changing the owners of slots. Generations begin
+    /// again after Redis has run on the files, and after a lost shard was forgotten, so those of a backup may be higher.
+    pub fn confine_restored_ledger(&mut self) {
+        if self.has_started() {
+            return;
+        }
+        let (map, ledger) = (&self.map, &mut self.moves.ledger);
+        let is_own = |slot| map.own.claims.get(slot).is_some_and(|claim| !map.is_taken(slot, Some(claim)));
+        ledger.gained.change(HashSlot::all().filter(|slot| !is_own(*slot)).map(|slot| (slot, None)));
+        ledger.gone.change(HashSlot::all().filter(|slot| is_own(*slot)).map(|slot| (slot, None)));
     }
 
     /// Applies the argument of a `PING` in another node's log or in a file. Returns `None` unless it changes the ledger.

@@ -35,6 +35,7 @@ impl Node {
         } else {
             self.repl.begin_claim(&self.log, now);
         }
+        self.cluster.iter_mut().for_each(|cluster| cluster.core.confine_restored_ledger());
         // The files may have been edited, so they need not be what their replication id and position say. They are
         // written again, and no replica continues from that position.
         self.restart_file(now, outs);
