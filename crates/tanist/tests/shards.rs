@@ -230,6 +230,82 @@ fn remove_refuses_to_fill_a_shard_that_cannot_evict_its_keys() {
 }
 
 #[test]
+fn plan_counts_the_tables_of_small_keys() {
+    let cluster = Cluster::start("node-directive repl-backlog-size 16kb\n");
+    let fill = "for i = 1, 2000 do redis.call('set', KEYS[1] .. i, 'v', 'ex', 9999) end";
+    let mut source = support::connect(cluster.port);
+    (0..100).for_each(|n| _ = source.request(&["EVAL", fill, "1", &format!("{{b}}{n}:")]).unwrap());
+    let used = |port| support::connect(port).info("memory").unwrap()["used_memory"].parse::<usize>().unwrap();
+    let limit = used(cluster.port).max(used(cluster.port + 1)) - (1 << 20);
+    assert_eq!(
+        call(cluster.port + 1, &format!("CONFIG SET maxmemory {limit} maxmemory-policy volatile-lru")),
+        "OK"
+    );
+    let shift = format!("cluster move 3300 --to {} --dry-run", ports::local(cluster.port + 1));
+    cluster.expect(&shift, 2, "its maxmemory leaves");
+}
+
+#[test]
+fn move_stops_when_its_target_evicts_expiring_keys() {
+    let cluster = Cluster::start("");
+    let output = accept_plan_after(
+        &format!("cluster move 3300 --to {}", ports::local(cluster.port + 1)),
+        || {
+            for (port, tag) in [(cluster.port, "{b}"), (cluster.port + 1, "{a}")] {
+                let fill = "for i = 1, 2000 do redis.call('set', KEYS[1] .. i, string.rep('v', 1000), 'ex', 9999) end";
+                support::connect(port).request(&["EVAL", fill, "1", tag]).unwrap();
+            }
+            let mut target = support::connect(cluster.port + 1);
+            let limit = target.info("memory").unwrap()["used_memory"].parse::<usize>().unwrap() + 500_000;
+            target
+                .request_line(&format!("CONFIG SET maxmemory {limit} maxmemory-policy volatile-lru"))
+                .unwrap();
+        },
+    );
+    assert!(output.contains("has evicted"), "{output}");
+}
+
+#[test]
+fn restored_ledger_takes_no_slot_from_a_shard_whose_generations_have_begun_again() {
+    let [mut own, mut other] =
+        [(); 2].map(|()| start_node("--appendonly no", Directory::new("ledger").unwrap()));
+    let done = |words: String| {
+        support::succeeds(
+            command().args(format!("cluster {words} --yes").split(' ')).output().unwrap(),
+            "done after",
+        );
+    };
+    done(format!("create {} {} --replicas 0", own.addr, other.addr));
+    let (dir, port) = (own.dir.to_path_buf(), own.addr.port());
+    let maps = [&own, &other].map(|node| std::fs::read(node.dir.join("nodes.conf")).unwrap());
+    other.request("SET a live").unwrap();
+    other.request("SAVE").unwrap();
+    let live = std::fs::read(other.dir.join("dump.rdb")).unwrap();
+    done(format!("move 15495 --to {}", own.addr));
+    own.request("SET a outdated").unwrap();
+    for node in [&own, &other] {
+        let _ = node.request("SHUTDOWN SAVE");
+        tanist_lab::wait_until("the end", || std::net::TcpStream::connect(node.addr).is_err());
+    }
+    // Only the backup has the move now.
+    std::fs::rename(dir.join("dump.rdb"), dir.join("backup")).unwrap();
+    std::fs::write(other.dir.join("dump.rdb"), live).unwrap();
+    [&own, &other]
+        .iter()
+        .zip(maps)
+        .for_each(|(node, map)| std::fs::write(node.dir.join("nodes.conf"), map).unwrap());
+    let restore = format!("restore backup -- --port {port} --cluster-enabled yes");
+    tanist_lab::wait_until("the restore", || {
+        command().args(restore.split(' ')).current_dir(&dir).output().unwrap().status.success()
+    });
+    [&mut own, &mut other]
+        .into_iter()
+        .for_each(|node| node.restart(std::time::Duration::from_secs(60)).unwrap());
+    tanist_lab::wait_until("the cluster", || own.request("SET b 1").is_ok());
+    assert!(call(port, "GET a").contains("MOVED"));
+}
+
+#[test]
 fn restored_data_replaces_the_former_snapshots_at_once() {
     let cluster = Cluster::start("node-directive appendonly no\nnode-directive save 3600 1\n");
     assert_eq!(["SET {b}key 1", "TANIST RESTORE"].map(|line| call(cluster.port, line)), ["OK", "OK"]);

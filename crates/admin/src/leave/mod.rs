@@ -93,8 +93,8 @@ impl Leave {
             let is_refused = |cause: &std::io::Error| cause.kind() == std::io::ErrorKind::ConnectionRefused;
             if self.gone.is_empty() && error.chain().filter_map(|cause| cause.downcast_ref()).any(is_refused) {
                 print_stderr(
-                    "warning: if an earlier attempt was interrupted, stop the node of this host, and run `tanist leave HOST` on \
-                     a host that stays",
+                    "warning: a node of a cluster leaves with `tanist cluster remove`. In a group, if an earlier attempt was \
+                     interrupted, stop the node of this host, and run `tanist leave HOST` on a host that stays",
                 );
             }
         })?;

@@ -46,6 +46,8 @@ pub struct Convergence {
     /// Whether this process has checked that no shard is still waiting for slots. Later differences are an operator's choice.
     is_balanced: bool,
     failed_move: Option<FailedMove>,
+    /// The sentence about the last step, if that has failed. Its repetitions are not reported.
+    failed_step: Option<String>,
 }
 
 /// Returns the cluster that these nodes are in. If there are several, it is the one with slots that most of them list.
@@ -77,7 +79,7 @@ pub(super) fn is_dispensable(survey: &Survey, node: &Listed) -> bool {
 impl Convergence {
     /// Begins with this login on the nodes.
     pub fn new(account: Account) -> Convergence {
-        Convergence { account, is_balanced: false, failed_move: None }
+        Convergence { account, is_balanced: false, failed_move: None, failed_step: None }
     }
 
     /// Makes the next change, and passes a sentence about each of its steps to `report` first. Returns `false` if none is
@@ -100,8 +102,12 @@ impl Convergence {
                 bail!("{}", failed.why);
             }
             self.is_balanced = false;
-            report(step.to_string());
+            let sentence = step.to_string();
+            if is_move || self.failed_step.as_ref() != Some(&sentence) {
+                report(sentence.clone());
+            }
             let result = worker.run(step);
+            self.failed_step = result.is_err().then_some(sentence);
             if is_move {
                 let pause =
                     self.failed_move.as_ref().map_or(MIN_PAUSE, |failed| MAX_PAUSE.min(failed.pause * 2));

@@ -54,6 +54,38 @@ pub(super) fn require_same_time(
     Ok(())
 }
 
+/// Counts the evictions of a node that gets keys, unless it is a cache that may evict any key.
+pub(super) struct Evictions {
+    address: String,
+    node: Client,
+    before: usize,
+}
+
+impl Evictions {
+    /// Returns `None` for a node that evicts nothing, or any key.
+    pub(super) fn watch(address: &str, mut node: Client) -> Result<Option<Evictions>> {
+        let memory = node.info("memory")?;
+        let is_at_risk =
+            memory.number("maxmemory") > 0 && memory.text("maxmemory_policy").starts_with("volatile");
+        let before = node.info("stats")?.number("evicted_keys");
+        Ok(is_at_risk.then(|| Evictions { address: address.to_owned(), node, before }))
+    }
+
+    /// Fails if the node has evicted keys since. One that does not reply passes, because its move fails anyway.
+    pub(super) fn require_none(&mut self) -> Result<()> {
+        let count = self
+            .node
+            .info("stats")
+            .map_or(0, |stats| stats.number("evicted_keys").saturating_sub(self.before));
+        ensure!(
+            count == 0,
+            "{} has reached its maxmemory, and has evicted {count} keys. Raise that limit",
+            self.address
+        );
+        Ok(())
+    }
+}
+
 /// Whether a node has no keys, and is not loading any.
 pub(crate) fn is_empty(node: &mut Client) -> Result<bool> {
     Ok(node.info("persistence")?.text("loading") != "1" && node.info("keyspace")?.is_empty())

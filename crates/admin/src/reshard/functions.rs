@@ -68,7 +68,10 @@ impl Worker {
     /// Fails if no other shard with slots has the code of one of a node's libraries.
     pub(super) fn require_libraries_elsewhere(&self, map: &Map, node: &Listed) -> Result<()> {
         let mut own = self.libraries(node)?;
-        for other in map.owners().filter(|other| other.id != node.id) {
+        // In a new cluster, no primary has slots yet.
+        let counts =
+            |other: &&Listed| other.primary.is_none() && (!other.slots.is_empty() || !map.has_owners());
+        for other in map.nodes().iter().filter(counts).filter(|other| other.id != node.id) {
             if !own.is_empty() {
                 let theirs = self.libraries(other)?;
                 own.retain(|name, code| theirs.get(name) != Some(code));

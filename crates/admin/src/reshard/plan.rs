@@ -18,7 +18,7 @@ use super::measure::{Measure, Measured};
 use super::placement::{Shard, Site, place};
 use super::steps::Step;
 use super::stored::Storage;
-use crate::client::{Client, Lookup};
+use crate::client::{Client, Fields, Lookup};
 use crate::cluster::{Cluster, Listed, Map, Survey, crowded_place};
 
 /// What a command is about to do.
@@ -456,7 +456,7 @@ impl Planner<'_> {
         };
         let (mut arriving, mut warnings) = (BTreeMap::<usize, usize>::new(), Vec::new());
         for Shift { from, to, slots } in shifts {
-            let bytes = connect(*from)?.info("memory")?.number("used_memory_dataset");
+            let bytes = key_bytes(&connect(*from)?.info("memory")?);
             *arriving.entry(*to).or_default() +=
                 (bytes as f64 * measured.share(slots, &shards[*from].slots)) as usize;
             let ((from, mut source), (to, mut target)) = (storing(*from)?, storing(*to)?);
@@ -527,6 +527,22 @@ impl Planner<'_> {
         }
         Ok(())
     }
+}
+
+/// Returns the memory that the keys of a node may need on another one, from its `INFO`. Small keys need much of it for their tables.
+fn key_bytes(memory: &Fields) -> usize {
+    const OTHER_USES: [&str; 5] = [
+        "used_memory_startup",
+        "mem_total_replication_buffers",
+        "mem_clients_normal",
+        "mem_cluster_links",
+        "mem_aof_buffer",
+    ];
+    let bytes =
+        memory.number("used_memory").saturating_sub(OTHER_USES.iter().map(|name| memory.number(name)).sum());
+    let bytes = bytes.max(memory.number("used_memory_dataset"));
+    // Tables grow in steps, and the move has buffers.
+    bytes + bytes / 8
 }
 
 fn addresses(name: &str) -> Result<Vec<String>> {

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use tanist_types::SlotSet;
 
-use super::fitness::require_able_successor;
+use super::fitness::{Evictions, require_able_successor};
 use super::placement::{Shard, Site};
 use crate::client::{Client, Lookup, Value, fields, items};
 use crate::cluster::{Cluster, Listed, Map, Survey};
@@ -244,17 +244,28 @@ impl Worker {
             if source.slot_set().is_subset(&left) && !target.slots.is_empty() {
                 self.require_libraries_elsewhere(&map, source)?;
             }
-            let failure = self.export(source, target, &left, slots.len()).err().map(|why| format!("{why:#}"));
+            let mut evictions = Evictions::watch(&target.address, self.connect(&target.address)?)?;
+            let failure = self
+                .export((source, target), &left, slots.len(), &mut evictions)
+                .err()
+                .map(|why| format!("{why:#}"));
             // One may have been loaded during the move. A failover since then is found in the next round.
             _ = self.add_libraries(source, target);
             ensure!(!self.is_stopped(), INTERRUPTED);
+            evictions.iter_mut().try_for_each(Evictions::require_none)?;
             failure.iter().for_each(|why| print_progress(format_args!("   the move has stopped: {why}")));
             failures.push(failure.unwrap_or_else(|| "they have returned".to_owned()));
         }
     }
 
     /// Runs one job of the source to its end. `slots` are the last ones of `total`.
-    fn export(&self, source: &Listed, target: &Listed, slots: &SlotSet, total: usize) -> Result<()> {
+    fn export(
+        &self,
+        (source, target): (&Listed, &Listed),
+        slots: &SlotSet,
+        total: usize,
+        evictions: &mut Option<Evictions>,
+    ) -> Result<()> {
         let mut client = self.connect(&source.address)?;
         let ranges = range_arguments(slots);
         client.request_line(&format!("CLUSTER MIGRATESLOTS SLOTSRANGE {ranges} NODE {}", target.id))?;
@@ -267,7 +278,7 @@ impl Worker {
                 jobs.find(|job| name.get_or_insert_with(|| job.text("name").to_owned()) == job.text("name"));
             let Some(job) = job.filter(|job| job.text("state") != "success") else { return Ok(()) };
             ensure!(!matches!(job.text("state"), "failed" | "cancelled"), "{}", job.text("message"));
-            if self.is_stopped() {
+            if self.is_stopped() || evictions.as_mut().is_some_and(|target| target.require_none().is_err()) {
                 client.call(&["CLUSTER", "CANCELSLOTMIGRATIONS"])?;
             }
             if reported.elapsed() >= REPORT {

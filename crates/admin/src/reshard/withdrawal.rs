@@ -208,9 +208,7 @@ impl Worker {
             |node: &&Listed| survey.map.owners().any(|owner| node.primary.as_ref() == Some(&owner.id));
         let Some(node) = survey.map.node(&site.id).filter(has_keys) else {
             // A primary without slots deletes its libraries when it copies another one.
-            if let Some(node) =
-                survey.map.node(&site.id).filter(|node| node.primary.is_none() && survey.map.has_owners())
-            {
+            if let Some(node) = survey.map.node(&site.id).filter(|node| node.primary.is_none()) {
                 self.require_libraries_elsewhere(&survey.map, node)?;
             }
             return self.send_to(&site.id, &site.address, command);

@@ -15,6 +15,7 @@ use super::plan::{Named, Plan, Planner};
 use super::steps::{Step, Worker};
 use super::{Answer, BY_MEMORY, Run, carry_out, converge, creation, show};
 use crate::account::Account;
+use crate::client::Lookup;
 use crate::client::{Client, text};
 use crate::cluster::{Cluster, Listed, Map, Survey, with_node_port};
 use crate::output::{print_progress, print_result};
@@ -127,6 +128,10 @@ impl Migrate {
                 .iter_mut()
                 .find_map(|(old, model)| require_files((new, &mut node), (old, model)).err());
             plan.warnings.extend(lack.map(|why| why.to_string()));
+            if node.info("memory")?.number("number_of_libraries") > 0 {
+                plan.warnings
+                    .push(format!("{new} has function libraries, which those of the old cluster replace"));
+            }
             plan.warnings.extend(differences((new, &mut node), (old, &mut source.connect(old)?))?);
         }
         Ok(plan)
