@@ -29,7 +29,7 @@ fn rate(server: &Server, load: Load, time: Duration) -> Result<f64> {
     Ok(writes as f64 / start.elapsed().as_secs_f64())
 }
 
-/// CPU and throughput with `everysec`, and the time per write with `always`.
+/// CPU and throughput with `everysec`, and the time per write of many clients with that and with `always`.
 pub(super) fn writes(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
     let keys = if setting.quick { 100_000 } else { 1_000_000 };
     let time = Duration::from_millis(if setting.quick { 500 } else { 4000 });
@@ -42,14 +42,18 @@ pub(super) fn writes(setting: &Setting, contender: &Contender) -> Result<Vec<Sam
     Runner::fill(server.addr, &load::SET, keys, VALUE_BYTES)?;
     let with = rate(&server, load(1, 16, keys), time)?;
     let cpu = per_command(setting, &[&server], load(1, 16, keys))?[0];
-    drop(server);
-    let server = setting.start(contender, 0, &[&no_rewrite[..], &["always"]].concat())?;
-    let always = rate(&server, load(CLIENTS, 1, keys), time)?;
-    Ok(vec![
+    let mut out = vec![
         Sample { row: "file-cpu".into(), value: cpu },
         Sample { row: "file-slowdown".into(), value: (1.0 - with / without) * 100.0 },
-        Sample { row: "file-always".into(), value: 1e6 / always },
-    ])
+    ];
+    for policy in ["everysec", "always"] {
+        server.request(&format!("CONFIG SET appendfsync {policy}"))?;
+        for (pipeline, suffix) in [(1, ""), (16, "-p16")] {
+            let value = 1e6 / rate(&server, load(CLIENTS, pipeline, keys), time / 2)?;
+            out.push(Sample { row: format!("file-{policy}{suffix}"), value });
+        }
+    }
+    Ok(out)
 }
 
 /// A rewrite of 10 M keys while a client writes as quickly as it can.

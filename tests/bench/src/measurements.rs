@@ -170,7 +170,7 @@ pub(super) static MEASUREMENTS: [Measurement; 37] = [
     },
     Measurement {
         name: "file",
-        about: "Append-only file: CPU time per SET in µs and lost throughput in percent with everysec, time per SET in µs with always",
+        about: "Append-only file: CPU time per SET in µs and lost throughput in percent with everysec, and time per SET of 50 clients in µs",
         rounds: 3,
         measure: file::writes,
     },
