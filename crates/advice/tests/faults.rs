@@ -128,7 +128,7 @@ fn sentinels_of_redis_wait_for_a_primary_that_applies_a_long_log() {
     let node = "appendonly yes; protected-mode no";
     let replica = format!("{node}; replicaof 10.0.0.1 6379");
     let mut group = files(&[node, &replica, sentinel, sentinel, sentinel]).unwrap();
-    assert_eq!(outcome(&group, Fault::Process), "4 s of writes, 8 s");
+    assert_eq!(outcome(&group, Fault::Process), "11 s of writes, 8 s");
     let info = Fields([("aof_current_size".to_owned(), "840000000".to_owned())].into());
     group.nodes[0].state = Some(NodeState { info, ..NodeState::default() });
     assert!(outcome(&group, Fault::Process).ends_with(", 30.2 s"), "{}", outcome(&group, Fault::Process));
@@ -591,4 +591,46 @@ fn first_save_line_of_a_later_include_replaces_the_earlier_ones_in_redis() {
             .unwrap()];
     let nodes = Deployment::of_files(&file, Program::Redis, None, None).unwrap().nodes;
     assert_eq!(nodes[0].config.save.iter().map(|point| point.seconds).collect::<Vec<_>>(), [60]);
+}
+
+/// Returns a group of Redis on three hosts, with these further lines for its primary, its replicas and its sentinels.
+fn redis_group(primary: &str, replica: &str, sentinel: &str) -> Result<Deployment, String> {
+    let node = |host, more: &str| format!("bind 10.0.0.{host}; protected-mode no; appendonly yes; {more}");
+    let [b, c] = [2, 3].map(|host| node(host, &format!("replicaof 10.0.0.1 6379; {replica}")));
+    let [x, y, z] =
+        [1, 2, 3].map(|host| format!("bind 10.0.0.{host}; sentinel monitor g 10.0.0.1 6379 2; {sentinel}"));
+    files(&[&node(1, primary), &b, &c, &x, &y, &z])
+}
+
+#[test]
+fn group_of_redis_loses_writes_to_members_that_return() {
+    const LIMITED: &str = "min-replicas-to-write 1; min-replicas-max-lag 1";
+    for (nodes, sentinel, fault, loss) in [
+        ("", "", Fault::Process, "13 s of writes"),
+        (LIMITED, "", Fault::HostCutOff, "5 s of writes"),
+        (LIMITED, "sentinel monitor g 10.0.0.1 6379 1", Fault::HostCutOff, "writes without limit"),
+    ] {
+        let outcome = outcome(&redis_group(nodes, nodes, sentinel).unwrap(), fault);
+        assert!(outcome.starts_with(loss), "{nodes}; {sentinel}: {outcome}");
+    }
+}
+
+#[test]
+fn mistakes_in_passwords_timeouts_and_certificates_are_found() {
+    let changed = "requirepass new; user default on >old ~* &* +@all";
+    for (primary, replica, sentinel, expected) in [
+        ("", "masterauth secret", "", "all data, until repaired"),
+        (changed, "masterauth new", "", "all data, until repaired"),
+        ("", "", "sentinel failover-timeout g 60", "1 s of writes, until repaired"),
+    ] {
+        assert_eq!(outcome(&redis_group(primary, replica, sentinel).unwrap(), Fault::Host), expected);
+    }
+    assert!(redis_group("tls-port 7000", "", "").unwrap_err().contains("no tls-cert-file"));
+}
+
+#[test]
+fn replicas_that_are_cut_off_together_elect_one_of_themselves() {
+    let mut cluster = topology("shards 2; node b; node c; node a; node b 1; node a 1; node d");
+    cluster.is_running = true;
+    assert!(outcome(&cluster, Fault::HostCutOff).starts_with("writes without limit"));
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use tanist_config::choice::TlsAuthClients;
 use tanist_config::file::{ConfigFile, Statement};
 use tanist_config::{Directive, IncludeReader, LoadError, Loaded, MAX_INCLUDE_DEPTH, ServerConfig};
 use tanist_topology::hosts::canonical;
@@ -219,6 +220,21 @@ impl MemberFile {
     }
 }
 
+/// Returns a directive that the TLS port of a member needs, if it is missing.
+fn missing_for_tls(config: &ServerConfig) -> Option<&'static str> {
+    let checks_peers =
+        config.tls_auth_clients != TlsAuthClients::No || config.tls_replication || config.tls_cluster;
+    let lacks = [
+        (config.tls_cert_file.is_empty(), "tls-cert-file"),
+        (config.tls_key_file.is_empty(), "tls-key-file"),
+        (
+            checks_peers && config.tls_ca_cert_file.is_empty() && config.tls_ca_cert_dir.is_empty(),
+            "tls-ca-cert-file",
+        ),
+    ];
+    lacks.into_iter().find(|(is_missing, _)| *is_missing && config.tls_port != 0).map(|(_, name)| name)
+}
+
 /// Reads the configuration file of a node. Returns also whether it has directives that Tanist does not have.
 ///
 /// # Errors
@@ -354,6 +370,12 @@ impl Deployment {
                     "The unknown directives in these lines of {}: {}.",
                     file.path,
                     unknown.join(", ")
+                ));
+            }
+            if let Some(name) = missing_for_tls(&loaded.config) {
+                return Err(format!(
+                    "{} has a tls-port but no {name}, so the server would not start",
+                    file.path
                 ));
             }
             let host = file.known_host(&loaded.config);

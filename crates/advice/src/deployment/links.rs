@@ -83,7 +83,7 @@ impl Deployment {
             // A container can get the password and TLS from its environment.
             let is_refused = match password.is_empty() && node.has_own_disk {
                 true => primary.lacks_user(user),
-                false => primary.refuses(user, password),
+                false => primary.refuses_replica(node),
             };
             let port = if *tls_replication { primary.config.tls_port } else { primary.config.port };
             if is_refused || primary.denies_replication(user) || port == 0 && !node.has_own_disk {
@@ -160,7 +160,7 @@ impl Node {
         self.listens_to(&primary.member)
             && !self.announces_host_of(primary)
             && !self.denies_replication(if masteruser.is_empty() { "default" } else { masteruser })
-            && (primary.has_own_disk && masterauth.is_empty() || !self.refuses(masteruser, masterauth))
+            && (primary.has_own_disk && masterauth.is_empty() || !self.refuses_replica(primary))
     }
 
     /// Whether a member may reach this node at an address. A host name can stand for any host.
@@ -180,7 +180,7 @@ impl Node {
     fn admits_replica(&self, replica: &Node) -> bool {
         let theirs = &replica.config;
         let user = if theirs.masteruser.is_empty() { "default" } else { &theirs.masteruser };
-        let can_log_in = !self.refuses(user, &theirs.masterauth) && !self.denies_replication(user);
+        let can_log_in = !self.refuses_replica(replica) && !self.denies_replication(user);
         let names_it = |primary: &tanist_config::PrimaryAddr| {
             self.is_at(&primary.host, primary.port, theirs.tls_replication, &replica.member)
         };

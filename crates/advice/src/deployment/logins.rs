@@ -1,8 +1,8 @@
 //! Which logins a node is known to refuse, by its users or its file.
 
 use tanist_acl::Password;
-use tanist_config::UserLine;
 use tanist_config::choice::AclPubsubDefault;
+use tanist_config::{ServerConfig, UserLine};
 use tanist_protocol::HELLO_CHANNEL;
 use tanist_text::glob;
 
@@ -81,9 +81,17 @@ impl Node {
                 || rule.strip_prefix('>') == Some(password)
                 || rule.strip_prefix('#') == Some(&hash)
         };
-        // Servers differ in whether `requirepass` counts beside a `user default` line.
-        !(is_on && rules.iter().any(admits)
-            || is_default && self.state.is_none() && !required.is_empty() && required == password)
+        // A `user default` line overrides `requirepass`.
+        !(is_on && rules.iter().any(admits))
+    }
+
+    /// Whether it is known to refuse the login of a replica. That also fails with a password for a node that has none.
+    pub(crate) fn refuses_replica(&self, replica: &Node) -> bool {
+        let ServerConfig { masteruser, masterauth, .. } = &*replica.config;
+        // A container can get the password from its environment.
+        let is_superfluous = masteruser.is_empty() && !masterauth.is_empty() && !self.has_own_disk;
+        is_superfluous && self.config.aclfile.is_empty() && self.admits_anybody()
+            || self.refuses(masteruser, masterauth)
     }
 
     /// Whether a user is known to lack one of the commands of a replica.

@@ -105,6 +105,8 @@ pub struct Watch {
     pub quorum: usize,
     /// `down-after-milliseconds`.
     pub down_after: Duration,
+    /// `failover-timeout`.
+    pub failover_timeout: Duration,
     /// `silent-after-milliseconds`; zero without heartbeats.
     pub silent_after: Duration,
     /// `fast-crash-detection`.
@@ -140,6 +142,7 @@ impl Default for Watch {
             primary: String::new(),
             quorum: 1,
             down_after: Duration::from_secs(30),
+            failover_timeout: Duration::from_secs(180),
             silent_after: Duration::ZERO,
             detects_crashes: true,
             picks_by_majority: false,
@@ -154,6 +157,7 @@ impl Watch {
         match name {
             "quorum" => self.quorum = value.parse().unwrap_or(self.quorum),
             "down-after-milliseconds" => self.down_after = time.unwrap_or(self.down_after),
+            "failover-timeout" => self.failover_timeout = time.unwrap_or(self.failover_timeout),
             "silent-after-milliseconds" => self.silent_after = time.unwrap_or(self.silent_after),
             "fast-crash-detection" => self.detects_crashes = !value.eq_ignore_ascii_case("no"),
             "pick-policy" => self.picks_by_majority = value.eq_ignore_ascii_case("majority"),

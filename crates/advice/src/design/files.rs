@@ -64,12 +64,15 @@ impl Design {
         choices.node_directives().iter().for_each(|line| _ = writeln!(text, "  {line}"));
         let pods = match choices.shards {
             1 => {
+                let pods = choices.nodes().max(choices.sentinels) | 1;
+                if choices.replication == Replication::MinReplicas && pods > choices.nodes().max(3) {
+                    text += "  # The further pod may be cut off together with the primary.\n  min-replicas-to-write 2\n";
+                }
                 let (timeout, silence) = (BUSY_TIMEOUT.as_millis(), choices.silent_after_ms);
                 _ = writeln!(
                     text,
                     "sentinel:\n  downAfterMilliseconds: {timeout}\n  silentAfterMilliseconds: \"{silence}\"\nreplica:"
                 );
-                let pods = choices.nodes().max(choices.sentinels) | 1;
                 if pods > choices.nodes() {
                     text +=
                         "  # One more node than in the design, because each pod has a node and a sentinel.\n";

@@ -15,6 +15,8 @@ use crate::outcome::Fault;
 
 /// Time from the detection of a failure to the first write, with the sentinels or the cluster bus of Redis and Valkey.
 const CLASSIC_FAILOVER: Duration = Duration::from_secs(3);
+/// With a shorter `failover-timeout`, these sentinels often abort an attempt.
+const MIN_FAILOVER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Witnesses are sought in this many zones, and on this many hosts of each. More would not change the choice.
 const MAX_PLACES: usize = 8;
 
@@ -122,6 +124,15 @@ impl<'a> Scene<'_, 'a> {
             && absent + able().filter(|member| self.hits(member)).count() < majority(MAX_WITNESSES)
     }
 
+    /// Whether the fault may hit most voters of a shard of Tanist. A shard appoints no witnesses that would not help.
+    pub(super) fn has_voters_there(&self) -> bool {
+        let own = self.nodes.iter().filter(|node| self.hits(&node.member)).count();
+        let witnesses = self.voters.witnesses(self.shard, self.nodes);
+        let all = own + witnesses.iter().filter(|witness| self.hits(witness)).count();
+        self.primary.member.is_tanist()
+            && (own >= majority(self.nodes.len()) || all >= majority(self.nodes.len() + witnesses.len()))
+    }
+
     /// Fails unless `needed` of these voters remain.
     fn count_votes(&self, voters: &[&Member], needed: usize, noun: &str) -> Result<(), String> {
         let (all, hit) = (voters.len(), voters.iter().filter(|voter| self.hits(voter)).count());
@@ -188,6 +199,13 @@ impl<'a> Scene<'_, 'a> {
         if self.has_quorum_commit() && !left().any(|sentinel| sentinel.member.is_tanist()) {
             return Err(
                 "the sentinels of Redis and Valkey cannot fail over a group with quorum commit".to_owned()
+            );
+        }
+        if left().any(|sentinel| {
+            !sentinel.member.is_tanist() && sentinel.watch.failover_timeout < MIN_FAILOVER_TIMEOUT
+        }) {
+            return Err(
+                "the sentinels abort their attempts, because failover-timeout counts milliseconds".to_owned()
             );
         }
         let time = |Sentinel { member, watch, .. }: &Sentinel| match self.fault {

@@ -17,6 +17,9 @@ const RESTART: Duration = Duration::from_secs(3);
 const FIRST_ELECTION: Duration = Duration::from_secs(4);
 /// Time after which a primary of two data nodes continues without a silent replica.
 const DROP: Duration = Duration::from_millis(2750);
+/// Time in which a sentinel of Redis or Valkey redirects one replica, and after which it demotes a former primary.
+const REDIRECTION: Duration = Duration::from_secs(2);
+const DEMOTION: Duration = Duration::from_secs(11);
 const UNLISTED: &str = "a replica that the sentinels do not list may be promoted with old data";
 
 /// One fault at one place, with one node as the primary.
@@ -79,21 +82,41 @@ impl<'a> Scene<'_, 'a> {
             })
     }
 
-    /// Returns the loss if the sentinels that are cut off promote a replica beside them, while the primary continues.
+    /// Returns the loss if the members that are cut off promote a replica beside them, while the primary continues.
     fn rival_election(&self) -> Option<(Loss, String)> {
-        let votes = self.case.sentinels().filter(|sentinel| self.hits(&sentinel.member)).count();
-        let is_cut = matches!(self.fault, Fault::HostCutOff | Fault::ZoneCutOff);
-        let may_elect = is_cut && votes >= self.case.needed_votes(|_| true) && !self.has_quorum_commit();
-        let rival = self.nodes.iter().find(|node| self.hits(&node.member)).filter(|_| may_elect)?;
+        let is_at_risk = self.fault.is_partition() && !self.has_quorum_commit();
+        let rival = self.nodes.iter().find(|node| self.hits(&node.member)).filter(|_| is_at_risk)?;
+        let there = || self.case.sentinels().filter(|sentinel| self.hits(&sentinel.member));
+        let how = if self.case.deployment.is_cluster {
+            self.has_voters_there().then_some("most voters of its shard are there, and elect")
+        } else if there().count() >= self.case.needed_votes(|_| true) {
+            Some("the sentinels there promote")
+        } else {
+            // They keep requesting votes, and get them as soon as the cut ends.
+            let has_quorum = there().any(|sentinel| sentinel.watch.quorum <= there().count());
+            has_quorum.then_some("the sentinels there are a quorum; when they return, they promote")
+        }?;
         let limit = Duration::from_secs(self.primary.config.min_replicas_max_lag.into()) + 2 * LAG;
         let loss = if self.obstacle().is_some() { Loss::Writes(limit) } else { Loss::Unlimited };
-        Some((
-            loss,
-            format!(
-                "the sentinels there promote {}, which lacks the later writes of the primary",
-                rival.member.name
-            ),
-        ))
+        Some((loss, format!("{how} {}, which lacks the later writes of the primary", rival.member.name)))
+    }
+
+    /// Returns the loss if a primary of Redis or Valkey returns during its failover. It has no fence, and its sentinels redirect
+    /// one replica after the other before they demote it.
+    fn return_during_failover(&self) -> Option<(Loss, String)> {
+        let can_return = self.fault == Fault::Process || self.fault.is_partition();
+        if !can_return || self.primary.member.is_tanist() || !self.has_classic_sentinels() {
+            return None;
+        }
+        let others = u32::try_from(self.nodes.len().saturating_sub(2)).unwrap_or(u32::MAX);
+        let until_refusal = Duration::from_secs(self.primary.config.min_replicas_max_lag.into()) + 2 * LAG;
+        let limit = REDIRECTION.saturating_mul(others)
+            + if self.primary.min_replicas() > 0 { until_refusal } else { DEMOTION };
+        let why = format!(
+            "the primary returns during the failover, and accepts writes for {}; its successor lacks them",
+            time(limit)
+        );
+        Some((Loss::Writes(limit), why))
     }
 
     /// Returns the loss if a replica with old data is promoted. The priority counts before the data.
@@ -235,7 +258,7 @@ impl<'a> Scene<'_, 'a> {
             Fault::Process if self.restarts_unchecked() => worse(self.lag(), self.restart_before_failover()),
             _ => self.lag(),
         };
-        Effect { loss, downtime }
+        Effect { loss: self.return_during_failover().into_iter().fold(loss, worse), downtime }
     }
 
     /// Returns what a primary accepts while it is cut off. It discards that when it returns.

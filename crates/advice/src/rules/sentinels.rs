@@ -24,7 +24,7 @@ pub(super) const RULES: &[Rule] = &[
         "operate/maintenance.md#add-a-host",
     ]),
     Rule::new("quorum-out-of-reach", quorum, [
-        "A failover needs both the quorum and a majority of all known sentinels. A low quorum does not lower the majority.",
+        "A failover needs both the quorum and a majority of all known sentinels. With a quorum that one host reaches alone, its sentinels can promote an outdated replica when they return from a cut.",
         "Start the sentinels that are down, and set the quorum to their majority.",
         "operate/failover.md#automatic-failover",
     ]),
