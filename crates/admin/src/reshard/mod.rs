@@ -3,12 +3,13 @@
 //! A command stores nothing. It derives its plan from the cluster as that is, so repeating it continues an interrupted run.
 //!
 //! - `plan` and `create` list the steps, with `placement` for the roles, and `measure` and `balance` for the slots.
-//! - `fitness` compares a node with the one whose keys it gets.
+//! - `checks` refuses a plan whose nodes cannot keep their keys; `fitness` compares two nodes for that.
 //! - `steps` carries them out, and copies `functions`.
 //! - `converge` plans without an operator, one change of `shape` at a time. `enrol` plans for `tanist join`.
 //! - `migrate` fills a new cluster with the data of a running one.
 
 mod balance;
+mod checks;
 mod converge;
 mod create;
 #[cfg(feature = "join")]
