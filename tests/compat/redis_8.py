@@ -241,6 +241,22 @@ def unsupported_data_is_named_and_counted(lab):
         assert node.process.wait(TIMEOUT) == 1 and kept in node.log(), node.log()
 
 
+def replica_stores_its_copy_and_is_not_promoted_without_it(lab):
+    redis = lab.start(lab.redis)
+    redis.call("CONFIG", "SET", "repl-diskless-sync-delay", 0)
+    redis.call("SET", "key", 1)
+    replica = lab.start(lab.tanist)
+    replica.call("CONFIG", "SET", "save", "3600 1")
+    replica.call("REPLICAOF", "127.0.0.1", redis.port)
+    wait("a snapshot", lambda: info(replica, "persistence")["rdb_saves"] != "0", TIMEOUT)
+    # Only Redis accepts two functions whose names differ in case.
+    redis.call("FUNCTION", "LOAD", "#!lua name=l\n" + "".join(f"redis.register_function('{name}', function() end)\n" for name in "fF"))
+    wait("two attempts", lambda: replica.log().count("Function already exists") >= 3, TIMEOUT)
+    assert replica.call("DBSIZE") == "1" and info(replica, "replication")["slave_priority"] == "100"
+    replica.call("CONFIG", "SET", "repl-diskless-load", "flushdb")
+    wait("priority 0", lambda: info(replica, "replication")["slave_priority"] == "0", TIMEOUT)
+
+
 def stock_configuration_starts(lab):
     stock = pathlib.Path(lab.options.redis).parent.parent / "etc/redis.conf"
     lines = [line for line in stock.read_text().splitlines() if not line.startswith(("port", "bind", "dir", "pidfile", "logfile"))]
@@ -370,6 +386,7 @@ CASES = [
     earlier_server_keeps_released_entries,
     failover_spares_a_replica_that_has_skipped_commands,
     unsupported_data_is_named_and_counted,
+    replica_stores_its_copy_and_is_not_promoted_without_it,
     stock_configuration_starts,
     group_is_replaced_and_restored_under_load,
 ]

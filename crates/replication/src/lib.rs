@@ -39,7 +39,7 @@ pub use blocks::BLOCK;
 pub use election::{
     AckFloor, Address, AttachKind, DurableRole, ElectionState, FenceAnswer, FenceGrant, Granted, Origin,
     PersistId, PersistentState, Promise, Refusal, RequestId, Restoration, RestoreSource, Role,
-    UnloggedChanges, has_restore_between,
+    UnloggedChanges,
 };
 pub use lease::Leases;
 pub use lineage::{BadLineage, Lineage, LogEnd, MAX_SEGMENTS, Relation, Segment};

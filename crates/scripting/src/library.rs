@@ -119,6 +119,32 @@ impl Libraries {
     /// # Errors
     /// The text of an error reply; nothing has changed.
     pub fn restore(&mut self, codes: &[Vec<u8>], policy: Policy) -> Result<(), LoadError> {
+        let staged = self.stage_all(codes, policy)?;
+        if policy == Policy::Flush {
+            for name in self.libraries.keys().cloned().collect::<Vec<_>>() {
+                self.remove(&name);
+            }
+        }
+        for library in staged {
+            self.remove(&library.name);
+            self.insert(library);
+        }
+        Ok(())
+    }
+
+    /// Checks that these libraries could replace all others, and changes nothing.
+    ///
+    /// # Errors
+    /// The text of an error reply.
+    pub fn check(&mut self, codes: &[Vec<u8>]) -> Result<(), LoadError> {
+        self.stage_all(codes, Policy::Flush)?
+            .iter()
+            .for_each(|library| self.drop_functions(&library.functions));
+        Ok(())
+    }
+
+    /// Builds all libraries to restore, or none.
+    fn stage_all(&mut self, codes: &[Vec<u8>], policy: Policy) -> Result<Vec<Library>, LoadError> {
         let mut staged: Vec<Library> = Vec::new();
         let result = codes.iter().try_for_each(|code| {
             let library = self.stage(code, policy, &staged)?;
@@ -131,16 +157,7 @@ impl Libraries {
             }
             return Err(error);
         }
-        if policy == Policy::Flush {
-            for name in self.libraries.keys().cloned().collect::<Vec<_>>() {
-                self.remove(&name);
-            }
-        }
-        for library in staged {
-            self.remove(&library.name);
-            self.insert(library);
-        }
-        Ok(())
+        Ok(staged)
     }
 
     /// Builds one of the libraries to restore.

@@ -283,6 +283,11 @@ fn restored_ledger_takes_no_slot_from_a_shard_whose_generations_have_begun_again
     let live = std::fs::read(other.dir.join("dump.rdb")).unwrap();
     done(format!("move 15495 --to {}", own.addr));
     own.request("SET a outdated").unwrap();
+    assert_eq!(
+        own.info("replication", "repl_backlog_active").unwrap(),
+        "0",
+        "it would count towards maxmemory"
+    );
     for node in [&own, &other] {
         let _ = node.request("SHUTDOWN SAVE");
         tanist_lab::wait_until("the end", || std::net::TcpStream::connect(node.addr).is_err());
@@ -301,6 +306,13 @@ fn restored_ledger_takes_no_slot_from_a_shard_whose_generations_have_begun_again
     [&mut own, &mut other]
         .into_iter()
         .for_each(|node| node.restart(std::time::Duration::from_secs(60)).unwrap());
+    tanist_lab::wait_until("the cluster", || own.request("SET b 1").is_ok());
+    assert!(call(port, "GET a").contains("MOVED"));
+    // A crash before the next snapshot brings the backup back.
+    let _ = own.request("SHUTDOWN NOSAVE");
+    tanist_lab::wait_until("the end", || std::net::TcpStream::connect(own.addr).is_err());
+    std::fs::copy(dir.join("backup"), dir.join("dump.rdb")).unwrap();
+    own.restart(std::time::Duration::from_secs(60)).unwrap();
     tanist_lab::wait_until("the cluster", || own.request("SET b 1").is_ok());
     assert!(call(port, "GET a").contains("MOVED"));
 }

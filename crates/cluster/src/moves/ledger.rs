@@ -10,7 +10,7 @@
 
 use crate::claims::{Claims, Generation};
 use std::fmt;
-use tanist_types::{Epoch, Id, ShardId, SlotSet};
+use tanist_types::{Epoch, HashSlot, Id, ShardId, SlotSet};
 
 const PREFIX: &str = "tanist-slots ";
 
@@ -121,6 +121,28 @@ impl Ledger {
         }
     }
 
+    /// HO10: keeps the ledger of a backup from changing the owners of slots, or deleting the keys of those in `own`. Generations
+    /// begin again after Redis has run on the files, and after a lost shard was forgotten, so those of a backup may be higher.
+    pub(crate) fn confine(&mut self, own: &Claims) {
+        let served = own.since(Generation::FIRST);
+        self.gained.change(HashSlot::all().filter(|slot| !served.contains(*slot)).map(|slot| (slot, None)));
+        self.gone.change(served.iter().map(|slot| (slot, None)));
+        self.stale = self.stale.without(&served);
+        let within = |handover: Handover, slots: SlotSet| {
+            Some(Handover { slots: handover.slots.intersection(&slots), ..handover })
+                .filter(|rest| !rest.slots.is_empty())
+        };
+        // A release is undecided only while the shard has the claim from before it.
+        self.released = self.released.take().and_then(|released| {
+            let undecided = served.without(&own.since(released.generation));
+            within(released, undecided)
+        });
+        if let Some((import, _)) = self.import.take_if(|(_, extent)| *extent == Extent::Copying) {
+            let others = import.slots.without(&served);
+            self.import = within(import, others).map(|rest| (rest, Extent::Copying));
+        }
+    }
+
     /// The import that waits for the decision of its source.
     pub(crate) fn ready(&self) -> Option<&Handover> {
         self.import.as_ref().filter(|(_, extent)| *extent == Extent::Ready).map(|(handover, _)| handover)
@@ -180,6 +202,23 @@ mod tests {
 
     fn entry(shard: char, fields: &str) -> Ledger {
         Ledger::parse(format!("{PREFIX}{} {fields}", shard.to_string().repeat(40)).as_bytes()).unwrap()
+    }
+
+    #[test]
+    fn ledger_of_a_backup_keeps_only_what_agrees_with_the_map() {
+        let id = "1".repeat(40);
+        let handover = |slots| format!("{id}/{id}:2/{id}:0/2/{slots}");
+        let own = Claims::parse("0:1,1:3,5:1,8:1").unwrap();
+        let fields = format!(
+            "released={} copying={} stale=5-6 gained=7-8:4 gone=4-5:2",
+            handover("0-2"),
+            handover("8-9")
+        );
+        let mut ledger = entry('a', &fields);
+        ledger.confine(&own);
+        let rest =
+            format!("released={} copying={} stale=6 gained=8:4 gone=4:2", handover("0"), handover("9"));
+        assert_eq!(ledger, entry('a', &rest));
     }
 
     #[test]

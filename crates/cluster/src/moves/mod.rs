@@ -145,16 +145,15 @@ impl Cluster {
         self.bus.actions.push(Action::Masked);
     }
 
-    /// HO10: keeps the ledger of a backup that was loaded at this start from changing the owners of slots. Generations begin
-    /// again after Redis has run on the files, and after a lost shard was forgotten, so those of a backup may be higher.
+    /// HO10: adapts the ledger of a backup that was loaded at this start to the map.
     pub fn confine_restored_ledger(&mut self) {
-        if self.has_started() {
-            return;
+        if !self.has_started() {
+            let claims =
+                self.map.own.claims.iter().filter(|(slot, claim)| !self.map.is_taken(*slot, Some(*claim)));
+            let mut own = Claims::new();
+            own.change(claims.map(|(slot, claim)| (slot, Some(claim))));
+            self.moves.ledger.confine(&own);
         }
-        let (map, ledger) = (&self.map, &mut self.moves.ledger);
-        let is_own = |slot| map.own.claims.get(slot).is_some_and(|claim| !map.is_taken(slot, Some(claim)));
-        ledger.gained.change(HashSlot::all().filter(|slot| !is_own(*slot)).map(|slot| (slot, None)));
-        ledger.gone.change(HashSlot::all().filter(|slot| is_own(*slot)).map(|slot| (slot, None)));
     }
 
     /// Applies the argument of a `PING` in another node's log or in a file. Returns `None` unless it changes the ledger.

@@ -106,6 +106,14 @@ impl Node {
         self.mask_slots(outs);
     }
 
+    /// HO10: adapts the ledger of a backup to the present map, if this node is starting.
+    pub(super) fn confine_ledger(&mut self, outs: &mut Outputs) {
+        if let Some(cluster) = &mut self.cluster {
+            cluster.core.confine_restored_ledger();
+            self.mask_slots(outs);
+        }
+    }
+
     /// Returns the ledger for a snapshot.
     pub(super) fn snapshot_ledger(&self) -> Option<String> {
         self.cluster.as_ref()?.core.encode_ledger()
@@ -131,7 +139,8 @@ impl NodeStore<'_> {
     fn record_log(&mut self) {
         if !self.node.log.backlog.active() {
             self.node.keep_backlog();
-            self.node.log.backlog.note_replicas(false, self.now.mono);
+            // A backlog for no replica would count towards `maxmemory`, and evict keys.
+            self.node.log.free_backlog();
         }
     }
 

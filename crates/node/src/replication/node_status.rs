@@ -170,9 +170,13 @@ impl Repl {
         if self.copy.stalls.has_partial_entry() { 0 } else { config.replica_priority }
     }
 
-    /// The priority in `INFO`. A sentinel of Redis would also promote a node that lacks the data because it has refused its snapshot.
+    /// The priority in `INFO`, by which a node is chosen beside Redis or Valkey. It is 0 while the node is known to lack data
+    /// that it has had, or has refused the snapshot of its primary.
     pub(super) fn priority_in_info(&self, config: &ServerConfig) -> u32 {
-        if self.role.upstream().is_some_and(|up| up.refused.is_some()) { 0 } else { self.priority(config) }
+        let lacks_data = self.copy.erased.is_some()
+            || self.election.durable().has_outdated_files
+            || self.role.upstream().is_some_and(|up| up.refused.is_some());
+        if lacks_data { 0 } else { self.priority(config) }
     }
 
     /// The role as sent to sentinels.

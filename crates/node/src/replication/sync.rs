@@ -185,25 +185,25 @@ impl Upstream {
     }
 
     /// Handles the end of the snapshot. If it is in a file, that was checked by `loader`, and `next` will load it. Returns
-    /// whether the new data is complete.
+    /// the code of its libraries then, and `None` if the new data is complete.
     pub(crate) fn end_snapshot(
         &mut self,
         next: Loader,
         now: Now,
         outs: &mut Outputs,
-    ) -> Result<bool, LinkFault> {
+    ) -> Result<Option<Vec<Vec<u8>>>, LinkFault> {
         let sync = self.sync.as_mut().ok_or(UNEXPECTED)?;
-        let Some(file) = &mut sync.file else { return Ok(true) };
+        let Some(file) = &mut sync.file else { return Ok(None) };
         if let Stage::Receive { complete, .. } = &mut file.stage {
             *complete = true;
         }
         let mut loader = next;
         loader.progress.total = sync.size;
         let checked = std::mem::replace(&mut *sync.loader, loader);
-        checked.finish().map_err(|e| LinkFault::Snapshot(e.to_string()))?;
+        let checked = checked.finish().map_err(|e| LinkFault::Snapshot(e.to_string()))?;
         // The log after it belongs to the new data.
         self.set_held(HeldBy::File, true, now, outs);
-        Ok(false)
+        Ok(Some(checked.functions))
     }
 
     /// Handles that the shell has written a piece of the snapshot to the file.

@@ -25,7 +25,7 @@ mod unlogged;
 pub use attach::AttachKind;
 pub use fence::{FenceAnswer, FenceGrant};
 pub use origin::Origin;
-pub use restore::{Restoration, RestoreSource, has_restore_between};
+pub use restore::{Restoration, RestoreSource};
 pub use tanist_protocol::{Address, Promise, Refusal};
 pub use unlogged::UnloggedChanges;
 

@@ -1,20 +1,13 @@
 //! B6: an operator makes one node's data that of the whole group, or has a node give up its past for such data.
 
 use super::{AckFloor, DurableRole, ElectionState, Promise, Role};
-use crate::lineage::LogEnd;
+use crate::lineage::{Lineage, LogEnd};
 use crate::roster::Roster;
 use tanist_types::{Epoch, NodeId, ReplId, Rng};
 
 /// Epochs that a restore skips, because the group may have used them since the backup. Sentinels use epochs in blocks
 /// of 2^16, and a new node accepts none above [`Epoch::MAX_JUMP`].
 const SKIPPED_EPOCHS: u64 = 1 << 20;
-
-/// Whether only a restore explains the distance between two epochs. It counts those that it skips from its own epoch, which may
-/// be an old one.
-#[must_use]
-pub fn has_restore_between(earlier: Epoch, later: Epoch) -> bool {
-    later.0.saturating_sub(earlier.0) >= SKIPPED_EPOCHS / 16
-}
 
 /// The last restore of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -69,6 +62,15 @@ impl ElectionState {
         let epoch = self.promote_manually();
         self.durable.had_replicas = had_replicas;
         epoch
+    }
+
+    /// Whether a loaded log is from before this node's last restore, as the backup is until a snapshot replaces it. A later log
+    /// may lack the restore too, so an append-only file, which keeps acknowledged writes, must also lack the skipped epochs.
+    #[must_use]
+    pub fn precedes_restore(&self, loaded: &Lineage, is_snapshot: bool) -> bool {
+        let Some(Restoration::Began(id)) = self.durable.restoration else { return false };
+        let skipped = self.durable.accepted.0.saturating_sub(loaded.current().epoch.0);
+        loaded.segments().iter().all(|segment| segment.id != id) && (is_snapshot || skipped >= SKIPPED_EPOCHS)
     }
 
     /// Records the replication id under which the restored data continues.

@@ -35,6 +35,16 @@ impl Node {
         restored
     }
 
+    /// Checks that [`Node::replace_libraries`] would succeed.
+    ///
+    /// # Errors
+    /// Why one of them cannot be loaded.
+    pub(crate) fn check_libraries(&mut self, codes: &[Vec<u8>], outs: &mut Outputs) -> Result<(), String> {
+        let checked = self.scripting.libraries.check(codes);
+        self.log_library_output(outs);
+        checked
+    }
+
     /// Adds function libraries. `replace`: replaces existing ones of the same name, otherwise they are an
     /// error.
     ///

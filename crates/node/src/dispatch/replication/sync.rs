@@ -30,9 +30,11 @@ impl Node {
         outs: &mut Outputs,
     ) -> Result<(), LinkFault> {
         let loader = self.loader(false, now.wall());
-        if up.end_snapshot(loader, now, outs)? {
+        let Some(libraries) = up.end_snapshot(loader, now, outs)? else {
             return self.swap_in_dataset(up, now, outs);
-        }
+        };
+        // The old data must outlast a library that only the primary accepts.
+        self.check_libraries(&libraries, outs).map_err(LinkFault::Snapshot)?;
         self.repl.flush_when_written(up, &self.log)
     }
 
@@ -111,7 +113,6 @@ impl Node {
         self.repl.copy.is_outdated |= up.sync().is_some_and(FullSync::is_flushed);
         let Dataset { loaded, lineage, pos } = up.take_dataset(now, outs)?;
         self.replace_libraries(&loaded.functions, outs).map_err(LinkFault::Snapshot)?;
-        let former = self.log.end_with_epoch().epoch;
         self.repl.replicas.close_all(outs);
         self.repl.replicas.abort_snapshot(&mut self.data, outs);
         outs.push(Output::Discard(self.data.replace(loaded.data)));
@@ -143,11 +144,9 @@ impl Node {
         self.repl.copy.stalls.end();
         self.log.selected = loaded.stream_db;
         self.restart_file(now, outs);
-        // The snapshot file has the old data until a save point is reached.
+        // The snapshot file has the old data, with which a sentinel of Redis would promote this node after a crash.
         self.stats.dirty_since_save += loaded.keys.max(1);
-        if up.restore || tanist_replication::has_restore_between(former, self.log.end_with_epoch().epoch) {
-            self.save_restored_data(now);
-        }
+        self.save_new_data(now);
         outs.log(LogLevel::Notice, format!("The full resync is complete ({} keys)", loaded.keys));
         let log =
             up.begin_stream(self.clients.sessions.next_id(), self.log.selected.unwrap_or(DbIndex(0)), now);

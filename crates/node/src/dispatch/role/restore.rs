@@ -35,12 +35,12 @@ impl Node {
         } else {
             self.repl.begin_claim(&self.log, now);
         }
-        self.cluster.iter_mut().for_each(|cluster| cluster.core.confine_restored_ledger());
+        self.confine_ledger(outs);
         // The files may have been edited, so they need not be what their replication id and position say. They are
         // written again, and no replica continues from that position.
         self.restart_file(now, outs);
         self.stats.dirty_since_save += (keys as u64).max(1);
-        self.save_restored_data(now);
+        self.save_new_data(now);
         let epoch = self.repl.election.restore(self.log.end_with_epoch().epoch, commits_by_quorum);
         self.change_role(NewRole::Primary(epoch), by, now, outs);
         self.repl.election.note_restored(self.log.lineage.current().id);
@@ -56,9 +56,9 @@ impl Node {
         self.repl.election.end_unlogged_changes(self.log.end_with_epoch());
     }
 
-    /// B6: begins a snapshot of restored data, unless the append-only file keeps it. After a crash of all nodes, a snapshot with
+    /// B6: begins a snapshot of restored or copied data, unless the append-only file keeps it. After a crash of all nodes, a snapshot with
     /// the former data would be elected instead of the backup, whose position in the log is older.
-    pub(crate) fn save_restored_data(&mut self, now: Now) {
+    pub(crate) fn save_new_data(&mut self, now: Now) {
         if !self.config.appendonly {
             self.saving.request(&self.config, now.mono);
         }

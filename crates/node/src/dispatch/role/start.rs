@@ -3,6 +3,7 @@
 use super::NewRole;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
+use crate::replication::LoadedFile;
 use crate::replication::{Files, Membership, Repl, Source};
 use tanist_replication::{Address, DurableRole, PersistentState};
 use tanist_types::Now;
@@ -27,6 +28,10 @@ impl Node {
         let configured =
             self.config.replicaof.as_ref().map(|p| Address { host: p.host.clone(), port: p.port });
         let is_requested = self.repl.take_restore_request(outs);
+        let is_snapshot = matches!(self.repl.copy.loaded_file, LoadedFile::Snapshot(_));
+        if self.repl.election.precedes_restore(&self.log.lineage, is_snapshot) {
+            self.confine_ledger(outs);
+        }
         if !is_requested {
             self.disown_foreign_files(outs);
         }
