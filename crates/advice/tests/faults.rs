@@ -607,6 +607,7 @@ fn group_of_redis_loses_writes_to_members_that_return() {
     const LIMITED: &str = "min-replicas-to-write 1; min-replicas-max-lag 1";
     for (nodes, sentinel, fault, loss) in [
         ("", "", Fault::Process, "13 s of writes"),
+        ("", "", Fault::Power, "13 s of writes"),
         (LIMITED, "", Fault::HostCutOff, "5 s of writes"),
         (LIMITED, "sentinel monitor g 10.0.0.1 6379 1", Fault::HostCutOff, "writes without limit"),
     ] {
@@ -633,4 +634,28 @@ fn replicas_that_are_cut_off_together_elect_one_of_themselves() {
     let mut cluster = topology("shards 2; node b; node c; node a; node b 1; node a 1; node d");
     cluster.is_running = true;
     assert!(outcome(&cluster, Fault::HostCutOff).starts_with("writes without limit"));
+}
+
+#[test]
+fn low_quorum_and_a_loopback_address_are_findings() {
+    let rules = |group: &Deployment| report(group).findings.into_iter().map(|it| it.rule).collect::<Vec<_>>();
+    let mut group = redis_group("", "", "").unwrap();
+    assert!(
+        !rules(&group).iter().any(|rule| ["quorum-out-of-reach", "sentinels-disagree"].contains(&&**rule))
+    );
+    "127.0.0.1:6379".clone_into(&mut group.sentinels[0].watch.primary);
+    assert!(rules(&group).contains(&"sentinels-disagree"));
+    group.sentinels[1].watch.quorum = 1;
+    assert!(rules(&group).contains(&"quorum-out-of-reach"));
+}
+
+#[test]
+fn witnesses_may_be_in_any_zone_unless_the_nodes_have_their_labels() {
+    let zone = |host: usize| ["a", "b", "c"][(host + host / 6) % 3];
+    let node = |host| format!("node h{host}; member-directive h{host} 6379 availability-zone {}", zone(host));
+    let mut cluster = topology(&format!("shards 6; {}", (0..12).map(node).collect::<Vec<_>>().join("; ")));
+    assert_eq!(outcome(&cluster, Fault::Zone), "1 s of writes, 550 ms");
+    std::sync::Arc::make_mut(&mut cluster.nodes[0].config).availability_zone.clear();
+    assert_eq!(outcome(&cluster, Fault::Zone), "1 s of writes, until repaired");
+    assert!(outcome(&cluster, Fault::ZoneCutOff).starts_with("writes without limit"));
 }

@@ -25,6 +25,8 @@ pub(super) struct Voters<'a> {
     /// The nodes that can be witnesses, each with its shard.
     pool: Vec<(Option<usize>, &'a Member)>,
     witnesses: Vec<OnceCell<Vec<&'a Member>>>,
+    /// Whether the `availability-zone` of a node is not the zone that it is in.
+    lacks_labels: bool,
 }
 
 impl<'a> Voters<'a> {
@@ -38,7 +40,8 @@ impl<'a> Voters<'a> {
         let hosts =
             zones.into_values().take(MAX_PLACES).flat_map(|hosts| hosts.into_values().take(MAX_PLACES));
         let pool = hosts.flat_map(|nodes| nodes.into_iter().take(MAX_PLACES)).collect();
-        Voters { pool, witnesses: vec![OnceCell::new(); case.shards.len()] }
+        let lacks_labels = case.configured().any(|node| node.config.availability_zone != node.member.zone);
+        Voters { pool, witnesses: vec![OnceCell::new(); case.shards.len()], lacks_labels }
     }
 
     /// Returns the witnesses that the primary of a shard would choose: in other zones, and on other hosts, where it can.
@@ -115,7 +118,8 @@ impl<'a> Scene<'_, 'a> {
         let absent = connected.map_or(0, |connected| MAX_WITNESSES.saturating_sub(connected));
         if self.case.deployment.is_cluster {
             let all = self.voters.witnesses(self.shard, self.nodes);
-            return all.iter().filter(|witness| !self.hits(witness)).count() >= majority(all.len()) + absent;
+            return !self.has_unknown_witnesses()
+                && all.iter().filter(|witness| !self.hits(witness)).count() >= majority(all.len()) + absent;
         }
         // The primary may have chosen any three.
         let able =
@@ -130,7 +134,16 @@ impl<'a> Scene<'_, 'a> {
         let witnesses = self.voters.witnesses(self.shard, self.nodes);
         let all = own + witnesses.iter().filter(|witness| self.hits(witness)).count();
         self.primary.member.is_tanist()
-            && (own >= majority(self.nodes.len()) || all >= majority(self.nodes.len() + witnesses.len()))
+            && (self.has_unknown_witnesses()
+                || own >= majority(self.nodes.len())
+                || all >= majority(self.nodes.len() + witnesses.len()))
+    }
+
+    /// Whether the shard needs witnesses to survive the loss of a zone, and may have chosen them in any: nodes know only the zones
+    /// in their `availability-zone`.
+    fn has_unknown_witnesses(&self) -> bool {
+        let left = self.nodes.iter().filter(|node| !self.hits(&node.member)).count();
+        self.fault.word() == "zone" && self.voters.lacks_labels && left < majority(self.nodes.len())
     }
 
     /// Fails unless `needed` of these voters remain.
@@ -220,6 +233,11 @@ impl<'a> Scene<'_, 'a> {
     fn by_shard(&self) -> Result<Duration, String> {
         let mut voters: Vec<&Member> = self.nodes.iter().map(|node| &node.member).collect();
         if self.count_votes(&voters, majority(voters.len()), "").is_err() {
+            if self.has_unknown_witnesses() {
+                return Err(
+                    "some nodes lack their availability-zone, so the witnesses may be there too".to_owned()
+                );
+            }
             voters.extend(self.voters.witnesses(self.shard, self.nodes));
             self.count_votes(&voters, majority(voters.len()), "voters of its shard")?;
             let mut others =

@@ -101,11 +101,11 @@ impl<'a> Scene<'_, 'a> {
         Some((loss, format!("{how} {}, which lacks the later writes of the primary", rival.member.name)))
     }
 
-    /// Returns the loss if a primary of Redis or Valkey returns during its failover. It has no fence, and its sentinels redirect
-    /// one replica after the other before they demote it.
+    /// Returns the loss if a primary returns during its failover by sentinels of Redis or Valkey. They do not fence it, and
+    /// redirect one replica after the other before they demote it.
     fn return_during_failover(&self) -> Option<(Loss, String)> {
-        let can_return = self.fault == Fault::Process || self.fault.is_partition();
-        if !can_return || self.primary.member.is_tanist() || !self.has_classic_sentinels() {
+        let can_return = !matches!(self.fault, Fault::Host | Fault::Zone) && self.nodes.len() > 1;
+        if !can_return || self.has_quorum_commit() || !self.has_classic_sentinels() {
             return None;
         }
         let others = u32::try_from(self.nodes.len().saturating_sub(2)).unwrap_or(u32::MAX);
@@ -376,6 +376,7 @@ impl<'a> Scene<'_, 'a> {
             );
             loss = worse(loss, (Loss::Unlimited, why));
         }
+        loss = self.return_during_failover().into_iter().fold(loss, worse);
         let unlisted = self.case.deployment.unlisted_replicas();
         if unlisted > 0 && (!self.has_quorum_commit() || self.nodes.len() + unlisted > members) {
             loss = worse(loss, (Loss::Unlimited, UNLISTED.to_owned()));

@@ -102,6 +102,15 @@ fn quorum(case: &Case<'_>, found: &mut Found) {
     if case.is_replicated_group() && all > 0 && running < majority(all) {
         found.add(Critical, format!("{running} of {all} sentinels reply, which is no majority"), Fix::Remedy);
     }
+    let is_asynchronous =
+        case.configured().any(|node| !(node.config.quorum_commit && node.member.is_tanist()));
+    for Sentinel { member, watch, .. } in case.sentinels().filter(|_| is_asynchronous && all >= 3) {
+        let beside = case.sentinels().filter(|other| other.member.host == member.host).count();
+        if watch.quorum < majority(all) && watch.quorum <= beside && case.spans_hosts() {
+            let evidence = format!("the quorum is {}, which its host reaches alone", watch.quorum);
+            found.at(member, Warning, evidence, Fix::Watch("quorum", majority(all).to_string()));
+        }
+    }
     for Sentinel { member, watch, .. } in
         case.sentinels().filter(|sentinel| sentinel.watch.quorum > majority(all))
     {
@@ -234,6 +243,24 @@ fn disagree(case: &Case<'_>, found: &mut Found) {
         ("down-after-milliseconds", |watch| watch.down_after.as_millis().to_string()),
         ("silent-after-milliseconds", |watch| watch.silent_after.as_millis().to_string()),
     ];
+    let is_loopback_address = |sentinel: &&Sentinel| {
+        sentinel.watch.primary.rsplit_once(':').is_some_and(|(host, _)| is_loopback(host))
+    };
+    let has_others =
+        !case.deployment.is_running && case.sentinels().any(|sentinel| !is_loopback_address(&sentinel));
+    for sentinel in case.sentinels().filter(is_loopback_address).filter(|_| has_others && case.spans_hosts())
+    {
+        let evidence = format!(
+            "it names the primary {} to the replicas and clients of other hosts",
+            sentinel.watch.primary
+        );
+        found.at(
+            &sentinel.member,
+            Critical,
+            evidence,
+            Fix::text("Give all `sentinel monitor` lines the same address."),
+        );
+    }
     // Files may name the same primary differently, or any node.
     for (name, value) in settings.into_iter().skip(usize::from(!case.deployment.is_running)) {
         let compared =
@@ -249,6 +276,9 @@ fn disagree(case: &Case<'_>, found: &mut Found) {
                     Critical,
                     Fix::text("If no failover is running, restore the network between the sentinels."),
                 ),
+                "quorum" => {
+                    (Warning, Fix::Watch(name, majority(case.deployment.sentinels.len()).to_string()))
+                }
                 _ => (Warning, Fix::Watch(name, usual.clone())),
             };
             found.at(&sentinel.member, severity, format!("{name} is {own} here, but {usual} on others"), fix);
