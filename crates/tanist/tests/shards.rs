@@ -236,7 +236,8 @@ fn plan_counts_the_tables_of_small_keys() {
     let mut source = support::connect(cluster.port);
     (0..100).for_each(|n| _ = source.request(&["EVAL", fill, "1", &format!("{{b}}{n}:")]).unwrap());
     let used = |port| support::connect(port).info("memory").unwrap()["used_memory"].parse::<usize>().unwrap();
-    let limit = used(cluster.port).max(used(cluster.port + 1)) - (1 << 20);
+    // The keys and values have 3 MB, and need 10.
+    let limit = used(cluster.port + 1) + (9 << 20);
     assert_eq!(
         call(cluster.port + 1, &format!("CONFIG SET maxmemory {limit} maxmemory-policy volatile-lru")),
         "OK"
@@ -308,6 +309,7 @@ fn restored_ledger_takes_no_slot_from_a_shard_whose_generations_have_begun_again
         .for_each(|node| node.restart(std::time::Duration::from_secs(60)).unwrap());
     tanist_lab::wait_until("the cluster", || own.request("SET b 1").is_ok());
     assert!(call(port, "GET a").contains("MOVED"));
+    assert_eq!(own.info("replication", "repl_backlog_active").unwrap(), "0");
     // A crash before the next snapshot brings the backup back.
     let _ = own.request("SHUTDOWN NOSAVE");
     tanist_lab::wait_until("the end", || std::net::TcpStream::connect(own.addr).is_err());

@@ -136,6 +136,12 @@ impl Cluster {
         self.author == crate::nodes_file::Author::Other
     }
 
+    /// Whether the shard of this node has no other one.
+    #[must_use]
+    pub fn is_alone_in_shard(&self) -> bool {
+        self.map.own_shard().nodes.len() == 1
+    }
+
     /// Returns the ids of this shard's nodes in their replication group.
     #[must_use]
     pub fn mates(&self) -> Mates {

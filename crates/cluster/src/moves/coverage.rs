@@ -98,8 +98,11 @@ impl Coverage {
 
     /// Notes that the base has ended, and a log follows.
     pub fn begin_log(&mut self) {
-        if self.list == List::Missing {
-            self.written = self.written.union(&self.keys.slots().without(&self.partial));
+        match self.list {
+            List::Missing => self.written = self.written.union(&self.keys.slots().without(&self.partial)),
+            // Their fields still expire, which is logged like a write.
+            List::Exact => self.partial = self.partial.union(&self.keys.slots().without(&self.recorded)),
+            List::OfLog => {}
         }
         self.list = List::OfLog;
     }
@@ -241,6 +244,7 @@ mod tests {
         backup.note_entry(b"tanist-covered 100-149,15000-16383");
         backup.note_write(key_in(150).as_bytes());
         backup.begin_log();
+        backup.note_write(key_in(150).as_bytes());
         assert_eq!(differences(&backup)[0], "150-199");
     }
 

@@ -45,6 +45,8 @@ impl Cluster {
                 Notice::Aborted(id) => {
                     named(ready, id).into_iter().for_each(|ready| self.abort_ready(&ready, store, now))
                 }
+                // The map from the file may lack later claims. The source repeats its notice.
+                Notice::Owned(_) if !self.is_informed() => {}
                 Notice::Owned(id) => {
                     named(released, id).into_iter().for_each(|released| self.finish(&released, store, now))
                 }
@@ -153,9 +155,12 @@ impl Cluster {
 
     /// HO8: the source gives up its keys only now.
     fn finish(&mut self, handover: &Handover, store: &mut dyn Store, now: Now) {
+        // HO10: a restored log can have the release of slots that have come back since.
+        let given =
+            handover.slots.without(&self.map.own.claims.since(Generation::after(Some(handover.generation))));
         self.write_ledger(store, now, |ledger| {
             (ledger.released, ledger.gone, ledger.stale) =
-                (None, handover.claims(), ledger.stale.union(&handover.slots));
+                (None, handover.claims(), ledger.stale.union(&given));
         });
         self.bus.log(Level::Notice, format!("This node has handed over {}.", name_slots(&handover.slots)));
         self.note_moved(Direction::Export, &handover.slots, now);

@@ -173,6 +173,10 @@ impl Node {
             cluster
                 .core
                 .start(HashSlot::all().filter(|slot| used.iter().any(|db| db.slot_len(*slot) > 0)), now);
+            // A loaded snapshot has begun a backlog, which would count towards `maxmemory` although no replica can use it.
+            if cluster.core.is_alone_in_shard() && !self.repl.is_replica() && !self.log.has_members() {
+                self.log.free_backlog();
+            }
             outs.log(
                 LogLevel::Notice,
                 format!("The id of this node in its cluster is {}.", cluster.core.own().id),

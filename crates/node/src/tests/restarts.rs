@@ -449,7 +449,7 @@ fn node_of_another_group_is_a_newcomer_until_its_files_have_the_new_log() {
     world.run_all(operator, &["TANIST STATUS", "REPLICAOF h 7002"]);
     c.run_until_idle();
     assert_eq!(c.field(1, "newcomer"), "1");
-    let mut boot = 1;
+    let (mut boot, former) = (1, c.members[1].dump.clone());
     let mut is_newcomer_after_restart = |c: &mut Group| {
         c.stop(1);
         c.members[2].down = true;
@@ -462,9 +462,9 @@ fn node_of_another_group_is_a_newcomer_until_its_files_have_the_new_log() {
         is_newcomer
     };
     assert!(is_newcomer_after_restart(&mut c), "before its first sync");
+    // It crashes before the snapshot after its resync is complete.
+    c.members[1].dump = former;
     assert!(is_newcomer_after_restart(&mut c), "with the snapshot from before");
-    assert!(!c.run(1, "INFO persistence").contains("rdb_changes_since_last_save:0"));
-    c.run(1, "SAVE");
     assert!(!is_newcomer_after_restart(&mut c), "with a snapshot of the new log");
     c.members[1].dump = None;
     assert!(is_newcomer_after_restart(&mut c), "without its files");
@@ -568,14 +568,18 @@ fn replica_with_files_from_before_its_full_resync_is_outdated_until_it_has_caugh
     let mut c = Group::replicated(2);
     assert_eq!([c.run(1, "SAVE"), c.run(0, "CONFIG SET repl-backlog-size 16kb")], ["OK"; 2]);
     c.stop(1);
+    let former = c.members[1].dump.clone();
     c.fill(0, "a", 5_000);
     c.start(1, 2);
     c.advance_ms(1_000);
     assert_eq!((c.run(1, "DBSIZE"), c.field(1, "outdated")), (":5000".into(), "0".into()));
     c.stop(1);
+    // It crashes before the snapshot after its resync is complete.
+    assert_ne!(std::mem::replace(&mut c.members[1].dump, former.clone()), former);
     c.members[0].down = true;
     c.start(1, 3);
     assert_eq!(c.field(1, "outdated"), "1");
+    assert!(c.run(1, "INFO replication").contains("slave_priority:0"));
     c.members[0].down = false;
     c.advance_times(3, 1_000);
     assert_eq!(c.field(1, "outdated"), "0");

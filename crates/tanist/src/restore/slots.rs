@@ -93,12 +93,11 @@ impl Shard {
                  --to <this node>` while the node runs, and {again}"
             ));
         }
-        // The remedy turns the comparison off, so it is offered only when that has passed.
-        if !remainder.is_empty() && lacking.is_empty() {
+        if !remainder.is_empty() {
             print_stderr(format_args!(
-                "warning: the backup may have keys of slots that its shard did not serve at that time. This shard keeps them \
-                 without serving them. To serve them, in place of all keys that these slots have now, {first}run `tanist cluster \
-                 move {remainder} --to <this node>` while the node runs, and {again}, adding --ignore-slots"
+                "warning: the backup may have keys of slots that its shard did not serve at that time: {remainder}. This shard \
+                 does not serve them either. A move has left or begun them, so they may be incomplete. If you need them, \
+                 {first}load a copy of the backup on a node outside the cluster, and check them there"
             ));
         }
         let first = if is_in_place {
@@ -169,6 +168,8 @@ fn read_file(path: &Path, coverage: &mut Coverage) -> Result<()> {
                     coverage.note_entry(args.at(1));
                 } else if is("unlink") || is("del") {
                     args.skip(1).iter().for_each(|key| coverage.note_removal(key));
+                } else if (is("xgroup") || is("bitop")) && args.len() > 2 {
+                    coverage.note_write(args.at(2));
                 } else if !WITHOUT_NEW_KEY.into_iter().any(is) {
                     coverage.note_write(args.at(1));
                 }
