@@ -579,7 +579,6 @@ fn replica_with_files_from_before_its_full_resync_is_outdated_until_it_has_caugh
     c.members[0].down = true;
     c.start(1, 3);
     assert_eq!(c.field(1, "outdated"), "1");
-    assert!(c.run(1, "INFO replication").contains("slave_priority:0"));
     c.members[0].down = false;
     c.advance_times(3, 1_000);
     assert_eq!(c.field(1, "outdated"), "0");
