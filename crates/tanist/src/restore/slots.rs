@@ -19,9 +19,9 @@ use tanist_types::SlotSet;
 use crate::check::scan;
 
 /// The commands of a log whose first argument is no key that they write.
-const WITHOUT_NEW_KEY: [&str; 15] = [
-    "acl", "bitop", "eval", "evalsha", "flushdb", "function", "msetex", "ping", "publish", "replconf",
-    "script", "select", "spublish", "swapdb", "xgroup",
+const WITHOUT_NEW_KEY: [&str; 13] = [
+    "acl", "eval", "evalsha", "flushdb", "function", "msetex", "ping", "publish", "replconf", "script",
+    "select", "spublish", "swapdb",
 ];
 
 /// The shard of a stopped node.
@@ -168,8 +168,8 @@ fn read_file(path: &Path, coverage: &mut Coverage) -> Result<()> {
                     coverage.note_entry(args.at(1));
                 } else if is("unlink") || is("del") {
                     args.skip(1).iter().for_each(|key| coverage.note_removal(key));
-                } else if (is("xgroup") || is("bitop")) && args.len() > 2 {
-                    coverage.note_write(args.at(2));
+                } else if is("xgroup") || is("bitop") {
+                    args.skip(2).iter().take(1).for_each(|key| coverage.note_write(key));
                 } else if !WITHOUT_NEW_KEY.into_iter().any(is) {
                     coverage.note_write(args.at(1));
                 }
