@@ -24,7 +24,7 @@ fuzz_target!(|data: &[u8]| {
     let passwords = if has_password { vec![b"secret".to_vec()] } else { Vec::new() };
     let Some(mut cluster) = open(if mode % 4 == 1 { input } else { FILE }, passwords) else { return };
     cluster.start(std::iter::empty(), now);
-    if cluster.apply_ledger_entry(input, now) {
+    if cluster.apply_ledger_entry(input, now).is_some() {
         let ledger = cluster.encode_ledger();
         cluster.load_ledger(ledger.as_deref().map(str::as_bytes), now);
         assert_eq!(cluster.encode_ledger(), ledger);

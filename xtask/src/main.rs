@@ -119,7 +119,8 @@ fn main() -> ExitCode {
 
 fn run(task: Task) -> Result<()> {
     match task {
-        Task::Verify { no_lints } => verify::verify(!no_lints),
+        Task::Verify { no_lints: true } => verify::verify(false),
+        Task::Verify { no_lints: false } => verify::check_fuzz_targets().and_then(|()| verify::verify(true)),
         Task::Sim { seeds, rest } => sim(seeds, &rest),
         Task::Sabotage { only } => sabotage::sabotage(only.as_deref()),
         Task::Bench { rest } => step("bench", test_program("bench")?.args(rest)),

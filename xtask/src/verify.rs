@@ -51,6 +51,14 @@ pub(crate) fn verify(lints: bool) -> Result<()> {
     Ok(())
 }
 
+/// Checks that the fuzz targets compile. They are outside the workspace, and CI builds them only at its end.
+pub(crate) fn check_fuzz_targets() -> Result<()> {
+    step(
+        "fuzz targets",
+        cargo().args(["check", "--quiet", "--manifest-path"]).arg(root().join("fuzz/Cargo.toml")),
+    )
+}
+
 /// Runs Ruff on all Python files.
 fn lint_python() -> Result<()> {
     let mut ruff = tool("RUFF", "ruff")
