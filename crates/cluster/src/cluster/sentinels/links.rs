@@ -7,6 +7,7 @@ use super::Sentinels;
 use crate::bus::{Action, LinkId, Service};
 use crate::cluster::Cluster;
 use crate::message::{Message, Purpose};
+use crate::shard::Ticket;
 use std::net::{IpAddr, Ipv4Addr};
 use tanist_resp::{Decoder, Value, encode_command};
 use tanist_sentinel::core::{self as sentinel, Input, LinkLoss, LinkTarget, SessionId};
@@ -27,11 +28,25 @@ pub(super) struct Connection {
 #[derive(Debug)]
 enum End {
     /// It leads to a data node. The sentinel gets it when the login has succeeded.
-    Node { link: sentinel::LinkId, is_logged_in: bool, replies: Decoder },
+    Node { link: sentinel::LinkId, login: Option<Login>, replies: Decoder },
     /// It leads to another sentinel.
     Peer(sentinel::LinkId),
     /// It comes from the sentinel in that node.
     Session(NodeId),
+}
+
+/// A login that has no reply yet.
+#[derive(Clone, Copy, Debug)]
+struct Login {
+    node: NodeId,
+    ticket: Ticket,
+}
+
+impl Login {
+    /// Returns what a refusal shows. The process with that ticket is gone, which says nothing about a later one.
+    fn refused(self, current: Option<Ticket>) -> LinkLoss {
+        if current.is_none_or(|ticket| ticket == self.ticket) { LinkLoss::Refused } else { LinkLoss::Closed }
+    }
 }
 
 impl Connection {
@@ -81,20 +96,26 @@ impl Sentinels {
     }
 
     /// Handles bytes from a data node. The error is why the connection must be closed.
-    fn node_replied(&mut self, id: LinkId, bytes: &[u8]) -> Result<(), LinkLoss> {
-        let Some(Connection { shard, end: End::Node { link, is_logged_in, replies } }) =
+    fn node_replied(
+        &mut self,
+        id: LinkId,
+        bytes: &[u8],
+        ticket_of: impl Fn(NodeId) -> Option<Ticket>,
+    ) -> Result<(), LinkLoss> {
+        let Some(Connection { shard, end: End::Node { link, login, replies } }) =
             self.connections.get_mut(&id)
         else {
             return Ok(());
         };
         replies.feed(bytes);
         while let Some(value) = replies.next().map_err(|_| LinkLoss::Garbled)? {
-            let input = match (std::mem::replace(is_logged_in, true), value.as_error()) {
-                (true, _) => Input::LinkReply { link: *link, value },
-                (false, None) => link_up(*link),
-                // The process with that ticket is gone.
-                (false, Some(error)) if error.starts_with(b"WRONGPASS") => return Err(LinkLoss::Refused),
-                (false, Some(_)) => return Err(LinkLoss::Closed),
+            let input = match (login.take(), value.as_error()) {
+                (None, _) => Input::LinkReply { link: *link, value },
+                (Some(_), None) => link_up(*link),
+                (Some(login), Some(error)) if error.starts_with(b"WRONGPASS") => {
+                    return Err(login.refused(ticket_of(login.node)));
+                }
+                (Some(_), Some(_)) => return Err(LinkLoss::Closed),
             };
             self.inputs.push_back((*shard, input));
         }
@@ -108,7 +129,7 @@ impl Cluster {
         let opened = match target {
             Some(LinkTarget::Node(node)) => self
                 .dial_node(shard, node)
-                .map(|id| (id, End::Node { link, is_logged_in: false, replies: Decoder::new() })),
+                .map(|(id, login)| (id, End::Node { link, login: Some(login), replies: Decoder::new() })),
             Some(LinkTarget::Peer(node)) => self.map.others.get(&node).map(|to| {
                 (self.bus.dial_for(Purpose::Votes, to, self.map.own.id, &self.settings, now), End::Peer(link))
             }),
@@ -123,7 +144,7 @@ impl Cluster {
     }
 
     /// Connects to a data node and logs in, unless this process has never had its ticket.
-    fn dial_node(&mut self, shard: ShardId, node: NodeId) -> Option<LinkId> {
+    fn dial_node(&mut self, shard: ShardId, node: NodeId) -> Option<(LinkId, Login)> {
         let record = self.map.record(node)?;
         let ticket = record.process?.ticket;
         let (host, port) = match node == self.map.own.id {
@@ -144,7 +165,7 @@ impl Cluster {
         );
         self.bus.actions.push(Action::Dial { link, host, port, service: Service::Replication });
         self.bus.actions.push(Action::Send { link, bytes: login.into() });
-        Some(link)
+        Some((link, Login { node, ticket }))
     }
 
     pub(super) fn disconnect_sentinel(&mut self, shard: ShardId, link: sentinel::LinkId, now: Mono) {
@@ -188,7 +209,8 @@ impl Cluster {
 
     /// Handles bytes from a data node.
     pub(in crate::cluster) fn node_replied(&mut self, id: LinkId, bytes: &[u8]) {
-        if let Err(why) = self.sentinels.node_replied(id, bytes) {
+        let ticket_of = |node| Some(self.map.record(node)?.process?.ticket);
+        if let Err(why) = self.sentinels.node_replied(id, bytes, ticket_of) {
             self.bus.actions.push(Action::Close(id));
             self.sentinels.ended(id, why);
         }
@@ -255,4 +277,24 @@ fn request(value: &Value) -> Option<Vec<Vec<u8>>> {
         || is(0, &["client"]) && is(1, &["setname"])
         || is(0, &["sentinel"]) && is(1, &["is-master-down-by-addr", "fence-witness", "replicas"]);
     is_known.then_some(words)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn refusal_of_an_outdated_ticket_is_no_evidence_against_the_new_process() {
+        let [old, new] = [1, 2].map(|byte| Ticket::from_bytes([byte; 20]));
+        for (current, expected) in [(old, LinkLoss::Refused), (new, LinkLoss::Closed)] {
+            let login = Some(Login { node: NodeId::from_bytes([3; 20]), ticket: old });
+            let end = End::Node { link: sentinel::LinkId(1), login, replies: Decoder::new() };
+            let mut sentinels = Sentinels::default();
+            sentinels.connections.insert(LinkId(1), Connection { shard: ShardId::from_bytes([4; 20]), end });
+            assert_eq!(
+                sentinels.node_replied(LinkId(1), b"-WRONGPASS no\r\n", |_| Some(current)),
+                Err(expected)
+            );
+        }
+    }
 }
