@@ -106,16 +106,19 @@ fn choose(g: &Group, me: RunId, since: Mono, now: Mono) -> Option<NodeIx> {
     let primary = Failed::of(g, now);
     let limit = g.settings.down_after * 10 + primary.down_for + Duration::from_secs(1);
     let forced = g.failover.as_ref().is_some_and(|f| matches!(f.kind, Kind::Forced | Kind::AcceptLoss));
+    let accepts_loss = g.failover.as_ref().is_some_and(|f| f.kind == Kind::AcceptLoss);
     g.replicas()
         .filter(|n| n.is_reachable() && n.poll.is_fresh(since) && takes_part(g, n, me))
-        .filter(|n| n.info.role == Some(Role::Replica) && n.info.priority != 0)
+        .filter(|n| n.info.role == Some(Role::Replica))
+        .filter(|n| n.info.priority != 0 || accepts_loss && n.is_tanist())
         // B7: a Tanist node that has never had the log of the group.
         .filter(|n| forced || n.info.link_up || n.status_of_run().is_none_or(|status| !status.is_newcomer))
         .filter(|n| forced || n.info.link_down_secs < 0 || n.info.link_down_secs as u64 <= limit.as_secs())
         .filter(|n| forced || !n.info.awaits_first_copy() && primary.yields_to(n))
         .min_by_key(|n| {
             (
-                n.info.lacks_log() || n.info.has_never_synced() && !primary.shares_log_with(&n.info),
+                n.info.priority == 0,
+                n.info.lacks_log() || primary.may_be_unrelated_to(n),
                 n.info.priority,
                 Reverse(n.info.offset()),
                 n.run_id,

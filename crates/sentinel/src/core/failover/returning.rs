@@ -45,10 +45,16 @@ impl<'a> Failed<'a> {
         }
     }
 
-    /// Whether a replica has a log with one of its replication ids.
-    pub(super) fn shares_log_with(&self, replica: &NodeInfo) -> bool {
-        replica.log_id.is_some()
-            && [self.info().log_id, self.info().previous_log_id].contains(&replica.log_id)
+    /// Whether the offset of a replica may belong to another log: it has not been in sync since its start, and has none of
+    /// the primary's replication ids. Redis and Valkey can restart at a lower offset.
+    pub(super) fn may_be_unrelated_to(&self, n: &DataNode) -> bool {
+        let (own, log) = (self.info(), n.info.log_id);
+        let has_never_synced = match n.is_tanist() {
+            // Only a sentinel that has seen the primary can have seen the link.
+            true => own.log_id.is_some() && !n.info.link_up && n.linked_run != n.run_id,
+            false => n.info.has_never_synced(),
+        };
+        has_never_synced && (log.is_none() || ![own.log_id, own.previous_log_id].contains(&log))
     }
 
     /// Whether a replica was in sync until the failure.
