@@ -59,8 +59,9 @@ pub struct Mismatch {
     pub elsewhere: SlotSet,
     /// The backup has keys of these although it does not cover them, and the shard does not have them.
     pub remainder: SlotSet,
-    /// The shard has these, and the backup does not show whether it has them. They have had no other owner under Tanist.
-    pub assumed: SlotSet,
+    /// The backup does not show whether it has all keys of the shard's slots. It has no list of slots, or that lacks some
+    /// which have had no other owner under Tanist.
+    pub is_assumed: bool,
 }
 
 impl Coverage {
@@ -162,7 +163,7 @@ impl Coverage {
             lacking: uncovered.without(&assumed),
             elsewhere: elsewhere.unwrap_or_default(),
             remainder: with_keys.without(&covered).without(&own),
-            assumed: if is_alone { SlotSet::new() } else { uncovered.intersection(&assumed) },
+            is_assumed: !is_alone && (self.list == List::Missing || uncovered.overlaps(&assumed)),
         })
     }
 }
@@ -288,6 +289,16 @@ mod tests {
     fn snapshot_without_a_record_covers_the_slots_that_have_never_moved_unless_it_is_of_another_shard() {
         assert_eq!(differences(&snapshot(None, KEY)), ["100-199", "-"]);
         assert_eq!(differences(&snapshot(None, b"b")), ["100-199,15000-16383", "3300"]);
+    }
+
+    #[test]
+    fn snapshot_without_a_record_is_assumed_to_cover_even_the_slots_that_have_keys() {
+        let mut backup = Coverage::default();
+        (0..200_000).for_each(|i| backup.note_key(i.to_string().as_bytes()));
+        assert_eq!(backup.keys.slots().len(), HashSlot::all().count());
+        assert!(mismatch(&backup).is_assumed);
+        backup.note_covered(b"0-16383");
+        assert!(!mismatch(&backup).is_assumed);
     }
 
     #[test]

@@ -76,7 +76,7 @@ impl Shard {
 
     /// Fails if a restore would delete the keys of slots that the backup lacks. `is_in_place`: the backup has replaced the node's files.
     pub(super) fn require_covered(self, backup: &Coverage, is_in_place: bool) -> Result<()> {
-        let Mismatch { lacking, elsewhere, remainder, assumed } = backup
+        let Mismatch { lacking, elsewhere, remainder, is_assumed } = backup
             .compare(&self.file, self.present)
             .context("nothing was changed: the cluster-config-file is invalid")?;
         // A running node changes the files that are in place.
@@ -109,14 +109,15 @@ impl Shard {
             lacking.is_empty(),
             "nothing was changed: the backup lacks {} slots of this shard, so a restore would delete their keys. It is older than \
              a move, or of another shard. To keep these keys, {first}start the node, run `tanist cluster move {lacking} --to <node \
-             of another shard>`, and {again}. To delete them, add --ignore-slots",
+             of another shard>`, and {again}. To replace them with what the backup has of these slots, which may be nothing \
+             or a part of a key, add --ignore-slots",
             lacking.len()
         );
-        if !assumed.is_empty() {
+        if is_assumed {
             print_stderr(
                 "warning: the backup does not list its slots. If it is of another shard, or older than a resharding under Redis or \
-                 Valkey, the restore deletes keys that it lacks. To go back, put the former files in place before \
-                 you start the node",
+                 Valkey, the restore deletes keys that it lacks. If it was taken during a move, keys can be incomplete. \
+                 To go back, put the former files in place before you start the node",
             );
         }
         Ok(())
