@@ -423,7 +423,7 @@ impl Node {
             return true;
         }
         let awaits_rewrite = self.log.awaits_rewrite(&self.config) && self.log.rewrites.failures == 0;
-        let is_held = awaits_rewrite && !self.is_replica() && (!session.is_sentinel() || traits.may_write());
+        let is_held = (awaits_rewrite || self.repl.awaits_copies()) && !self.is_replica();
         if (self.log.holds_writes() || is_held) && traits.may_write() {
             return true;
         }
@@ -505,6 +505,7 @@ impl Node {
             || self.log.file.is_stalled()
             || self.log.file.would_mislead_start()
             || self.log.holds_writes()
+            || self.repl.awaits_copies()
             || self.is_log_frozen()
             || self.repl.replicas.throttle.is_closed()
             || self.migration.running.is_some()

@@ -21,6 +21,7 @@ mod downstream;
 mod durability;
 mod failover;
 mod foreign;
+mod former_members;
 mod handover;
 mod hello;
 mod local_copy;
@@ -261,6 +262,7 @@ impl Repl {
             self.role.deadline(),
             self.state_file.prepared_until,
             self.claim_deadline(),
+            self.copies_deadline(),
         ];
         deadlines.into_iter().flatten().fold(Mono::NEVER, Mono::min)
     }

@@ -3,6 +3,7 @@
 //!
 //! Rule (`docs/internals/invariants.md`): B6. Design: `2026-12-26-restoring-a-backup.md` among the decisions.
 
+use super::former_members::AwaitedCopies;
 use super::{LoadedFile, Membership, Repl};
 use crate::log::Log;
 use crate::output::{LogLevel, Outputs};
@@ -31,6 +32,7 @@ pub(crate) struct Restore {
     claim: Option<Mono>,
     /// The members before the restore. They accept the log of this node, although it does not list them (R8).
     former_members: Vec<NodeId>,
+    pub(super) awaited: Option<AwaitedCopies>,
 }
 
 /// Which snapshot file the next start will load.
@@ -193,6 +195,10 @@ impl Repl {
         let former = self.known_members(log).flat_map(|members| members.nodes()).map(|member| member.id);
         self.restore.former_members = former.collect();
         self.restore.claim = Some(now.mono + CLAIM_TIMEOUT);
+        // The list in a backup is older than the stored one, or from another group.
+        let stored = self.election.durable();
+        let own = stored.members().filter(|members| members.contains(stored.node));
+        self.await_copies(own.or(self.latest_members(log)).cloned(), now);
     }
 
     /// Ends the claim: sentinels have elected this node, or an operator has given it another role.

@@ -1,6 +1,6 @@
-//! R1, R5, R6: accepts the stream of a primary.
+//! R1, R5, R6, B11: accepts the stream of a primary.
 
-use super::{AckFloor, ElectionState, Pending, Refusal, RequestId};
+use super::{AckFloor, ElectionState, Pending, Refusal, RequestId, Restoration};
 use crate::lineage::LogEnd;
 use crate::wire::{PrimaryState, Sender};
 use tanist_types::Epoch;
@@ -30,7 +30,7 @@ impl ElectionState {
         log_end: LogEnd,
         id: RequestId,
     ) -> Result<(), Refusal> {
-        if let Some(PrimaryState { epoch, end, .. }) = primary {
+        if let Some(PrimaryState { epoch, end, sender, .. }) = primary {
             let promised = self.durable.promised;
             if epoch < promised.epoch {
                 return Err(Refusal::Fenced(promised));
@@ -43,7 +43,12 @@ impl ElectionState {
                 self.durable.promised = super::Promise { epoch, leader: None };
             }
             self.durable.accepted = self.durable.accepted.max(epoch);
-            if !self.voting(log_end) || kind == AttachKind::FlushFirst {
+            // B11: the election of a member with its former data would undo the restore.
+            let is_superseded = kind == AttachKind::LoadAside
+                && sender == Sender::Primary
+                && self.durable.members().is_some()
+                && Restoration::lies_between(log_end.epoch, epoch);
+            if !self.voting(log_end) || kind == AttachKind::FlushFirst || is_superseded {
                 self.durable.floor = Some(AckFloor(LogEnd { epoch, pos: end }));
             } else if kind == AttachKind::LoadAside && epoch > Epoch::ZERO {
                 // The source may be a replica that lacks what this node has acknowledged.

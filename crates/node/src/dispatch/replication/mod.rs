@@ -59,6 +59,7 @@ impl Node {
         self.repl.settle();
         self.watch_restore(now, outs);
         self.repl.track_restore(now);
+        self.repl.track_copies(now, outs);
         self.repl.note_departures(&self.log);
         if self.repl.is_fresh_replica() {
             self.repl.election.enter_group();

@@ -54,6 +54,10 @@ impl Node {
         let end = self.log.end();
         self.log.backlog.reset(end);
         self.repl.election.end_unlogged_changes(self.log.end_with_epoch());
+        self.repl.track_copies(now, outs);
+        if self.repl.awaits_copies() {
+            outs.log(LogLevel::Notice, "Writes wait until the other members have copied the restored data");
+        }
     }
 
     /// B6: begins a snapshot of restored or copied data, unless the append-only file keeps it. After a crash of all nodes, a snapshot with

@@ -6,6 +6,7 @@ mod features;
 mod foreign;
 mod handover;
 mod identity;
+mod restores;
 mod silence;
 mod starts;
 mod unlogged;
