@@ -130,6 +130,9 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
     if let Some((id, end)) = state.resync {
         text.push_str(&format!("resync {id} {end}\n"));
     }
+    if let Some(members) = &state.former_members {
+        let _ = writeln!(text, "former-members {members}");
+    }
     if state.has_outdated_files {
         text.push_str("outdated yes\n");
     }
@@ -197,6 +200,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
         is_outsider: false,
         has_outdated_files: false,
         resync: None,
+        former_members: None,
     };
     if head == HEADER_V1 {
         return Ok(durable);
@@ -235,6 +239,10 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
             Some(("followed", id)) => durable.followed = Some(parse(("followed", id))?),
             Some(("outsider", value)) => durable.is_outsider = value == "yes",
             Some(("resync", value)) => durable.resync = Some(parse_with(("resync", value), parse_position)?),
+            Some(("former-members", value)) => {
+                durable.former_members =
+                    Some(parse_with(("former-members", value), |text| text.parse().ok())?)
+            }
             Some(("outdated", value)) => durable.has_outdated_files = value == "yes",
             Some(("departed", value)) => {
                 _ = peers.set_departed(&parse_with(("departed", value), parse_address)?, true)
@@ -396,6 +404,8 @@ mod tests {
         durable.majority = true;
         (durable.is_outsider, durable.has_outdated_files) = (true, true);
         durable.resync = Some((durable.lineage.current().id, LogPos(7)));
+        let member = crate::Member { id: durable.node, address: Some(address("h")) };
+        durable.former_members = Some(crate::Members::founded_by(member, None));
         durable.peers.set_departed(&address("a,b"), true);
         durable.followed = Some(tanist_types::NodeId::random(&mut rng));
         durable.closed = true;
@@ -495,6 +505,7 @@ mod tests {
             is_outsider: false,
             has_outdated_files: false,
             resync: None,
+            former_members: None,
             ..stored
         };
         assert_eq!(decode_state(old.as_bytes()), Ok(expected));

@@ -3,7 +3,7 @@
 //!
 //! Rule (`docs/internals/invariants.md`): B6. Design: `2026-12-26-restoring-a-backup.md` among the decisions.
 
-use super::former_members::AwaitedCopies;
+use super::former_members::Patience;
 use super::{LoadedFile, Membership, Repl};
 use crate::log::Log;
 use crate::output::{LogLevel, Outputs};
@@ -32,7 +32,7 @@ pub(crate) struct Restore {
     claim: Option<Mono>,
     /// The members before the restore. They accept the log of this node, although it does not list them (R8).
     former_members: Vec<NodeId>,
-    pub(super) awaited: Option<AwaitedCopies>,
+    pub(super) patience: Patience,
 }
 
 /// Which snapshot file the next start will load.
@@ -198,7 +198,10 @@ impl Repl {
         // The list in a backup is older than the stored one, or from another group.
         let stored = self.election.durable();
         let own = stored.members().filter(|members| members.contains(stored.node));
-        self.await_copies(own.or(self.latest_members(log)).cloned(), now);
+        // An earlier restore has left only this node in the list.
+        let former = stored.former_members.as_ref().or(own).or(self.latest_members(log)).cloned();
+        self.election.note_former_members(former);
+        self.restore.patience = Patience::Unused;
     }
 
     /// Ends the claim: sentinels have elected this node, or an operator has given it another role.

@@ -44,10 +44,14 @@ impl ElectionState {
             }
             self.durable.accepted = self.durable.accepted.max(epoch);
             // B11: the election of a member with its former data would undo the restore.
-            let is_superseded = kind == AttachKind::LoadAside
+            let is_superseded = kind != AttachKind::Partial
                 && sender == Sender::Primary
                 && self.durable.members().is_some()
-                && Restoration::lies_between(log_end.epoch, epoch);
+                && Restoration::may_replace(log_end.epoch, epoch);
+            if is_superseded {
+                // B3 would return the vote at the next start.
+                self.stop_relying_on_disk();
+            }
             if !self.voting(log_end) || kind == AttachKind::FlushFirst || is_superseded {
                 self.durable.floor = Some(AckFloor(LogEnd { epoch, pos: end }));
             } else if kind == AttachKind::LoadAside && epoch > Epoch::ZERO {

@@ -31,6 +31,7 @@ pub use unlogged::UnloggedChanges;
 
 use crate::lease::Grants;
 use crate::lineage::{Lineage, LogEnd};
+use crate::members::Members;
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::Peers;
 use crate::roster::Roster;
@@ -121,6 +122,8 @@ pub struct PersistentState {
     pub has_outdated_files: bool,
     /// B7: the end of the log after its last full resync. The next start compares the data files with it.
     pub resync: Option<(ReplId, LogPos)>,
+    /// B11: the members before its last restore, until enough of them have the restored data.
+    pub former_members: Option<Members>,
 }
 
 /// The current role.

@@ -2,6 +2,7 @@
 
 use super::{AckFloor, DurableRole, ElectionState, Promise, Role};
 use crate::lineage::{Lineage, LogEnd};
+use crate::members::Members;
 use crate::roster::Roster;
 use tanist_types::{Epoch, NodeId, ReplId, Rng};
 
@@ -24,6 +25,12 @@ impl Restoration {
     #[must_use]
     pub fn lies_between(from: Epoch, to: Epoch) -> bool {
         to.0.saturating_sub(from.0) >= SKIPPED_EPOCHS
+    }
+
+    /// Whether the log of epoch `to` may come from a restore that replaces a log of epoch `from`. The restored node may have
+    /// missed the last epochs of that log, so the distance can be smaller than within one log.
+    pub(super) fn may_replace(from: Epoch, to: Epoch) -> bool {
+        to.0.saturating_sub(from.0) >= SKIPPED_EPOCHS / 2
     }
 }
 
@@ -79,6 +86,14 @@ impl ElectionState {
         self.changed();
     }
 
+    /// B11: records the members whose copies a restore waits for, or that it no longer waits.
+    pub fn note_former_members(&mut self, members: Option<Members>) {
+        if self.durable.former_members != members {
+            self.durable.former_members = members;
+            self.changed();
+        }
+    }
+
     /// Continues as a new node, without promises, members or a vote. Its log ends at `log_end`. Returns the new id.
     ///
     /// The former id never counts again, so its promises need not be kept (B2).
@@ -88,6 +103,7 @@ impl ElectionState {
         (state.promised, state.accepted) = (Promise::default(), Epoch::ZERO);
         state.floor = Some(AckFloor::after(log_end.epoch));
         state.lineage.set_members(None);
+        state.former_members = None;
         (state.roster, state.majority, state.restoration) = (Roster::default(), false, None);
         self.ex_primary = None;
         self.leave_group();

@@ -43,6 +43,7 @@ impl PersistentState {
             is_outsider: false,
             has_outdated_files: false,
             resync: None,
+            former_members: None,
         }
     }
 

@@ -596,6 +596,25 @@ fn r5_vote_is_given_up_before_the_data_is_deleted() {
 }
 
 #[test]
+fn b11_former_files_do_not_return_the_vote_of_a_member_that_copies_restored_data() {
+    // The restored node has missed the last block of epochs.
+    for (kind, epoch) in [(AttachKind::LoadAside, (1 << 20) - (1 << 16)), (AttachKind::FlushFirst, 1 << 20)] {
+        let mut w = World::new();
+        w.end = LogPos(100);
+        let member = crate::Member { id: w.election.durable().node, address: None };
+        w.lineage.set_members(Some(crate::Members::founded_by(member, None)));
+        w.election.rely_on_disk(w.log_end(), w.log_end(), tanist_types::Mono::ZERO);
+        w.on_disk();
+        w.attach(epoch, 900, kind).unwrap();
+        assert!(!w.election.voting(w.log_end()));
+        let durable = w.on_disk();
+        w.restart(durable);
+        w.election.return_vote_of_disk(Some(w.log_end()));
+        assert!(!w.election.voting(w.log_end()));
+    }
+}
+
+#[test]
 fn r6_vote_returns_at_the_primarys_end_of_the_attach() {
     let mut w = World::new();
     w.elect(5);

@@ -38,7 +38,9 @@ fn writes_wait_until_the_members_without_a_copy_are_no_majority() {
 #[test]
 fn last_member_accepts_writes_after_a_while() {
     let mut c = restored(3);
-    // The list has only this node by now.
+    // The list has only this node by now, also after a restart.
+    c.stop(0);
+    c.start(0, 2);
     assert_eq!(c.run(0, "TANIST RESTORE"), "OK");
     c.advance_times(29, 1_000);
     assert!(holds_writes(&mut c));
