@@ -76,8 +76,8 @@ pub struct Cluster {
     pub(crate) moves: Moves,
     /// When this node has last changed the witnesses.
     witnesses_changed: Option<Mono>,
-    /// When it has last removed one that works. Quorum commit counts that one as present for a while.
-    witness_retired: Option<Mono>,
+    /// When it has last added or retired a witness, which the members of quorum commit follow a little later.
+    members_lag_since: Option<Mono>,
     /// Since when the shard has had more witnesses than it needs.
     witnesses_surplus: Option<Mono>,
     /// The primaries whose connections have just ended, and until when clients wait for their successors.
@@ -128,7 +128,7 @@ impl Cluster {
             sentinels: Sentinels::default(),
             moves: Moves::default(),
             witnesses_changed: None,
-            witness_retired: None,
+            members_lag_since: None,
             witnesses_surplus: None,
             lost_primaries: Vec::new(),
             is_up: false,

@@ -268,7 +268,7 @@ impl Cluster {
     pub(crate) fn awaits_witness(&self) -> bool {
         let is_recent = |(at, now): (Mono, Mono)| now.since(at) < WITNESS_CHANGES;
         self.leads()
-            && (self.witness_retired.zip(self.last_tick).is_some_and(is_recent)
+            && (self.members_lag_since.zip(self.last_tick).is_some_and(is_recent)
                 || lacks_witness(&self.map, self.member.relies_on_witnesses, |id| self.is_alive(id)))
     }
 
@@ -314,8 +314,9 @@ impl Cluster {
         let labels = if labels.is_empty() { "none".to_owned() } else { labels.join(", ") };
         self.bus.log(Level::Notice, format!("Witnesses of this shard: {labels}."));
         let retires_one = shard.witnesses.iter().any(|id| !next.contains(id) && self.is_alive(*id));
-        if self.member.relies_on_witnesses && retires_one {
-            self.witness_retired = Some(now.mono);
+        let adds_one = next.iter().any(|id| !shard.witnesses.contains(id));
+        if self.member.relies_on_witnesses && (retires_one || adds_one) {
+            self.members_lag_since = Some(now.mono);
         }
         let lead = &mut self.map.own.lead;
         (lead.changes, lead.witnesses) = (lead.changes.saturating_add(1), next);

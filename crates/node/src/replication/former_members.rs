@@ -32,7 +32,7 @@ impl Repl {
     pub(crate) fn awaits_copies(&self) -> bool {
         let stored = self.election.durable();
         stored.former_members.is_some()
-            && (self.stored_shard().is_some() || !stored.peers.sentinels().is_empty())
+            && (self.settings.is_in_cluster || !stored.peers.sentinels().is_empty())
     }
 
     /// When the wait ends, unless enough members are copying.

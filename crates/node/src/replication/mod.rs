@@ -102,6 +102,8 @@ pub(crate) enum ShardRecord {
 pub(crate) struct Settings {
     /// `quorum-commit`
     pub(crate) wants_quorum: bool,
+    /// `cluster-enabled`
+    is_in_cluster: bool,
     /// `appendfsync always`
     pub(crate) syncs_always: bool,
     /// The append-only file can stay without a sync for any time: `appendfsync no`, or `no-appendfsync-on-rewrite yes`.
@@ -184,6 +186,7 @@ impl Repl {
             shard: ShardRecord::Stored,
             settings: Settings {
                 wants_quorum: config.quorum_commit,
+                is_in_cluster: config.cluster_enabled,
                 syncs_always: config.appendfsync == AppendFsync::Always,
                 skips_syncs: skips_syncs(config),
                 is_declared_primary: false,
