@@ -659,3 +659,38 @@ fn witnesses_may_be_in_any_zone_unless_the_nodes_have_their_labels() {
     assert_eq!(outcome(&cluster, Fault::Zone), "1 s of writes, until repaired");
     assert!(outcome(&cluster, Fault::ZoneCutOff).starts_with("writes without limit"));
 }
+
+#[test]
+fn witnesses_may_be_on_any_host_if_its_nodes_have_addresses_of_their_own() {
+    let mut cluster = topology("shards 3; abc; node b 1; node c 1; node a 1");
+    assert_eq!(outcome(&cluster, Fault::Host), "1 s of writes, 550 ms");
+    for (number, node) in cluster.nodes.iter_mut().enumerate() {
+        std::sync::Arc::make_mut(&mut node.config).cluster_announce_ip = format!("10.0.0.{number}");
+    }
+    assert_eq!(outcome(&cluster, Fault::Host), "1 s of writes, until repaired");
+    assert!(outcome(&cluster, Fault::HostCutOff).starts_with("writes without limit"));
+}
+
+#[test]
+fn returning_primary_writes_longer_with_a_fourth_node() {
+    let loss = |nodes: &str| {
+        let settings = "+min-replicas-to-write 1; +min-replicas-max-lag 1";
+        let mut group = topology(&format!("{nodes}; sentinel a; sentinel b; sentinel c; {settings}"));
+        group.sentinels.iter_mut().for_each(|sentinel| sentinel.member.program = Program::Redis);
+        outcome(&group, Fault::HostCutOff)
+    };
+    assert!(loss("abc").starts_with("5 s"), "{}", loss("abc"));
+    assert!(loss("abc; node d").starts_with("14 s"), "{}", loss("abc; node d"));
+}
+
+#[test]
+fn primary_cannot_copy_back_from_a_replica_that_announces_loopback() {
+    let loss = |announced: &str| {
+        let replica = format!("bind 10.0.0.2; protected-mode no; replicaof 10.0.0.1 6379; {announced}");
+        let mut group = files(&["bind 10.0.0.1; protected-mode no", &replica]).unwrap();
+        group.nodes.iter_mut().for_each(|node| node.member.program = Program::Tanist);
+        outcome(&group, Fault::Process)
+    };
+    assert!(loss("").starts_with("1 s"), "{}", loss(""));
+    assert!(!loss("replica-announce-ip 127.0.0.1").starts_with("1 s"));
+}

@@ -159,6 +159,7 @@ impl Node {
         let ServerConfig { masteruser, masterauth, .. } = &*primary.config;
         self.listens_to(&primary.member)
             && !self.announces_host_of(primary)
+            && (!is_loopback(&self.config.replica_announce_ip) || self.member.host == primary.member.host)
             && !self.denies_replication(if masteruser.is_empty() { "default" } else { masteruser })
             && (primary.has_own_disk && masterauth.is_empty() || !self.refuses_replica(primary))
     }

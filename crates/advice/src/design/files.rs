@@ -51,6 +51,9 @@ impl Design {
     fn values(&self) -> String {
         let choices = &self.choices;
         let memory = Bytes(choices.maxmemory).times(1.0 / MAX_HOST_SHARE).0 / Bytes::MB.0;
+        // The log for a replica whose host has failed does not count towards `maxmemory`.
+        let for_replicas = if choices.replicas > 0 { choices.replica_limit.div_ceil(Bytes::MB.0) } else { 0 };
+        let limit = memory.saturating_add(for_replicas);
         // A rewrite needs room for the old file, which can be twice the size of the data, and for the new one.
         let disk = choices
             .maxmemory
@@ -91,7 +94,7 @@ impl Design {
         };
         _ = writeln!(
             text,
-            "  resources:\n    requests:\n      memory: {memory}Mi\n    limits:\n      memory: {memory}Mi"
+            "  resources:\n    requests:\n      memory: {memory}Mi\n    limits:\n      memory: {limit}Mi"
         );
         // A second pod on a host would satisfy `min-replicas-to-write` while that host is cut off.
         let needs_own_hosts =
@@ -144,7 +147,10 @@ impl Design {
             "# How to run this design\n\n\
              It is {}. All members have the password in the `requirepass` line of `topology.conf`.\n\n\
              ## On this machine, or in containers\n\n\
-             Run `tanist up --topology topology.conf`, or give that file to each container as `TANIST_TOPOLOGY`.\n\n\
+             Run `tanist up --topology topology.conf`, or give that file to each container as `TANIST_TOPOLOGY`. Run the \
+             containers of a cluster on the network of their hosts, and give each its `--port`. Nodes take each address for a \
+             host, so with addresses of their own, most voters of a shard can share a machine, and the predictions do not \
+             hold.\n\n\
              ## In Kubernetes\n\n\
              Pass `--values values.yaml` to `helm install`. The chart makes a password of its own.\n\n\
              ## On hosts\n\n\

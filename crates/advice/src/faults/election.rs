@@ -2,6 +2,7 @@
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use tanist_protocol::MAX_WITNESSES;
@@ -27,6 +28,8 @@ pub(super) struct Voters<'a> {
     witnesses: Vec<OnceCell<Vec<&'a Member>>>,
     /// Whether the `availability-zone` of a node is not the zone that it is in.
     lacks_labels: bool,
+    /// Whether nodes of one host have different addresses, and no zones keep their voters apart.
+    splits_hosts: bool,
 }
 
 impl<'a> Voters<'a> {
@@ -37,11 +40,20 @@ impl<'a> Voters<'a> {
         for (shard, member) in nodes.filter(|(_, member)| member.is_up()) {
             zones.entry(&member.zone).or_default().entry(&member.host).or_default().push((shard, member));
         }
+        let zone_count = zones.len();
         let hosts =
             zones.into_values().take(MAX_PLACES).flat_map(|hosts| hosts.into_values().take(MAX_PLACES));
         let pool = hosts.flat_map(|nodes| nodes.into_iter().take(MAX_PLACES)).collect();
         let lacks_labels = case.configured().any(|node| node.config.availability_zone != node.member.zone);
-        Voters { pool, witnesses: vec![OnceCell::new(); case.shards.len()], lacks_labels }
+        let mut addresses = BTreeMap::new();
+        let has_several = case.configured().any(|node| {
+            let names = [&node.config.cluster_announce_ip].into_iter().chain(&node.config.bind);
+            let mut ips = names.filter_map(|name| name.parse::<IpAddr>().ok());
+            let own = ips.find(|ip| !ip.is_unspecified() && !ip.is_loopback());
+            own.is_some_and(|ip| *addresses.entry(&node.member.host).or_insert(ip) != ip)
+        });
+        let splits_hosts = has_several && (lacks_labels || zone_count < 3);
+        Voters { pool, witnesses: vec![OnceCell::new(); case.shards.len()], lacks_labels, splits_hosts }
     }
 
     /// Returns the witnesses that the primary of a shard would choose: in other zones, and on other hosts, where it can.
@@ -139,11 +151,16 @@ impl<'a> Scene<'_, 'a> {
                 || all >= majority(self.nodes.len() + witnesses.len()))
     }
 
-    /// Whether the shard needs witnesses to survive the loss of a zone, and may have chosen them in any: nodes know only the zones
-    /// in their `availability-zone`.
+    /// Whether the shard needs witnesses to survive the fault, and may have chosen them anywhere: nodes know only the zones
+    /// in their `availability-zone`, and take each address for a host.
     fn has_unknown_witnesses(&self) -> bool {
         let left = self.nodes.iter().filter(|node| !self.hits(&node.member)).count();
-        self.fault.word() == "zone" && self.voters.lacks_labels && left < majority(self.nodes.len())
+        let is_unknown = match self.fault {
+            Fault::Zone | Fault::ZoneCutOff => self.voters.lacks_labels,
+            Fault::Host | Fault::HostCutOff => self.voters.splits_hosts,
+            Fault::Process | Fault::Power => false,
+        };
+        is_unknown && left < majority(self.nodes.len())
     }
 
     /// Fails unless `needed` of these voters remain.
@@ -235,7 +252,7 @@ impl<'a> Scene<'_, 'a> {
         if self.count_votes(&voters, majority(voters.len()), "").is_err() {
             if self.has_unknown_witnesses() {
                 return Err(
-                    "some nodes lack their availability-zone, so the witnesses may be there too".to_owned()
+                    "the nodes lack an availability-zone that shows this place, so the witnesses may be there too".to_owned()
                 );
             }
             voters.extend(self.voters.witnesses(self.shard, self.nodes));

@@ -110,8 +110,13 @@ impl<'a> Scene<'_, 'a> {
         }
         let others = u32::try_from(self.nodes.len().saturating_sub(2)).unwrap_or(u32::MAX);
         let until_refusal = Duration::from_secs(self.primary.config.min_replicas_max_lag.into()) + 2 * LAG;
-        let limit = REDIRECTION.saturating_mul(others)
-            + if self.primary.min_replicas() > 0 { until_refusal } else { DEMOTION };
+        let redirections = REDIRECTION.saturating_mul(others);
+        let limit = match self.primary.min_replicas() {
+            0 => redirections + DEMOTION,
+            // The last replica keeps confirming writes while an earlier one has a full resync.
+            _ if others > 1 => redirections.max(DEMOTION) + until_refusal,
+            _ => redirections + until_refusal,
+        };
         let why = format!(
             "the primary returns during the failover, and accepts writes for {}; its successor lacks them",
             time(limit)
