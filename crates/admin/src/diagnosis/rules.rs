@@ -343,6 +343,14 @@ pub(super) fn no_election(name: &str, nodes: &[&Node], silent: usize) -> Option<
                 node.address
             ));
         }
+        let is_unrelated = |s: &NodeStatus| s.is_newcomer && s.log_end.pos.0 > 0;
+        if nodes.iter().filter(|node| node.status.as_ref().is_some_and(is_unrelated)).count() > 1 && silent == 0 {
+            return Some(format!(
+                "no node may be elected: {cause}. Several nodes have files that come from no group of Tanist, so nothing shows \
+                 which are the newest. Copy them to a safe place, and send `TANIST RESTORE` to the node with the right data, \
+                 such as the former primary. The other nodes then replace theirs"
+            ));
+        }
         let (first, lost) = match silent {
             0 => ("To continue with the node that has the most data", "are in the files of no node"),
             _ => ("Start the nodes that do not reply. If they are gone for good", "only those nodes have"),

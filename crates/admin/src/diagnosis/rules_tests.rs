@@ -161,6 +161,18 @@ fn group_without_an_electable_node_has_only_remedies_that_work() {
 }
 
 #[test]
+fn offsets_in_the_files_of_another_server_do_not_choose_the_data_to_keep() {
+    let mut nodes = [Node::default(), Node::default()];
+    for (node, end) in nodes.iter_mut().zip([10, 900]) {
+        let status = status(node);
+        (status.role, status.quorum_commit, status.voting) = (NodeRole::Idle, true, false);
+        (status.is_newcomer, status.log_end.pos.0) = (true, end);
+    }
+    let finding = no_election("shop", &nodes.iter().collect::<Vec<_>>(), 0).unwrap_or_default();
+    assert!(finding.contains("`TANIST RESTORE`") && !finding.contains("ACCEPT-LOSS"), "{finding}");
+}
+
+#[test]
 fn replica_that_was_passed_over_needs_an_operator_although_the_restarted_primary_replies() {
     let mut nodes = [Node::default(), Node::default()];
     let ids = ["a", "b"].map(|digit| digit.repeat(40).parse().unwrap());

@@ -408,9 +408,9 @@ fn require_fit_primary(
              again afterwards"
         ),
         (None, Some((other, state))) if !own.has_replicas && state.follows.is_none() => bail!(
-            "this host would have the primary of {name}, but {other} is a primary with writes that the node here lacks. \
-             To keep them, make the other nodes replicas of {other}, let the sentinels monitor it if there are any, and \
-             list its host first; then try again"
+            "this host would have the primary of {name}, but {other} is a primary with writes that the node here may lack. \
+             Their logs do not show which data is newer, so compare it, and back up both. Make the other nodes replicas of \
+             the one to keep, let the sentinels monitor it if there are any, and list its host first; then try again"
         ),
         (None, Some((replica, _))) if !own.has_replicas => bail!(
             "this host is still the primary of {name}, but its node lacks writes that {replica} has and would lose. \
