@@ -385,7 +385,13 @@ impl Survey {
     pub(crate) fn is_lost_cause(&self, node: &Listed) -> bool {
         let mut replicas =
             self.map.primary_of(&node.id).into_iter().flat_map(|primary| self.map.replicas(primary));
-        let is_lasting = |own: &Reading| own.info.number("master_link_down_since_seconds") >= LASTING_LOSS;
+        let is_lasting = |own: &Reading| {
+            let seconds = match own.info.text("master_link_down_since_seconds") {
+                "-1" => own.info.number("uptime_in_seconds"),
+                text => text.parse().unwrap_or(0),
+            };
+            seconds >= LASTING_LOSS
+        };
         self.is_stranded(node)
             && (self.reading(node).is_some_and(is_lasting)
                 || replicas.any(|other| other.id != node.id && self.has_keys_of_shard(other)))

@@ -177,7 +177,8 @@ impl Repl {
             line("master_sync_last_io_seconds_ago", &now.mono.since(sync.last_byte).as_secs());
         }
         if !streaming {
-            let since = up.and_then(|up| up.link.down_since());
+            // Sentinels exclude a replica whose link has been down for long, but not one that has had none since its start.
+            let since = up.and_then(|up| up.link.down_since()).filter(|_| self.copy.was_current);
             let seconds = since.map_or(-1, |at| now.mono.since(at).as_secs() as i64);
             line("master_link_down_since_seconds", &seconds);
         }

@@ -408,6 +408,20 @@ fn pfcount_cache_is_replicated_and_not_written_locally() {
 }
 
 #[test]
+fn time_without_a_link_counts_only_after_the_first_one() {
+    let mut c = Group::replicated(2);
+    let down = |c: &mut Group| {
+        c.advance_times(2, 1_000);
+        c.run(1, "INFO replication").contains("master_link_down_since_seconds:-1")
+    };
+    c.stop(0);
+    assert!(!down(&mut c));
+    c.stop(1);
+    c.start(1, 2);
+    assert!(down(&mut c));
+}
+
+#[test]
 fn broken_link_resumes_with_partial_resync() {
     let mut c = Group::replicated(2);
     c.fill(0, "a", 10);

@@ -101,7 +101,7 @@ impl Sentinel {
 }
 
 /// Returns Redis' choice: a reachable replica whose priority is not 0 and whose link to the primary was not
-/// down for too long; by priority, then most data, then lowest id.
+/// down for too long; by priority, then most data, then lowest id. For `ACCEPT-LOSS`, the data comes first.
 fn choose(g: &Group, me: RunId, since: Mono, now: Mono) -> Option<NodeIx> {
     let primary = Failed::of(g, now);
     let limit = g.settings.down_after * 10 + primary.down_for + Duration::from_secs(1);
@@ -117,10 +117,11 @@ fn choose(g: &Group, me: RunId, since: Mono, now: Mono) -> Option<NodeIx> {
         .filter(|n| forced || !n.info.awaits_first_copy() && primary.yields_to(n))
         .min_by_key(|n| {
             (
-                n.info.priority == 0,
-                n.info.lacks_log() || primary.may_be_unrelated_to(n),
-                n.info.priority,
+                n.info.lacks_log() || primary.may_be_unrelated_to(&n.info),
+                if accepts_loss { 0 } else { n.info.priority },
                 Reverse(n.info.offset()),
+                accepts_loss && !n.info.has_keys,
+                (n.info.priority == 0, n.info.priority),
                 n.run_id,
             )
         })

@@ -45,21 +45,18 @@ impl<'a> Failed<'a> {
         }
     }
 
-    /// Whether the offset of a replica may belong to another log: it has not been in sync since its start, and has none of
-    /// the primary's replication ids. Redis and Valkey can restart at a lower offset.
-    pub(super) fn may_be_unrelated_to(&self, n: &DataNode) -> bool {
-        let (own, log) = (self.info(), n.info.log_id);
-        let has_never_synced = match n.is_tanist() {
-            // Only a sentinel that has seen the primary can have seen the link.
-            true => own.log_id.is_some() && !n.info.link_up && n.linked_run != n.run_id,
-            false => n.info.has_never_synced(),
-        };
-        has_never_synced && (log.is_none() || ![own.log_id, own.previous_log_id].contains(&log))
+    /// Whether the offset of a replica may belong to another log: it has not been in sync since its start, and shares no
+    /// replication id with the primary or with a replica that has. Redis and Valkey can restart at a lower offset.
+    pub(super) fn may_be_unrelated_to(&self, replica: &NodeInfo) -> bool {
+        let synced = self.g.replicas().map(|n| &n.info).filter(|info| !info.has_never_synced());
+        let mut known =
+            synced.map(|info| info.log_id).chain([self.info().log_id, self.info().previous_log_id]);
+        replica.has_never_synced() && (replica.log_id.is_none() || !known.any(|id| id == replica.log_id))
     }
 
     /// Whether a replica was in sync until the failure.
     fn was_followed_by(&self, n: &DataNode) -> bool {
-        // A Tanist node counts the time without a link from its start.
+        // Earlier versions of Tanist count the time without a link from their start.
         let has_synced = if n.is_tanist() { n.linked_run == n.run_id } else { !n.info.has_never_synced() };
         n.info.link_up || has_synced && n.info.link_down_secs <= self.down_for.as_secs() as i64 + LINK_SLACK
     }
@@ -76,7 +73,8 @@ impl<'a> Failed<'a> {
             id => {
                 let continues = own.log_id.is_some() && replica.previous_log_id == own.log_id;
                 // Offsets continue across the ids of a group, but the snapshot of a Redis may be from before them.
-                let is_of_group = !replica.has_never_synced() && !self.g.history.rules_out(id);
+                let may_be_older = replica.has_never_synced() && replica.tanist_version.is_none();
+                let is_of_group = !may_be_older && !self.g.history.rules_out(id);
                 is_idle && is_longer && (continues || is_of_group) || replica.has_keys && !own.has_keys
             }
         };

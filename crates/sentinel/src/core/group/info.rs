@@ -117,9 +117,9 @@ impl NodeInfo {
         !self.link_up && self.offset() <= 1
     }
 
-    /// Whether a replica of Redis or Valkey has not been in sync since its start, so that its data can be of any age.
+    /// Whether a replica has not been in sync since its start, so that its data can be of any age.
     pub(crate) fn has_never_synced(&self) -> bool {
-        self.tanist_version.is_none() && !self.link_up && self.link_down_secs < 0
+        !self.link_up && self.link_down_secs < 0
     }
 
     /// Whether it is empty for that reason.
