@@ -5,7 +5,7 @@
 
 use super::returning::Failed;
 use super::{Abort, Kind, Phase};
-use crate::core::group::{Group, NodeIx, Role};
+use crate::core::group::{DataNode, Group, NodeIx, Role};
 use crate::core::links::{Addr, Awaiting};
 use crate::core::monitor::takes_part;
 use crate::core::{Sentinel, timing};
@@ -107,20 +107,25 @@ fn choose(g: &Group, me: RunId, since: Mono, now: Mono) -> Option<NodeIx> {
     let limit = g.settings.down_after * 10 + primary.down_for + Duration::from_secs(1);
     let forced = g.failover.as_ref().is_some_and(|f| matches!(f.kind, Kind::Forced | Kind::AcceptLoss));
     let accepts_loss = g.failover.as_ref().is_some_and(|f| f.kind == Kind::AcceptLoss);
+    let is_newcomer = |n: &DataNode| n.status_of_run().is_some_and(|status| status.is_newcomer);
+    // The data of a replica that is loading is not known yet.
+    if accepts_loss && g.replicas().any(|n| n.is_reachable() && n.info.loading) {
+        return None;
+    }
     g.replicas()
         .filter(|n| n.is_reachable() && n.poll.is_fresh(since) && takes_part(g, n, me))
         .filter(|n| n.info.role == Some(Role::Replica))
-        .filter(|n| n.info.priority != 0 || accepts_loss && n.is_tanist())
+        .filter(|n| n.info.priority != 0 || accepts_loss)
         // B7: a Tanist node that has never had the log of the group.
-        .filter(|n| forced || n.info.link_up || n.status_of_run().is_none_or(|status| !status.is_newcomer))
+        .filter(|n| forced || n.info.link_up || !is_newcomer(n) || primary.has_seen_log_of(n))
         .filter(|n| forced || n.info.link_down_secs < 0 || n.info.link_down_secs as u64 <= limit.as_secs())
         .filter(|n| forced || !n.info.awaits_first_copy() && primary.yields_to(n))
         .min_by_key(|n| {
             (
                 n.info.lacks_log() || primary.may_be_unrelated_to(&n.info),
                 if accepts_loss { 0 } else { n.info.priority },
-                Reverse(n.info.offset()),
-                accepts_loss && !n.info.has_keys,
+                Reverse(if n.info.lacks_log() { 0 } else { n.info.offset() }),
+                !n.info.has_keys,
                 (n.info.priority == 0, n.info.priority),
                 n.run_id,
             )

@@ -51,7 +51,18 @@ impl<'a> Failed<'a> {
         let synced = self.g.replicas().map(|n| &n.info).filter(|info| !info.has_never_synced());
         let mut known =
             synced.map(|info| info.log_id).chain([self.info().log_id, self.info().previous_log_id]);
-        replica.has_never_synced() && (replica.log_id.is_none() || !known.any(|id| id == replica.log_id))
+        // After a failover that this sentinel has not seen to its end, the ids that it knows may be the outdated ones.
+        let is_current = |n: &DataNode| n.follows(self.g.primary()) && !n.info.has_never_synced();
+        replica.has_never_synced()
+            && self.g.replicas().any(is_current)
+            && (replica.log_id.is_none() || !known.any(|id| id == replica.log_id))
+    }
+
+    /// Whether a node has a replication id of a Redis or Valkey in the group, as after a start with the snapshot of one.
+    pub(super) fn has_seen_log_of(&self, n: &DataNode) -> bool {
+        let classic = self.g.nodes.values().filter(|other| other.is_redis());
+        let mut ids = classic.flat_map(|other| [other.info.log_id, other.info.previous_log_id]);
+        !n.info.lacks_log() && n.info.log_id.is_some() && ids.any(|id| id == n.info.log_id)
     }
 
     /// Whether a replica was in sync until the failure.
