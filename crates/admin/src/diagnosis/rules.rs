@@ -343,8 +343,11 @@ pub(super) fn no_election(name: &str, nodes: &[&Node], silent: usize) -> Option<
                 node.address
             ));
         }
-        let is_unrelated = |s: &NodeStatus| s.is_newcomer && s.log_end.pos.0 > 0;
-        if nodes.iter().filter(|node| node.status.as_ref().is_some_and(is_unrelated)).count() > 1 && silent == 0 {
+        let has_unrelated_data = |node: &&Node| {
+            let has_keys = node.info.keys().any(|name| name.strip_prefix("db").is_some_and(|db| db.parse::<u32>().is_ok()));
+            node.status.as_ref().is_some_and(|s| s.is_newcomer && (has_keys || s.log_end.pos.0 > 0))
+        };
+        if nodes.iter().copied().filter(has_unrelated_data).count() > 1 {
             return Some(format!(
                 "no node may be elected: {cause}. Several nodes have files that come from no group of Tanist, so nothing shows \
                  which are the newest. Copy them to a safe place, and send `TANIST RESTORE` to the node with the right data, \
