@@ -1,6 +1,6 @@
 //! B6: an operator makes one node's data that of the whole group, or has a node give up its past for such data.
 
-use super::{AckFloor, DurableRole, ElectionState, Promise, Role};
+use super::{AckFloor, DurableRole, ElectionState, PersistentState, Promise, Role};
 use crate::lineage::{Lineage, LogEnd};
 use crate::members::Members;
 use crate::roster::Roster;
@@ -41,6 +41,18 @@ pub enum RestoreSource {
     Snapshot(Option<u64>),
     /// An append-only file of this many bytes.
     Log(u64),
+}
+
+impl PersistentState {
+    /// B12: whether the last process has begun a restore that neither an election nor the members' copies have confirmed. Its
+    /// epoch would replace whatever the group has accepted since.
+    #[must_use]
+    pub fn has_unconfirmed_restore(&self, is_in_cluster: bool) -> bool {
+        matches!(self.restoration, Some(Restoration::Began(_)))
+            && self.former_members.is_some()
+            && self.promised.leader.is_none()
+            && (is_in_cluster || !self.peers.sentinels().is_empty())
+    }
 }
 
 impl ElectionState {

@@ -237,6 +237,26 @@ fn restore_names_the_group_whose_data_it_replaces() {
 }
 
 #[test]
+fn node_that_has_crashed_during_its_restore_starts_only_after_another_one() {
+    let mut group = Group::new("unconfirmed", 3, SETTINGS[3]);
+    group.start_sentinels();
+    let backup = group.back_up(&[0, 1, 2]);
+    let path = group.file(0, &format!("tanist-{}.state", group.port(0)));
+    let state = || decode_state(&fs::read(&path).unwrap()).unwrap();
+    tanist_lab::wait_until("the node has stored a sentinel", || !state().peers.sentinels().is_empty());
+    SENTINELS.into_iter().chain([1, 2, 0]).for_each(|i| group.kill(i));
+    group.restore(0, Some(&backup));
+    tanist_lab::wait_until("the restore is stored", || state().former_members.is_some());
+    group.kill(0);
+    group.spawn(0);
+    group.await_log(0, "has ended during a restore");
+    assert!(!group.members.wait_member(0).unwrap().success());
+    group.restore(0, None);
+    [1, 2].into_iter().chain(SENTINELS).for_each(|i| group.start(i));
+    group.await_value(&[0, 1, 2], "k", "saved");
+}
+
+#[test]
 fn mistakes_change_nothing() {
     let mut group = Group::new("mistakes", 1, "appendonly yes");
     let backup = group.back_up(&[0]);
