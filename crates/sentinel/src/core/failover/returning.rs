@@ -4,7 +4,7 @@
 //! So both need a replica that is known to be no worse.
 
 use crate::core::Sentinel;
-use crate::core::group::{DataNode, Group, NodeInfo};
+use crate::core::group::{DataNode, Group, NodeInfo, Role};
 use std::time::Duration;
 use tanist_protocol::PickPolicy;
 use tanist_types::Mono;
@@ -45,17 +45,14 @@ impl<'a> Failed<'a> {
         }
     }
 
-    /// Whether the offset of a replica may belong to another log: it has not been in sync since its start, and shares no
-    /// replication id with the primary or with a replica that has. Redis and Valkey can restart at a lower offset.
+    /// Whether the offset of a replica may belong to another log: it has not been in sync since its start, and has none of the
+    /// primary's replication ids. Redis and Valkey can restart at a lower offset.
     pub(super) fn may_be_unrelated_to(&self, replica: &NodeInfo) -> bool {
-        let synced = self.g.replicas().map(|n| &n.info).filter(|info| !info.has_never_synced());
-        let mut known =
-            synced.map(|info| info.log_id).chain([self.info().log_id, self.info().previous_log_id]);
-        // After a failover that this sentinel has not seen to its end, the ids that it knows may be the outdated ones.
-        let is_current = |n: &DataNode| n.follows(self.g.primary()) && !n.info.has_never_synced();
-        replica.has_never_synced()
-            && self.g.replicas().any(is_current)
-            && (replica.log_id.is_none() || !known.any(|id| id == replica.log_id))
+        let own = self.info();
+        // Unless it was seen as the primary, its ids may be older than those of the replica.
+        own.role == Some(Role::Primary)
+            && replica.has_never_synced()
+            && (replica.log_id.is_none() || ![own.log_id, own.previous_log_id].contains(&replica.log_id))
     }
 
     /// Whether a node has a replication id of a Redis or Valkey in the group, as after a start with the snapshot of one.
