@@ -62,8 +62,10 @@ impl Repl {
             Patience::Until(at) if at <= now.mono => Patience::Over,
             running => running,
         };
-        // R1: a member has stored that its former data does not count before it acknowledges anything.
-        let is_copied = !self.could_elect_without(former, |link| link.acked().received > LogPos::ZERO);
+        // R1, B3: once its new log counts, the former data of a member cannot get a vote, not even after a crash.
+        let has_copy =
+            |link: &ReplicaLink| link.acked().counted.unwrap_or(link.acked().received) > LogPos::ZERO;
+        let is_copied = !self.could_elect_without(former, has_copy);
         let warning = if self.is_fresh_replica() {
             Some(
                 "This node follows another primary, although the members had not copied its restored data. Check the \
