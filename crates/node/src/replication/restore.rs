@@ -199,10 +199,7 @@ impl Repl {
         let stored = self.election.durable();
         let own = stored.members().filter(|members| members.contains(stored.node));
         // An earlier restore has left only this node in the list.
-        let loaded = self
-            .latest_members(log)
-            .filter(|members| members.contains(stored.node) || stored.group.is_none());
-        let former = stored.former_members.as_ref().or(own).or(loaded).cloned();
+        let former = stored.former_members.as_ref().or(own).or(self.latest_members(log)).cloned();
         self.election.note_former_members(former);
         self.restore.patience = Patience::Unused;
     }

@@ -44,13 +44,13 @@ pub enum RestoreSource {
 }
 
 impl PersistentState {
-    /// B12: whether the last process has begun a restore that neither an election nor the members' copies have confirmed. Its
+    /// B12: whether the last process has begun a restore that the members have not copied. Its
     /// epoch would replace whatever the group has accepted since.
     #[must_use]
     pub fn has_unconfirmed_restore(&self, is_in_cluster: bool) -> bool {
         matches!(self.restoration, Some(Restoration::Began(_)))
             && self.former_members.is_some()
-            && self.promised.leader.is_none()
+            && !matches!(self.role, DurableRole::Replica(_))
             && (is_in_cluster || !self.peers.sentinels().is_empty())
     }
 }
