@@ -330,11 +330,12 @@ fn primary_with_the_files_from_before_its_full_resync_waits_for_the_others() {
     let mut group = Group::new("former-files", 2, "primary-resume-timeout 1");
     group.set(&[0, 1], "k", "v");
     assert_eq!(group.call(0, "SAVE"), "OK");
-    assert_waits_after_a_takeover(&mut group);
+    // The snapshot that follows a full resync may have ended before the crash.
+    assert_waits_after_a_takeover(&mut group, |group| drop(fs::remove_file(group.file(1, "dump.rdb"))));
 }
 
 /// Node 1 becomes the primary before it has saved the key `k`. Both nodes crash, and it starts first.
-fn assert_waits_after_a_takeover(group: &mut Group) {
+fn assert_waits_after_a_takeover(group: &mut Group, after_crash: fn(&Group)) {
     group.await_value(&[0, 1], "k", "v");
     group.await_primary(0, 2);
     assert_eq!(group.call(0, "FAILOVER"), "OK");
@@ -342,6 +343,7 @@ fn assert_waits_after_a_takeover(group: &mut Group) {
     // A new primary sends its log only when its state file has the promotion.
     group.set(&[1, 0], "promoted", "1");
     [0, 1].into_iter().for_each(|i| group.kill(i));
+    after_crash(group);
     group.configure(1, &group.directives.clone());
     group.start(1);
     // Twice the timeout.
@@ -353,12 +355,15 @@ fn assert_waits_after_a_takeover(group: &mut Group) {
 
 #[test]
 fn primary_whose_files_are_an_earlier_state_than_its_full_resync_waits_for_the_others() {
-    let mut group = Group::new("earlier-files", 2, "primary-resume-timeout 1\nrepl-backlog-size 16384");
+    // Without save points, no snapshot follows the full resync.
+    let mut group =
+        Group::new("earlier-files", 2, "primary-resume-timeout 1\nrepl-backlog-size 16384\nsave \"\"");
     group.set(&[0, 1], "k", "old");
+    assert_eq!(group.call(1, "SAVE"), "OK");
     group.stop(1);
     (0..20).for_each(|_| drop(group.call(0, &format!("SET k {}", "v".repeat(100_000)))));
     group.set(&[0], "k", "v");
     assert_eq!(group.call(0, "SAVE"), "OK");
     group.start(1);
-    assert_waits_after_a_takeover(&mut group);
+    assert_waits_after_a_takeover(&mut group, |_| ());
 }
