@@ -28,11 +28,9 @@ fn is_link_of(link: &ReplicaLink, member: &Member) -> bool {
 }
 
 impl Repl {
-    /// Whether writes wait for the copies. Without sentinels, nobody would elect a former member.
+    /// Whether writes wait for the copies.
     pub(crate) fn awaits_copies(&self) -> bool {
-        let stored = self.election.durable();
-        stored.former_members.is_some()
-            && (self.settings.is_in_cluster || !stored.peers.sentinels().is_empty())
+        self.election.durable().awaits_copies(self.settings.is_in_cluster)
     }
 
     /// When the wait ends, unless enough members are copying.

@@ -44,14 +44,20 @@ pub enum RestoreSource {
 }
 
 impl PersistentState {
-    /// B12: whether the last process has begun a restore that the members have not copied. Its
-    /// epoch would replace whatever the group has accepted since.
+    /// B11: whether a restore waits for the copies of the former members. Without sentinels, none of them is elected.
+    #[inline]
+    #[must_use]
+    pub fn awaits_copies(&self, is_in_cluster: bool) -> bool {
+        self.former_members.is_some() && (is_in_cluster || !self.peers.sentinels().is_empty())
+    }
+
+    /// B12: whether the last process has begun a restore that the members have not copied. Its epoch would replace whatever
+    /// the group has accepted since.
     #[must_use]
     pub fn has_unconfirmed_restore(&self, is_in_cluster: bool) -> bool {
         matches!(self.restoration, Some(Restoration::Began(_)))
-            && self.former_members.is_some()
             && !matches!(self.role, DurableRole::Replica(_))
-            && (is_in_cluster || !self.peers.sentinels().is_empty())
+            && self.awaits_copies(is_in_cluster)
     }
 }
 
