@@ -1,7 +1,8 @@
 //! Checks and finds free ports.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::thread::sleep;
@@ -9,6 +10,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use tanist_admin::suggest::command;
+use tokio::net::TcpSocket;
 
 use crate::group::ownership::group_at;
 
@@ -23,12 +25,22 @@ pub fn local(port: u16) -> SocketAddr {
 }
 
 fn is_taken(address: &SocketAddr) -> bool {
-    // Rust's listener sets SO_REUSEADDR, so connections in TIME_WAIT do not count.
-    TcpListener::bind(address).is_err()
+    probe(address).is_err()
 }
 
-/// Number of checks before a port counts as in use, and the time between them. A check itself uses the port briefly, so
-/// two commands that check at once must not fail because of each other.
+/// Binds a socket to the address without listening, which fails only if another socket listens there.
+///
+/// A process that another thread is starting inherits the socket until it runs its program. If the socket listened, it
+/// would keep the port taken for that time.
+fn probe(address: &SocketAddr) -> io::Result<TcpSocket> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    socket.set_reuseaddr(true)?;
+    socket.bind(*address)?;
+    Ok(socket)
+}
+
+/// Number of checks before a port counts as in use, and the time between them. A process that is ending may still
+/// listen briefly.
 const CHECKS: (u32, Duration) = (10, Duration::from_millis(20));
 
 /// Fails if any of these addresses is in use, and names them.
@@ -112,6 +124,8 @@ pub fn free_block(count: u16) -> Result<u16> {
 
 #[cfg(test)]
 mod tests {
+    use std::net::TcpListener;
+
     use super::*;
 
     #[test]
@@ -157,6 +171,15 @@ mod tests {
         let looking = [(); 2].map(|()| std::thread::spawn(|| free_block(6).unwrap()));
         let [one, other] = looking.map(|thread| thread.join().unwrap());
         assert!(one.abs_diff(other) >= 6, "{one} and {other}");
+    }
+
+    #[test]
+    fn check_does_not_take_the_port() {
+        let address = local(free_block(1).unwrap());
+        let _inherited = probe(&address).unwrap();
+        assert!(!is_taken(&address));
+        let _server = TcpListener::bind(address).unwrap();
+        assert!(is_taken(&address));
     }
 
     #[test]
