@@ -44,6 +44,22 @@ impl Sentinel {
         asked
     }
 
+    /// Sends `FENCE` to a node that has been connected since the others got it. A repair waits for the primary's promise, and
+    /// a sentinel that has just started may begin one before it is connected to all nodes.
+    pub(super) fn fence_latecomer(&mut self, g: &mut Group, ix: NodeIx) {
+        let (Some(f), Some(n)) = (&g.failover, g.nodes.get(&ix)) else { return };
+        let Phase::Fencing { answers, .. } = &f.phase else { return };
+        let status = n.cmd.up_since().filter(|up| *up >= f.since).and_then(|up| n.report_since(up));
+        let is_unfenced = !answers.contains_key(&ix) && status.is_some_and(|s| s.promised.epoch < f.epoch);
+        if f.kind != Kind::Repair || !is_unfenced || !takes_part(g, n, self.me) {
+            return;
+        }
+        let asked = self.send_fence(g, &[ix]);
+        if let Some(Failover { phase: Phase::Fencing { answers, .. }, .. }) = &mut g.failover {
+            answers.extend(asked);
+        }
+    }
+
     /// Repeats `FENCE` for the nodes whose lease is over.
     pub(super) fn fence_again(&mut self, g: &mut Group) {
         let now = self.now.mono;

@@ -88,6 +88,7 @@ impl Sentinel {
             Some(Phase::Fencing { .. }) if g.end_of_unsaved_primary(self.me).is_some() => {
                 self.check_fence(g, false);
             }
+            Some(Phase::Fencing { .. }) => self.fence_latecomer(g, ix),
             Some(Phase::Selecting) => _ = self.check_selection(g, false),
             Some(Phase::Promoting) => self.check_promotion(g, ix),
             _ => {}
