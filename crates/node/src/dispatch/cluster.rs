@@ -12,6 +12,8 @@ use tanist_types::{DbIndex, HashSlot, Now, Rng};
 
 /// Maximum number of unsent bytes of a connection of the bus if `cluster-link-sendbuf-limit` is 0.
 const DEFAULT_SEND_LIMIT: u64 = 256 << 20;
+/// The lowest limit that takes effect. A move of slots must be able to send its whole window at once.
+const LOWEST_SEND_LIMIT: u64 = 1 << 20;
 const PROTECTED: &str =
     "protected mode accepts no node of another host; set requirepass on all nodes, or 'protected-mode no'";
 
@@ -300,8 +302,10 @@ impl Node {
     fn pass_on_actions(&mut self, now: Now, outs: &mut Outputs) -> Aftermath {
         let (config, mut aftermath) = (&self.config, Aftermath::Nothing);
         let Some(cluster) = &mut self.cluster else { return aftermath };
-        let limit =
-            Some(config.cluster_link_sendbuf_limit).filter(|limit| *limit > 0).unwrap_or(DEFAULT_SEND_LIMIT);
+        let limit = match config.cluster_link_sendbuf_limit {
+            0 => DEFAULT_SEND_LIMIT,
+            limit => limit.max(LOWEST_SEND_LIMIT),
+        };
         let path = |suffix| {
             lossless::path(&config.dir)
                 .join(lossless::path(&format!("{}{suffix}", config.cluster_config_file)))
