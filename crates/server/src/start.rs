@@ -37,10 +37,6 @@ use tanist_text::lossless;
 use tanist_types::{NodeId, Rng, RunId};
 use tokio::runtime::{Builder, LocalOptions, LocalRuntime};
 
-const UNCONFIRMED_RESTORE: &str = "This node has ended during a restore, before its group had the data. The group may have \
-    accepted writes since, which a start would discard. To restore anyway, run `tanist restore` again. To keep the data of \
-    the group, empty the directory of this node, and add it as a new one";
-
 /// The `tanist-server` program. `args` start with the program name. The exit status is zero after a clean shutdown.
 #[must_use]
 pub fn main(args: Vec<OsString>) -> ExitCode {
@@ -235,10 +231,8 @@ fn serve(
     files.claim(node.config())?;
     files.mark_snapshot(node.config());
     if let Some(durable) = durable {
-        if durable.has_unconfirmed_restore(node.config().cluster_enabled) {
-            return Err(UNCONFIRMED_RESTORE.into());
-        }
         node.restore_state(durable);
+        node.check_before_loading()?;
     }
     let source = run_blocking(tanist_storage::find(&Os, node.config(), node.preferred_snapshots()))?;
     let unused = tanist_node::Location::of(node.config());
@@ -317,6 +311,7 @@ fn serve(
                 () = shared.ended.notified() => return Ok(shared.status().unwrap_or(0)),
             }
         }
+        shared.with_node(|node, _, _| node.check_after_loading())?;
         tokio::task::spawn_local(primary::run(shared.clone(), primary));
         tokio::task::spawn_local(migrate_io::run(shared.clone(), migrate_receiver, alarm()?));
         shared.with_node(|node, now, outs| node.start_replication(now, outs));

@@ -4,7 +4,6 @@ use crate::error::Error;
 use crate::node::Node;
 use crate::output::{Output, Outputs};
 use crate::snapshot::{Census, LoadError, SnapshotPoint, Statistics};
-use tanist_replication::Restoration;
 use tanist_resp::Args;
 use tanist_types::{LogPos, Now};
 
@@ -72,9 +71,7 @@ impl Node {
     /// that this node has saved, unless `tanist restore` has chosen the files to load.
     #[must_use]
     pub fn preferred_snapshots(&self) -> Option<&[u64]> {
-        let is_requested =
-            matches!(self.repl.election.durable().restoration, Some(Restoration::Requested(_)));
-        self.saved_snapshots().filter(|_| !is_requested)
+        self.saved_snapshots().filter(|_| !self.repl.has_restore_request())
     }
 
     /// Checks the name and the number of arguments of a logged command.

@@ -159,23 +159,32 @@ impl Repl {
         checksum.filter(|_| !matches!(self.restore.snapshot, SnapshotPath::Moved))
     }
 
-    /// Returns whether `tanist restore` has requested a restore of the loaded files. A request for other files is
-    /// dropped: the operator has changed them since, and they must not replace the data of the group.
-    pub(crate) fn take_restore_request(&mut self, outs: &mut Outputs) -> bool {
+    /// Whether the state file has a request of `tanist restore`, for whichever files.
+    pub(crate) fn has_restore_request(&self) -> bool {
+        matches!(self.election.durable().restoration, Some(Restoration::Requested(_)))
+    }
+
+    /// Whether `tanist restore` has requested a restore of the loaded files.
+    pub(crate) fn is_restore_requested(&self) -> bool {
         let Some(Restoration::Requested(source)) = self.election.durable().restoration else { return false };
         let loaded = match self.copy.loaded_file {
             LoadedFile::None => None,
             LoadedFile::Snapshot(checksum) => Some(RestoreSource::Snapshot(checksum)),
             LoadedFile::AppendOnly => Some(RestoreSource::Log(self.restore.log_size)),
         };
-        if loaded.is_some() && (source.is_none() || source == loaded) {
-            return true;
+        loaded.is_some() && (source.is_none() || source == loaded)
+    }
+
+    /// Drops a request for other files than the loaded ones: the operator has changed them since, and they must not replace
+    /// the data of the group.
+    pub(crate) fn drop_outdated_request(&mut self, outs: &mut Outputs) {
+        if !self.has_restore_request() || self.is_restore_requested() {
+            return;
         }
         self.election.drop_restore_request();
         let text = "Nothing is restored: the data files have changed since 'tanist restore'. To restore these \
                     ones, run it again";
         outs.log(LogLevel::Warning, text);
-        false
     }
 
     /// Records that the running command flushes keys.

@@ -51,13 +51,11 @@ impl PersistentState {
         self.former_members.is_some() && (is_in_cluster || !self.peers.sentinels().is_empty())
     }
 
-    /// B12: whether the last process has begun a restore that the members have not copied. Its epoch would replace whatever
+    /// B12: whether an earlier process has begun a restore that the members have not copied. Its epoch would replace whatever
     /// the group has accepted since.
     #[must_use]
     pub fn has_unconfirmed_restore(&self, is_in_cluster: bool) -> bool {
-        matches!(self.restoration, Some(Restoration::Began(_)))
-            && !matches!(self.role, DurableRole::Replica(_))
-            && self.awaits_copies(is_in_cluster)
+        !matches!(self.role, DurableRole::Replica(_)) && self.awaits_copies(is_in_cluster)
     }
 }
 

@@ -251,7 +251,15 @@ fn node_that_has_crashed_during_its_restore_starts_only_after_another_one() {
     group.spawn(0);
     group.await_log(0, "has ended during a restore");
     assert!(!group.members.wait_member(0).unwrap().success());
-    group.restore(0, None);
+    // A second request that is withdrawn leaves the first restore as it was.
+    assert!(group.run_restore(0, Some(&backup)).status.success());
+    fs::remove_file(group.file(0, "dump.rdb")).unwrap();
+    group.spawn(0);
+    tanist_lab::wait_until("the node has refused again", || {
+        fs::read_to_string(group.file(0, "log")).unwrap().matches("has ended during a restore").count() == 2
+    });
+    assert!(!group.members.wait_member(0).unwrap().success());
+    group.restore(0, Some(&backup));
     [1, 2].into_iter().chain(SENTINELS).for_each(|i| group.start(i));
     group.await_value(&[0, 1, 2], "k", "saved");
 }

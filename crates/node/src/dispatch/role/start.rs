@@ -8,6 +8,10 @@ use crate::replication::{Files, Membership, Repl, Source};
 use tanist_replication::{Address, DurableRole, PersistentState};
 use tanist_types::Now;
 
+const UNCONFIRMED_RESTORE: &str = "This node has ended during a restore, before its group had the data. The group may have \
+    accepted writes since, which a start would discard. To restore anyway, run `tanist restore` again. To keep the data of \
+    the group, empty the directory of this node, and add it as a new one";
+
 impl Node {
     /// Continues as the node that wrote this state file. Called once, before anything else.
     pub fn restore_state(&mut self, durable: PersistentState) {
@@ -21,13 +25,36 @@ impl Node {
         self.repl.settings.is_declared_primary = true;
     }
 
+    /// Checks the state file before the data is loaded.
+    ///
+    /// # Errors
+    /// B12: if a restore has not reached the members, and no other one is requested.
+    pub fn check_before_loading(&self) -> Result<(), &'static str> {
+        self.check_earlier_restore(self.repl.has_restore_request())
+    }
+
+    /// Checks the loaded files before [`Node::start_replication`].
+    ///
+    /// # Errors
+    /// B12: if a restore has not reached the members, and the next one was requested for other files.
+    pub fn check_after_loading(&self) -> Result<(), &'static str> {
+        self.check_earlier_restore(self.repl.is_restore_requested())
+    }
+
+    fn check_earlier_restore(&self, is_repeated: bool) -> Result<(), &'static str> {
+        let is_unconfirmed =
+            self.repl.election.durable().has_unconfirmed_restore(self.config.cluster_enabled);
+        if is_unconfirmed && !is_repeated { Err(UNCONFIRMED_RESTORE) } else { Ok(()) }
+    }
+
     /// Resumes the stored role, or starts to search for one. Called once, after the data is loaded.
     pub fn start_replication(&mut self, now: Now, outs: &mut Outputs) {
         self.log.is_starting = false;
         self.start_users(outs);
         let configured =
             self.config.replicaof.as_ref().map(|p| Address { host: p.host.clone(), port: p.port });
-        let is_requested = self.repl.take_restore_request(outs);
+        self.repl.drop_outdated_request(outs);
+        let is_requested = self.repl.is_restore_requested();
         let is_snapshot = matches!(self.repl.copy.loaded_file, LoadedFile::Snapshot(_));
         if self.repl.election.precedes_restore(&self.log.lineage, is_snapshot) {
             self.confine_ledger(outs);
