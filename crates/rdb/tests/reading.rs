@@ -331,6 +331,8 @@ proptest! {
         let mut bytes = FILES[file].1.to_vec();
         let at = at % bytes.len();
         bytes[at] ^= bits;
+        // Versions before 5 have no checksum, so nothing shows that a version was damaged into one of them.
+        prop_assume!(!(b"REDIS0001".as_slice()..b"REDIS0005").contains(&&bytes[..9]));
         prop_assert!(read(&bytes).is_err());
     }
 }
