@@ -233,6 +233,7 @@ impl Cluster {
         if direction == Direction::Export {
             self.moves.jobs.progressed_at = now.mono;
         }
+        self.moves.term.awaited_slots = self.moves.term.awaited_slots.without(slots);
         self.close_slots_soon(slots, now);
     }
 

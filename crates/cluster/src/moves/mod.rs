@@ -109,6 +109,8 @@ struct Term {
     wait: Wait,
     purge: Purge,
     open_slots: BTreeMap<HashSlot, OpenSlot>,
+    /// The slots that were opened for an import and have not arrived. A tool may repeat its commands after they have closed.
+    awaited_slots: SlotSet,
     /// Whether a slice can run at once.
     has_work: bool,
 }

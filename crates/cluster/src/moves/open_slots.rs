@@ -46,12 +46,16 @@ impl Cluster {
             _ => _ = self.check_peer(peer)?,
         }
         self.moves.term.open_slots.insert(slot, OpenSlot { direction, peer, until: now.mono + BEFORE_MOVE });
+        if direction == Direction::Import {
+            self.moves.term.awaited_slots.insert(slot);
+        }
         Ok(())
     }
 
     /// Removes the intent to move a slot. A move that has begun continues.
     pub fn close_slot(&mut self, slot: HashSlot) {
         self.moves.term.open_slots.remove(&slot);
+        self.moves.term.awaited_slots = self.moves.term.awaited_slots.without(&SlotSet::from_iter([slot]));
     }
 
     /// Whether a slot is open.
@@ -101,7 +105,7 @@ impl Cluster {
             _ if node != own => None,
             _ if !self.leads() => return Err(Refusal::NotPrimary),
             // Taking the slot without its keys is only for an operator who gives up a whole shard.
-            Some(owner) if self.is_open(slot) || !self.has_shard_failed(owner) => {
+            Some(owner) if self.moves.term.awaited_slots.contains(slot) || !self.has_shard_failed(owner) => {
                 Some(self.import(slots, now)?)
             }
             _ if self.has_partial_copy(slot) => return Err(Refusal::Assigned(slot)),
@@ -111,7 +115,11 @@ impl Cluster {
                 None
             }
         };
-        self.close_slot(slot);
+        match job {
+            // The move may fail, and the next attempt must not take the slot without its keys.
+            Some(_) => _ = self.moves.term.open_slots.remove(&slot),
+            None => self.close_slot(slot),
+        }
         Ok(job)
     }
 

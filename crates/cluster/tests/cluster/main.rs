@@ -164,6 +164,22 @@ fn slot_is_not_taken_without_its_keys_in_a_move_or_by_a_node_that_is_cut_off() {
 }
 
 #[test]
+fn slot_that_was_opened_is_taken_without_its_keys_only_after_the_move_is_called_off() {
+    let mut network = Network::formed(3, 1);
+    let (slot, owner, heir) = (HashSlot::FIRST, network.id(0), network.id(1));
+    network.with(1, |core, now| core.open_slot(slot, tanist_cluster::Direction::Import, owner, now)).unwrap();
+    network.crash(0);
+    for _ in 0..3 {
+        network.run(61_000);
+        _ = network.with(1, |core, now| core.set_owner(slot, heir, false, now));
+        assert!(!network.core(1).is_open(slot) && !network.core(1).is_in_own_shard(slot));
+    }
+    network.with(1, |core, _| core.close_slot(slot));
+    assert_eq!(network.with(1, |core, now| core.set_owner(slot, heir, false, now)), Ok(None));
+    assert!(network.core(1).is_in_own_shard(slot));
+}
+
+#[test]
 fn former_owner_learns_from_the_files_of_the_others_while_the_new_one_is_down() {
     let mut network = Network::formed(4, 1);
     network.crash(0);
