@@ -110,6 +110,7 @@ fn test_real_processes(tanist: &Path) -> Result<()> {
             step("pods of the chart", script("chart_pods.py").arg(tanist))?;
             let compat = |name: &str| Command::new(root().join("tests/compat").join(name));
             step("operators", compat("cluster_operators.py").arg(tanist))?;
+            step("moves with hanging disks", compat("cluster_disks.py").arg(tanist))?;
             step("migration", compat("cluster_migration.py").arg(tanist))
         });
         step("maintenance", &mut maintenance)?;

@@ -135,7 +135,7 @@ fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> Result<(), String> 
 }
 
 fn report(shared: &SharedNode, event: BusEvent) {
-    shared.with_node(|node, now, outs| node.step(now, Input::Bus(event), outs));
+    shared.without_disk(|node, now, outs| node.step(now, Input::Bus(event), outs));
 }
 
 type Writer = mpsc::Sender<(PathBuf, String)>;

@@ -124,7 +124,7 @@ impl Files {
     }
 
     /// Wakes the threads that have something to do.
-    fn wake(&self) {
+    pub(crate) fn wake(&self) {
         HAS_ADDED.set(false);
         let (Some(threads), pending) = (self.threads.get(), self.log.pending()) else { return };
         if pending.entries.is_some() {

@@ -95,15 +95,27 @@ impl SharedNode {
 
     /// Runs `action` on the node under the lock, and then writes the new entries to the append-only file.
     pub(crate) fn with_node<R>(&self, action: impl FnOnce(&mut Node, Now, &mut Outputs) -> R) -> R {
-        let result = self.run_batch(|node, now, outs| {
-            let result = action(node, now, outs);
-            node.count_event(self.clock.mono().since(now.mono));
-            result
-        });
+        let result = self.run_event(action);
         if self.files().has_added() {
             self.files().write(self);
         }
         result
+    }
+
+    /// Like [`SharedNode::with_node`], for a thread that must continue while the disk hangs. Another one writes the entries.
+    pub(crate) fn without_disk(&self, action: impl FnOnce(&mut Node, Now, &mut Outputs)) {
+        self.run_event(action);
+        if self.files().has_added() {
+            self.files().wake();
+        }
+    }
+
+    fn run_event<R>(&self, action: impl FnOnce(&mut Node, Now, &mut Outputs) -> R) -> R {
+        self.run_batch(|node, now, outs| {
+            let result = action(node, now, outs);
+            node.count_event(self.clock.mono().since(now.mono));
+            result
+        })
     }
 
     pub(crate) fn files(&self) -> &Files {

@@ -9,12 +9,16 @@ use crate::bus::{Level, LinkId};
 use crate::claims::Generation;
 use crate::cluster::Cluster;
 use std::collections::VecDeque;
+use std::time::Duration;
 use tanist_types::{LogPos, Mono, NodeId, Now, SlotSet};
 
 const UNEXPECTED: &str = "it has sent an unexpected message";
 
 /// How far the clock of a target may be ahead, including the delay of the offer. Expiry times are absolute.
 const MAX_CLOCK_LEAD_MS: i64 = 5000;
+
+/// A disk that takes this long for the map hangs.
+const DISK_TEST: Duration = Duration::from_secs(30);
 
 /// An offer that waits for its turn.
 #[derive(Debug)]
@@ -61,6 +65,8 @@ pub(super) struct Import {
     last_message: Mono,
     /// When the files of the replicas last had the whole ledger.
     synced_at: Mono,
+    /// Since when the copy waits for the test of the disk.
+    testing_since: Option<Mono>,
     failure: Option<String>,
 }
 
@@ -255,6 +261,7 @@ impl Cluster {
             is_whole: true,
             last_message: now.mono,
             synced_at: now.mono,
+            testing_since: None,
             failure: None,
         }));
     }
@@ -287,14 +294,14 @@ impl Cluster {
                 "one of its replicas does not sync its append-only file; `tanist status` names it".to_owned()
             );
         }
-        if import.stage == Stage::Clearing
-            && !self.ledger().stale.overlaps(&import.handover.slots)
-            && self.test_disk(now.mono)
+        if import.stage == Stage::Clearing && !self.ledger().stale.overlaps(&import.handover.slots) {
             // A full disk would otherwise show only while the source holds its clients.
-            && self.have_replicas_synced(store)
-        {
-            import.stage = Stage::Copying;
-            self.send_transfer(import.link, Transfer::Accept(import.handover.generation));
+            if self.test_disk(now.mono) && self.have_replicas_synced(store) {
+                import.stage = Stage::Copying;
+                self.send_transfer(import.link, Transfer::Accept(import.handover.generation));
+            } else if now.mono.since(*import.testing_since.get_or_insert(now.mono)) >= DISK_TEST {
+                return Err("its disk does not take its cluster-config-file".to_owned());
+            }
         }
         if store.may_write() {
             self.apply_copy(import, store, now)?;

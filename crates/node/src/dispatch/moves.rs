@@ -219,6 +219,7 @@ impl Store for NodeStore<'_> {
         let obstacles = [
             (node.shutdown.running.is_some(), "it is shutting down"),
             (node.saving.reloading.is_some(), "it is reloading its data"),
+            (node.saving.hangs(self.now.mono), "its disk does not take its snapshot"),
             (node.log.write_failure(&node.config).is_some(), "it cannot write its append-only file"),
             (
                 node.log.file.stage != Stage::Off && node.log.file.durable().is_none(),

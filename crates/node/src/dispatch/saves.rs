@@ -88,7 +88,11 @@ impl Node {
     /// Runs one slice of a save.
     pub(crate) fn save_slice(&mut self, now: Now, outs: &mut Outputs, watch: &dyn Stopwatch) {
         if self.saving.produce(&self.config, &mut self.data, &self.stats, now, outs, watch) {
-            self.saving.write_chunk(|new| self.repl.has_recorded(new.checksum, &mut new.state), outs);
+            self.saving.write_chunk(
+                |new| self.repl.has_recorded(new.checksum, &mut new.state),
+                now.mono,
+                outs,
+            );
         }
     }
 

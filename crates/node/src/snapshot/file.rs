@@ -26,6 +26,8 @@ const PAUSE: u32 = 7;
 const RETRY: Duration = Duration::from_secs(5);
 /// A move of slots counts as finished when it has requested no save for this long.
 const QUIET: Duration = Duration::from_secs(1);
+/// A disk that takes this long for one chunk hangs.
+const HANG: Duration = Duration::from_secs(30);
 
 /// What started a save.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -103,6 +105,8 @@ struct Running {
     produced: bool,
     /// The shell is writing a chunk.
     writing: bool,
+    /// Since when the chunk waits for the disk: for its own write, or that of the state file.
+    waiting_since: Option<Mono>,
     began: Mono,
     /// Earliest time to pass the chunk to the shell (`rdb-key-save-delay`).
     not_before: Mono,
@@ -159,6 +163,11 @@ impl Saving {
     /// Whether the append-only file is being rewritten.
     pub(crate) fn is_rewriting(&self) -> bool {
         self.running.as_ref().is_some_and(|run| run.kind == SaveKind::Rewrite)
+    }
+
+    /// Whether the running save has stopped, because the disk does not take its chunk.
+    pub(crate) fn hangs(&self, now: Mono) -> bool {
+        self.running.as_ref().and_then(|run| run.waiting_since).is_some_and(|since| now.since(since) >= HANG)
     }
 
     /// Whether the final snapshot of a shutdown is being saved.
@@ -222,6 +231,7 @@ impl Saving {
             chunk_size: CHUNK / self.scale,
             produced: false,
             writing: false,
+            waiting_since: None,
             began: now.mono,
             not_before: now.mono,
             resume_at: now.mono,
@@ -324,9 +334,11 @@ impl Saving {
     pub(crate) fn write_chunk(
         &mut self,
         is_recorded: impl FnOnce(&mut Announced) -> bool,
+        now: Mono,
         outs: &mut Outputs,
     ) {
         let Some(run) = &mut self.running else { return };
+        run.waiting_since.get_or_insert(now);
         if run.produced && run.kind != SaveKind::Rewrite {
             let new = || Announced { checksum: super::loader::checksum(&run.chunk), state: None };
             if !is_recorded(run.announced.get_or_insert_with(new)) {
@@ -351,7 +363,7 @@ impl Saving {
             return None;
         }
         let run = self.running.as_mut()?;
-        run.writing = false;
+        (run.writing, run.waiting_since) = (false, None);
         (result.is_err() || run.produced).then_some(result)
     }
 

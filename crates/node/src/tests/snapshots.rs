@@ -79,6 +79,19 @@ fn snapshot_keeps_idle_time_or_frequency_by_policy() {
 }
 
 #[test]
+fn save_hangs_while_its_chunk_stays_unwritten() {
+    let (mut w, c) = with_settings(&[]);
+    w.run(c, "BGSAVE");
+    w.advance_ms(0);
+    w.advance_ms(29_000);
+    assert!(!w.node.saving.hangs(w.now.mono));
+    w.advance_ms(1_000);
+    assert!(w.node.saving.hangs(w.now.mono));
+    w.step(Input::SaveWritten(Ok(())));
+    assert!(!w.node.saving.hangs(w.now.mono));
+}
+
+#[test]
 fn flushall_cancels_a_background_save() {
     let (mut w, c) = with_settings(&[]);
     w.run(c, "SET a 1");
