@@ -37,7 +37,7 @@ pub(crate) fn lacks_witness(map: &Map, needs_all: bool, is_alive: impl Fn(NodeId
         survives_loss(&voters, place)
     };
     needs_all && shard.witnesses.len() < best.len()
-        || [zone, host].into_iter().any(|place| survives(&best, place) && !survives(&shard.witnesses, place))
+        || PLACES.into_iter().any(|place| survives(&best, place) && !survives(&shard.witnesses, place))
 }
 
 fn best_witnesses(map: &Map, shard: &Shard, is_alive: impl Fn(NodeId) -> bool) -> Vec<NodeId> {
@@ -45,7 +45,7 @@ fn best_witnesses(map: &Map, shard: &Shard, is_alive: impl Fn(NodeId) -> bool) -
     let mut voters: Vec<&Record> = shard.nodes.iter().filter_map(|id| map.record(*id)).collect();
     // Its own nodes would still be a majority after the next failure of one of them.
     let has_enough = alive > shard.nodes.len() / 2 + 1;
-    let weak_places = [zone, host].map(|place| (!survives_loss(&voters, place)).then_some(place));
+    let weak_places = PLACES.map(|place| (!survives_loss(&voters, place)).then_some(place));
     if shard.nodes.len() < 2 {
         return Vec::new();
     }
@@ -59,10 +59,9 @@ fn best_witnesses(map: &Map, shard: &Shard, is_alive: impl Fn(NodeId) -> bool) -
         let rank = |record: &Record| {
             let with_same =
                 |text: fn(&Record) -> &str| voters.iter().filter(|voter| text(voter) == text(record)).count();
-            let (in_zone, on_host) = (with_same(zone), with_same(host));
             // The last part divides the work among the nodes.
             let lot = Rng::from_seed(number(&record.id) ^ number(&map.own.shard)).next_u64();
-            (!is_alive(record.id), in_zone, on_host, !is_listed(record), lot)
+            (!is_alive(record.id), PLACES.map(with_same), !is_listed(record), lot)
         };
         let best = (0..candidates.len()).min_by_key(|at| rank(candidates[*at]));
         voters.extend(best.map(|at| candidates.swap_remove(at)));
@@ -73,12 +72,20 @@ fn best_witnesses(map: &Map, shard: &Shard, is_alive: impl Fn(NodeId) -> bool) -
     voters.iter().skip(shard.nodes.len()).map(|record| record.id).collect()
 }
 
+/// What nodes that may fail together have in common, the widest first.
+const PLACES: [fn(&Record) -> &str; 3] = [zone, host, host_name];
+
 fn zone(record: &Record) -> &str {
     &record.address.zone
 }
 
 fn host(record: &Record) -> &str {
     &record.address.ip
+}
+
+/// Containers on one host may have addresses of their own, and announce the name of that host.
+fn host_name(record: &Record) -> &str {
+    &record.address.hostname
 }
 
 /// Whether a majority of the voters remains after the loss of any one zone or host, whichever `place` returns.
@@ -130,6 +137,21 @@ mod tests {
         assert_eq!(next(&nodes, &[], &[]), [2, 4, 5]);
         assert_eq!(next(&nodes[..4], &[], &[]), [2]);
         assert!(next(&nodes[..2], &[], &[]).is_empty());
+    }
+
+    #[test]
+    fn nodes_that_announce_the_same_name_count_as_one_host() {
+        let addresses = ["0", "1", "2", "3", "4", "5", "6", "7"];
+        let nodes: Vec<_> = [0, 0, 2, 3, 4, 5, 6, 7].into_iter().zip(addresses).collect();
+        for names in [["a", "b", "a", "a", "a", "c", "d", "e"], ["a", "b", "c", "d", "e", "b", "b", "b"]] {
+            let mut map = map(&nodes, &[]);
+            let records = [&mut map.own].into_iter().chain(map.others.values_mut());
+            records.zip(names).for_each(|(record, name)| record.address.hostname = name.to_owned());
+            let best = best_witnesses(&map, map.own_shard(), |_| true);
+            let mut hosts: Vec<_> = best.iter().map(|id| names[usize::from(id.as_bytes()[0])]).collect();
+            hosts.sort_unstable();
+            assert_eq!(hosts, ["c", "d", "e"]);
+        }
     }
 
     #[test]
