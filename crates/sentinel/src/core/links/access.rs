@@ -90,11 +90,12 @@ impl Sentinel {
         }
     }
 
-    /// Handles another sentinel's reply to a hello. If it denies that, or has denied a vote, tests whether it permits
-    /// requests for votes now. The request names no primary, so it does not count as a report.
+    /// Handles another sentinel's reply to a hello. Tests whether it permits requests for votes, if it denies the hello, has
+    /// denied a vote, or knows us as a user with rules of its own. The request names no primary, so it does not count as a report.
     pub(crate) fn test_vote_access(&mut self, g: &mut Group, ix: PeerIx, reply: &Value) {
         let Some(p) = g.peers.get_mut(&ix) else { return };
-        if p.link.access == Access::NoVotes || p.link.access == Access::Granted && is_denial(reply) {
+        let is_in_doubt = is_denial(reply) || self.globals.sentinel_user.is_some();
+        if p.link.access == Access::NoVotes || p.link.access == Access::Granted && is_in_doubt {
             self.send(&mut p.link, &DownRequest::default().words(), Awaiting::MayVote);
         }
     }
