@@ -119,7 +119,7 @@ fn choose(g: &Group, me: RunId, since: Mono, now: Mono) -> Option<NodeIx> {
         // B7: a Tanist node that has never had the log of the group.
         .filter(|n| forced || n.info.link_up || !is_newcomer(n) || primary.has_seen_log_of(n))
         .filter(|n| forced || n.info.link_down_secs < 0 || n.info.link_down_secs as u64 <= limit.as_secs())
-        .filter(|n| forced || !n.info.awaits_first_copy() && primary.yields_to(n))
+        .filter(|n| forced || !n.info.awaits_first_copy() && primary.admits(n))
         .min_by_key(|n| {
             (
                 n.info.lacks_log() || primary.may_be_unrelated_to(&n.info),

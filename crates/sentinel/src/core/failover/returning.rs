@@ -34,8 +34,20 @@ impl<'a> Failed<'a> {
         &self.g.primary().info
     }
 
-    /// Whether a replica may replace it without an operator.
-    pub(super) fn yields_to(&self, n: &DataNode) -> bool {
+    /// Whether a replica may replace it without an operator, or has more of the same log than one that may.
+    pub(super) fn admits(&self, n: &DataNode) -> bool {
+        let is_behind = |other: &DataNode| {
+            other.info.log_id.is_some()
+                && [n.info.log_id, n.info.previous_log_id].contains(&other.info.log_id)
+                && other.info.offset() < n.info.offset()
+        };
+        let mut others = self.g.replicas().filter(|other| other.is_reachable() && other.info.priority != 0);
+        self.yields_to(n)
+            || !self.g.primary().has_returned()
+                && others.any(|other| is_behind(other) && self.yields_to(other))
+    }
+
+    fn yields_to(&self, n: &DataNode) -> bool {
         let primary = self.g.primary();
         if primary.has_returned() {
             let has_copied = n.info.link_up && n.info.log_id.is_some() && n.info.log_id == self.info().log_id;
