@@ -486,6 +486,28 @@ def sentinel_of_a_former_name(site):
         sentinel.order("SENTINEL RESET g")
 
 
+@case("renamed-group", tanist=True, classic=False)
+def renamed_after_an_election(site):
+    wait("a switchover", lambda: site.sentinels[0].call("SENTINEL", "FAILOVER", "g") == "OK", TIMEOUT)
+    wait("its end", lambda: site.nodes[0].info("master_link_status") == "up", TIMEOUT)
+    primary = site.nodes[0].info("master_host")
+    for sentinel in site.sentinels:
+        for line in ["REMOVE g", f"MONITOR new {primary} 6379 2", f"SET new auth-pass {PASSWORD}"]:
+            sentinel.order(f"SENTINEL {line}")
+
+
+@case("paused-replica", tanist=True, classic=False)
+def forgotten_pause(site):
+    site.nodes[1].order("CLIENT PAUSE 600000 WRITE")
+
+
+@case("sentinel-cannot-log-in", tanist=True)
+def user_may_not_ask_for_votes(site):
+    user = f"user peer on >{PASSWORD} allchannels +@connection +@pubsub +client"
+    for sentinel in site.sentinels:
+        sentinel.restart("sentinel sentinel-user peer", f"sentinel sentinel-pass {PASSWORD}", user)
+
+
 @case("foreign-sentinel")
 def group_with_two_names(site):
     site.sentinels[0].order(f"SENTINEL MONITOR former {site.host(0)} 6379 2")

@@ -66,6 +66,12 @@ fn worst_case_follows_from_the_settings_and_the_placement() {
         ),
         ("abc; quorum-commit yes", Fault::Zone, "all data, until repaired"),
         (TWO, Fault::Host, "nothing, 2.75 s"),
+        ("abc; sentinel a; sentinel d 1; sentinel d 2", Fault::Host, "1 s of writes, until repaired"),
+        (
+            "abc; sentinel a; sentinel d 1; sentinel d 2; sentinel-directive stale-view-timeout 0",
+            Fault::Host,
+            "1 s of writes, 550 ms",
+        ),
         ("node a; node b; quorum-commit yes", Fault::Host, "nothing, until repaired"),
         (
             "node a 1; node a 2; node b; sentinel a; sentinel b; sentinel c; quorum-commit yes",
@@ -169,7 +175,13 @@ fn sentinels_that_cannot_form_a_majority_promote_no_replica() {
     };
     let departed = ["sentinel known-sentinel g h 1 a"; 5].join("; ");
     assert_eq!(downtime(["requirepass a"; 3]), "1 s of writes, 33 s");
-    for extra in [["requirepass a", "requirepass b", "requirepass c"], [&departed; 3].map(String::as_str)] {
+    let user =
+        |rule| format!("sentinel sentinel-user peer; sentinel sentinel-pass a; user peer on >a +ping {rule}");
+    let (voter, reader) = (user("+sentinel"), user("+sentinel|masters"));
+    assert_eq!(downtime([voter.as_str(); 3]), "1 s of writes, 33 s");
+    for extra in
+        [["requirepass a", "requirepass b", "requirepass c"], [departed.as_str(); 3], [reader.as_str(); 3]]
+    {
         assert_eq!(downtime(extra), "1 s of writes, until repaired");
     }
 }
@@ -669,6 +681,20 @@ fn witnesses_may_be_on_any_host_if_its_nodes_have_addresses_of_their_own() {
     }
     assert_eq!(outcome(&cluster, Fault::Host), "1 s of writes, until repaired");
     assert!(outcome(&cluster, Fault::HostCutOff).starts_with("writes without limit"));
+}
+
+#[test]
+fn cluster_of_redis_may_have_most_primaries_on_one_host_after_a_failover() {
+    for (lines, expected) in [
+        ("shards 3; abc; node b 1; node c 1; node a 1", "until repaired"),
+        ("shards 3; abc; node d; node e; node f", "25.5 s"),
+    ] {
+        let mut cluster = topology(lines);
+        cluster.nodes.iter_mut().for_each(|node| node.member.program = Program::Redis);
+        assert_eq!(outcome(&cluster, Fault::Host), format!("1 s of writes, {expected}"));
+        cluster.is_running = true;
+        assert_eq!(outcome(&cluster, Fault::Host), "1 s of writes, 25.5 s");
+    }
 }
 
 #[test]

@@ -65,10 +65,7 @@ impl NodeVisit {
         visit.read_config();
         visit.read_neighbours();
         visit.read_clock();
-        if visit.state.info.number("tanist_quorum_members") > 0 {
-            let status = visit.ask("TANIST STATUS").as_ref().and_then(NodeStatus::parse);
-            visit.state.member_id = status.map(|status| status.node_id.to_string()).unwrap_or_default();
-        }
+        visit.read_status();
         visit.state.users =
             visit.ask("ACL LIST").map(|users| items(&users).iter().filter_map(text).collect());
         // The nodes of a cluster are each other's sentinels, and log in without a user.
@@ -138,6 +135,16 @@ impl NodeVisit {
         }
     }
 
+    /// Reads what a node of Tanist has stored about quorum commit and its elections.
+    fn read_status(&mut self) {
+        if ["tanist_quorum_members", "tanist_epoch"].iter().any(|field| self.state.info.number(field) > 0)
+            && let Some(status) = self.ask("TANIST STATUS").as_ref().and_then(NodeStatus::parse)
+        {
+            self.state.member_id = status.node_id.to_string();
+            self.state.group = Some(status.group).filter(|name| !name.is_empty());
+        }
+    }
+
     fn read_clock(&mut self) {
         let now = || {
             SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_millis() as i64
@@ -157,7 +164,7 @@ impl NodeVisit {
             self.refused.push("CLIENT LIST".to_owned());
             return None;
         }
-        let (list, mut user) = (text(&self.ask("CLIENT LIST")?)?, None);
+        let list = text(&self.ask("CLIENT LIST")?)?;
         for line in list.lines() {
             let client: BTreeMap<&str, &str> =
                 line.split(' ').filter_map(|pair| pair.split_once('=')).collect();
@@ -167,14 +174,8 @@ impl NodeVisit {
                 self.state.largest_output =
                     self.state.largest_output.max(Bytes(field("omem").parse().unwrap_or(0)));
             }
-            if field("name").starts_with("sentinel-")
-                && field("name").ends_with("-cmd")
-                && !field("user").is_empty()
-            {
-                user = Some(field("user").to_owned());
-            }
         }
-        user
+        super::sentinel::users_of_sentinels(&list).last().map(str::to_owned)
     }
 
     fn read_commands(&mut self, sentinel_user: Option<&str>) {

@@ -1,6 +1,6 @@
 //! Reads the state of one sentinel, and finds sentinels by their announcements.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow};
@@ -8,7 +8,7 @@ use tanist_advice::deployment::{Fields, Listed, Member, Sentinel, SentinelState,
 use tanist_protocol::info;
 
 use super::host;
-use crate::client::{self, Client, Lookup, items, text};
+use crate::client::{self, Client, Lookup, Value, items, text};
 use crate::diagnosis::has_disk_fault;
 use crate::sentinels;
 
@@ -51,8 +51,39 @@ pub(super) fn read(
     let node_login = host::node_login(&member, info, &name).filter(|_| file_problem.is_none());
     let state = SentinelState { listed: listed.collect(), replicas, other_names, file_problem };
     let (id, is_open) = (sentinels::id(client).unwrap_or_default(), is_open(client, &member, info));
-    let state = Some(state);
-    Ok((Sentinel { member, watch, id, is_open, node_login, obstacle, state, ..Sentinel::default() }, name))
+    let (state, denies_votes_to) = (Some(state), user_without_votes(client));
+    let sentinel = Sentinel {
+        member,
+        watch,
+        id,
+        is_open,
+        node_login,
+        denies_votes_to,
+        obstacle,
+        state,
+        ..Sentinel::default()
+    };
+    Ok((sentinel, name))
+}
+
+/// Returns the users of the sentinels in a reply to `CLIENT LIST`.
+pub(super) fn users_of_sentinels(list: &str) -> impl Iterator<Item = &str> {
+    list.lines().filter_map(|line| {
+        let field = |name| line.split(' ').find_map(|pair| pair.strip_prefix(name));
+        let is_sentinel = field("name=sentinel-")?.ends_with("-cmd");
+        field("user=").filter(|user| is_sentinel && !user.is_empty())
+    })
+}
+
+/// Returns a user as which another sentinel is logged in, and that may not ask for votes.
+fn user_without_votes(client: &mut Client) -> Option<String> {
+    let list = text(&client.request(&["CLIENT", "LIST"]).ok()?)?;
+    let users: BTreeSet<&str> = users_of_sentinels(&list).collect();
+    let is_denied = |user: &&str| {
+        let trial = ["ACL", "DRYRUN", user, "SENTINEL", "IS-MASTER-DOWN-BY-ADDR", "0", "0", "0", "*"];
+        matches!(client.request(&trial), Ok(Value::Bulk(_)))
+    };
+    users.into_iter().find(is_denied).map(str::to_owned)
 }
 
 fn address(member: &client::Fields) -> String {

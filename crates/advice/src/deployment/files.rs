@@ -168,6 +168,7 @@ impl MemberFile {
                 ["sentinel-pass", password] => {
                     sentinel.peer_password = (!password.is_empty()).then(|| password.to_owned())
                 }
+                ["sentinel-user", user] => sentinel.peer_user = (!user.is_empty()).then(|| user.to_owned()),
                 ["known-sentinel", name, ..] if name == group => sentinel.saved_peers += 1,
                 ["announce-ip", host] => announced.0 = (!host.is_empty()).then(|| canonical(host)),
                 ["announce-port", port] => announced.1 = port.parse().unwrap_or(announced.1),

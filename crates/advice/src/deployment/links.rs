@@ -67,6 +67,12 @@ impl Deployment {
         for (index, (config, resolves_names)) in of_sentinels.iter().enumerate() {
             self.sentinels[index].obstacle =
                 self.obstacle_of(&self.sentinels[index], config, *resolves_names);
+            // A sentinel has the same rules for users as a node.
+            let users = Node { config: config.clone().into(), ..Node::default() };
+            let others = self.sentinels.iter().enumerate().filter(|(other, _)| *other != index);
+            let mut logins = others.map(|(_, other)| other.peer_user.as_deref().unwrap_or("default"));
+            self.sentinels[index].denies_votes_to =
+                logins.find(|user| users.denies_votes(user)).map(str::to_owned);
         }
         if self.nodes.len() > 1 {
             self.gaps.push("Whether the host names in the files lead to these members.".to_owned());

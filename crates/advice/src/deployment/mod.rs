@@ -88,6 +88,10 @@ pub struct Sentinel {
     pub own_password: Option<String>,
     /// Its password for the user `default` on the other sentinels, if its file shows that.
     pub peer_password: Option<String>,
+    /// The user as which it logs in to the other sentinels, if its file names one.
+    pub peer_user: Option<String>,
+    /// The user of another sentinel whose requests for votes it would deny.
+    pub denies_votes_to: Option<String>,
     /// Why its file keeps it from a failover, as the rest of a sentence about the sentinels.
     pub obstacle: Option<&'static str>,
     /// The number of other sentinels in its file. It counts them for a majority, whether or not they still exist.
@@ -109,6 +113,8 @@ pub struct Watch {
     pub failover_timeout: Duration,
     /// `silent-after-milliseconds`; zero without heartbeats.
     pub silent_after: Duration,
+    /// Whether `stale-view-timeout` is above 0, so that a sentinel of Tanist names no primary without a majority.
+    pub hides_stale_view: bool,
     /// `fast-crash-detection`.
     pub detects_crashes: bool,
     /// `pick-policy majority`.
@@ -144,6 +150,7 @@ impl Default for Watch {
             down_after: Duration::from_secs(30),
             failover_timeout: Duration::from_secs(180),
             silent_after: Duration::ZERO,
+            hides_stale_view: true,
             detects_crashes: true,
             picks_by_majority: false,
         }
@@ -159,6 +166,7 @@ impl Watch {
             "down-after-milliseconds" => self.down_after = time.unwrap_or(self.down_after),
             "failover-timeout" => self.failover_timeout = time.unwrap_or(self.failover_timeout),
             "silent-after-milliseconds" => self.silent_after = time.unwrap_or(self.silent_after),
+            "stale-view-timeout" => self.hides_stale_view = time != Some(Duration::ZERO),
             "fast-crash-detection" => self.detects_crashes = !value.eq_ignore_ascii_case("no"),
             "pick-policy" => self.picks_by_majority = value.eq_ignore_ascii_case("majority"),
             _ => {}
@@ -167,15 +175,25 @@ impl Watch {
 }
 
 impl Sentinel {
-    /// Whether it is known that it does not reach another sentinel, or cannot log in there.
+    /// Whether it is known that it does not reach another sentinel, cannot log in there, or may not ask for its vote.
     pub(crate) fn is_stranger_to(&self, other: &Sentinel) -> bool {
         let mut listed = self.state.iter().flat_map(|state| &state.listed);
         listed.any(|listed| listed.name == other.member.name && listed.is_unusable)
+            || other.denies_votes_to.is_some()
             || self
                 .peer_password
                 .as_ref()
                 .zip(other.own_password.as_ref())
                 .is_some_and(|(sent, expected)| sent != expected)
+    }
+
+    /// Returns the name by which the nodes know their group, if this sentinel has another one, so that they reject it.
+    pub(crate) fn former_name<'a>(&self, group: &'a Deployment) -> Option<&'a str> {
+        // With Redis or Valkey on either side, the commands contain no name.
+        let is_named = self.member.is_tanist() && group.nodes.iter().all(|node| node.member.is_tanist());
+        let known = &self.state.as_ref().filter(|_| is_named)?.other_names;
+        let mut stored = group.nodes.iter().filter_map(|node| node.state.as_ref()?.group.as_ref());
+        stored.find(|name| **name != group.name && !known.contains(name)).map(String::as_str)
     }
 
     /// Whether it is known that a node would refuse its login.

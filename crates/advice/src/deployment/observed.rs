@@ -19,6 +19,8 @@ pub struct NodeState {
     pub info: Fields,
     /// Its id among the members of quorum commit; empty for Redis and Valkey.
     pub member_id: String,
+    /// The name of its group, which a node of Tanist stores in its first election.
+    pub group: Option<String>,
     /// The lines of `ACL LIST`. They have hashes of passwords, so they are only compared.
     pub users: Option<Vec<String>>,
     /// The duration of the slowest command in `SLOWLOG`.

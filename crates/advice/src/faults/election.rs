@@ -202,6 +202,18 @@ impl<'a> Scene<'_, 'a> {
             .then_some("it restarts, and with primary-resume-timeout 0 waits for the members that are down")
     }
 
+    /// Returns why new clients find no primary, although it runs.
+    pub(super) fn obstacle_to_discovery(&self) -> Option<String> {
+        let all = self.case.deployment.sentinels.len();
+        let left: Vec<_> = self.case.sentinels().filter(|sentinel| !self.hits(&sentinel.member)).collect();
+        let is_silent = |sentinel: &&Sentinel| sentinel.member.is_tanist() && sentinel.watch.hides_stale_view;
+        let is_hidden = left.len() < majority(all) && left.iter().all(is_silent);
+        let has_taken_any = self.fault != Fault::Process && left.len() < self.case.sentinels().count();
+        (is_hidden && has_taken_any).then(|| {
+            format!("{} of {all} sentinels remain; none names the primary to new clients", left.len())
+        })
+    }
+
     fn by_sentinels(&self) -> Result<Duration, String> {
         let voters: Vec<&Member> =
             self.case.deployment.sentinels.iter().map(|sentinel| &sentinel.member).collect();
@@ -217,6 +229,9 @@ impl<'a> Scene<'_, 'a> {
         {
             return Err(format!("the sentinels {obstacle}"));
         }
+        if left().any(|sentinel| sentinel.former_name(self.case.deployment).is_some()) {
+            return Err("the nodes know their group under another name than the sentinels".to_owned());
+        }
         if left().any(|sentinel| self.survivors().any(|node| sentinel.is_refused_by(node))) {
             return Err("the sentinels cannot log in to the nodes".to_owned());
         }
@@ -224,7 +239,7 @@ impl<'a> Scene<'_, 'a> {
             left().filter(|other| std::ptr::eq(one, *other) || !one.is_stranger_to(other)).count()
         };
         if left().all(|sentinel| is_accepted(sentinel) < needed) {
-            return Err("the sentinels cannot reach each other, or log in".to_owned());
+            return Err("the sentinels cannot reach each other, log in, or ask for votes".to_owned());
         }
         if self.has_quorum_commit() && !left().any(|sentinel| sentinel.member.is_tanist()) {
             return Err(
@@ -276,10 +291,20 @@ impl<'a> Scene<'_, 'a> {
     }
 
     fn by_primaries(&self) -> Result<Duration, String> {
-        let others = self.case.shards.iter().enumerate().filter(|(shard, _)| *shard != self.shard);
-        let voters: Vec<&Member> =
-            others.map(|(_, nodes)| &nodes[0].member).chain([&self.primary.member]).collect();
-        self.count_votes(&voters, majority(voters.len()), "primaries")?;
+        let deployment = self.case.deployment;
+        let count = |leader: &dyn Fn(&[&'a Node]) -> &'a Node| {
+            let others = self.case.shards.iter().enumerate().filter(|(shard, _)| *shard != self.shard);
+            let voters: Vec<&Member> =
+                others.map(|(_, nodes)| &leader(nodes).member).chain([&self.primary.member]).collect();
+            self.count_votes(&voters, majority(voters.len()), "primaries")
+        };
+        count(&|nodes| nodes[0])?;
+        // In files, earlier failovers can have left the primaries anywhere.
+        let may_lead_there = |node: &&Node| {
+            !deployment.is_running && self.hits(&node.member) && node.why_not_promoted(deployment).is_none()
+        };
+        count(&|nodes| nodes.iter().copied().find(may_lead_there).unwrap_or(nodes[0]))
+            .map_err(|why| format!("after earlier failovers, {why}"))?;
         Ok(self.cluster_suspicion().saturating_add(CLASSIC_FAILOVER))
     }
 

@@ -100,9 +100,9 @@ fn worst<'a>(case: &Case<'a>, voters: &Voters<'a>, fault: Fault) -> Prediction {
             node.is_primary || !case.deployment.is_running && node.why_not_promoted(case.deployment).is_none()
         };
         let victims = nodes.iter().filter(|node| node.member.is_up() || node.is_primary);
-        for victim in
-            victims.take(if fault == Fault::Power { 1 } else { usize::MAX }).map(|node| &node.member)
-        {
+        let victims =
+            victims.map(|node| &node.member).chain(case.sentinels().map(|sentinel| &sentinel.member));
+        for victim in victims.take(if fault == Fault::Power { 1 } else { usize::MAX }) {
             for primary in nodes.iter().filter(may_lead) {
                 let Effect { loss, downtime } =
                     Scene { case, voters, fault, victim, shard: index, nodes, primary }.play();

@@ -43,7 +43,8 @@ impl<'a> Scene<'_, 'a> {
         } else if self.fault == Fault::Power {
             self.power_failure()
         } else if !self.hits(&self.primary.member) {
-            let downtime = self.obstacle().map_or_else(|| self.pause(), |why| self.until_return(why));
+            let obstacle = self.obstacle().or_else(|| self.obstacle_to_discovery());
+            let downtime = obstacle.map_or_else(|| self.pause(), |why| self.until_return(why));
             let harmless = Effect::harmless("the primary continues");
             Effect { downtime, loss: self.rival_election().unwrap_or(harmless.loss) }
         } else {

@@ -43,6 +43,11 @@ pub(super) const RULES: &[Rule] = &[
         "Find out which name the clients use. Stop the sentinels of the other one, or have them forget it with `SENTINEL REMOVE`.",
         "operate/maintenance.md#remove-a-host",
     ]).seen_in(Source::Members),
+    Rule::new("renamed-group", renamed, [
+        "Nodes store the name of their group in their first election, and reject sentinels that use another one.",
+        "Let each sentinel also monitor the group under its former name, with the same settings. Clients can keep using the new one.",
+        "reference/sentinel.md#how-a-sentinel-finds-the-primary",
+    ]).seen_in(Source::Members),
     Rule::new("copied-sentinel", copied, [
         "Sentinels with the same id count as one, and keep replacing each other.",
         "Stop all but one of them, delete the line `sentinel myid` from their files, and start them again.",
@@ -222,6 +227,16 @@ fn foreign(case: &Case<'_>, found: &mut Found) {
     }
 }
 
+fn renamed(case: &Case<'_>, found: &mut Found) {
+    for sentinel in case.sentinels() {
+        if let Some(name) = sentinel.former_name(case.deployment) {
+            let evidence =
+                format!("it does not monitor {}, which is the name that the nodes know", quoted(name));
+            found.at(&sentinel.member, Critical, evidence, Fix::Remedy);
+        }
+    }
+}
+
 fn copied(case: &Case<'_>, found: &mut Found) {
     for sentinel in case.sentinels().filter(|sentinel| !sentinel.id.is_empty()) {
         if case.sentinels().filter(|other| other.id == sentinel.id).count() > 1 {
@@ -303,6 +318,15 @@ fn cannot_log_in(case: &Case<'_>, found: &mut Found) {
     {
         let fix = Fix::Watch("auth-pass", "PASSWORD".to_owned());
         found.at(&sentinel.member, Critical, "its auth-pass is not the password of the nodes", fix);
+    }
+    for sentinel in case.sentinels() {
+        if let Some(user) = sentinel.denies_votes_to.as_deref().map(quoted) {
+            let evidence = format!("the user {user} of another sentinel may not ask it for votes");
+            let fix = format!(
+                "Send it `ACL SETUSER {user} +sentinel`, and save it, or give the others another sentinel-user."
+            );
+            found.at(&sentinel.member, Critical, evidence, Fix::Text(fix));
+        }
     }
     let nodes = case.deployment.nodes.iter().map(|node| (&node.member, false));
     let all = nodes.chain(case.sentinels().map(|sentinel| (&sentinel.member, true)));

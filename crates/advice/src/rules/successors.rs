@@ -63,6 +63,11 @@ pub(super) const RULES: &[Rule] = &[
         "Add a replica, restore the link of one, or allow its promotion.",
         "operate/failover.md#choice-of-the-new-primary",
     ]),
+    Rule::new("paused-replica", paused, [
+        "A paused replica can be promoted, and then accepts no writes.",
+        "Send it `CLIENT UNPAUSE`.",
+        "operate/maintenance.md#check-the-health-of-a-group",
+    ]).seen_in(Source::Members).spoiling_replicas(),
     Rule::new("cannot-rejoin", cannot_rejoin, [
         "After a failover, every other node must log in to the new primary.",
         "Give every node, the primary too, the password of the others as `masterauth`.",
@@ -210,6 +215,16 @@ fn no_successor(case: &Case<'_>, found: &mut Found) {
             |node: &&Node| Some(format!("{} {}", node.member.name, node.why_not_promoted(case.deployment)?));
         if let Some(obstacles) = shard[1..].iter().map(obstacle).collect::<Option<Vec<_>>>() {
             found.at(&shard[0].member, Critical, obstacles.join("; "), unless_foreign(shard, Fix::Remedy));
+        }
+    }
+}
+
+fn paused(case: &Case<'_>, found: &mut Found) {
+    for (node, state) in case.running().filter(|(node, _)| !node.is_primary) {
+        if state.info.text("paused_reason") == "client_pause"
+            && node.why_not_promoted(case.deployment).is_none()
+        {
+            found.at(&node.member, Critical, "a client has paused it", Fix::Remedy);
         }
     }
 }
