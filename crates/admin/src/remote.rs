@@ -279,14 +279,20 @@ impl Group {
         let sentinels: Vec<SentinelStatus> =
             self.sentinels()?.iter().map(|address| self.ask(address)).collect();
         let flags = primary.get("flags").map_or("", String::as_str);
-        let expected = format!("names {named}");
+        // One sentinel may know the primary by its name, and another one by its address.
+        let agrees = |view: &str| {
+            let [theirs, ours] =
+                [view.strip_prefix("names "), Some(&named)].map(|at| Endpoint::parse(at?, 0).ok());
+            view == format!("names {named}")
+                || theirs.zip(ours).is_some_and(|(a, b)| host::is_same_member(&a, &b))
+        };
         let trouble = if flags.contains("down") {
             "the primary does not reply".to_owned()
         } else if let Some(node) = nodes.iter().find(|node| !node.is_up || !node.note.is_empty()) {
             let note = if node.is_up { &node.note } else { "no reply" };
             format!("{}: {note}", node.address)
         } else if let Some(sentinel) =
-            sentinels.iter().find(|sentinel| !sentinel.is_up || sentinel.view != expected)
+            sentinels.iter().find(|sentinel| !sentinel.is_up || !agrees(&sentinel.view))
         {
             format!("the sentinel {} {}", sentinel.address, sentinel.view)
         } else {

@@ -14,6 +14,8 @@ use crate::client::{Client, Fields, Lookup, fields, items, text};
 use crate::diagnosis::Findings;
 
 const OTHER_ID: &str = "has another id than";
+const UNJOINED: &str = "the node has not joined a cluster, so 16384 slots have no owner. In containers, the log of the first \
+    node says what it waits for. Otherwise, `tanist cluster add` adds it to a cluster, and `tanist cluster create` forms one";
 const REFUSED: &str = "Connection refused";
 
 /// Seconds without a link after which a replica is not expected to get it back by itself.
@@ -151,7 +153,12 @@ impl Survey {
     pub fn new(map: Map, readings: impl IntoIterator<Item = Result<Reading, String>>) -> Survey {
         let checked = |(node, reading): (&Listed, Result<Reading, String>)| {
             let is_same = |reading: &Reading| reading.map.own().is_some_and(|own| own.id == node.id);
-            let other = || format!("{OTHER_ID} {}, which `CLUSTER FORGET` removes", node.id);
+            let other = || {
+                format!(
+                    "{OTHER_ID} {}, which `CLUSTER FORGET` removes; if that node has moved, send it `CLUSTER MEET` with the address of another one",
+                    node.id
+                )
+            };
             (node.id.clone(), reading.and_then(|reading| Some(reading).filter(is_same).ok_or_else(other)))
         };
         Survey { readings: map.nodes().iter().zip(readings).map(checked).collect(), map }
@@ -433,6 +440,8 @@ impl Survey {
             count if orphan.is_some() => orphan.map(|Listed { address, .. }| {
                 format!("{count} slots have no owner; `CLUSTER FAILOVER TAKEOVER` on {address}, whose primary is gone, keeps its data")
             }),
+            // With all slots, it would be a second cluster beside the one that it is meant for.
+            _ if self.map.nodes().len() == 1 && !self.map.has_owners() => Some(UNJOINED.to_owned()),
             count => {
                 Some(format!("{count} slots have no owner; `CLUSTER ADDSLOTSRANGE` gives them to a primary"))
             }

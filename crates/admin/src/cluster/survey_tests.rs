@@ -166,6 +166,12 @@ fn replica_of_a_forgotten_primary_is_promoted_instead_of_giving_its_slots_away()
 }
 
 #[test]
+fn node_that_has_not_joined_is_not_told_to_take_all_slots() {
+    let found = missing("a h1:1@2 master - 0 0 0 connected", Ok);
+    assert!(found[0].contains("has not joined") && !found[0].contains("ADDSLOTS"), "{found:?}");
+}
+
+#[test]
 fn cluster_that_would_not_survive_a_failure_is_not_healthy() {
     for (from, to, lack) in [
         ("0-99", "0-89", "10 slots have no owner"),

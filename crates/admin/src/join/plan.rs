@@ -160,10 +160,13 @@ impl Plan {
         if primary != *this && !is_primary_up && unconfirmed(&primary, &nodes(survey), &views) {
             origin = Origin::Awaited;
         }
-        if survey.node(&primary).is_some_and(|node| node.state.is_open) {
+        if let Some(open) = survey.node(&primary).filter(|node| node.state.is_open) {
+            // On the host of a primary of Redis or Valkey, the command would require to stop that.
+            let or_there =
+                if open.state.starts.is_empty() { "" } else { ", or run this command on that host" };
             bail!(
                 "the primary {primary} has no password, and its clients could not use a node that has one. Set requirepass and \
-                 masterauth on all nodes and auth-pass on the sentinels first, or run this command on that host"
+                 masterauth on all nodes and auth-pass on the sentinels first{or_there}"
             );
         }
         let is_name = |node: &Endpoint| node.host.parse::<IpAddr>().is_err();

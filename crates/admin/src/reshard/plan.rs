@@ -151,8 +151,11 @@ impl Planner<'_> {
         let run_id = |address| {
             Some(self.cluster.account.connect(address).ok()?.info("server").ok()?.text("run_id").to_owned())
         };
-        let differ =
-            address != other && run_id(address).zip(run_id(other)).is_some_and(|(one, two)| one != two);
+        // The map may have a former address, at which another node runs now.
+        let node_id = |address| Some(self.cluster.read(address).ok()?.map.own()?.id.clone());
+        let differ = address != other
+            && run_id(address).zip(run_id(other)).is_some_and(|(one, two)| one != two)
+            && node_id(address) == node_id(other);
         ensure!(
             !differ,
             "{address} and {other} have the same node id, probably from one copy of nodes.conf. Stop {address}, delete its \
@@ -354,6 +357,10 @@ impl Planner<'_> {
             plan.steps.extend(loses_primary.then(|| Step::Promote(shard.primary().clone())));
         }
         shards.retain(|shard| !shard.slots.is_empty());
+        ensure!(
+            !shards.is_empty() || self.survey.map.nodes().len() > 1,
+            "no shard with slots would remain: that node is alone. If it has left its cluster, name another one with --cluster"
+        );
         ensure!(shards.iter().any(|shard| !leaves(shard.primary())), "no shard with slots would remain");
         let aim = if shards.iter().any(|shard| leaves(shard.primary())) {
             Aim::EvenWithout(&leaving)
