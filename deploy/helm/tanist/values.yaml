@@ -10,6 +10,7 @@ image:
   pullSecrets: []
 
 auth:
+  # After a change, delete all pods at once
   enabled: true
   # Sentinels require the password too
   sentinel: true

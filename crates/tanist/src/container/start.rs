@@ -78,6 +78,9 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Com
     if let Some(host) = group.host.as_ref().filter(|_| group.is_cluster()) {
         cluster::configure(group, host, &with_group_directives(group, args, &own, port), &mut defaults);
         let (this, account) = (Endpoint::new(host, port), node_account(group, &own.config.requirepass));
+        if !group.topology.quorum_commit && !set.contains("quorum-commit") {
+            warn_if_member(read_state(&state_file(&own, &this)));
+        }
         companion = Some(Companion::OfCluster(Keeper { this, account, group: group.clone() }));
     } else if let Some(host) = &group.host {
         let this = Endpoint::new(host, port);
@@ -98,16 +101,22 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Com
         }
         let quorum = (group.topology.quorum_commit && !group.topology.nodes.is_empty())
             .then(|| prepare_quorum(group, state.as_ref(), &this, is_replica, &mut defaults));
-        let is_member = state.is_some_and(|state| state.members().is_some());
-        if quorum.is_none() && !set.contains("quorum-commit") && is_member {
-            print_stderr(format_args!(
-                "warning: this node is a member of quorum commit, but TANIST_QUORUM_COMMIT is not set. Set it, so that \
-                 the node syncs each write, and does not start as an empty primary if it loses its files"
-            ));
+        if quorum.is_none() && !set.contains("quorum-commit") {
+            warn_if_member(state);
         }
         companion = Steward::new(group, this, &own.config.requirepass, quorum).map(Companion::OfGroup);
     }
     ([config.options(), defaults.omit(&set).options()].concat(), companion)
+}
+
+/// Warns a node whose description lacks quorum commit, if it is a member.
+fn warn_if_member(state: Option<PersistentState>) {
+    if state.is_some_and(|state| state.members().is_some()) {
+        print_stderr(format_args!(
+            "warning: this node is a member of quorum commit, but TANIST_QUORUM_COMMIT is not set. Set it, so that the \
+             node syncs each write, and does not start as an empty primary if it loses its files"
+        ));
+    }
 }
 
 /// Fails if the node with these arguments has been in a cluster, and would now run without it. As a new member of a group it
@@ -131,7 +140,11 @@ pub(super) fn require_same_kind(group: &Group, args: &[String]) -> Result<()> {
         );
     }
     let host = group.host.as_ref().filter(|_| !group.topology.nodes.is_empty());
-    if host.is_some_and(|host| !state_file(&own, &Endpoint::new(host, port)).exists()) {
+    // A node that has been in a group since then knows its sentinels.
+    let is_of_cluster =
+        |state: PersistentState| Path::new(&votes).exists() && state.peers.sentinels().is_empty();
+    let file = host.map(|host| state_file(&own, &Endpoint::new(host, port)));
+    if file.is_some_and(|file| !file.exists() || read_state(&file).is_some_and(is_of_cluster)) {
         bail!(
             "{} shows that this node has been in a cluster, but the description has no shards. Add their number, or \
              delete that file to replace the node's data by that of a group",
@@ -361,6 +374,9 @@ mod tests {
         assert!(require_same_kind(&group, &args).is_err());
         let in_cluster_mode = [&args[..], &["--cluster-enabled".into(), "yes".into()]].concat();
         assert!(require_same_kind(&group, &in_cluster_mode).is_ok());
+        let state = PersistentState::fresh(&mut tanist_types::Rng::from_seed(1));
+        std::fs::write(dir.join("tanist-6379.state"), tanist_replication::encode_state(&state)).unwrap();
+        assert!(require_same_kind(&self::group("b"), &args).is_err(), "it has never had a sentinel");
     }
 
     #[test]
