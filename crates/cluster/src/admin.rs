@@ -89,6 +89,8 @@ impl Cluster {
         if !self.leads() {
             return Err(Refusal::NotPrimary);
         }
+        // `redis-cli` renews a claim with `DELSLOTS` and `ADDSLOTS` in one transaction.
+        self.withdraw_save();
         self.map.claim(slots);
         self.changed(now);
         Ok(())

@@ -201,6 +201,12 @@ impl Cluster {
         self.route(slot) == Route::Here || is_mapped && !self.is_away(slot)
     }
 
+    /// Whether another shard serves a slot.
+    #[must_use]
+    pub fn is_in_other_shard(&self, slot: HashSlot) -> bool {
+        matches!(self.route(slot), Route::Moved(owner) | Route::Asked(owner) if owner.shard != self.map.own.shard)
+    }
+
     /// The record of this node.
     #[must_use]
     pub fn own(&self) -> &Record {

@@ -51,6 +51,15 @@ impl Cluster {
         }
     }
 
+    /// Takes back a write that the node has not begun yet. The caller makes the next change at once, so that the state in
+    /// between is neither stored nor published.
+    pub(crate) fn withdraw_save(&mut self) {
+        if let Some(at) = self.bus.actions.iter().position(|action| matches!(action, Action::Save { .. })) {
+            self.bus.actions.remove(at);
+            self.saving.stage = Stage::Idle;
+        }
+    }
+
     /// Has both files written, because their directory has changed.
     pub fn save_elsewhere(&mut self) {
         self.save();

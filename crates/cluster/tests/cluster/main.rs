@@ -124,6 +124,20 @@ fn silent_node_fails_by_majority_and_a_minority_stops_serving() {
 }
 
 #[test]
+fn slot_that_is_deleted_and_added_in_one_transaction_never_lacks_its_owner() {
+    let mut network = Network::formed(3, 1);
+    network.run(TIMEOUT_MS);
+    let slots = [HashSlot::FIRST];
+    network
+        .with(0, |core, now| core.delete_slots(&slots, now).and_then(|()| core.add_slots(&slots, now)))
+        .unwrap();
+    while network.step() {
+        assert!(ALL.iter().all(|&i| network.core(i).is_up()));
+    }
+    network.assert_agreement(ALL, "afterwards");
+}
+
+#[test]
 fn restarted_node_never_serves_a_slot_that_was_taken_meanwhile() {
     for seed in 0..8 {
         let mut network = Network::formed(3, seed);

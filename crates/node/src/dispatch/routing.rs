@@ -113,8 +113,12 @@ impl Node {
         };
         let is_local = || match command.full_name {
             "ssubscribe" | "sunsubscribe" => cluster.core.is_in_own_shard(slot),
-            // Tools move stray keys out of an open slot, and may name keys that have moved already.
-            "migrate" => cluster.core.is_open(slot) && !self.data.masks().frozen.contains(slot),
+            // Tools may name keys that have moved already. Any that are here would replace newer ones, or revive deleted ones.
+            "migrate" => {
+                cluster.core.is_open(slot)
+                    && self.data.slot_len(slot) == 0
+                    && !self.data.masks().frozen.contains(slot)
+            }
             _ => self.reads_copy(cluster, slot, session) && !self.call_traits(session, command, args).logs(),
         };
         let error = match (cluster.core.route(slot), down) {

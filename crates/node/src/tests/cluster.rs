@@ -277,6 +277,28 @@ fn descriptions_have_the_layouts_of_valkey() {
 }
 
 #[test]
+fn keys_in_a_slot_of_another_shard_are_not_offered_to_tools() {
+    let (mut earlier, c) = alone(&[]);
+    earlier.run_all(c, &["SET a outdated", "SET b own", "BGSAVE"]);
+    let file = super::saving::save_all(&mut earlier).unwrap();
+    let (mut w, c) = pair(&[]);
+    w.node.load_begin(w.now, None);
+    w.node.load_bytes(w.now, &file).unwrap();
+    w.node.load_end(w.now, &mut w.outs).unwrap();
+    w.assert_replies(
+        c,
+        &[
+            ("DBSIZE", ":2"),
+            ("CLUSTER COUNTKEYSINSLOT 3300", ":1"),
+            ("CLUSTER COUNTKEYSINSLOT 15495", ":0"),
+            ("CLUSTER GETKEYSINSLOT 15495 9", "[]"),
+            (&format!("CLUSTER SETSLOT 15495 IMPORTING {OTHER}"), "OK"),
+            ("MIGRATE 10.0.0.2 7001 a 0 1000", MOVED),
+        ],
+    );
+}
+
+#[test]
 fn keys_of_slots_are_counted_listed_and_scanned() {
     let (mut w, c) = pair(&[]);
     (0..50).for_each(|i| w.run_all(c, &[&format!("SET {{b}}{i} x"), &format!("SADD {{c}}{} x", i % 5)]));

@@ -82,7 +82,8 @@ fn keys_of_all_kinds_arrive_unchanged_and_survive_a_restart_of_all_nodes() {
     assert!(cluster.move_slot(0, 1).contains("state success"));
     assert!(read_all(&cluster, 1) == before);
     assert!(client.command("GET {b}text").ends_with(&cluster.redirect("MOVED", 1)));
-    [0, 3].into_iter().for_each(|i| cluster.await_reply(i, &format!("CLUSTER COUNTKEYSINSLOT {SLOT}"), "0"));
+    let is_empty = |i| cluster.call(i, "INFO keyspace").trim() == "# Keyspace";
+    wait_until("the source has deleted its keys", || [0, 3].into_iter().all(is_empty));
 
     cluster.kill_together(0..6);
     (0..6).for_each(|i| cluster.restart(i));

@@ -43,9 +43,11 @@ fn keyslot(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     Ok(())
 }
 
-/// Returns the number of keys that clients see in a slot of the selected database.
+/// Returns the number of keys that clients see in a slot of the selected database. Those in a slot of another shard are
+/// outdated, and `redis-cli --cluster fix` would send them to the owner.
 fn visible_keys(ctx: &Ctx<'_>, slot: HashSlot) -> usize {
-    if ctx.node.data.masks().hidden.contains(slot) { 0 } else { ctx.db().slot_len(slot) }
+    let is_foreign = ctx.node.cluster.as_ref().is_some_and(|cluster| cluster.core.is_in_other_shard(slot));
+    if is_foreign || ctx.node.data.masks().hidden.contains(slot) { 0 } else { ctx.db().slot_len(slot) }
 }
 
 /// `CLUSTER COUNTKEYSINSLOT slot`
