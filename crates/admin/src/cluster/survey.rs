@@ -267,6 +267,13 @@ impl Survey {
             .find(|node| self.reading(node).is_some_and(|reading| reading.motion.undecided > 0))
     }
 
+    /// Whether the shard of a primary that does not reply may have served slots which no map shows. A source reports an
+    /// undecided hand-over only some time after it has become the primary.
+    pub(crate) fn may_have_unclaimed_slots(&self, primary: &Listed) -> bool {
+        let is_settled = self.motion().is_none() && self.map.owners().all(|owner| self.leads(owner));
+        !self.leads(primary) && (self.undecided().is_some() || primary.slots.is_empty() && !is_settled)
+    }
+
     /// Returns a sentence about each node that imports or exports a slot with `CLUSTER SETSLOT`.
     pub(crate) fn open_slots(&self) -> impl Iterator<Item = String> {
         let own = self.readings.values().flatten().filter_map(|reading| reading.map.own());

@@ -148,6 +148,25 @@ fn node_that_differs_is_named() {
 }
 
 #[test]
+fn silent_shard_without_slots_may_have_some_until_all_owners_lead_and_move_none() {
+    let text = format!("{MAP}\ne h4:1@2 master,fail - 0 0 0 disconnected");
+    for (slots, role, expected) in [(0, "", false), (1, "", true), (0, "idle", true)] {
+        let survey = survey(&text, |id, mut reading| {
+            if id == "a" {
+                reading.motion.slots = slots;
+                reading.info.insert("tanist_role".to_owned(), role.to_owned());
+            }
+            if id == "e" { Err("does not reply".to_owned()) } else { Ok(reading) }
+        });
+        assert_eq!(
+            survey.may_have_unclaimed_slots(survey.map.node("e").unwrap()),
+            expected,
+            "{slots} {role}"
+        );
+    }
+}
+
+#[test]
 fn moving_slots_are_a_problem_only_if_they_are_undecided() {
     let map = Map::parse(&MAP.replace("h2:1@2 ", "h2:1@2 myself,").replace("0-99", "0-98"), "");
     let moving = |undecided| {

@@ -66,7 +66,7 @@ pub(super) fn find_cluster(names: &[String], account: &Account) -> Result<Cluste
 pub(super) fn is_dispensable(survey: &Survey, node: &Listed) -> bool {
     let map = &survey.map;
     let is_covered = match map.primary_of(&node.id) {
-        Some(primary) if survey.undecided().is_some() && !survey.leads(primary) => false,
+        Some(primary) if survey.may_have_unclaimed_slots(primary) => false,
         Some(own) if own.id == node.id => {
             node.slots.is_empty() && !map.replicas(node).any(|r| survey.replies(r))
         }

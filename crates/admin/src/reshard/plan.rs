@@ -316,6 +316,15 @@ impl Planner<'_> {
                 owner.address
             );
         }
+        let mut primaries = leaving.iter().filter_map(|site| self.survey.map.primary_of(&site.id));
+        if let Some(silent) = primaries.find(|primary| self.survey.may_have_unclaimed_slots(primary))
+            && self.survey.undecided().is_none()
+        {
+            bail!(
+                "slots are moving, and {}, which does not reply, may have received some. Wait until that has ended",
+                silent.address
+            );
+        }
         if let Some(waiting) = self.survey.undecided() {
             bail!(
                 "{} is in a hand-over of slots, and the other shard may have acknowledged writes to them. Start the nodes \
