@@ -108,8 +108,10 @@ fn choose(g: &Group, me: RunId, since: Mono, now: Mono) -> Option<NodeIx> {
     let forced = g.failover.as_ref().is_some_and(|f| matches!(f.kind, Kind::Forced | Kind::AcceptLoss));
     let accepts_loss = g.failover.as_ref().is_some_and(|f| f.kind == Kind::AcceptLoss);
     let is_newcomer = |n: &DataNode| n.status_of_run().is_some_and(|status| status.is_newcomer);
-    // The data of a replica that is loading is not known yet.
-    if accepts_loss && g.replicas().any(|n| n.is_reachable() && n.info.loading) {
+    // The data of a replica that is loading is not known yet. The sentinels of Redis would still be waiting too.
+    if (accepts_loss || !forced && primary.has_just_failed())
+        && g.replicas().any(|n| n.is_reachable() && n.info.loading)
+    {
         return None;
     }
     g.replicas()

@@ -51,10 +51,16 @@ impl<'a> Failed<'a> {
         let primary = self.g.primary();
         if primary.has_returned() {
             let has_copied = n.info.link_up && n.info.log_id.is_some() && n.info.log_id == self.info().log_id;
-            self.lacks_data_of(&n.info) || self.was_followed_by(n) && (!has_copied || primary.is_idle())
+            let may_have_more = (!has_copied || primary.is_idle()) && !self.is_ahead_of(&n.info);
+            self.lacks_data_of(&n.info) || self.was_followed_by(n) && may_have_more
         } else {
-            self.down_for.max(self.silent_for) >= self.g.settings.down_after || self.was_followed_by(n)
+            !self.has_just_failed() || self.was_followed_by(n)
         }
+    }
+
+    /// Whether it has been silent for less than `down-after-milliseconds`.
+    pub(super) fn has_just_failed(&self) -> bool {
+        self.down_for.max(self.silent_for) < self.g.settings.down_after
     }
 
     /// Whether the offset of a replica may belong to another log: it has not been in sync since its start, and has none of the
@@ -78,7 +84,19 @@ impl<'a> Failed<'a> {
     fn was_followed_by(&self, n: &DataNode) -> bool {
         // Earlier versions of Tanist count the time without a link from their start.
         let has_synced = if n.is_tanist() { n.linked_run == n.run_id } else { !n.info.has_never_synced() };
-        n.info.link_up || has_synced && n.info.link_down_secs <= self.down_for.as_secs() as i64 + LINK_SLACK
+        let is_recent = has_synced && n.info.link_down_secs <= self.down_for.as_secs() as i64 + LINK_SLACK;
+        // One that was cut off notices the loss of its link only when it is back.
+        let failed_at = self.g.primary().detector.down_since();
+        let has_come_back = n.cmd.up_since().zip(failed_at).is_some_and(|(up, failed)| up > failed);
+        (n.info.link_up || is_recent) && !has_come_back
+    }
+
+    /// Whether it has loaded more of the log that a replica has.
+    fn is_ahead_of(&self, replica: &NodeInfo) -> bool {
+        let own = self.info();
+        replica.log_id.is_some()
+            && [own.log_id, own.previous_log_id].contains(&replica.log_id)
+            && own.loaded_offset.unwrap_or(own.offset()) > replica.offset()
     }
 
     /// Whether it has loaded less than a replica has.
