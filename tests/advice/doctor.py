@@ -496,7 +496,19 @@ def renamed_after_an_election(site):
             sentinel.order(f"SENTINEL {line}")
 
 
-@case("paused-replica", tanist=True, classic=False)
+@case("unsafe-restart", tanist=True, classic=False)
+def deleted_state_file(site):
+    (site.nodes[0].directory / "tanist-6379.state").unlink()
+
+
+@case("failover-command-missing", tanist=True)
+def user_of_the_sentinels_may_not_name_its_connection(site):
+    site.everywhere(f"ACL SETUSER watch on >{PASSWORD} allchannels +@pubsub +ping +info")
+    for sentinel in site.sentinels:
+        sentinel.order("SENTINEL SET g auth-user watch")
+
+
+@case("paused-node", tanist=True, classic=False)
 def forgotten_pause(site):
     site.nodes[1].order("CLIENT PAUSE 600000 WRITE")
 

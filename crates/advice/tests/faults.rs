@@ -489,9 +489,14 @@ fn any_five_of_more_nodes_may_be_the_members_of_quorum_commit() {
 
 #[test]
 fn fix_of_a_difference_keeps_the_safer_value() {
-    let findings = report(&topology("node a; node b; member-directive b 6379 appendonly yes")).findings;
-    let finding = findings.iter().find(|finding| finding.rule == "settings-differ").unwrap();
-    assert!(finding.members == ["a:6379"] && finding.fix.starts_with("Set `appendonly yes`"), "{finding:?}");
+    for line in ["appendonly yes", "min-replicas-max-lag 1"] {
+        let findings = report(&topology(&format!("node a; node b; member-directive b 6379 {line}"))).findings;
+        let finding = findings.iter().find(|finding| finding.rule == "settings-differ").unwrap();
+        assert!(
+            finding.members == ["a:6379"] && finding.fix.starts_with(&format!("Set `{line}`")),
+            "{finding:?}"
+        );
+    }
 }
 
 #[test]
@@ -681,6 +686,19 @@ fn witnesses_may_be_on_any_host_if_its_nodes_have_addresses_of_their_own() {
     }
     assert_eq!(outcome(&cluster, Fault::Host), "1 s of writes, until repaired");
     assert!(outcome(&cluster, Fault::HostCutOff).starts_with("writes without limit"));
+    for node in &mut cluster.nodes {
+        std::sync::Arc::make_mut(&mut node.config).cluster_announce_hostname.clone_from(&node.member.host);
+    }
+    assert_eq!(outcome(&cluster, Fault::Host), "1 s of writes, 550 ms");
+}
+
+#[test]
+fn lowest_quorum_of_the_names_of_a_group_counts() {
+    let text = b"sentinel monitor new h 1 2\nsentinel monitor former h 1 1\nsentinel monitor other h 2 0";
+    let parsed =
+        [&b"port 1"[..], text].map(|text| MemberFile::parse("f", text, &mut |_| Ok(Vec::new())).unwrap());
+    let group = Deployment::of_files(&parsed, Program::Tanist, None, Some("new")).unwrap();
+    assert_eq!(group.sentinels[0].watch.quorum, 1);
 }
 
 #[test]

@@ -159,6 +159,11 @@ pub(super) fn of_node(node: &Node, info: &Fields) -> Option<NodeHost> {
         has_left_dir: named_dir.is_some_and(|dir| identity(&dir) != identity(".")),
         dir_id: identity("."),
         has_read_only_dir: process.obstacle_to_writing(&process.path(".")).is_some(),
+        lacks_state_file: member.program == Program::Tanist
+            && process
+                .path(&format!("tanist-{}.state", info.number("tcp_port")))
+                .try_exists()
+                .is_ok_and(|is| !is),
         has_snapshot: process.path(&config.dbfilename).exists(),
         lacks_append_only_file,
         has_invalid_line: is_refused || has_unknown == Some(true) && member.program == Program::Tanist,

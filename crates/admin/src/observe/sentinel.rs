@@ -27,9 +27,11 @@ pub(super) fn read(
     let (own, others): (Vec<_>, Vec<_>) = groups.into_iter().partition(|group| group.text("name") == name);
     let primary = own.into_iter().next().unwrap_or_default();
     let twins = others.iter().filter(|other| address(other) == address(&primary));
-    let other_names = twins.map(|other| other.text("name").to_owned()).collect();
+    let other_names = twins.clone().map(|other| other.text("name").to_owned()).collect();
     let mut watch = Watch { primary: address(&primary), ..Watch::default() };
     primary.iter().for_each(|(name, value)| watch.set(name, value));
+    // A failover under any of its names replaces the primary.
+    watch.quorum = twins.map(|other| other.number("quorum")).fold(watch.quorum, usize::min);
     // A backup with `redis-cli --rdb` appears as a replica without a port.
     let (backups, real): (Vec<_>, Vec<_>) =
         sentinels::members(client, "REPLICAS", &name)?.into_iter().partition(|node| node.text("port") == "0");

@@ -186,6 +186,15 @@ impl MemberFile {
                 _ => {}
             }
         }
+        // A failover under any of its names replaces the primary.
+        for words in self.sentinel_lines() {
+            if let [verb, _, host, port, quorum] = &words[..]
+                && verb == "monitor"
+                && sentinel.watch.primary == format!("{host}:{port}")
+            {
+                sentinel.watch.quorum = quorum.parse().unwrap_or(usize::MAX).min(sentinel.watch.quorum);
+            }
+        }
         sentinel.node_login = Some(login);
         sentinel.announced = announced.0.map(|host| (host, announced.1));
         (!sentinel.watch.primary.is_empty()).then_some(sentinel)

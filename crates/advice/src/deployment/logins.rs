@@ -137,6 +137,11 @@ impl Node {
         needed.iter().filter(|names| self.denies(user, names)).map(|names| names[0]).collect()
     }
 
+    /// Whether a user is known to lack `CLIENT SETNAME`, by which the connections of sentinels are recognised.
+    pub(crate) fn denies_naming(&self, user: &str) -> bool {
+        self.denies(user, &["client", "client|setname", "@slow", "@connection"])
+    }
+
     /// Whether a user is known to lack the command with which sentinels ask for votes.
     pub(super) fn denies_votes(&self, user: &str) -> bool {
         self.denies(user, &["sentinel", "sentinel|is-master-down-by-addr", "@admin", "@slow", "@dangerous"])

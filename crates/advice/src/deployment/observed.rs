@@ -64,6 +64,8 @@ pub struct NodeHost {
     pub dir_id: Option<(u64, u64)>,
     /// Whether it cannot create files there.
     pub has_read_only_dir: bool,
+    /// Whether it is a node of Tanist without a state file, by which it would remember its replicas.
+    pub lacks_state_file: bool,
     /// Whether its `dbfilename` exists.
     pub has_snapshot: bool,
     /// Whether it lacks its manifest, or a file in that, or appends to another one, and has no single append-only file of Redis before 7.

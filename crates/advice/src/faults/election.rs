@@ -28,7 +28,7 @@ pub(super) struct Voters<'a> {
     witnesses: Vec<OnceCell<Vec<&'a Member>>>,
     /// Whether the `availability-zone` of a node is not the zone that it is in.
     lacks_labels: bool,
-    /// Whether nodes of one host have different addresses, and no zones keep their voters apart.
+    /// Whether nodes of one host have different addresses, and neither zones nor its name keep their voters apart.
     splits_hosts: bool,
 }
 
@@ -52,7 +52,10 @@ impl<'a> Voters<'a> {
             let own = ips.find(|ip| !ip.is_unspecified() && !ip.is_loopback());
             own.is_some_and(|ip| *addresses.entry(&node.member.host).or_insert(ip) != ip)
         });
-        let splits_hosts = has_several && (lacks_labels || zone_count < 3);
+        let names_hosts = case
+            .configured()
+            .all(|node| node.config.cluster_announce_hostname.eq_ignore_ascii_case(&node.member.host));
+        let splits_hosts = has_several && !names_hosts && (lacks_labels || zone_count < 3);
         Voters { pool, witnesses: vec![OnceCell::new(); case.shards.len()], lacks_labels, splits_hosts }
     }
 

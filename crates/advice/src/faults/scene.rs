@@ -165,7 +165,8 @@ impl<'a> Scene<'_, 'a> {
 
     /// Whether the primary continues with its files after a crash, so that its replicas copy those.
     fn restarts_unchecked(&self) -> bool {
-        !self.case.is_only_tanist() || self.primary.host().is_some_and(|host| host.has_read_only_dir)
+        !self.case.is_only_tanist()
+            || self.primary.host().is_some_and(|host| host.has_read_only_dir || host.lacks_state_file)
     }
 
     /// Whether a restarted primary without sentinels can get its data from a replica. It gives up after a minute.

@@ -286,6 +286,13 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
                 found.at(&node.member, Warning.only_if(keeps_data), evidence, Fix::at_restart(remedy));
             }
         }
+        if host.lacks_state_file && node.is_primary && info.number("connected_slaves") > 0 {
+            let evidence =
+                "its state file is missing, so after a crash its replicas would copy its older files";
+            let fix =
+                Fix::text("Let a replica take over, or send `SAVE` without writers and restart the node.");
+            found.at(&node.member, Critical, evidence, fix).guards_data = true;
+        }
         if host.has_invalid_line {
             let fix = Fix::text("Restore or correct that file; `tanist check` names the line.");
             found.at(&node.member, Critical, "its configuration file is missing or has an invalid line", fix);

@@ -323,7 +323,7 @@ fn cannot_log_in(case: &Case<'_>, found: &mut Found) {
         if let Some(user) = sentinel.denies_votes_to.as_deref().map(quoted) {
             let evidence = format!("the user {user} of another sentinel may not ask it for votes");
             let fix = format!(
-                "Send it `ACL SETUSER {user} +sentinel`, and save it, or give the others another sentinel-user."
+                "Give the others another sentinel-user. If no client uses this one, you can instead send `ACL SETUSER {user} +sentinel`, and save it."
             );
             found.at(&sentinel.member, Critical, evidence, Fix::Text(fix));
         }
@@ -405,6 +405,9 @@ fn detection(case: &Case<'_>, found: &mut Found) {
     };
     let budget = case.needs.checks(Input::MaxDowntime).then_some(case.needs.max_downtime);
     let budget = budget.filter(|_| case.needs.faults.contains(&Fault::Host));
+    // The sentinels of Redis and Valkey connect to a new primary at most once a second.
+    let shortest =
+        Duration::from_secs(if case.sentinels().all(|sentinel| sentinel.member.is_tanist()) { 1 } else { 2 });
     let nodes_answer_heartbeats = case.configured().all(|node| node.member.is_tanist());
     for (member, timeout, silence) in of_sentinels.filter(|_| case.is_replicated_group()).chain(of_nodes) {
         let has_heartbeats = member.is_tanist() && nodes_answer_heartbeats;
@@ -417,10 +420,9 @@ fn detection(case: &Case<'_>, found: &mut Found) {
         if is_too_long || needed >= SLOW_DETECTION {
             let fix = match has_heartbeats {
                 true => fix(heartbeat_name, Duration::from_millis(300)),
-                false => fix(
-                    name,
-                    budget.map_or(Duration::from_secs(5), |budget| (budget / 2).max(Duration::from_secs(1))),
-                ),
+                false => {
+                    fix(name, budget.map_or(Duration::from_secs(5), |budget| (budget / 2).max(shortest)))
+                }
             };
             let evidence = format!("a lost host is noticed only after {name}, {}", time(needed));
             found.at(member, if is_too_long { Warning } else { Note }, evidence, fix);

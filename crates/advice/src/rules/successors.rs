@@ -63,8 +63,8 @@ pub(super) const RULES: &[Rule] = &[
         "Add a replica, restore the link of one, or allow its promotion.",
         "operate/failover.md#choice-of-the-new-primary",
     ]),
-    Rule::new("paused-replica", paused, [
-        "A paused replica can be promoted, and then accepts no writes.",
+    Rule::new("paused-node", paused, [
+        "A paused primary accepts no writes, and neither does a paused replica after its promotion. Redis does not report a pause.",
         "Send it `CLIENT UNPAUSE`.",
         "operate/maintenance.md#check-the-health-of-a-group",
     ]).seen_in(Source::Members).spoiling_replicas(),
@@ -220,7 +220,7 @@ fn no_successor(case: &Case<'_>, found: &mut Found) {
 }
 
 fn paused(case: &Case<'_>, found: &mut Found) {
-    for (node, state) in case.running().filter(|(node, _)| !node.is_primary) {
+    for (node, state) in case.running() {
         if state.info.text("paused_reason") == "client_pause"
             && node.why_not_promoted(case.deployment).is_none()
         {
@@ -371,7 +371,8 @@ fn safety(node: &Node, name: &str) -> u64 {
         (_, "no" | "") => 0,
         ("appendfsync" | "maxmemory-policy", "always" | "noeviction") | ("maxmemory", "0") => u64::MAX,
         ("maxmemory-policy", policy) => u64::from(policy.starts_with("volatile")),
-        ("min-replicas-max-lag", _) => 0,
+        ("min-replicas-max-lag", "0") => 0,
+        ("min-replicas-max-lag", _) => u64::MAX - u64::from(node.config.min_replicas_max_lag),
         ("save", _) => {
             let pauses =
                 node.config.save.iter().filter(|point| point.changes <= 1).map(|point| point.seconds);
@@ -422,11 +423,11 @@ fn command_missing(case: &Case<'_>, found: &mut Found) {
                     .any(|needed| needed == name)
             })
             .collect();
-        // A running node has checked the commands itself.
+        // A running node has checked the commands itself, unless the user may not even name its connection.
         let logins = case
             .sentinels()
             .filter_map(|sentinel| sentinel.node_login.as_ref())
-            .filter(|_| node.state.is_none());
+            .filter(|(user, _)| node.state.is_none() || node.denies_naming(user));
         let users = logins.map(|(user, _)| if user.is_empty() { "default" } else { user });
         let denied: BTreeSet<&str> = users.flat_map(|user| node.denied_to_sentinel(user)).collect();
         needed.extend(denied.into_iter().map(str::to_owned));
