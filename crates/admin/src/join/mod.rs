@@ -115,13 +115,14 @@ impl Join {
         if !plan.follows() && !self.own_settings {
             node.share_settings(&plan, &mut survey)?;
         }
+        // The node closes its connections as soon as the sentinel gives it a role.
+        former_node::warn_of_lost_settings(&mut node.client)?;
+        former_node::warn_of_enabled_service(&mut node.client)?;
         sentinel.monitor(&plan, &logins.node)?;
         if plan.follows() && !plan.is_primary_up && plan.origin == Origin::Existing {
             sentinel.learn_replicas(&plan, &survey)?;
         }
         settings.report()?;
-        former_node::warn_of_lost_settings(&mut node.client)?;
-        former_node::warn_of_enabled_service(&mut node.client)?;
         if plan.hosts < 3 {
             print_stderr(
                 "warning: with fewer than three hosts, no failover is possible when one is lost, because the remaining \
