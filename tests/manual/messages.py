@@ -510,6 +510,8 @@ ELSEWHERE = [
     ("tanist failover", "tests/deploy/procedures.py", '"Move the primary"'),
     ("CLUSTER DELSLOTS", "tests/manual/messages.py", "redis-cli CLUSTER DELSLOTS 5"),
     ("CLUSTER REPLICATE", "tests/manual/messages.py", "grep -o 'CLUSTER REPLICATE"),
+    ("CLUSTER MEET", "crates/server/tests/server/shards.rs", "CLUSTER MEET 127.0.0.1"),
+    ("tanist cluster create", "tests/compat/cluster_disks.py", '"cluster", "create"'),
     ("CLUSTER MIGRATESLOTS", "crates/server/tests/server/moves.rs", "CLUSTER MIGRATESLOTS SLOTSRANGE"),
     ("tanist cluster migrate", "tests/compat/cluster_migration.py", '"Coming from Redis Cluster or Valkey"'),
     ("CONFIG SET {MIN_REPLICAS} 0", "tests/compat/cluster_migration.py", '"min-replicas-to-write", 0'),

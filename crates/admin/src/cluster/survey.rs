@@ -98,6 +98,8 @@ pub struct Survey {
 impl Reading {
     /// Asks the node at this address.
     pub fn read(client: &mut Client, address: &str) -> io::Result<Reading> {
+        // This comes first, because the moves are known only after the files are loaded.
+        let files = Files::of(&client.info("persistence")?);
         let mut ask = |subcommand| {
             client.request(&["CLUSTER", subcommand]).map(|reply| text(&reply).unwrap_or_default())
         };
@@ -120,7 +122,7 @@ impl Reading {
             awaits_witness: state.text("cluster_awaits_witness") == "1",
             witnesses: state.text("cluster_witnesses").split_terminator(',').map(str::to_owned).collect(),
             info: client.info("replication")?,
-            files: Files::of(&client.info("persistence")?),
+            files,
             motion,
         })
     }
@@ -182,7 +184,7 @@ impl Survey {
 
     /// Whether a node has replied as a primary that accepts writes.
     pub(crate) fn leads(&self, node: &Listed) -> bool {
-        self.reading(node).is_some_and(Reading::is_primary)
+        self.reading(node).is_some_and(|own| own.is_primary() && own.files != Files::Loading)
     }
 
     /// Whether a node has replied as a primary, or as a replica that is in sync.

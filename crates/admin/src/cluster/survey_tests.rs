@@ -150,10 +150,15 @@ fn node_that_differs_is_named() {
 #[test]
 fn silent_shard_without_slots_may_have_some_until_all_owners_lead_and_move_none() {
     let text = format!("{MAP}\ne h4:1@2 master,fail - 0 0 0 disconnected");
-    for (slots, role, expected) in [(0, "", false), (1, "", true), (0, "idle", true)] {
+    for (slots, role, files, expected) in [
+        (0, "", Files::Working, false),
+        (1, "", Files::Working, true),
+        (0, "idle", Files::Working, true),
+        (0, "primary", Files::Loading, true),
+    ] {
         let survey = survey(&text, |id, mut reading| {
             if id == "a" {
-                reading.motion.slots = slots;
+                (reading.motion.slots, reading.files) = (slots, files);
                 reading.info.insert("tanist_role".to_owned(), role.to_owned());
             }
             if id == "e" { Err("does not reply".to_owned()) } else { Ok(reading) }

@@ -184,6 +184,12 @@ impl Planner<'_> {
         if NodeId::parse(name.as_bytes()).is_ok() {
             return Ok(map.node(name).map(|node| Named::Member(self.site(node))));
         }
+        // The map has IPv6 addresses without brackets, in which the port would be read as a part of the address.
+        let mut printed =
+            map.nodes().iter().filter(|node| node.address == name && name.matches(':').count() > 1);
+        if let (Some(node), None) = (printed.next(), printed.next()) {
+            return Ok(Some(Named::Member(self.site(node))));
+        }
         let addresses = addresses(name)?;
         let mut silent = map.nodes().iter().filter(|node| !self.survey.replies(node));
         if let Some(node) = silent.clone().find(|node| node.is_at(&addresses)) {
