@@ -424,6 +424,9 @@ def backlog_of_a_second(site):
 
 @case("endless-resync")
 def limit_below_the_writes_of_a_resync(site):
+    # On a busy machine, the next command takes long enough for a failover.
+    for sentinel in site.sentinels:
+        sentinel.order("SENTINEL SET g down-after-milliseconds 30000")
     site.nodes[0].order("DEBUG POPULATE 500000")
     site.everywhere("CONFIG SET repl-backlog-size 100kb client-output-buffer-limit 'replica 500kb 0 0'")
     write_steadily(site)
