@@ -529,6 +529,18 @@ def group_with_two_names(site):
     site.arguments.extend(["--name", "g"])
 
 
+@case("unsafe-restart", tanist=True)
+def log_in_a_missing_directory(site):
+    node = site.nodes[0]
+    node.file.write_text(f"{node.file.read_text()}logfile {node.directory}/absent/log\n")
+
+
+@case("unsafe-restart", cluster=True, tanist=True, classic=False)
+def other_name_of_the_map(site):
+    node = site.nodes[0]
+    node.file.write_text(f"{node.file.read_text()}cluster-config-file other.conf\n")
+
+
 @case("unsafe-restart")
 def log_has_a_renamed_command(site):
     site.nodes[0].restart("appendonly yes", 'rename-command DEL ""')

@@ -738,3 +738,73 @@ fn primary_cannot_copy_back_from_a_replica_that_announces_loopback() {
     assert!(loss("").starts_with("1 s"), "{}", loss(""));
     assert!(!loss("replica-announce-ip 127.0.0.1").starts_with("1 s"));
 }
+
+/// Returns a primary and a replica of Tanist with a password, and with these lines.
+fn pair(primary: &str, replica: &str) -> Deployment {
+    let login = "requirepass p; masterauth p";
+    let replica = format!("bind 10.0.0.2; {login}; replicaof 10.0.0.1 6379; {replica}");
+    let mut group = files(&[&format!("bind 10.0.0.1; {login}; {primary}"), &replica]).unwrap();
+    group.nodes.iter_mut().for_each(|node| node.member.program = Program::Tanist);
+    group
+}
+
+/// Returns the state of a node whose file has been changed to this text.
+fn with_newer_file(text: &str) -> Option<NodeState> {
+    let (file, _) = read_node_file("f", text.as_bytes(), &mut |_| Ok(Vec::new())).unwrap();
+    let host =
+        NodeHost { file: Some(file), has_newer_file: true, names_its_dir: true, ..NodeHost::default() };
+    Some(NodeState { host: Some(host), ..NodeState::default() })
+}
+
+#[test]
+fn primary_cannot_copy_back_from_a_replica_without_a_matching_port() {
+    let tls = "tls-port 1; tls-cert-file c; tls-key-file k; tls-ca-cert-file a";
+    let keeps_data = |lines: &str| outcome(&pair("", lines), Fault::Process).starts_with("1 s");
+    assert!(keeps_data(tls));
+    assert!(!keeps_data(&format!("{tls}; port 0")));
+    assert!(!keeps_data("port 0; unixsocket /s"));
+}
+
+#[test]
+fn restarted_primary_logs_in_as_its_file_says() {
+    let keeps_data = |file: &str| {
+        let mut group = pair("", "");
+        group.is_running = true;
+        group.nodes[0].state = with_newer_file(file);
+        outcome(&group, Fault::Process).starts_with("1 s")
+    };
+    assert!(keeps_data("masterauth p"));
+    assert!(!keeps_data("masterauth former"));
+}
+
+#[test]
+fn replica_whose_clock_is_ahead_loses_expiring_keys() {
+    let loses = |lead: i64, keys: &str, fault| {
+        let mut group = topology("abc; +appendonly yes");
+        group.is_running = true;
+        for (node, offset) in group.nodes.iter_mut().zip([0, lead, 0]) {
+            let info = Fields([("db0".to_owned(), keys.to_owned())].into());
+            node.state =
+                Some(NodeState { info, clock_offset: Some((offset, offset)), ..NodeState::default() });
+        }
+        outcome(&group, fault).starts_with("writes without limit")
+    };
+    for fault in [Fault::Process, Fault::Power] {
+        assert!(loses(60_000, "keys=1,expires=1", fault));
+        assert!(!loses(60_000, "keys=1,expires=0", fault));
+        assert!(!loses(-60_000, "keys=1,expires=1", fault));
+    }
+}
+
+#[test]
+fn nodes_with_other_addresses_can_share_a_directory() {
+    let is_shared = |inodes: [u64; 2]| {
+        let mut group = pair("", "");
+        for (node, inode) in group.nodes.iter_mut().zip(inodes) {
+            let host = NodeHost { dir_id: Some((1, inode)), ..NodeHost::default() };
+            node.state = Some(NodeState { host: Some(host), ..NodeState::default() });
+        }
+        report(&group).findings.iter().any(|finding| finding.rule == "shared-files")
+    };
+    assert!(is_shared([7, 7]) && !is_shared([7, 8]));
+}

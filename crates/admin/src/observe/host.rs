@@ -7,7 +7,9 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use rustix::fs::{FsWord, StatVfsMountFlags, statfs, statvfs};
-use tanist_advice::deployment::{Fields, Member, MemberFile, Node, NodeHost, Program, read_node_file};
+use tanist_advice::deployment::{
+    Fields, Member, MemberFile, Node, NodeHost, Program, missing_for_tls, read_node_file,
+};
 use tanist_advice::units::Bytes;
 use tanist_aof::{Manifest, manifest_name};
 use tanist_config::{Loaded, ServerConfig};
@@ -93,6 +95,29 @@ impl Process {
             || fs::read(dir.join(manifest_name(&config.appendfilename))).is_ok_and(|now| now != bytes)
     }
 
+    /// Returns the directive of a file that a start with this configuration file needs, and that does not exist.
+    fn missing_file(&self, file: &Loaded, running: &ServerConfig) -> Option<&'static str> {
+        let next = &file.config;
+        let is_absent = |path: &str| self.path(path).try_exists().is_ok_and(|exists| !exists);
+        let map = if file.seen.contains_key("cluster-config-file") { next } else { running };
+        if running.cluster_enabled && is_absent(&map.cluster_config_file) {
+            return Some("cluster-config-file");
+        }
+        let of_tls = [
+            ("tls-cert-file", next.tls_cert_file.as_str()),
+            ("tls-key-file", &next.tls_key_file),
+            ("tls-ca-cert-file", &next.tls_ca_cert_file),
+        ];
+        let log_dir = next.logfile.rsplit_once('/').map_or("", |(dir, _)| dir);
+        let of_tls = of_tls.into_iter().filter(|_| next.tls_port != 0 || next.tls_replication);
+        let mut named = of_tls.chain([("aclfile", next.aclfile.as_str()), ("logfile", log_dir)]);
+        // Where a relative path starts is not known, and the certificates in use may be options of the command line.
+        let absent = named.find(|(_, path)| path.starts_with('/') && is_absent(path));
+        absent
+            .map(|(directive, _)| directive)
+            .or_else(|| missing_for_tls(next).filter(|_| running.tls_port == 0))
+    }
+
     /// Returns the lowest memory limit of its control group and of those above it.
     fn memory_limit(&self) -> Option<Bytes> {
         let groups = fs::read_to_string(self.0.join("cgroup")).ok()?;
@@ -155,6 +180,7 @@ pub(super) fn of_node(node: &Node, info: &Fields) -> Option<NodeHost> {
     Some(NodeHost {
         names_its_dir: named_dir.is_some(),
         file_id: identity(name).filter(|_| file.is_some()),
+        missing_file: file.as_ref().and_then(|file| process.missing_file(file, config)),
         file,
         has_left_dir: named_dir.is_some_and(|dir| identity(&dir) != identity(".")),
         dir_id: identity("."),

@@ -231,7 +231,8 @@ impl MemberFile {
 }
 
 /// Returns a directive that the TLS port of a member needs, if it is missing.
-fn missing_for_tls(config: &ServerConfig) -> Option<&'static str> {
+#[must_use]
+pub fn missing_for_tls(config: &ServerConfig) -> Option<&'static str> {
     let checks_peers =
         config.tls_auth_clients != TlsAuthClients::No || config.tls_replication || config.tls_cluster;
     let lacks = [

@@ -59,7 +59,10 @@ impl Deployment {
             let reaching = self
                 .sentinels
                 .iter()
-                .filter(|sentinel| !names_other && node.listens_to(&sentinel.member))
+                .zip(of_sentinels)
+                .filter(|(sentinel, (config, _))| {
+                    !names_other && node.listens_to(&sentinel.member) && node.announces_port_for(config)
+                })
                 .count();
             (self.nodes[index].lapse, self.nodes[index].is_unseen) =
                 (lapse, 2 * reaching < self.sentinels.len());
@@ -91,7 +94,7 @@ impl Deployment {
                 true => primary.lacks_user(user),
                 false => primary.refuses_replica(node),
             };
-            let port = if *tls_replication { primary.config.tls_port } else { primary.config.port };
+            let port = primary.port_for(*tls_replication);
             if is_refused || primary.denies_replication(user) || port == 0 && !node.has_own_disk {
                 node.lapse = Some(Lapse::Barred);
             }
@@ -160,10 +163,25 @@ impl Node {
         !is_local || self.member.host == member.host || is_loopback(&member.host)
     }
 
+    /// Returns the port for connections with or without TLS; 0 if it has none.
+    fn port_for(&self, is_tls: bool) -> u16 {
+        if is_tls { self.config.tls_port } else { self.config.port }
+    }
+
+    /// Whether the port that this replica reports to its primary accepts a member with these directives.
+    fn announces_port_for(&self, caller: &ServerConfig) -> bool {
+        let own = &self.config;
+        let is_same_kind = caller.tls_replication == (own.tls_replication && own.tls_port != 0);
+        // A container can get TLS from its environment.
+        self.has_own_disk
+            || self.port_for(caller.tls_replication) != 0 && (is_same_kind || own.replica_announce_port != 0)
+    }
+
     /// Whether this replica would let its restarted primary connect and log in.
     pub(crate) fn admits_former(&self, primary: &Node) -> bool {
         let ServerConfig { masteruser, masterauth, .. } = &*primary.config;
         self.listens_to(&primary.member)
+            && (self.is_config_hidden || primary.is_config_hidden || self.announces_port_for(&primary.config))
             && !self.announces_host_of(primary)
             && (!is_loopback(&self.config.replica_announce_ip) || self.member.host == primary.member.host)
             && !self.denies_replication(if masteruser.is_empty() { "default" } else { masteruser })
@@ -179,7 +197,7 @@ impl Node {
             Some(named) => names.filter_map(|name| address(name)).any(|known| known == named),
             None => true,
         };
-        let own_port = if is_tls { own.tls_port } else { own.port };
+        let own_port = self.port_for(is_tls);
         is_host && own_port != 0 && [own_port, own.replica_announce_port].contains(&port)
     }
 

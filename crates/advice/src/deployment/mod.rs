@@ -6,6 +6,7 @@ mod logins;
 mod observed;
 mod standing;
 
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,10 +14,13 @@ use serde::Serialize;
 use tanist_config::ServerConfig;
 use tanist_config::choice::{AppendFsync, MaxmemoryPolicy};
 
-pub use files::{MemberFile, read_node_file};
+pub use files::{MemberFile, missing_for_tls, read_node_file};
 pub use observed::{Fields, Listed, NodeHost, NodeState, SentinelState};
 pub(crate) use standing::LAG;
 pub use standing::Lapse;
+
+/// Maximum difference between the clocks of a group's nodes.
+pub(crate) const MAX_SKEW: Duration = Duration::from_secs(1);
 
 /// The server that a member runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -250,6 +254,34 @@ impl Node {
         Some(&config.lists.renames)
     }
 
+    /// Returns the node with the directives of its file, if that or the node has changed since the start. Options of its
+    /// command line may still override them, so a step after a restart must work with both.
+    pub(crate) fn restarted(&self) -> Option<Node> {
+        let (state, host) = (self.state.as_ref()?, self.host()?);
+        let file = host.file.as_ref().filter(|_| state.was_reconfigured() || host.has_newer_file)?;
+        Some(Node { config: file.config.clone().into(), ..self.clone() })
+    }
+
+    /// Returns the time by which its clock is certainly ahead of that of another node.
+    pub(crate) fn clock_lead(&self, other: &Node) -> Duration {
+        let [here, there] = [self, other].map(|node| node.state.as_ref()?.clock_offset);
+        let lead = here.zip(there).map_or(0, |(here, there)| here.0.saturating_sub(there.1));
+        Duration::from_millis(lead.try_into().unwrap_or(0))
+    }
+
+    /// Returns how this replica would delete keys of its primary once it is promoted.
+    pub(crate) fn harm_as_successor(&self, primary: &Node) -> Option<&'static str> {
+        let has_expiring_data = |state: &NodeState| {
+            ["expires", "subexpiry", "keys_with_volatile_items"].iter().any(|part| state.info.total(part) > 0)
+        };
+        if self.is_too_small_for(primary) && self.evicts() {
+            Some("evicts keys")
+        } else {
+            (self.clock_lead(primary) > MAX_SKEW && primary.state.as_ref().is_some_and(has_expiring_data))
+                .then_some("expires keys early, because its clock is ahead")
+        }
+    }
+
     /// Whether its command line has another value of a directive than the one that it uses now.
     pub(crate) fn would_revert(&self, directive: &str) -> bool {
         self.state.iter().flat_map(|state| state.info.start_options(false)).any(|name| name == directive)
@@ -341,20 +373,13 @@ impl Node {
     }
 
     fn path_of(&self, name: &str) -> Option<String> {
-        let config = &self.config;
-        // Containers with one address can have the same path, but other directories.
-        let dir = match self.host().and_then(|host| host.dir_id) {
-            Some((device, inode)) => format!("{device}:{inode}"),
-            None => Some(
-                std::path::Path::new(&config.dir)
-                    .components()
-                    .collect::<std::path::PathBuf>()
-                    .display()
-                    .to_string(),
-            )
-            .filter(|dir| dir.starts_with('/') && !self.has_own_disk)?,
-        };
-        Some(format!("{} {dir}/{name}", self.member.host))
+        // Containers with one address can have other directories at one path, and nodes with other addresses can share one.
+        if let Some((device, inode)) = self.host().and_then(|host| host.dir_id) {
+            return Some(format!("{device}:{inode}/{name}"));
+        }
+        let dir: PathBuf = Path::new(&self.config.dir).components().collect();
+        (dir.has_root() && !self.has_own_disk)
+            .then(|| format!("{} {}/{name}", self.member.host, dir.display()))
     }
 
     /// Returns the number of replicas without which it refuses writes.

@@ -72,7 +72,9 @@ pub struct NodeHost {
     pub lacks_append_only_file: bool,
     /// Whether its server would refuse its configuration file, or not find it.
     pub has_invalid_line: bool,
-    /// Whether that file was changed after its start.
+    /// The directive of another file that its next start would need and not find.
+    pub missing_file: Option<&'static str>,
+    /// Whether its configuration file was changed after its start.
     pub has_newer_file: bool,
     /// Whether its `dir` or its `cluster-config-file` is in memory, as on tmpfs.
     pub has_volatile_dir: bool,

@@ -188,14 +188,19 @@ impl<'a> Scene<'_, 'a> {
         Err(steps.into_iter().flatten().collect::<Vec<_>>().join("; "))
     }
 
+    /// Whether most sentinels reply and run Tanist, so that a restarted primary leaves its role to them.
+    pub(super) fn has_tanist_majority(&self) -> bool {
+        let replying = self.case.sentinels().filter(|sentinel| sentinel.member.is_tanist()).count();
+        replying >= majority(self.case.deployment.sentinels.len())
+    }
+
     /// Returns why a primary of Tanist that restarts without a failover does not get its role back.
     pub(super) fn obstacle_to_resuming(&self) -> Option<&'static str> {
         let deployment = self.case.deployment;
         if deployment.is_cluster || self.nodes.len() < 2 || !self.primary.member.is_tanist() {
             return None;
         }
-        let replying = self.case.sentinels().filter(|sentinel| sentinel.member.is_tanist()).count();
-        if replying >= majority(deployment.sentinels.len()) {
+        if self.has_tanist_majority() {
             return self.by_sentinels().err().map(|_| "it restarts, and waits for the sentinels to elect it");
         }
         let is_one_silent = self.nodes.iter().any(|node| !node.member.is_up())

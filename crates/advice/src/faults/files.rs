@@ -138,6 +138,8 @@ fn doubt_about_start(node: &Node) -> Option<&'static str> {
         Some("its configuration file renames a command that its append-only file may have")
     } else if host.is_some_and(|host| host.has_invalid_line) {
         Some("its configuration file is missing or has an invalid line, so it would not start")
+    } else if host.is_some_and(|host| host.missing_file.is_some()) {
+        Some("a file that its start needs is missing")
     } else if config.appendonly && host.is_some_and(|host| host.lacks_append_only_file) {
         Some("the append-only file that it writes is not in its dir")
     } else if may_move && has_uncertain_dir {

@@ -110,14 +110,17 @@ impl<'a> Scene<'_, 'a> {
             return None;
         }
         let others = u32::try_from(self.nodes.len().saturating_sub(2)).unwrap_or(u32::MAX);
-        let until_refusal = Duration::from_secs(self.primary.config.min_replicas_max_lag.into()) + 2 * LAG;
         let redirections = REDIRECTION.saturating_mul(others);
-        let limit = match self.primary.min_replicas() {
-            0 => redirections + DEMOTION,
-            // The last replica keeps confirming writes while an earlier one has a full resync.
-            _ if others > 1 => redirections.max(DEMOTION) + until_refusal,
-            _ => redirections + until_refusal,
+        let limit_of = |primary: &Node| {
+            let until_refusal = Duration::from_secs(primary.config.min_replicas_max_lag.into()) + 2 * LAG;
+            match primary.min_replicas() {
+                0 => redirections + DEMOTION,
+                // The last replica keeps confirming writes while an earlier one has a full resync.
+                _ if others > 1 => redirections.max(DEMOTION) + until_refusal,
+                _ => redirections + until_refusal,
+            }
         };
+        let limit = self.restarted_primary().iter().map(limit_of).fold(limit_of(self.primary), Duration::max);
         let why = format!(
             "the primary returns during the failover, and accepts writes for {}; its successor lacks them",
             time(limit)
@@ -148,19 +151,23 @@ impl<'a> Scene<'_, 'a> {
         if self.case.deployment.unlisted_replicas() > 0 && !self.has_quorum_commit() {
             return Some((Loss::Unlimited, UNLISTED.to_owned()));
         }
-        let is_too_small = |node: &&Node| {
-            node.is_too_small_for(self.primary)
-                && node.evicts()
-                && node.why_not_promoted(self.case.deployment).is_none()
-        };
-        if let Some(small) = self.survivors().find(is_too_small) {
-            return Some((
-                Loss::Unlimited,
-                format!("{} may be promoted, and then evicts keys", small.member.name),
-            ));
-        }
-        let stale = self.nodes.iter().find(may_win)?;
-        Some((Loss::Unlimited, format!("{} may be promoted with its old data", stale.member.name)))
+        self.unfit_successor(self.survivors()).or_else(|| {
+            let stale = self.nodes.iter().find(may_win)?;
+            Some((Loss::Unlimited, format!("{} may be promoted with its old data", stale.member.name)))
+        })
+    }
+
+    /// Returns the loss if one of these nodes has all data, but deletes some when it is promoted.
+    fn unfit_successor(&self, nodes: impl Iterator<Item = &'a Node>) -> Option<(Loss, String)> {
+        nodes.filter(|node| node.why_not_promoted(self.case.deployment).is_none()).find_map(|node| {
+            let harm = node.harm_as_successor(self.primary)?;
+            Some((Loss::Unlimited, format!("{} may be promoted, and then {harm}", node.member.name)))
+        })
+    }
+
+    /// Returns the primary as it may start again after this fault, if that is not as it runs now.
+    fn restarted_primary(&self) -> Option<Node> {
+        matches!(self.fault, Fault::Process | Fault::Power).then(|| self.primary.restarted()).flatten()
     }
 
     /// Whether the primary continues with its files after a crash, so that its replicas copy those.
@@ -169,12 +176,12 @@ impl<'a> Scene<'_, 'a> {
             || self.primary.host().is_some_and(|host| host.has_read_only_dir || host.lacks_state_file)
     }
 
-    /// Whether a restarted primary without sentinels can get its data from a replica. It gives up after a minute.
+    /// Whether a restarted primary waits for an election, or can get its data from a replica. It gives up after a minute.
     fn can_copy_back(&self) -> bool {
-        let deployment = self.case.deployment;
-        deployment.is_cluster
-            || !deployment.sentinels.is_empty()
-            || self.survivors().any(|replica| replica.admits_former(self.primary))
+        let is_admitted = |primary: &Node| self.survivors().any(|replica| replica.admits_former(primary));
+        self.case.deployment.is_cluster
+            || self.has_tanist_majority()
+            || is_admitted(self.primary) && self.restarted_primary().iter().all(is_admitted)
     }
 
     /// Whether a restarted node may need a vote. That of a single one counts only with quorum commit and sentinels.
@@ -383,7 +390,8 @@ impl<'a> Scene<'_, 'a> {
             );
             loss = worse(loss, (Loss::Unlimited, why));
         }
-        loss = self.return_during_failover().into_iter().fold(loss, worse);
+        let unfit = self.unfit_successor(running().copied());
+        loss = self.return_during_failover().into_iter().chain(unfit).fold(loss, worse);
         let unlisted = self.case.deployment.unlisted_replicas();
         if unlisted > 0 && (!self.has_quorum_commit() || self.nodes.len() + unlisted > members) {
             loss = worse(loss, (Loss::Unlimited, UNLISTED.to_owned()));

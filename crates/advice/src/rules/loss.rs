@@ -11,7 +11,7 @@ use crate::outcome::{Fault, Loss};
 use crate::requirements::Input;
 
 /// The directives whose loss at a restart is a surprise. None of them is secret.
-const SAVED: [&str; 14] = [
+const SAVED: [&str; 20] = [
     "quorum-commit",
     "appendonly",
     "appendfsync",
@@ -26,6 +26,12 @@ const SAVED: [&str; 14] = [
     "repl-timeout",
     "replica-priority",
     "cluster-node-timeout",
+    "cluster-enabled",
+    "masteruser",
+    "tls-replication",
+    "replica-read-only",
+    "primary-resume-timeout",
+    "proto-max-bulk-len",
 ];
 
 pub(super) const RULES: &[Rule] = &[
@@ -292,6 +298,16 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
             let fix =
                 Fix::text("Let a replica take over, or send `SAVE` without writers and restart the node.");
             found.at(&node.member, Critical, evidence, fix).guards_data = true;
+        }
+        if let Some(directive) = host.missing_file {
+            let fix = match directive {
+                "cluster-config-file" => {
+                    "Make its configuration file name the one that it uses, and send `CLUSTER SAVECONFIG`."
+                }
+                _ => "Restore that file or its directory, or correct the directive.",
+            };
+            let evidence = format!("its next start would not find its {directive}");
+            found.at(&node.member, Critical, evidence, Fix::text(fix));
         }
         if host.has_invalid_line {
             let fix = Fix::text("Restore or correct that file; `tanist check` names the line.");

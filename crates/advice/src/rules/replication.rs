@@ -5,12 +5,11 @@ use std::time::Duration;
 use super::Severity::Warning;
 use super::{Fix, Found, Rule, Source};
 use crate::case::Case;
+use crate::deployment::MAX_SKEW;
 use crate::units::{Bytes, time};
 
 /// A backlog should bridge an interruption of this length.
 const MIN_BACKLOG_TIME: Duration = Duration::from_secs(10);
-/// Maximum difference between the clocks of a group's nodes, in milliseconds.
-const MAX_SKEW: i64 = 1000;
 
 pub(super) const RULES: &[Rule] = &[
     Rule::new(
@@ -46,7 +45,7 @@ pub(super) const RULES: &[Rule] = &[
         [
             "Keys expire by the clock of the primary, so a failover moves their expiry.",
             "Synchronise the clocks of the hosts, for example with `timedatectl set-ntp true`.",
-            "operate/guarantees.md#what-a-read-can-return",
+            "operate/troubleshooting.md#other-faults",
         ],
     )
     .seen_in(Source::Members)
@@ -123,17 +122,10 @@ fn idle_link(case: &Case<'_>, found: &mut Found) {
 
 fn clocks(case: &Case<'_>, found: &mut Found) {
     for (primary, replica) in case.pairs() {
-        let [Some(there), Some(here)] = [primary, replica].map(|node| node.state.as_ref()?.clock_offset)
-        else {
-            continue;
-        };
         let (skew, direction) =
-            (here.0.saturating_sub(there.1), "ahead of").max((there.0.saturating_sub(here.1), "behind"));
+            (replica.clock_lead(primary), "ahead of").max((primary.clock_lead(replica), "behind"));
         if skew > MAX_SKEW {
-            let evidence = format!(
-                "its clock is {} {direction} that of its primary",
-                time(Duration::from_millis(skew.unsigned_abs()))
-            );
+            let evidence = format!("its clock is {} {direction} that of its primary", time(skew));
             found.at(&replica.member, Warning, evidence, Fix::Remedy);
         }
     }

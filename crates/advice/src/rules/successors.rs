@@ -183,7 +183,14 @@ fn return_of(case: &Case<'_>, node: &Node) -> Fix {
 
 fn not_one_primary(case: &Case<'_>, found: &mut Found) {
     for node in case.deployment.nodes.iter().filter(|node| node.lapse == Some(Lapse::Primary)) {
-        let fix = "If it belongs to another deployment, leave it alone, and move the node that follows it. Otherwise save any writes that only it has, because it discards them as a replica, and give it `replicaof`.";
+        let fix = match case.deployment.is_cluster {
+            true => {
+                "It may have lost its files. Back up what it has, and run `tanist status`, which names the next step."
+            }
+            false => {
+                "If it belongs to another deployment, leave it alone, and move the node that follows it. Otherwise save any writes that only it has, because it discards them as a replica, and give it `replicaof`."
+            }
+        };
         found
             .at(&node.member, Critical, format!("it {}", Lapse::Primary.text()), Fix::text(fix))
             .guards_data = true;
