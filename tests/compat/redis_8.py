@@ -125,6 +125,18 @@ def redis_gets_whole_streams_if_its_version_is_stated(lab):
         assert_knows_repetitions(version, replica)
 
 
+def redis_reads_the_lengths_that_have_two_encodings(lab):
+    limits = ["list-max-listpack-size -5", *(f"{kind}-max-listpack-value 20000" for kind in ("hash", "set", "zset"))]
+    primary, text = lab.start(lab.tanist, "repl-redis-version 8.8", *limits), "v" * 16378
+    for line in [f"XADD x 1 f {text} g {'w' * 2097146}", f"RPUSH l a {text} {text}", f"HSET h f {text}", f"SADD s {text}", f"ZADD z 1 {text}"]:
+        primary.call(*line.split())
+    replica = lab.start(lab.redis, "sanitize-dump-payload yes", f"replicaof 127.0.0.1 {primary.port}", *limits)
+    catch_up(replica, primary)
+    for line in ["XRANGE x - +", "LRANGE l 0 -1", "HGETALL h", "SMEMBERS s", "ZRANGE z 0 -1"]:
+        reply = replica.call(*line.split())
+        assert text in str(reply) and reply == primary.call(*line.split()), line
+
+
 def stream_keeps_its_window_when_the_directives_differ(lab):
     redis = lab.start(lab.redis)
     redis.call("XADD", "s", "*", "f", "v")
@@ -382,6 +394,7 @@ CASES = [
     stream_keeps_its_window_when_the_directives_differ,
     released_entry_does_not_change_the_window,
     odd_arguments_that_redis_logs_are_replayed,
+    redis_reads_the_lengths_that_have_two_encodings,
     files_and_payloads_are_read,
     earlier_server_keeps_released_entries,
     failover_spares_a_replica_that_has_skipped_commands,

@@ -20,8 +20,9 @@ const FOOTER: usize = 10;
 pub fn dump(kind: TypeCode, compress: bool, out: &mut Vec<u8>, encode: impl FnOnce(&mut Encoder<'_>)) {
     let begin = out.len();
     out.push(kind.0);
-    crate::Compressor::with_own(|lzf| encode(&mut Encoder { out, lzf: compress.then_some(lzf) }));
-    finish(out, begin, kind.since());
+    let version = kind.since();
+    crate::Compressor::with_own(|lzf| encode(&mut Encoder { out, lzf: compress.then_some(lzf), version }));
+    finish(out, begin, version);
 }
 
 /// Appends version and checksum to the payload that starts at `begin`.

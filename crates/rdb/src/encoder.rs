@@ -11,9 +11,16 @@ pub struct Encoder<'w> {
     pub(crate) out: &'w mut Vec<u8>,
     /// Compresses long strings; `None` if compression is off.
     pub(crate) lzf: Option<&'w mut Compressor>,
+    pub(crate) version: crate::RdbVersion,
 }
 
 impl Encoder<'_> {
+    /// Returns the version of the snapshot or payload.
+    #[must_use]
+    pub fn version(&self) -> crate::RdbVersion {
+        self.version
+    }
+
     /// Appends a count or another variable-length number.
     pub fn number(&mut self, n: u64) {
         length::put(self.out, n);

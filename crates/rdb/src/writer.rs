@@ -24,6 +24,7 @@ pub enum Aux<'a> {
 /// calls [`take_into`](Writer::take_into) returns the bytes so far.
 #[derive(Debug)]
 pub struct Writer {
+    version: RdbVersion,
     out: Vec<u8>,
     /// Number of bytes of `out` included in the checksum, which is updated in large pieces.
     hashed: usize,
@@ -40,7 +41,7 @@ impl Writer {
     #[must_use]
     pub fn new(version: RdbVersion) -> Writer {
         let out = version.magic().to_vec();
-        Writer { out, hashed: 0, crc: Crc64::new(), taken: 0, lzf: None, checksum: true }
+        Writer { version, out, hashed: 0, crc: Crc64::new(), taken: 0, lzf: None, checksum: true }
     }
 
     /// Whether to compress strings of more than 20 bytes (`rdbcompression`).
@@ -112,7 +113,7 @@ impl Writer {
 
     /// Continues the value of the last entry, after its first bytes have been taken.
     pub fn resume_value(&mut self) -> Encoder<'_> {
-        Encoder { out: &mut self.out, lzf: self.lzf.as_mut() }
+        Encoder { out: &mut self.out, lzf: self.lzf.as_mut(), version: self.version }
     }
 
     /// Number of bytes that can be taken.

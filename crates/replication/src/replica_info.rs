@@ -24,7 +24,7 @@ pub struct SnapshotNeeds {
     pub expiring_fields: bool,
     /// Streams with idempotent producers or released entries.
     pub stream_extras: bool,
-    /// The format of all replicas that announce no version, if the operator has stated that it has those.
+    /// The format of all replicas that announce no version, if the operator has stated it.
     pub of_redis: Option<Dialect>,
 }
 
@@ -39,8 +39,10 @@ pub enum Dialect {
     EarlyRedis,
     /// That of Redis 8.6, which adds the producers of streams.
     RedisWithoutReleases,
-    /// That of Redis 8.8, with expiring fields and all of each stream.
+    /// The oldest one of Redis that has expiring fields and all of each stream.
     Redis,
+    /// That of Redis 8.8, whatever the data needs, because it encodes some lengths in listpacks differently.
+    LatestRedis,
 }
 
 /// Identity of a Tanist replica.
@@ -229,7 +231,7 @@ impl ReplicaInfo {
         // All versions of Redis 8 send the same handshake, and delete their data before they find that they cannot load it.
         if needs.stream_extras && (self.reads_redis_8 && self.tanist || is_backup) {
             Dialect::Redis
-        } else if let Some(stated) = needs.of_redis.filter(|_| needs.stream_extras && self.is_redis()) {
+        } else if let Some(stated) = needs.of_redis.filter(|_| self.is_redis()) {
             stated
         } else if needs.expiring_fields && reads_valkey {
             Dialect::Valkey

@@ -10,8 +10,9 @@
 //! 11110001 .. 11110100     integer of 16, 24, 32, 64 bits, little-endian
 //! ```
 //! The length at the end has seven bits per byte, most significant first; all bytes but the first have the
-//! top bit set. For the maximum length of two, three and four bytes, Redis writes an additional zero byte;
-//! Valkey 9.1 does not, and rejects it. Both are read here, and Redis' encoding is written.
+//! top bit set. For the maximum length of two, three and four bytes, Redis up to 8.6 writes an additional zero byte.
+//! Redis 8.8 and Valkey 9.1 do not, and each server reads only its own encoding. Both are read here, and new
+//! elements get the longer one.
 
 use super::{ListpackError, Value};
 
@@ -19,6 +20,9 @@ use super::{ListpackError, Value};
 const MAX_HEAD: usize = 9;
 /// Maximum length of the length after an element, which is read backwards.
 const MAX_BACK: usize = 5;
+
+/// The lengths that have two encodings.
+pub(super) const AMBIGUOUS_LENGTHS: [usize; 3] = [0x3fff, 0x1f_ffff, 0xfff_ffff];
 
 /// An encoded element.
 pub(super) struct Code<'a> {
@@ -123,7 +127,7 @@ pub(super) fn encode_backlen(len: usize, size: usize) -> [u8; MAX_BACK] {
 #[inline]
 fn back_len_at(bytes: &[u8], at: usize, len: usize) -> usize {
     let size = backlen_size(len);
-    let is_ambiguous = matches!(len, 0x3fff | 0x1f_ffff | 0xfff_ffff);
+    let is_ambiguous = AMBIGUOUS_LENGTHS.contains(&len);
     if is_ambiguous && bytes.get(at).is_some_and(|&first| first != 0) { size - 1 } else { size }
 }
 

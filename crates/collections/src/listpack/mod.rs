@@ -15,6 +15,7 @@ mod iter;
 mod value;
 
 use crate::blob::{Blob, Format};
+use std::borrow::Cow;
 
 pub use iter::{Iter, Pairs};
 pub use value::Value;
@@ -155,6 +156,30 @@ impl Listpack {
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
         self.blob.bytes()
+    }
+
+    /// Like [`Listpack::as_bytes`], without the zero bytes that Redis up to 8.6 puts before some lengths.
+    #[must_use]
+    pub fn without_padding(&self) -> Cow<'_, [u8]> {
+        let bytes = self.as_bytes();
+        let (mut shortened, mut copied, mut at) = (Vec::new(), 0, HEADER);
+        while at + code::AMBIGUOUS_LENGTHS[0] < bytes.len() {
+            at = code::skip(bytes, at);
+            let (length_at, _) = code::read_backlen(bytes, at);
+            if bytes[length_at] == 0 {
+                shortened.extend_from_slice(&bytes[copied..length_at]);
+                // The first byte of a length is the one without the top bit.
+                shortened.push(bytes[length_at + 1] & 0x7f);
+                copied = length_at + 2;
+            }
+        }
+        if copied == 0 {
+            return Cow::Borrowed(bytes);
+        }
+        shortened.extend_from_slice(&bytes[copied..]);
+        let total = shortened.len() as u32;
+        shortened[..4].copy_from_slice(&total.to_le_bytes());
+        Cow::Owned(shortened)
     }
 
     /// Length of the encoded bytes.

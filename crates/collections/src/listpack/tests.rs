@@ -91,7 +91,7 @@ fn trailing_lengths_are_read_backwards() {
     }
 }
 
-/// An element of 16383 bytes as encoded by Valkey 9.1 and by all others.
+/// An element of 16383 bytes as encoded by Redis 8.8 and Valkey 9.1, and by earlier servers.
 #[test]
 fn both_encodings_of_trailing_lengths_are_read() {
     let element = || [&[0xf0, 0xfa, 0x3f, 0, 0][..], &[b'x'; 16378]].concat();
@@ -102,6 +102,7 @@ fn both_encodings_of_trailing_lengths_are_read() {
     for back in [&[0, 0xff, 0xff][..], &[0x7f, 0xff]] {
         let mut found = Listpack::from_bytes(&pack(back)).unwrap();
         assert_eq!(texts(&found), [vec![b'x'; 16378], b"7".to_vec()]);
+        assert_eq!(*found.without_padding(), pack(&[0x7f, 0xff]));
         assert_eq!(found.iter().rev().count(), 2);
         assert_eq!(found.seek(-2), found.first());
         found.push_back(b"8").unwrap();

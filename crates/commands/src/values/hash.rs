@@ -38,7 +38,7 @@ pub(super) fn put_head(kind: TypeCode, to: &mut Encoder<'_>) {
 
 pub(super) fn encode(hash: &Hash, kind: TypeCode, to: &mut Encoder<'_>) {
     if let (TypeCode::HASH_LISTPACK, HashForm::Pack(pack)) = (kind, hash.form()) {
-        return to.bytes(pack.as_bytes());
+        return super::put_pack(pack, to);
     }
     put_head(kind, to);
     to.number(hash.len() as u64);

@@ -26,7 +26,7 @@ pub(super) fn put(node: ListNode<'_>, to: &mut Encoder<'_>) {
     match node {
         ListNode::Packed(pack) => {
             to.number(PACKED);
-            to.bytes(pack.as_bytes());
+            super::put_pack(&pack, to);
         }
         ListNode::Plain(element) => {
             to.number(PLAIN);

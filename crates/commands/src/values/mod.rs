@@ -105,6 +105,15 @@ pub fn rdb_str(value: StrRef<'_>) -> Str<'_> {
     }
 }
 
+/// Encodes a listpack. Version 14 begins with Redis 8.8, which aborts when it reads an element with a padded length.
+fn put_pack(pack: &Listpack, to: &mut Encoder<'_>) {
+    if to.version() == RdbVersion::V14 {
+        to.bytes(&pack.without_padding())
+    } else {
+        to.bytes(pack.as_bytes())
+    }
+}
+
 /// Converts an element for the snapshot encoder.
 fn str_of(value: Value<'_>) -> Str<'_> {
     match value {

@@ -17,7 +17,7 @@ pub(super) fn kind(set: &Set, version: RdbVersion) -> TypeCode {
 pub(super) fn encode(set: &Set, kind: TypeCode, to: &mut Encoder<'_>) {
     match (kind, set.form()) {
         (TypeCode::SET_INTSET, SetForm::Ints(ints)) => to.bytes(ints.as_bytes()),
-        (TypeCode::SET_LISTPACK, SetForm::Pack(pack)) => to.bytes(pack.as_bytes()),
+        (TypeCode::SET_LISTPACK, SetForm::Pack(pack)) => super::put_pack(pack, to),
         _ => {
             to.number(set.len() as u64);
             set.for_each(&mut |member| to.string(super::str_of(member)));

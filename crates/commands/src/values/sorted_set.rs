@@ -13,7 +13,7 @@ pub(super) fn kind(set: &SortedSet) -> TypeCode {
 
 pub(super) fn encode(set: &SortedSet, to: &mut Encoder<'_>) {
     if let Some(pack) = set.pack() {
-        return to.bytes(pack.as_bytes());
+        return super::put_pack(pack, to);
     }
     to.number(set.len() as u64);
     // In descending order like Redis, so that a reader inserts each element at the head of its skip list.

@@ -59,7 +59,7 @@ pub(super) fn stored_nodes(stream: &Stream) -> usize {
 pub(super) fn put_node(base: StreamId, pack: &Listpack, to: &mut Encoder<'_>) {
     if is_stored(base, pack) {
         to.bytes(&base.to_bytes());
-        to.bytes(pack.as_bytes());
+        super::put_pack(pack, to);
     }
 }
 

@@ -257,7 +257,7 @@ impl Downstream {
             expiring_fields: data.has_expiring_fields(),
             stream_extras: extras != StreamExtras::None,
             of_redis: match redis_version {
-                RedisVersion::V8_8 => Some(Dialect::Redis),
+                RedisVersion::V8_8 => Some(Dialect::LatestRedis),
                 RedisVersion::V8_6 => Some(Dialect::RedisWithoutReleases),
                 RedisVersion::V8_0 | RedisVersion::V8_2 | RedisVersion::V8_4 => None,
             },
@@ -272,6 +272,7 @@ impl Downstream {
         }
         let version = match replicas.snapshot_dialect(needs) {
             Dialect::Redis => crate::values::redis_version(extras),
+            Dialect::LatestRedis => RdbVersion::V14,
             Dialect::RedisWithoutReleases => RdbVersion::V13,
             Dialect::EarlyRedis => RdbVersion::V12,
             Dialect::Valkey => RdbVersion::VALKEY80,
