@@ -536,9 +536,12 @@ def log_in_a_missing_directory(site):
 
 
 @case("unsafe-restart", cluster=True, tanist=True, classic=False)
-def other_name_of_the_map(site):
-    node = site.nodes[0]
-    node.file.write_text(f"{node.file.read_text()}cluster-config-file other.conf\n")
+def deleted_map(site):
+    # A node of a new cluster may still write the file again.
+    wait("the finding", lambda: (site.nodes[0].directory / "nodes.conf").unlink(missing_ok=True) or site.findings("unsafe-restart"), TIMEOUT)
+    site.nodes[0].order("CLUSTER SAVECONFIG")
+    assert not site.findings("unsafe-restart")
+    site.nodes[0].file.write_text(f"{site.nodes[0].file.read_text()}cluster-config-file other.conf\n")
 
 
 @case("unsafe-restart")

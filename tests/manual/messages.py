@@ -535,6 +535,7 @@ ELSEWHERE = [
     ("CONFIG SET appendonly yes", "tests/advice/doctor.py", 'setting("snapshots-only"'),
     ("CONFIG SET maxmemory-policy", "tests/advice/doctor.py", "def keys_without_expiry"),
     ("CONFIG SET masterauth", "tests/advice/doctor.py", "def no_password"),
+    ("CLUSTER SAVECONFIG", "tests/advice/doctor.py", "CLUSTER SAVECONFIG"),
     ("CLIENT LIST", "tests/advice/doctor.py", "def forgotten_monitor"),
     ("CLIENT KILL ID", "tests/advice/doctor.py", "def forgotten_monitor"),
     ("TANIST FORGET", "crates/node/src/tests/quorum/mod.rs", "TANIST FORGET"),

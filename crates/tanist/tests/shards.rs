@@ -549,6 +549,24 @@ fn replica_that_cannot_connect_is_removed_and_the_cluster_starts_again_without_i
     cluster.expect("up --detach", 0, "ready after");
 }
 
+#[test]
+fn node_that_was_reset_and_reused_is_reported_and_does_not_link_its_clusters() {
+    let (first, second) = (Cluster::start("node-directive cluster-node-timeout 1000"), Cluster::start(""));
+    let (kept, reset) = (first.port + 2, first.port + 3);
+    assert_eq!(call(reset, "CLUSTER RESET"), "OK");
+    let entry = ports::local(first.port).to_string();
+    tanist_lab::wait_until("the note", || {
+        text(&command().args(["status", "--cluster", &entry]).output().unwrap()).contains("was reset")
+    });
+    second.expect(&format!("cluster add {} --cluster NODE --yes", ports::local(reset)), 0, "done after");
+    second.expect(
+        &format!("cluster remove {} --cluster NODE --yes", ports::local(kept)),
+        0,
+        "is not in this cluster",
+    );
+    assert!(call(kept, "INFO replication").contains("role:slave"));
+}
+
 /// Runs `tanist`, and accepts its plan after `meanwhile`. Returns what it prints from then on.
 fn accept_plan_after(words: &str, meanwhile: impl FnOnce()) -> String {
     let mut tanist = command();

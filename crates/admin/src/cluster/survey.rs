@@ -161,7 +161,16 @@ impl Survey {
                     node.id
                 )
             };
-            (node.id.clone(), reading.and_then(|reading| Some(reading).filter(is_same).ok_or_else(other)))
+            let was_reset =
+                |own: &Reading| own.map.nodes().len() == 1 && node.is_failing && node.primary.is_some();
+            let reading = match reading {
+                Ok(own) if !is_same(&own) => Err(other()),
+                Ok(own) if was_reset(&own) => {
+                    Err("was reset, and must be removed before it can be added again".to_owned())
+                }
+                reading => reading,
+            };
+            (node.id.clone(), reading)
         };
         Survey { readings: map.nodes().iter().zip(readings).map(checked).collect(), map }
     }
@@ -221,8 +230,19 @@ impl Survey {
         2 * doubters > 1 + others.len() && !self.map.replicas(primary).all(vouches)
     }
 
-    /// Whether a replica replies, but has no working disk, or no link to a primary that serves its shard. It may stay so.
+    /// Whether the only node of a shard replies, but does not lead, as with a snapshot that lists a former replica.
+    fn waits_alone(&self, node: &Listed) -> bool {
+        node.primary.is_none()
+            && self.map.replicas(node).next().is_none()
+            && self.reading(node).is_some_and(|own| !own.is_primary() && own.files != Files::Loading)
+    }
+
+    /// Whether a replica replies, but has no working disk, or no link to a primary that serves its shard; or whether the last
+    /// node of an emptied shard waits for an election. It may stay so.
     pub(crate) fn is_stranded(&self, node: &Listed) -> bool {
+        if self.waits_alone(node) {
+            return node.slots.is_empty() && !self.may_have_unclaimed_slots(node);
+        }
         let primary = node.primary.as_deref().and_then(|id| self.map.node(id));
         self.reading(node).is_some_and(|own| {
             !own.is_primary()
@@ -302,6 +322,9 @@ impl Survey {
             Err(why) => return Some(why.clone()),
         };
         let note = match node.primary {
+            None if self.waits_alone(node) => {
+                "waits for an election, and has no replica; if that lasts, `CLUSTER FAILOVER TAKEOVER` on it continues with its own data, and can lose writes"
+            }
             None if !reading.is_primary() => {
                 "waits for an election; if that lasts, `CLUSTER FAILOVER TAKEOVER` on a replica ends it, and can lose writes"
             }
@@ -397,7 +420,7 @@ impl Survey {
         others.find_map(|node| Some((node, self.stall_note(node)?)))
     }
 
-    /// Whether a stranded replica will not be a copy of its shard again soon, or the shard has another one.
+    /// Whether a stranded node will not be a copy of its shard again soon, or the shard has another one.
     pub(crate) fn is_lost_cause(&self, node: &Listed) -> bool {
         let mut replicas =
             self.map.primary_of(&node.id).into_iter().flat_map(|primary| self.map.replicas(primary));
@@ -409,7 +432,8 @@ impl Survey {
             seconds >= LASTING_LOSS
         };
         self.is_stranded(node)
-            && (self.reading(node).is_some_and(is_lasting)
+            && (self.waits_alone(node)
+                || self.reading(node).is_some_and(is_lasting)
                 || replicas.any(|other| other.id != node.id && self.has_keys_of_shard(other)))
     }
 

@@ -239,3 +239,21 @@ fn working_replica_is_needed_while_a_possible_witness_has_a_failing_disk() {
         assert_eq!(survey.failing_witness(leaving, primary).map(|(node, _)| &*node.id), expected);
     }
 }
+
+#[test]
+fn idle_node_without_replicas_is_stranded_only_without_slots_and_hand_overs() {
+    let others = MAP.replace("100-16383", "100-16382");
+    for (slots, undecided, expected) in [("", 0, true), (" 16383", 0, false), ("", 1, false)] {
+        let survey =
+            survey(&format!("{others}\ne h4:1@2 master - 0 0 3 connected{slots}"), |id, mut reading| {
+                match id {
+                    "e" => drop(reading.info.insert("tanist_role".into(), "idle".into())),
+                    _ => reading.motion.undecided = undecided,
+                }
+                Ok(reading)
+            });
+        let idle = survey.map.node("e").unwrap();
+        assert_eq!(survey.is_stranded(idle), expected, "{slots} {undecided}");
+        assert!(survey.note(idle).unwrap().contains("has no replica"));
+    }
+}

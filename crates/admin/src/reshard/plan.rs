@@ -273,6 +273,15 @@ impl Planner<'_> {
         Ok(plan)
     }
 
+    /// Whether the node with this map was in this cluster, as after a removal that was interrupted before its reset. One common
+    /// node does not show that, because it may have come from another cluster, which still lists it.
+    fn has_forgotten(&self, theirs: &Map) -> bool {
+        let is_here = |node: &Listed| self.survey.map.node(&node.id).is_some();
+        let own_primary = theirs.own().and_then(|own| theirs.primary_of(&own.id));
+        theirs.nodes().iter().any(is_here)
+            && own_primary.is_none_or(|primary| primary.slots.is_empty() || is_here(primary))
+    }
+
     pub(super) fn remove(&self, names: &[String]) -> Result<Plan> {
         let (mut plan, mut leaving) = (Plan::default(), Vec::new());
         let mut found = Vec::new();
@@ -285,10 +294,7 @@ impl Planner<'_> {
         for node in self.distinct(found)? {
             match node {
                 Named::Member(site) => leaving.push(site),
-                // An earlier run was interrupted before it has reset this node.
-                Named::Outside(site, theirs)
-                    if theirs.nodes().iter().any(|node| self.survey.map.node(&node.id).is_some()) =>
-                {
+                Named::Outside(site, theirs) if self.has_forgotten(&theirs) => {
                     plan.steps.push(Step::Remove(site));
                 }
                 Named::Outside(site, _) => {
