@@ -86,8 +86,12 @@ impl Sentinel {
         };
         for ix in &replicas {
             let certain = g.can_follow_primary(*ix);
-            // Writes wait for the members, so `parallel-syncs` does not apply to them.
-            let is_needed = limit > 0 && g.commits_by_quorum() && g.nodes[ix].is_tanist();
+            // `parallel-syncs` does not apply to the members, for which writes wait, nor to a primary of Redis or Valkey that
+            // has returned, because it accepts writes that it will discard.
+            let node = &g.nodes[ix];
+            let is_urgent =
+                if node.is_tanist() { g.commits_by_quorum() } else { node.info.role == Some(Role::Primary) };
+            let is_needed = limit > 0 && is_urgent;
             if !certain
                 || g.reconf(*ix) != Reconf::None
                 || !g.nodes[ix].is_reachable()
