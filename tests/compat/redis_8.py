@@ -160,10 +160,11 @@ def released_entry_does_not_change_the_window(lab):
 def odd_arguments_that_redis_logs_are_replayed(lab):
     redis = lab.start(lab.redis)
     node = lab.replica(lab.tanist, redis)
-    for line in ("SET k a", "SET k b IFEQ a XX", "RPUSH l a b", "LSET l 4294967295 c"):
+    for line in ("SET k a", "SET k b IFEQ a XX", "SET m GET", "SET m POST IFEQ GET GET", "RPUSH l a b", "LSET l 4294967295 c"):
         redis.call(*line.split())
     catch_up(node, redis)
-    for line in ("GET k", "LRANGE l 0 -1"):
+    assert info(redis, "stats")["sync_full"] == "1"
+    for line in ("GET k", "GET m", "LRANGE l 0 -1"):
         assert node.call(*line.split()) == redis.call(*line.split()), line
 
 

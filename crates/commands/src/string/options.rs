@@ -56,6 +56,9 @@ impl<'b> Options<'b> {
                 1
             } else if next.is_some_and(|n| o.valued(word, n, syntax)) {
                 2
+            } else if o.is_replayed && next.is_none() && Comparison::of_option(word).is_some() {
+                // Redis 8.8 removes the option `GET` from its log, and with it a compared value that has this text.
+                1
             } else {
                 return Err(Error::SYNTAX);
             };
@@ -99,7 +102,8 @@ impl<'b> Options<'b> {
     fn valued(&mut self, word: &[u8], value: &'b [u8], syntax: Syntax) -> bool {
         if let Some(comparison) = Comparison::of_option(word) {
             let fits = syntax == Syntax::Set && (self.is_replayed || self.condition.is_none());
-            self.condition = Some(Condition::Value(comparison, value));
+            // A comparison in a log has held, but may have lost its argument.
+            self.condition = (!self.is_replayed).then_some(Condition::Value(comparison, value));
             return fits;
         }
         Unit::of_option(word)
