@@ -325,6 +325,12 @@ def queue_in_a_cache(site):
     site.nodes[0].order("INCR bull:mail:id")
 
 
+@case("store-evicts", before=lambda site: site.everywhere("CONFIG SET maxmemory-policy allkeys-lru"))
+def queue_in_another_database(site):
+    queue_in_a_cache(site)
+    site.nodes[0].order("MOVE bull:mail:id 3")
+
+
 @case("nothing-to-evict", before=lambda site: site.everywhere("CONFIG SET maxmemory-policy volatile-lru"))
 def keys_without_expiry(site):
     site.nodes[0].order("MSET " + " ".join(f"k{number} v" for number in range(200)))

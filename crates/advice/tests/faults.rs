@@ -808,3 +808,28 @@ fn nodes_with_other_addresses_can_share_a_directory() {
     };
     assert!(is_shared([7, 7]) && !is_shared([7, 8]));
 }
+
+#[test]
+fn replica_does_not_save_a_primary_that_restarts_with_a_lower_limit_or_elsewhere() {
+    let keeps_data = |limit: &str, has_left_dir| {
+        let mut group = pair("maxmemory 100mb; maxmemory-policy volatile-lru", "");
+        let mut state =
+            with_newer_file(&format!("masterauth p\nmaxmemory-policy volatile-lru\nmaxmemory {limit}"));
+        state.as_mut().unwrap().host.as_mut().unwrap().has_left_dir = has_left_dir;
+        (group.is_running, group.nodes[0].state) = (true, state);
+        outcome(&group, Fault::Process).starts_with("1 s")
+    };
+    assert!(keeps_data("100mb", false) && keeps_data("1gb", false));
+    assert!(!keeps_data("4mb", false) && !keeps_data("100mb", true));
+}
+
+#[test]
+fn most_primaries_of_redis_elect_a_replica_beside_them() {
+    let nodes = "abc; node b 1; node c 1; node a 1; node c 2; node a 2; node b 2";
+    let mut cluster =
+        topology(&format!("shards 3; {nodes}; +min-replicas-to-write 1; +min-replicas-max-lag 1"));
+    cluster.nodes.iter_mut().for_each(|node| node.member.program = Program::Redis);
+    assert!(outcome(&cluster, Fault::HostCutOff).starts_with("23.5 s"));
+    cluster.is_running = true;
+    assert!(outcome(&cluster, Fault::HostCutOff).starts_with("3 s"));
+}

@@ -118,6 +118,26 @@ impl Process {
             .or_else(|| missing_for_tls(next).filter(|_| running.tls_port == 0))
     }
 
+    /// Whether the next start of a Tanist node, whose configuration file may be `edited`, would find no state file.
+    fn lacks_state_file(&self, running: &ServerConfig, edited: Option<&Loaded>) -> bool {
+        // The name has the port with which it has started, like that of the lock that it holds.
+        let open = fs::read_dir(self.0.join("fd")).into_iter().flatten().flatten();
+        let locked = open.filter_map(|descriptor| fs::read_link(descriptor.path()).ok()).find_map(|path| {
+            path.file_name()?.to_str()?.strip_prefix("tanist-")?.strip_suffix(".lock")?.parse().ok()
+        });
+        let keeps_a_port = |next: &ServerConfig| {
+            [next.port, next.tls_port]
+                .iter()
+                .any(|port| *port != 0 && [running.port, running.tls_port].contains(port))
+        };
+        // A node of a cluster finds its former ports in its map.
+        let moved = edited.filter(|file| {
+            file.seen.contains_key("port") && !running.cluster_enabled && !keeps_a_port(&file.config)
+        });
+        let port: u16 = moved.map(|file| file.config.main_port()).or(locked).unwrap_or(running.main_port());
+        self.path(&format!("tanist-{port}.state")).try_exists().is_ok_and(|exists| !exists)
+    }
+
     /// Returns the lowest memory limit of its control group and of those above it.
     fn memory_limit(&self) -> Option<Bytes> {
         let groups = fs::read_to_string(self.0.join("cgroup")).ok()?;
@@ -177,6 +197,10 @@ pub(super) fn of_node(node: &Node, info: &Fields) -> Option<NodeHost> {
     let setting = |path| fs::read_to_string(path).unwrap_or_default();
     let names = file.as_ref().filter(|_| node.is_config_hidden).map_or(config, |file| &file.config);
     let lacks_append_only_file = !process.has_append_only_files(names, member.program);
+    let has_newer_file =
+        !name.is_empty() && age.is_some_and(|age| age.as_secs() + 2 < info.number("uptime_in_seconds"));
+    let lacks_state_file = member.program == Program::Tanist
+        && process.lacks_state_file(config, file.as_ref().filter(|_| has_newer_file));
     Some(NodeHost {
         names_its_dir: named_dir.is_some(),
         file_id: identity(name).filter(|_| file.is_some()),
@@ -185,16 +209,11 @@ pub(super) fn of_node(node: &Node, info: &Fields) -> Option<NodeHost> {
         has_left_dir: named_dir.is_some_and(|dir| identity(&dir) != identity(".")),
         dir_id: identity("."),
         has_read_only_dir: process.obstacle_to_writing(&process.path(".")).is_some(),
-        lacks_state_file: member.program == Program::Tanist
-            && process
-                .path(&format!("tanist-{}.state", info.number("tcp_port")))
-                .try_exists()
-                .is_ok_and(|is| !is),
+        lacks_state_file,
         has_snapshot: process.path(&config.dbfilename).exists(),
         lacks_append_only_file,
         has_invalid_line: is_refused || has_unknown == Some(true) && member.program == Program::Tanist,
-        has_newer_file: !name.is_empty()
-            && age.is_some_and(|age| age.as_secs() + 2 < info.number("uptime_in_seconds")),
+        has_newer_file,
         has_dir_in_overlay: statfs(process.path(".")).is_ok_and(|disk| disk.f_type == OVERLAY),
         has_volatile_dir: is_in_memory(".")
             || config.appendonly && is_in_memory(&config.appenddirname)

@@ -28,6 +28,8 @@ const NEEDED: [(&str, Option<&str>); 7] = [
     ("client", Some("KILL TYPE normal")),
     ("exec", Some("")),
 ];
+/// Job queues are sought in the databases below this number.
+const SAMPLED_DATABASES: u32 = 16;
 /// Job queues, by the beginning of their keys.
 const QUEUES: [(&str, &str); 4] =
     [("bull:", "BullMQ"), ("queue:", "Sidekiq"), ("stat:processed", "Sidekiq"), ("_kombu.binding", "Celery")];
@@ -226,19 +228,23 @@ impl NodeVisit {
         self.state.slowest_command = Duration::from_micros(micros.max().unwrap_or(0));
     }
 
-    /// Looks for the keys of a job queue among a sample, if the node could evict them.
+    /// Looks for the keys of a job queue among a sample of each database, if the node could evict them.
     fn find_queue(&mut self) {
-        if self.node.evicts() && self.state.info.text("role") == "master" {
-            let reply = self.ask("SCAN 0 COUNT 500");
-            let keys: Vec<String> = reply
-                .iter()
-                .filter_map(|reply| items(reply).get(1))
-                .flat_map(items)
-                .filter_map(text)
-                .collect();
-            let has = |prefix: &str| keys.iter().any(|key| key.trim_start_matches('{').starts_with(prefix));
-            self.state.queue = QUEUES.into_iter().find(|(prefix, _)| has(prefix)).map(|(_, queue)| queue);
+        if !self.node.evicts() || self.state.info.text("role") != "master" {
+            return;
         }
+        let mut keys: Vec<String> = Vec::new();
+        for db in 0..SAMPLED_DATABASES {
+            let has_keys = self.state.info.0.contains_key(&format!("db{db}"));
+            if has_keys && (db == 0 || self.ask(&format!("SELECT {db}")).is_some()) {
+                let reply = self.ask("SCAN 0 COUNT 500");
+                keys.extend(
+                    reply.iter().filter_map(|reply| items(reply).get(1)).flat_map(items).filter_map(text),
+                );
+            }
+        }
+        let has = |prefix: &str| keys.iter().any(|key| key.trim_start_matches('{').starts_with(prefix));
+        self.state.queue = QUEUES.into_iter().find(|(prefix, _)| has(prefix)).map(|(_, queue)| queue);
     }
 
     /// Reads the end of its log and the number of its keys again, if it has a replica or a primary.

@@ -154,7 +154,10 @@ impl Fields {
         let lag = |line| info::part(line, "lag").and_then(|lag| lag.parse().ok()).unwrap_or(0);
         let lines = self.0.iter().filter(move |(name, line)| info::is_replica(name) && seconds >= lag(line));
         lines.filter_map(|(_, line)| {
-            Some(format!("{}:{}", info::part(line, "ip")?, info::part(line, "port")?))
+            // A tool that fetches a backup has no port, and is never online.
+            let port = info::part(line, "port")
+                .filter(|port| *port != "0" || info::part(line, "state") == Some("online"))?;
+            Some(format!("{}:{port}", info::part(line, "ip")?))
         })
     }
 }

@@ -162,8 +162,11 @@ fn lapse(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<Lapse
 impl Node {
     /// Whether it relies on a snapshot, and has keys from before its last one, which its host does not show.
     pub(crate) fn lacks_snapshot(&self) -> bool {
-        let has_saved_keys =
-            |state: &NodeState| state.info.total("keys") > state.info.number("rdb_changes_since_last_save");
+        let has_saved_keys = |NodeState { info, .. }: &NodeState| {
+            let saves = info.number("rdb_saves").saturating_sub(info.number("rdb_bgsave_in_progress"));
+            let had_file = saves + info.number("rdb_last_load_keys_loaded") > 0;
+            info.total("keys") > if had_file { 0 } else { info.number("rdb_changes_since_last_save") }
+        };
         !self.config.appendonly
             && self.host().is_some_and(|host| !host.has_snapshot)
             && self.state.as_ref().is_some_and(has_saved_keys)

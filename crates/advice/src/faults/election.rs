@@ -143,15 +143,23 @@ impl<'a> Scene<'_, 'a> {
             && absent + able().filter(|member| self.hits(member)).count() < majority(MAX_WITNESSES)
     }
 
-    /// Whether the fault may hit most voters of a shard of Tanist. A shard appoints no witnesses that would not help.
+    /// Whether the fault may hit most voters of a shard. In Redis and Valkey, those are the primaries. A shard of Tanist
+    /// appoints no witnesses that would not help.
     pub(super) fn has_voters_there(&self) -> bool {
+        if !self.primary.member.is_tanist() {
+            let leads_there = |node: &&Node| {
+                self.hits(&node.member) && (node.is_primary || !self.case.deployment.is_running)
+            };
+            let others = self.case.shards.iter().enumerate().filter(|(shard, _)| *shard != self.shard);
+            return others.filter(|(_, nodes)| nodes.iter().any(leads_there)).count()
+                >= majority(self.case.shards.len());
+        }
         let own = self.nodes.iter().filter(|node| self.hits(&node.member)).count();
         let witnesses = self.voters.witnesses(self.shard, self.nodes);
         let all = own + witnesses.iter().filter(|witness| self.hits(witness)).count();
-        self.primary.member.is_tanist()
-            && (self.has_unknown_witnesses()
-                || own >= majority(self.nodes.len())
-                || all >= majority(self.nodes.len() + witnesses.len()))
+        self.has_unknown_witnesses()
+            || own >= majority(self.nodes.len())
+            || all >= majority(self.nodes.len() + witnesses.len())
     }
 
     /// Whether the shard needs witnesses to survive the fault, and may have chosen them anywhere: nodes know only the zones

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use tanist_config::Rename;
-use tanist_config::choice::{AppendFsync, MaxmemoryPolicy, ProtectedAction};
+use tanist_config::choice::AppendFsync;
 
+use super::start::doubt_about_start;
 use crate::case::Case;
 use crate::deployment::{Node, NodeState};
 use crate::outcome::Loss;
@@ -95,64 +95,6 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
 
 fn is_in_memory(dir: &str) -> bool {
     ["/dev/shm", "/run", "/var/run"].iter().any(|top| std::path::Path::new(dir).starts_with(top))
-}
-
-/// Returns why the next start of a running node may not load what it writes now.
-fn doubt_about_start(node: &Node) -> Option<&'static str> {
-    let (state, config) = (node.state.as_ref()?, &node.config);
-    let (host, was_changed) = (node.host(), state.has_other_files());
-    let file = host.and_then(|host| host.file.as_ref());
-    let may_move = was_changed && config.enable_protected_configs != ProtectedAction::No;
-    let has_uncertain_dir = file.is_some_and(|file| !file.config.dir.starts_with('/'))
-        && host.is_some_and(|host| !host.names_its_dir);
-    let is_in_use = |rename: &Rename| {
-        state.write_commands.iter().any(|all| all.contains(&rename.old.to_ascii_lowercase()))
-    };
-    let reverts = |name| node.would_revert(name);
-    if reverts("appendonly") || reverts("dir") || reverts("dbfilename") && !config.appendonly {
-        Some("its command line names other files than those that it writes")
-    } else if !node.evicts()
-        && (reverts("maxmemory-policy")
-            || reverts("maxmemory") && config.maxmemory_policy != MaxmemoryPolicy::NoEviction)
-    {
-        Some("its command line may let it evict keys")
-    } else if host.is_some_and(|host| host.has_left_dir) || node.has_left_files() {
-        Some("its configuration file names other files or another dir")
-    } else if !config.appendonly && file.is_some_and(|file| file.config.appendonly) {
-        Some("its configuration file has appendonly yes, so a start ignores its snapshot")
-    } else if !node.evicts()
-        && file.is_some_and(|file| {
-            file.config.maxmemory > 0 && file.config.maxmemory_policy != MaxmemoryPolicy::NoEviction
-        })
-    {
-        Some("its configuration file lets it evict keys")
-    } else if file.is_some_and(|file| {
-        (file.seen.contains_key("databases") || node.has_only_its_file())
-            && file.config.databases < config.databases
-    }) {
-        Some("its configuration file has fewer databases than it uses now")
-    } else if config.appendonly
-        && !node.member.is_tanist()
-        && node.renames().into_iter().flatten().any(is_in_use)
-    {
-        Some("its configuration file renames a command that its append-only file may have")
-    } else if host.is_some_and(|host| host.has_invalid_line) {
-        Some("its configuration file is missing or has an invalid line, so it would not start")
-    } else if host.is_some_and(|host| host.missing_file.is_some()) {
-        Some("a file that its start needs is missing")
-    } else if config.appendonly && host.is_some_and(|host| host.lacks_append_only_file) {
-        Some("the append-only file that it writes is not in its dir")
-    } else if may_move && has_uncertain_dir {
-        Some("CONFIG SET may have changed its dir, which is not absolute in its configuration file")
-    } else if host.is_some_and(|host| host.has_newer_file) && has_uncertain_dir {
-        Some("its configuration file has changed since its start, and has no absolute dir")
-    } else if was_changed && state.info.text("config_file").is_empty() {
-        Some("it has received CONFIG SET, and has no configuration file that keeps the result")
-    } else if node.lacks_snapshot() {
-        Some("its snapshot file does not exist")
-    } else {
-        None
-    }
 }
 
 /// Returns a renamed command that Redis or Valkey logs by its original name, and then cannot apply.

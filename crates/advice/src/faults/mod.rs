@@ -5,6 +5,7 @@
 mod election;
 mod files;
 mod scene;
+mod start;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -17,6 +18,7 @@ use crate::outcome::{Downtime, Fault, Loss};
 use election::Voters;
 pub(crate) use files::{obstacle_to_replay, renamed_logged_command, snapshot_loss};
 use scene::Scene;
+pub(crate) use start::conflict_with_files;
 
 /// Time from the detection of a failure to the first write on the new primary.
 pub(crate) const FAILOVER: Duration = Duration::from_millis(250);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tanist_protocol::MAX_MEMBERS;
 
 use super::election::Voters;
-use super::{Effect, FAILOVER, files};
+use super::{Effect, FAILOVER, files, start};
 use crate::case::Case;
 use crate::deployment::{LAG, Lapse, Member, Node};
 use crate::outcome::{Downtime, Fault, Loss};
@@ -51,7 +51,10 @@ impl<'a> Scene<'_, 'a> {
             let Effect { loss, downtime } = self
                 .failover()
                 .map_or_else(|why| self.without_failover(why), |time| self.with_failover(time));
-            Effect { loss: self.stale_successor().into_iter().fold(loss, worse), downtime }
+            Effect {
+                loss: self.stale_successor().into_iter().chain(self.unfit_restart()).fold(loss, worse),
+                downtime,
+            }
         }
     }
 
@@ -98,15 +101,20 @@ impl<'a> Scene<'_, 'a> {
             has_quorum.then_some("the sentinels there are a quorum; when they return, they promote")
         }?;
         let limit = Duration::from_secs(self.primary.config.min_replicas_max_lag.into()) + 2 * LAG;
-        let loss = if self.obstacle().is_some() { Loss::Writes(limit) } else { Loss::Unlimited };
+        // A primary of Redis or Valkey stops when it has missed most other primaries for long enough.
+        let notices = self.case.deployment.is_cluster && !self.primary.member.is_tanist();
+        let limits =
+            [self.obstacle().map(|_| limit), notices.then(|| self.cluster_suspicion().saturating_add(LAG))];
+        let loss = limits.into_iter().flatten().min().map_or(Loss::Unlimited, Loss::Writes);
         Some((loss, format!("{how} {}, which lacks the later writes of the primary", rival.member.name)))
     }
 
-    /// Returns the loss if a primary returns during its failover by sentinels of Redis or Valkey. They do not fence it, and
-    /// redirect one replica after the other before they demote it.
+    /// Returns the loss if a primary returns during its failover in a group with Redis or Valkey. The sentinels do not
+    /// fence it, and may redirect one replica after the other before they demote it.
     fn return_during_failover(&self) -> Option<(Loss, String)> {
         let can_return = !matches!(self.fault, Fault::Host | Fault::Zone) && self.nodes.len() > 1;
-        if !can_return || self.has_quorum_commit() || !self.has_classic_sentinels() {
+        let is_unfenced = self.case.sentinels().next().is_some() && !self.case.is_only_tanist();
+        if !can_return || self.has_quorum_commit() || !is_unfenced {
             return None;
         }
         let others = u32::try_from(self.nodes.len().saturating_sub(2)).unwrap_or(u32::MAX);
@@ -165,6 +173,12 @@ impl<'a> Scene<'_, 'a> {
         })
     }
 
+    /// Returns the loss if a primary that has crashed gets its role back, with directives under which it keeps less.
+    fn unfit_restart(&self) -> Option<(Loss, String)> {
+        let why = start::limit_at_start(self.primary).filter(|_| self.fault == Fault::Process)?;
+        Some((Loss::Unlimited, format!("it may restart as the primary; {why}")))
+    }
+
     /// Returns the primary as it may start again after this fault, if that is not as it runs now.
     fn restarted_primary(&self) -> Option<Node> {
         matches!(self.fault, Fault::Process | Fault::Power).then(|| self.primary.restarted()).flatten()
@@ -174,6 +188,9 @@ impl<'a> Scene<'_, 'a> {
     fn restarts_unchecked(&self) -> bool {
         !self.case.is_only_tanist()
             || self.primary.host().is_some_and(|host| host.has_read_only_dir || host.lacks_state_file)
+            || self.failover().is_err()
+                && (start::doubt_about_dir(self.primary).is_some()
+                    || self.case.would_follow_again(self.primary))
     }
 
     /// Whether a restarted primary waits for an election, or can get its data from a replica. It gives up after a minute.

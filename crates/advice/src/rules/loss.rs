@@ -6,7 +6,7 @@ use super::Severity::{Critical, Note, Warning};
 use super::{Fix, Found, Rule, Source};
 use crate::case::Case;
 use crate::deployment::{Node, NodeState, host_name};
-use crate::faults::{obstacle_to_replay, renamed_logged_command, snapshot_loss};
+use crate::faults::{conflict_with_files, obstacle_to_replay, renamed_logged_command, snapshot_loss};
 use crate::outcome::{Fault, Loss};
 use crate::requirements::Input;
 
@@ -293,11 +293,17 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
             }
         }
         if host.lacks_state_file && node.is_primary && info.number("connected_slaves") > 0 {
-            let evidence =
-                "its state file is missing, so after a crash its replicas would copy its older files";
-            let fix =
-                Fix::text("Let a replica take over, or send `SAVE` without writers and restart the node.");
+            let evidence = "its next start would find no state file for its port, so its replicas would copy its older files";
+            let fix = Fix::text(
+                "If its configuration file has another port, change that back. Otherwise let a replica take over, or send `SAVE` without writers and restart the node.",
+            );
             found.at(&node.member, Critical, evidence, fix).guards_data = true;
+        }
+        if let Some(evidence) = conflict_with_files(node).filter(|_| has_files && !node.has_left_snapshot()) {
+            let fix = Fix::text(
+                "Make that file agree with the running node before its next start, unless its command line overrides the file.",
+            );
+            found.at(&node.member, Warning, evidence, fix);
         }
         if let Some(directive) = host.missing_file {
             let fix = match directive {

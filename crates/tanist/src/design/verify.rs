@@ -75,6 +75,13 @@ impl Files {
                     Some(Server::Redis) | None => Program::Redis,
                     Some(Server::Valkey) => Program::Valkey,
                 };
+                if let Some(file) = files.iter().find(|file| file.is_only_for_tanist()) {
+                    ensure!(
+                        program == Program::Tanist,
+                        "{} has a directive that only Tanist accepts",
+                        file.path
+                    );
+                }
                 Deployment::of_files(&files, program, self.shards, self.name.as_deref())
             }
         };
