@@ -53,11 +53,17 @@ impl Node {
     #[must_use]
     pub fn continues_soon(&self, id: SessionId) -> bool {
         let Some(session) = self.clients.sessions.get(id) else { return false };
+        // A disk that is slow may hang for good, and the connections of clients that have given up would pile up.
+        let is_own_hold = self.clients.pause.is_none()
+            && !self.log.file.is_slow
+            && (self.log.rewrites.is_switching()
+                || self.migration.running.is_some()
+                || self.saving.reloading.is_some());
         match session.waiting {
             None | Some(Waiting::Suspended) => true,
             // A sentinel repeats its request on a new connection for as long as the disk hangs.
             Some(Waiting::Busy) => !session.has_name_of_sentinel(),
-            Some(Waiting::Paused) if self.has_suspended_work() => true,
+            Some(Waiting::Paused) if self.has_suspended_work() || is_own_hold => true,
             Some(Waiting::Paused | Waiting::Blocked { .. }) => self.repl.replicas.throttle.is_queued(id),
         }
     }

@@ -304,6 +304,21 @@ fn client_that_closes_its_side_has_its_commands_run_after_one_that_takes_several
 }
 
 #[test]
+fn client_that_closes_its_side_has_its_write_run_after_a_hold_of_the_node() {
+    let server = Server::start("half-closed-hold", &[]);
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let (mut migrating, mut client) = (server.connect(), server.connect());
+    migrating.send(
+        format!("SET k v\r\nMIGRATE 127.0.0.1 {} k 0 300\r\n", silent.local_addr().unwrap().port())
+            .as_bytes(),
+    );
+    let _target = silent.accept().unwrap();
+    client.send(b"INCR n\r\n");
+    client.0.handle().unwrap().shutdown(Shutdown::Write).unwrap();
+    assert_eq!(client.read_to_end(), ":1\r\n");
+}
+
+#[test]
 fn files_can_be_saved_while_clients_have_all_connections_of_many_threads() {
     let mut limited = Command::new("sh");
     limited.args(["-c", "ulimit -n 128 && exec \"$@\"", "-"]).arg(program().get_program());
