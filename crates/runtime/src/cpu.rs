@@ -46,12 +46,14 @@ impl CpuTime {
 
 #[cfg(test)]
 mod tests {
-    use super::CpuTime;
+    use super::*;
 
     #[test]
     fn process_time_includes_the_main_thread() {
         // The thread first: the process total can only grow in between.
         let (thread, process) = (CpuTime::of_main_thread(), CpuTime::of_process());
-        assert!(process.zip(thread).is_some_and(|(process, thread)| process.user >= thread.user));
+        // The kernel divides each total between the two modes on its own, and rounds both parts down.
+        let [thread, process] = [thread, process].map(|time| time.map(|time| time.user + time.sys).unwrap());
+        assert!(process + Duration::from_millis(2000 / TICKS_PER_SECOND) >= thread);
     }
 }

@@ -23,7 +23,10 @@ impl Cluster {
             format!("node localhost {port}\nmember-directive localhost {port} cluster-port {}\n", port + 4)
         };
         let nodes: String = (cluster.port..cluster.port + 4).map(node).collect();
-        std::fs::write(cluster.dir.join("topology"), format!("Shards 2\r\n{nodes}{lines}")).unwrap();
+        // The tests rely on the first roles, which a busy machine must not change.
+        let patience = "node-directive cluster-silent-after 3000\nnode-directive cluster-node-timeout 3000\n";
+        std::fs::write(cluster.dir.join("topology"), format!("Shards 2\r\n{nodes}{patience}{lines}"))
+            .unwrap();
         cluster.expect("check topology", 0, "a cluster, 2 shards and 4 nodes, good");
         cluster.expect("up --detach --topology topology", 0, "RedisCluster(");
         cluster
@@ -551,7 +554,7 @@ fn replica_that_cannot_connect_is_removed_and_the_cluster_starts_again_without_i
 
 #[test]
 fn node_that_was_reset_and_reused_is_reported_and_does_not_link_its_clusters() {
-    let (first, second) = (Cluster::start("node-directive cluster-node-timeout 1000"), Cluster::start(""));
+    let (first, second) = (Cluster::start(""), Cluster::start(""));
     let (kept, reset) = (first.port + 2, first.port + 3);
     assert_eq!(call(reset, "CLUSTER RESET"), "OK");
     let entry = ports::local(first.port).to_string();

@@ -227,11 +227,24 @@ fn same_digest(primary: &Server, replica: &Server) -> Result<()> {
 fn describe_differences(primary: &Server, replica: &Server) -> Result<String> {
     let (mut a, mut b) = (primary.connect()?, replica.connect()?);
     let mut out = Vec::new();
-    for (kind, _) in FORMS {
-        for at in 0..KEYS {
-            let line = format!("DEBUG DIGEST-VALUE {kind}:{at}");
+    for db in [1, 0] {
+        for client in [&mut a, &mut b] {
+            client.request_line(&format!("SELECT {db}"))?;
+        }
+        let keys = FORMS.iter().flat_map(|(kind, _)| (0..KEYS).map(move |at| format!("{kind}:{at}")));
+        for key in keys.chain(["count".to_owned()]) {
+            let line = format!("DEBUG DIGEST-VALUE {key}");
             if a.call_line(&line)? != b.call_line(&line)? {
-                out.push(format!("{kind}:{at} ({})", a.call_line(&format!("OBJECT ENCODING {kind}:{at}"))?));
+                let describe = |client: &mut Client| {
+                    let [kind, time, payload] =
+                        ["TYPE", "PTTL", "DUMP"].map(|name| client.call_line(&format!("{name} {key}")));
+                    anyhow::Ok(format!("{} with PTTL {}: {:?}", kind?, time?, payload?))
+                };
+                out.push(format!(
+                    "{key} in database {db} ({} against {})",
+                    describe(&mut a)?,
+                    describe(&mut b)?
+                ));
             }
         }
     }
