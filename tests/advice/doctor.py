@@ -276,6 +276,14 @@ def last_resort_would_evict(site):
     site.nodes[2].order("CONFIG SET replica-priority 0 maxmemory-policy allkeys-lru")
 
 
+@case("settings-differ", tanist=True)
+def only_the_primary_compresses_its_lists(site):
+    site.everywhere("CONFIG SET maxmemory 8mb repl-backlog-size 1mb")
+    site.nodes[0].order("CONFIG SET list-compress-depth 1")
+    for _ in range(40):
+        site.nodes[0].call("RPUSH", "list", *["v" * 3000] * 100)
+
+
 @case("failover-command-missing", tanist=True)
 def user_of_the_replicas_may_not_replicate(site):
     site.everywhere("ACL SETUSER default -psync")

@@ -128,9 +128,11 @@ impl<'a> Case<'a> {
         self.is_even[usize::from(fault.word() == "zone")]
     }
 
-    /// Whether another node on its host writes the same files.
+    /// Whether another node on its host writes the files that it loads.
     pub(crate) fn shares_files(&self, node: &Node) -> bool {
-        node.data_path().is_some_and(|path| self.data_paths.get(&path).is_some_and(|users| *users > 1))
+        let writers =
+            |path: Option<String>| path.and_then(|path| self.data_paths.get(&path).copied()).unwrap_or(0);
+        writers(node.data_path()) > 1 || writers(node.unwritten_path()) > 0
     }
 
     /// Whether it is a group with replicas, which sentinels should fail over.

@@ -13,7 +13,7 @@ use crate::rules::{Finding, Rule, Severity, Source};
 
 /// What makes each fix safe in a running deployment, whatever the rules have not seen.
 const PRECAUTIONS: [&str; 3] = [
-    "Back up each node: first copy its `dir`, and then its memory with `redis-cli --rdb`. Either can have data that the other lacks. A replica without a link refuses that; send it `SAVE`, and copy its `dir` a second time.",
+    "Back up each node: first copy its `dir`, and then its memory with `redis-cli --rdb`, both into another directory, where no start loads them. Either can have data that the other lacks. A replica without a link refuses that; send it `SAVE`, and copy its `dir` a second time.",
     "Some fixes need a restart, which can lose data. Restart a node only while it is a replica, and its primary has all data. So move the role of a primary first, and give it a replica if it has none.",
     "Make sure that no node has replica-read-only no, or clients can keep writing to the former primary. Move that role with `tanist failover`, or in a cluster with `CLUSTER FAILOVER` on the replica. If `tanist failover` fails, or there are no sentinels, stop the writers and let the replicas catch up first: the sentinels of Redis and `REPLICAOF NO ONE` lose writes.",
 ];

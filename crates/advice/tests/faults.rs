@@ -798,15 +798,16 @@ fn replica_whose_clock_is_ahead_loses_expiring_keys() {
 
 #[test]
 fn nodes_with_other_addresses_can_share_a_directory() {
-    let is_shared = |inodes: [u64; 2]| {
-        let mut group = pair("", "");
+    let is_shared = |lines: &str, inodes: [u64; 2]| {
+        let mut group = pair(lines, "");
         for (node, inode) in group.nodes.iter_mut().zip(inodes) {
             let host = NodeHost { dir_id: Some((1, inode)), ..NodeHost::default() };
             node.state = Some(NodeState { host: Some(host), ..NodeState::default() });
         }
         report(&group).findings.iter().any(|finding| finding.rule == "shared-files")
     };
-    assert!(is_shared([7, 7]) && !is_shared([7, 8]));
+    assert!(is_shared("", [7, 7]) && !is_shared("", [7, 8]));
+    assert!(is_shared("save ''", [7, 7]) && !is_shared("save ''", [7, 8]));
 }
 
 #[test]
@@ -832,4 +833,16 @@ fn most_primaries_of_redis_elect_a_replica_beside_them() {
     assert!(outcome(&cluster, Fault::HostCutOff).starts_with("23.5 s"));
     cluster.is_running = true;
     assert!(outcome(&cluster, Fault::HostCutOff).starts_with("3 s"));
+}
+
+#[test]
+fn member_that_restarts_elsewhere_needs_quorum_commit_in_its_file() {
+    for (file, expected) in [("quorum-commit yes", "nothing"), ("", "1 s")] {
+        let mut group = topology("abc; quorum-commit yes");
+        let mut state = with_newer_file(file).unwrap();
+        state.host.as_mut().unwrap().has_left_dir = true;
+        state.info.0.insert("tanist_quorum_members".into(), "3".into());
+        (group.is_running, group.nodes[0].state) = (true, Some(state));
+        assert!(outcome(&group, Fault::Process).starts_with(expected), "{file}");
+    }
 }

@@ -173,16 +173,23 @@ pub(super) fn of_node(node: &Node, info: &Fields) -> Option<NodeHost> {
     let base = ConfigDir::of(Some(Path::new(name)), text.as_deref().unwrap_or_default());
     // Where a relative path has started is not known.
     let mut has_relative_include = false;
+    let mut sources = vec![process.path(name)];
     let mut include = |pattern: &str| {
         let path = base.resolve(pattern);
         has_relative_include |= !path.starts_with('/');
-        ConfigDir::default().include(&process.path(&path).to_string_lossy())
+        let here = process.path(&path);
+        // Only its directory shows that a file which matched a pattern has been removed.
+        sources.extend(here.parent().filter(|_| path.contains(['*', '?', '['])).map(Path::to_owned));
+        let files = ConfigDir::default().include(&here.to_string_lossy())?;
+        sources.extend(files.iter().map(|file| PathBuf::from(&file.path)));
+        Ok(files)
     };
     let read = text.as_ref().map(|text| read_node_file(name, text, &mut include));
     let is_missing = !name.is_empty() && process.path(name).try_exists().is_ok_and(|exists| !exists);
     let is_refused = is_missing || !has_relative_include && read.as_ref().is_some_and(Result::is_err);
     // A file that a package or `cp -p` has put there can have an old time of modification.
-    let changed = fs::metadata(process.path(name)).ok().and_then(|file| u64::try_from(file.ctime()).ok());
+    let changed =
+        sources.iter().filter_map(|path| u64::try_from(fs::metadata(path).ok()?.ctime()).ok()).max();
     let age = changed.and_then(|seconds| (UNIX_EPOCH + Duration::from_secs(seconds)).elapsed().ok());
     let is_in_memory =
         |path: &str| statfs(process.path(path)).is_ok_and(|disk| IN_MEMORY.contains(&disk.f_type));
@@ -196,6 +203,7 @@ pub(super) fn of_node(node: &Node, info: &Fields) -> Option<NodeHost> {
     let identity = |path: &str| fs::metadata(process.path(path)).ok().map(|dir| (dir.dev(), dir.ino()));
     let setting = |path| fs::read_to_string(path).unwrap_or_default();
     let names = file.as_ref().filter(|_| node.is_config_hidden).map_or(config, |file| &file.config);
+    let has_snapshot = process.path(&names.dbfilename).exists();
     let lacks_append_only_file = !process.has_append_only_files(names, member.program);
     let has_newer_file =
         !name.is_empty() && age.is_some_and(|age| age.as_secs() + 2 < info.number("uptime_in_seconds"));
@@ -210,7 +218,7 @@ pub(super) fn of_node(node: &Node, info: &Fields) -> Option<NodeHost> {
         dir_id: identity("."),
         has_read_only_dir: process.obstacle_to_writing(&process.path(".")).is_some(),
         lacks_state_file,
-        has_snapshot: process.path(&config.dbfilename).exists(),
+        has_snapshot,
         lacks_append_only_file,
         has_invalid_line: is_refused || has_unknown == Some(true) && member.program == Program::Tanist,
         has_newer_file,

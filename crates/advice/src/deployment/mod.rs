@@ -274,7 +274,7 @@ impl Node {
         let has_expiring_data = |state: &NodeState| {
             ["expires", "subexpiry", "keys_with_volatile_items"].iter().any(|part| state.info.total(part) > 0)
         };
-        if self.is_too_small_for(primary) && self.evicts() {
+        if (self.is_too_small_for(primary) || self.is_overfull_replica()) && self.evicts() {
             Some("evicts keys")
         } else {
             (self.clock_lead(primary) > MAX_SKEW && primary.state.as_ref().is_some_and(has_expiring_data))
@@ -310,6 +310,18 @@ impl Node {
         let used = primary.state.as_ref().map_or(0, |state| state.info.number("used_memory"));
         let limit = Some(primary.config.maxmemory).filter(|limit| *limit > 0).unwrap_or(u64::MAX);
         (1..used.min(limit)).contains(&self.config.maxmemory)
+    }
+
+    /// Whether it is a replica that needs a tenth more than its `maxmemory`, as with other encodings than its primary. That
+    /// of a full cache is always slightly above or below the limit.
+    pub(crate) fn is_overfull_replica(&self) -> bool {
+        let counted = |NodeState { info, .. }: &NodeState| {
+            info.number("used_memory").saturating_sub(info.number("mem_not_counted_for_evict"))
+        };
+        let limit = self.config.maxmemory;
+        !self.is_primary
+            && limit > 0
+            && self.state.as_ref().map_or(0, counted).saturating_sub(limit) > limit / 10
     }
 
     /// Whether it is a replica with keys that its primary may lack. It deletes them when it connects.
@@ -370,6 +382,12 @@ impl Node {
     pub(crate) fn spare_path(&self) -> Option<String> {
         self.path_of(&self.config.dbfilename)
             .filter(|_| self.config.appendonly && !self.config.save.is_empty())
+    }
+
+    /// The same for the snapshot that it loads at a start although it stores nothing.
+    pub(crate) fn unwritten_path(&self) -> Option<String> {
+        self.path_of(&self.config.dbfilename)
+            .filter(|_| !self.config.appendonly && self.config.save.is_empty())
     }
 
     fn path_of(&self, name: &str) -> Option<String> {

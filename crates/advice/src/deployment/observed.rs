@@ -74,7 +74,7 @@ pub struct NodeHost {
     pub has_invalid_line: bool,
     /// The directive of another file that its next start would need and not find.
     pub missing_file: Option<&'static str>,
-    /// Whether its configuration file was changed after its start.
+    /// Whether its configuration file, or one that it includes, was changed after its start.
     pub has_newer_file: bool,
     /// Whether its `dir` or its `cluster-config-file` is in memory, as on tmpfs.
     pub has_volatile_dir: bool,

@@ -175,8 +175,16 @@ impl<'a> Scene<'_, 'a> {
 
     /// Returns the loss if a primary that has crashed gets its role back, with directives under which it keeps less.
     fn unfit_restart(&self) -> Option<(Loss, String)> {
-        let why = start::limit_at_start(self.primary).filter(|_| self.fault == Fault::Process)?;
-        Some((Loss::Unlimited, format!("it may restart as the primary; {why}")))
+        match start::limit_at_start(self.primary) {
+            _ if self.fault != Fault::Process => None,
+            Some(why) => Some((Loss::Unlimited, format!("it may restart as the primary; {why}"))),
+            None => start::may_start_alone(self.primary).then(|| {
+                (
+                    Loss::Writes(LAG),
+                    "it may restart without its state file, and accept writes as a new node".to_owned(),
+                )
+            }),
+        }
     }
 
     /// Returns the primary as it may start again after this fault, if that is not as it runs now.
@@ -187,6 +195,7 @@ impl<'a> Scene<'_, 'a> {
     /// Whether the primary continues with its files after a crash, so that its replicas copy those.
     fn restarts_unchecked(&self) -> bool {
         !self.case.is_only_tanist()
+            || self.case.shares_files(self.primary)
             || self.primary.host().is_some_and(|host| host.has_read_only_dir || host.lacks_state_file)
             || self.failover().is_err()
                 && (start::doubt_about_dir(self.primary).is_some()

@@ -27,7 +27,7 @@ pub(super) fn limit_at_start(node: &Node) -> Option<&'static str> {
 }
 
 fn lacks_databases(node: &Node) -> Option<&'static str> {
-    let file = node.host()?.file.as_ref()?;
+    let file = node.host()?.file.as_ref().filter(|_| !node.is_config_hidden)?;
     let is_known = file.seen.contains_key("databases") || node.has_only_its_file();
     (is_known && file.config.databases < node.config.databases)
         .then_some("its configuration file has fewer databases than it uses now")
@@ -68,6 +68,15 @@ pub(super) fn doubt_about_dir(node: &Node) -> Option<&'static str> {
         (host?.has_newer_file && is_uncertain)
             .then_some("its configuration file has changed since its start, and has no absolute dir")
     }
+}
+
+/// Whether a member of quorum commit may start without its state and that directive, so that it accepts writes at once.
+pub(super) fn may_start_alone(node: &Node) -> bool {
+    let lacks_state =
+        doubt_about_dir(node).is_some() || node.host().is_some_and(|host| host.lacks_state_file);
+    node.config.quorum_commit
+        && lacks_state
+        && node.restarted().is_some_and(|next| !next.config.quorum_commit && !next.config.cluster_enabled)
 }
 
 /// Returns why the next start of a running node may not load what it writes now.

@@ -11,7 +11,7 @@ use crate::outcome::{Fault, Loss};
 use crate::requirements::Input;
 
 /// The directives whose loss at a restart is a surprise. None of them is secret.
-const SAVED: [&str; 20] = [
+const SAVED: [&str; 22] = [
     "quorum-commit",
     "appendonly",
     "appendfsync",
@@ -32,6 +32,8 @@ const SAVED: [&str; 20] = [
     "replica-read-only",
     "primary-resume-timeout",
     "proto-max-bulk-len",
+    "bind-source-addr",
+    "list-compress-depth",
 ];
 
 pub(super) const RULES: &[Rule] = &[

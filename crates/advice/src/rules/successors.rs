@@ -316,6 +316,14 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
             false => name.starts_with("maxmemory") && replica.why_not_promoted(case.deployment).is_none(),
         };
         renames_differ(primary, replica, found);
+        if replica.is_overfull_replica() && !replica.is_too_small_for(primary) {
+            let evidence =
+                "it needs more than its maxmemory, so as the primary it would evict keys or refuse writes";
+            let fix = Fix::text(
+                "Raise the limit of all nodes, or give it the directives for encodings that its primary has, and a full resync.",
+            );
+            found.at(&replica.member, Critical, evidence, fix);
+        }
         for name in SHARED.into_iter().filter(matters) {
             // The node with the safer value is the model, so that no fix gives up data.
             let is_cache_limit = name.starts_with("maxmemory") && case.needs.usage == Usage::Cache;
