@@ -1,10 +1,11 @@
 //! All types at once: many clients send random writes, and both nodes must end with the same digest.
 
 use std::thread;
+use std::time::Duration;
 
 use anyhow::{Result, anyhow, ensure};
 use tanist_admin::client::{Client, Value};
-use tanist_lab::{Server, TIMEOUT};
+use tanist_lab::{Server, TIMEOUT, within};
 use tanist_types::Rng;
 
 use crate::server::{Kind, eventually, start};
@@ -12,6 +13,8 @@ use crate::server::{Kind, eventually, start};
 /// Number of concurrent clients, and of commands that each sends before and after the replica attaches.
 const CLIENTS: u64 = 4;
 const COMMANDS: usize = 4000;
+
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Keys per type; few, so that the clients change the same ones.
 const KEYS: u64 = 8;
@@ -216,6 +219,11 @@ fn stress(primary: &Server, round: u64) -> Result<()> {
 }
 
 fn same_digest(primary: &Server, replica: &Server) -> Result<()> {
+    // On a busy machine the replica lags, and each digest would delay it further.
+    let offset =
+        |server: &Server| anyhow::Ok(server.info("replication", "master_repl_offset")?.parse::<u64>()?);
+    let end = offset(primary)?;
+    within(CATCH_UP_TIMEOUT, "the replica catches up", || Ok(offset(replica)? >= end))?;
     let digest = |server: &Server| server.request("DEBUG DIGEST");
     eventually("both have the same digest", || Ok(digest(primary)? == digest(replica)?)).map_err(|e| {
         let differ = describe_differences(primary, replica).unwrap_or_else(|e| e.to_string());
