@@ -3,7 +3,7 @@
 
     tests/deploy/compose.py target/dist/tanist-0.1.0-linux-x86_64.tar.gz
 
-Needs root, and Docker with its Compose plugin.
+Needs root, Docker with its Compose plugin, and iptables, without which the containers cannot resolve each other.
 """
 
 import contextlib

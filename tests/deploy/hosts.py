@@ -165,7 +165,10 @@ class Host:
         """Kills all processes, and removes the root directory, the network and the control groups."""
         self.boot.kill()
         self.boot.wait()
+        # The orphan of a command that has timed out keeps the host from ending.
+        deadline = time.monotonic() + TIMEOUT
         while "populated 1" in (self.group / "cgroup.events").read_text():
+            assert time.monotonic() < deadline, f"{self.name} does not stop"
             time.sleep(0.01)
         subprocess.run(["umount", "--lazy", self.root], check=True)
         ip(f"netns delete {self.name}")
