@@ -190,6 +190,7 @@ setting("append-only-not-active", "appendonly no", slice(1), tanist=True)
 setting("weak-sync", "no-appendfsync-on-rewrite yes")
 setting("writable-replica", "replica-read-only no")
 setting("unsaved-settings", "maxmemory 300mb", tanist=True)
+setting("unpredictable-setting", "key-load-delay 1", tanist=True)
 setting("no-successor", "replica-priority 0")
 setting("cannot-rejoin", 'masterauth ""', slice(1), tanist=True)
 setting("settings-differ", "maxmemory-policy allkeys-lru", slice(2, 3), tanist=True)
@@ -314,6 +315,25 @@ def other_directory(site):
     node.restart(f"dir {node.directory}")
     (node.directory / "other").mkdir()
     node.order(f"CONFIG SET appendonly no dir {node.directory}/other")
+
+
+@case("unsaved-settings", tanist=True)
+def any_unsaved_directive_withholds_the_verdict(site):
+    site.everywhere("CONFIG SET loglevel verbose slowlog-max-len 5")
+    assert not site.findings("unsaved-settings")
+    site.nodes[0].order("CONFIG SET hash-max-listpack-entries 9000")
+    report = site.report()
+    assert "unsaved-settings" in report["doubts"] and not report["meets_requirements"], report
+
+
+@case("unsaved-settings", tanist=True)
+def line_removed_from_an_included_file(site):
+    node = site.nodes[2]
+    (included := node.directory / "more.conf").write_text("list-compress-depth 1\n")
+    node.restart(f"include {included}")
+    wait("a node that is older than the edit", lambda: int(node.info("uptime_in_seconds")) > 4, TIMEOUT)
+    included.write_text("")
+    assert [one["severity"] for one in site.findings("unsaved-settings")] == ["warning"]
 
 
 @case("detection-time")

@@ -1,6 +1,7 @@
 //! Applies all rules to a deployment, and collects the results.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use serde::Serialize;
 
@@ -23,10 +24,12 @@ const PRECAUTIONS: [&str; 3] = [
 pub struct Report {
     /// Its kind and size in words.
     pub summary: String,
-    /// Whether it meets the requirements that were checked, and has no critical mistake that could undo that.
+    /// Whether it meets the requirements that were checked, and has no mistake that could undo that.
     pub meets_requirements: bool,
     /// The worst loss and downtime of each fault.
     pub faults: Vec<Prediction>,
+    /// The rules whose findings can make a fault worse than that.
+    pub doubts: BTreeSet<&'static str>,
     /// Whether each replica would work as the primary.
     pub replicas: Vec<Successor>,
     /// What to do before any fix; empty without findings, or if the members do not run.
@@ -78,16 +81,17 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
             .into_iter()
             .chain(findings.iter().filter(is_spoilt).map(|(rule, _)| rule.name.to_owned()))
             .collect();
-        let mut seen = std::collections::BTreeSet::new();
+        let mut seen = BTreeSet::new();
         obstacles.retain(|obstacle| seen.insert(obstacle.clone()));
         Successor { name: node.member.name.clone(), obstacles }
     };
+    let doubtful = || findings.iter().filter(|(rule, finding)| rule.casts_doubt(finding.severity));
     Report {
         summary: summary(&case),
-        meets_requirements: findings.iter().all(|(rule, finding)| {
-            finding.requirement.is_none()
-                && !(finding.severity == Severity::Critical && rule.bears_on_faults())
-        }),
+        // In files, a warning may concern a fault that need not be survived.
+        meets_requirements: findings.iter().all(|(_, finding)| finding.requirement.is_none())
+            && doubtful().all(|(_, finding)| !deployment.is_running && finding.severity < Severity::Critical),
+        doubts: doubtful().map(|(rule, _)| rule.name).collect(),
         faults: case.predictions().to_vec(),
         replicas: deployment.nodes.iter().filter(|node| !node.is_primary).map(successor).collect(),
         unchecked: deployment.gaps.iter().cloned().chain(unseen(&case)).chain(unseen_logins(&case)).collect(),
@@ -106,8 +110,7 @@ fn summary(case: &Case<'_>) -> String {
     let programs = [(Program::Tanist, "Tanist"), (Program::Redis, "Redis"), (Program::Valkey, "Valkey")];
     let programs: Vec<&str> =
         programs.into_iter().filter(|(program, _)| has(*program)).map(|(_, name)| name).collect();
-    let hosts =
-        deployment.members().map(|member| &member.host).collect::<std::collections::BTreeSet<_>>().len();
+    let hosts = deployment.members().map(|member| &member.host).collect::<BTreeSet<_>>().len();
     let nodes = counted(deployment.nodes.len(), "node");
     let members = match deployment.is_cluster {
         true => format!("a cluster of {} with {nodes}", counted(case.shards.len(), "shard")),

@@ -123,6 +123,10 @@ impl Report {
     #[must_use]
     pub fn text(&self) -> String {
         let mut text = format!("This is {}.\n\n{}", self.summary, faults(&self.faults));
+        if !self.doubts.is_empty() {
+            let rules = Vec::from_iter(self.doubts.iter().copied()).join(", ");
+            text += &paragraph("", &format!("A fault can be worse than that until you resolve: {rules}."));
+        }
         let (able, unable): (Vec<_>, Vec<_>) =
             self.replicas.iter().partition(|replica| replica.obstacles.is_empty());
         if !self.replicas.is_empty() {

@@ -4,7 +4,7 @@ use tanist_config::ServerConfig;
 
 /// The directives for its files.
 const FILES: [&str; 5] = ["appendonly", "appendfsync", "save", "dir", "dbfilename"];
-/// The others that matter on a command line, which `CONFIG REWRITE` does not change.
+/// The options of a command line that are listed after those, and before the rest.
 const OTHERS: [&str; 5] = ["appenddirname", "appendfilename", "maxmemory", "maxmemory-policy", "replicaof"];
 
 #[derive(Debug)]
@@ -12,7 +12,11 @@ pub(crate) struct StartSettings(Vec<(&'static str, Option<String>)>);
 
 impl StartSettings {
     pub(crate) fn of(config: &ServerConfig) -> StartSettings {
-        StartSettings(FILES.into_iter().chain(OTHERS).map(|name| (name, config.get(name))).collect())
+        let is_further = |name: &&str| !FILES.contains(name) && !OTHERS.contains(name);
+        let further = config.lists.options.iter().copied().filter(is_further);
+        StartSettings(
+            FILES.into_iter().chain(OTHERS).chain(further).map(|name| (name, config.get(name))).collect(),
+        )
     }
 
     /// Whether the node writes other files now, or at other times.
@@ -20,7 +24,7 @@ impl StartSettings {
         self.0[..FILES.len()].iter().any(|(name, value)| now.get(name) != *value)
     }
 
-    /// Returns those on its command line, each as `name=kept` or `name=changed`.
+    /// Returns those on its command line, each as `name=kept` or `name=changed`. `CONFIG REWRITE` does not change them.
     pub(crate) fn options(&self, now: &ServerConfig) -> String {
         let options = self.0.iter().filter(|(name, _)| now.lists.options.contains(name));
         let state = |name, value: &Option<String>| if now.get(name) == *value { "kept" } else { "changed" };

@@ -156,9 +156,7 @@ impl Process {
 /// Replaces a directive of the file by the value that the node has from its command line.
 fn apply_option(file: &mut Loaded, name: &str, config: &ServerConfig) {
     let value = config.get(name).unwrap_or_default();
-    let args: Vec<&str> =
-        if ["save", "replicaof"].contains(&name) { value.split(' ').collect() } else { vec![&value] };
-    if file.config.set(name, &args).is_ok() {
+    if super::node::set_as_shown(&mut file.config, name, &value) {
         file.seen.remove(name);
     }
 }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use tanist_advice::deployment::{Fields, Member, Node, NodeState, Program};
 use tanist_advice::units::Bytes;
-use tanist_config::ServerConfig;
+use tanist_config::{Directive, ServerConfig};
 use tanist_protocol::NodeStatus;
 
 use super::host;
@@ -49,6 +49,11 @@ pub(super) struct NodeVisit {
     refused: Vec<String>,
     /// After a timeout, a late reply would be taken for that of the next command.
     is_broken: bool,
+}
+
+/// Sets a directive to a value in the form of `CONFIG GET`. Returns whether that is valid.
+pub(super) fn set_as_shown(config: &mut ServerConfig, name: &str, value: &str) -> bool {
+    config.set(name, &value.split(' ').collect::<Vec<_>>()).or_else(|_| config.set(name, &[value])).is_ok()
 }
 
 impl NodeVisit {
@@ -94,7 +99,12 @@ impl NodeVisit {
     }
 
     fn read_config(&mut self) {
-        let reported = self.ask("CONFIG GET *").map(|reply| fields(&reply)).filter(|pairs| !pairs.is_empty());
+        // Before Redis 7, the command takes one pattern, and hides nothing.
+        let major =
+            self.state.info.text("redis_version").split('.').next().and_then(|part| part.parse().ok());
+        let hidden = Directive::all().iter().filter(|one| one.state.is_hidden() && major >= Some(7_u32));
+        let request = hidden.fold("CONFIG GET *".to_owned(), |line, one| line + " " + one.name);
+        let reported = self.ask(&request).map(|reply| fields(&reply)).filter(|pairs| !pairs.is_empty());
         self.node.is_config_hidden = reported.is_none();
         let info = &self.state.info;
         let is_on = |field| if info.number(field) > 0 { "yes" } else { "no" };
@@ -111,9 +121,7 @@ impl NodeVisit {
             of_info.into_iter().chain(reported.iter().flatten().map(|(name, value)| (&**name, &**value)))
         {
             // Other servers have further directives, which no rule reads.
-            _ = config
-                .set(name, &value.split(' ').collect::<Vec<_>>())
-                .or_else(|_| config.set(name, &[value]));
+            set_as_shown(&mut config, name, value);
         }
         self.node.config = Arc::new(config);
     }

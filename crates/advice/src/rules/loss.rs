@@ -2,39 +2,13 @@
 
 use tanist_config::choice::AppendFsync;
 
-use super::Severity::{Critical, Note, Warning};
-use super::{Fix, Found, Rule, Source};
+use super::Severity::{Critical, Warning};
+use super::{Fix, Found, Rule, Source, unsaved};
 use crate::case::Case;
-use crate::deployment::{Node, NodeState, host_name};
+use crate::deployment::{Node, NodeState, host_name, is_loopback};
 use crate::faults::{conflict_with_files, obstacle_to_replay, renamed_logged_command, snapshot_loss};
 use crate::outcome::{Fault, Loss};
 use crate::requirements::Input;
-
-/// The directives whose loss at a restart is a surprise. None of them is secret.
-const SAVED: [&str; 22] = [
-    "quorum-commit",
-    "appendonly",
-    "appendfsync",
-    "save",
-    "maxmemory",
-    "maxmemory-policy",
-    "maxmemory-clients",
-    "min-replicas-to-write",
-    "min-replicas-max-lag",
-    "notify-keyspace-events",
-    "repl-backlog-size",
-    "repl-timeout",
-    "replica-priority",
-    "cluster-node-timeout",
-    "cluster-enabled",
-    "masteruser",
-    "tls-replication",
-    "replica-read-only",
-    "primary-resume-timeout",
-    "proto-max-bulk-len",
-    "bind-source-addr",
-    "list-compress-depth",
-];
 
 pub(super) const RULES: &[Rule] = &[
     Rule::new(
@@ -73,7 +47,8 @@ pub(super) const RULES: &[Rule] = &[
             "operate/persistence.md#a-snapshot-beside-the-file",
         ],
     )
-    .seen_in(Source::Host),
+    .seen_in(Source::Host)
+    .casting_doubt(),
     Rule::new(
         "saving-fails",
         saving_fails,
@@ -84,7 +59,8 @@ pub(super) const RULES: &[Rule] = &[
         ],
     )
     .seen_in(Source::Members)
-    .spoiling_replicas(),
+    .spoiling_replicas()
+    .casting_doubt(),
     Rule::new(
         "unsafe-restart",
         unsafe_restart,
@@ -94,7 +70,8 @@ pub(super) const RULES: &[Rule] = &[
             "operate/persistence.md",
         ],
     )
-    .seen_in(Source::Host),
+    .seen_in(Source::Host)
+    .casting_doubt(),
     Rule::new(
         "shared-files",
         shared_files,
@@ -133,14 +110,25 @@ pub(super) const RULES: &[Rule] = &[
     ),
     Rule::new(
         "unsaved-settings",
-        unsaved_settings,
+        unsaved::settings,
         [
             "The next restart undoes directives that were changed with `CONFIG SET`.",
             "Send `CONFIG REWRITE`, or change the file and the options that start the node.",
             "operate/maintenance.md#other-procedures",
         ],
     )
-    .seen_in(Source::Host),
+    .seen_in(Source::Host)
+    .casting_doubt(),
+    Rule::new(
+        "unpredictable-setting",
+        unpredictable,
+        [
+            "This value changes how a node connects, stores or stops, in a way that the table of faults does not cover.",
+            "Use the default, or measure the faults with drills.",
+            "operate/doctor.md#what-met-means",
+        ],
+    )
+    .casting_doubt(),
     Rule::new(
         "replica-rejects-commands",
         rejects_commands,
@@ -151,7 +139,8 @@ pub(super) const RULES: &[Rule] = &[
         ],
     )
     .seen_in(Source::Members)
-    .spoiling_replicas(),
+    .spoiling_replicas()
+    .casting_doubt(),
 ];
 
 fn no_persistence(case: &Case<'_>, found: &mut Found) {
@@ -386,98 +375,26 @@ fn writable_replica(case: &Case<'_>, found: &mut Found) {
     }
 }
 
-fn unsaved_settings(case: &Case<'_>, found: &mut Found) {
-    for (node, state) in case.running().filter(|(node, _)| !node.is_config_hidden) {
-        if state.info.text("config_file").is_empty() {
-            found.at(
-                &node.member,
-                Note,
-                "it has no configuration file",
-                Fix::at_restart("Give it a configuration file with its present settings."),
-            );
-        }
-        for name in state
-            .info
-            .start_options(false)
-            .filter(|name| *name != "replicaof" || case.would_follow_again(node))
-        {
-            let severity = if name == "replicaof" { Critical } else { Warning };
-            let fix = Fix::text(
-                "Change or remove that option where the node is started, before its next start. `CONFIG REWRITE` does not change it.",
-            );
-            found.at(&node.member, severity, format!("its command line has another value of {name}"), fix);
-        }
-        let Some(file) = state.host.as_ref().and_then(|host| host.file.as_ref()) else { continue };
-        let file_id = |node: &Node| node.host().and_then(|host| host.file_id);
-        if case.running().filter(|(other, _)| file_id(other) == file_id(node)).count() > 1 {
-            let fix = Fix::at_restart(
-                "Give each a file of its own with its present settings, and a `dir` of its own. Until then, rewriting the file for one of them, as sentinels do, breaks the next start of the others.",
-            );
-            found.at(&node.member, Critical, "several nodes use one configuration file", fix).guards_data =
-                true;
-            continue;
-        }
-        if node.has_left_snapshot() {
-            let fix =
-                Fix::text("Send `SAVE`, and then `CONFIG REWRITE`; earlier, the new file may lack the data.");
-            found.at(
-                &node.member,
-                Critical,
-                "its file names another dbfilename than the one that it uses",
-                fix,
-            );
-        }
-        if state.host.as_ref().is_some_and(|host| host.has_left_dir) {
-            found.at(
-                &node.member,
-                Critical,
-                "its file names another dir than the one that it uses",
-                Fix::text("Send `BGREWRITEAOF`, or `SAVE` if appendonly is no. When that has succeeded, send `CONFIG REWRITE`; earlier, the new dir may lack the data. But if a volume was mounted on its dir after its start, send neither. Find out first whether the node or the volume has the data, and unmount the volume if the node has it."),
-            );
-        }
-        for name in ["requirepass", "masterauth"]
-            .into_iter()
-            .filter(|name| file.seen.contains_key(name) || state.was_reconfigured())
-        {
-            if file.config.get(name) != node.config.get(name) {
-                found.at(&node.member, Warning, format!("{name} is not the one in its file"), Fix::Remedy);
+fn unpredictable(case: &Case<'_>, found: &mut Found) {
+    for node in case.configured() {
+        let has = |name, word| node.setting(name).split(' ').any(|part| part == word);
+        let skips_saving = |name| ["nosave", "now", "force"].into_iter().any(|word| has(name, word));
+        let (source, own) = (&node.config.bind_source_addr, &node.member.host);
+        let is_foreign = source != own && case.deployment.members().any(|member| member.host == *source)
+            || is_loopback(source) && !is_loopback(own) && case.spans_hosts();
+        for (name, usual, is_unusual) in [
+            ("bind-source-addr", "", is_foreign && !is_loopback(own) && !source.is_empty()),
+            ("import-mode", "no", node.config.import_mode),
+            ("key-load-delay", "0", node.config.key_load_delay != 0),
+            ("propagation-error-behavior", "ignore", has("propagation-error-behavior", "salvage")),
+            ("rdb-key-save-delay", "0", node.config.rdb_key_save_delay != 0),
+            ("replica-ignore-maxmemory", "yes", !node.config.replica_ignore_maxmemory && node.evicts()),
+            ("shutdown-on-sigterm", "default", case.needs.is_store() && skips_saving("shutdown-on-sigterm")),
+        ] {
+            if is_unusual {
+                let evidence = format!("{name} is '{}'", node.setting(name));
+                found.at(&node.member, Warning, evidence, Fix::set(name, usual));
             }
-        }
-        // Tanist stores its primary in its state file.
-        let was_repointed =
-            ["cmdstat_replicaof", "cmdstat_slaveof"].iter().any(|field| !state.info.text(field).is_empty());
-        if was_repointed && !node.member.is_tanist() && !node.is_primary && file.config.replicaof.is_none() {
-            found.at(&node.member, Warning, "it is a replica, but its file lacks replicaof", Fix::Remedy);
-        }
-        if case.would_follow_again(node) && file.config.replicaof.is_some() {
-            found.at(&node.member, Critical, "it is the primary, but its file has replicaof", Fix::Remedy);
-        }
-        if case.would_follow_stranger(node) {
-            found.at(
-                &node.member,
-                Critical,
-                "the replicaof in its file names a server outside of the group",
-                Fix::Remedy,
-            );
-        }
-        for name in SAVED {
-            let (saved, value) = (file.config.get(name).unwrap_or_default(), node.setting(name));
-            // Redis has another default.
-            let is_old_default =
-                name == "repl-backlog-size" && value == "1048576" && !file.seen.contains_key(name);
-            if saved == value || is_old_default || name == "appendonly" && saved == "yes" {
-                continue;
-            }
-            let (severity, evidence) = match file.seen.contains_key(name) {
-                true => (Warning, format!("{name} is '{value}', but '{saved}' in its file")),
-                false => (
-                    Note,
-                    format!(
-                        "{name} is '{value}', which is not in its file; it may be an option of its command line"
-                    ),
-                ),
-            };
-            found.at(&node.member, severity, evidence, Fix::Remedy);
         }
     }
 }

@@ -8,6 +8,7 @@ mod requirements;
 mod security;
 mod sentinels;
 mod successors;
+mod unsaved;
 
 use serde::Serialize;
 
@@ -45,6 +46,8 @@ pub struct Rule {
     pub(crate) input: Option<Input>,
     /// Whether a replica with this mistake would not work as the primary.
     pub(crate) spoils_replica: bool,
+    /// From this severity on, a fault can be worse than predicted.
+    doubt_from: Severity,
     check: fn(&Case<'_>, &mut Found),
 }
 
@@ -129,6 +132,7 @@ impl Rule {
             source: Source::Files,
             input: None,
             spoils_replica: false,
+            doubt_from: Severity::Critical,
             check,
         }
     }
@@ -145,9 +149,13 @@ impl Rule {
         Rule { spoils_replica: true, ..self }
     }
 
-    /// Whether a critical finding makes the predictions unreliable. An open port does not.
-    pub(crate) fn bears_on_faults(&self) -> bool {
-        self.name != security::OPEN
+    const fn casting_doubt(self) -> Rule {
+        Rule { doubt_from: Severity::Warning, ..self }
+    }
+
+    /// Whether a finding makes the predictions unreliable. An open port does not, and a missed requirement is their result.
+    pub(crate) fn casts_doubt(&self, severity: Severity) -> bool {
+        severity >= self.doubt_from && self.name != security::OPEN && self.input.is_none()
     }
 
     /// Returns all rules.

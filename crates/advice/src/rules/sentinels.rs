@@ -366,7 +366,9 @@ fn unreachable(case: &Case<'_>, found: &mut Found) {
             found.at(
                 &node.member,
                 Critical,
-                format!("it is connected to its primary, but this address fails: {why}"),
+                format!(
+                    "it is connected to its primary, unless it has just frozen, but this address fails: {why}"
+                ),
                 Fix::Remedy,
             );
         } else if has_other_hosts

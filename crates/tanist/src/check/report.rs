@@ -12,6 +12,15 @@ pub(super) fn node(path: &Path, text: &[u8]) -> Result<Vec<String>> {
     let loaded = tanist_server::check_config(path, text).map_err(Error::msg)?;
     let mut out = vec![format!("configuration, {} directives set, good", loaded.seen.len())];
     out.extend(loaded.warnings.iter().map(|warning| format!("warning: {warning}")));
+    // These are warnings, because a command line or a supervisor may provide what is missing.
+    let config = &loaded.config;
+    if let Some(name) = tanist_advice::deployment::missing_for_tls(config) {
+        out.push(format!("warning: with 'tls-port', the node does not start without '{name}'"));
+    }
+    let log = Path::new(&config.dir).join(&config.logfile);
+    if !config.logfile.is_empty() && log.parent().is_some_and(|dir| matches!(dir.try_exists(), Ok(false))) {
+        out.push("warning: the node does not start while the directory of 'logfile' is missing".to_owned());
+    }
     Ok(out)
 }
 

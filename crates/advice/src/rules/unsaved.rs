@@ -1,0 +1,137 @@
+//! The rule that compares a running node with what its next start would read.
+
+use tanist_config::{Directive, Loaded};
+
+use super::Severity::{Critical, Note, Warning};
+use super::{Fix, Found};
+use crate::case::Case;
+use crate::deployment::{Node, NodeState};
+
+/// The beginnings of the names of directives that change neither what a fault loses nor whether a node returns. All others
+/// are compared, so a directive that nobody has thought about counts as important.
+const HARMLESS: &str = "acllog- active always-show-logo aof-timestamp- auto-aof- busy-reply- cluster-announce-human- \
+    cluster-slot- commandlog- config-relative- daemonize enable- io-threads jemalloc- latency- lazyfree- lfu- log \
+    maxmemory-eviction- maxmemory-samples metrics- oom-score- pidfile proc-title- quorum-commit-forming \
+    rdb-version-check rdbcompression set-proc-title slowlog- supervised syslog- tcp- tls-session- tracking-";
+/// The directives that have checks of their own.
+const APART: [&str; 4] = ["dir", "masterauth", "replicaof", "requirepass"];
+/// The directives that a command line often overrides, so that one file serves several hosts.
+const OF_ONE_HOST: [&str; 5] = ["bind", "port", "protected-mode", "tls-port", "unixsocket"];
+
+pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
+    for (node, state) in case.running().filter(|(node, _)| !node.is_config_hidden) {
+        if state.info.text("config_file").is_empty() {
+            found.at(
+                &node.member,
+                Note,
+                "it has no configuration file",
+                Fix::at_restart("Give it a configuration file with its present settings."),
+            );
+        }
+        for name in state
+            .info
+            .start_options(false)
+            .filter(|name| !is_harmless(name))
+            .filter(|name| *name != "replicaof" || case.would_follow_again(node))
+        {
+            let severity = if name == "replicaof" { Critical } else { Warning };
+            let fix = Fix::text(
+                "Change or remove that option where the node is started, before its next start. `CONFIG REWRITE` does not change it.",
+            );
+            found.at(&node.member, severity, format!("its command line has another value of {name}"), fix);
+        }
+        let Some(file) = state.host.as_ref().and_then(|host| host.file.as_ref()) else { continue };
+        let file_id = |node: &Node| node.host().and_then(|host| host.file_id);
+        if case.running().filter(|(other, _)| file_id(other) == file_id(node)).count() > 1 {
+            let fix = Fix::at_restart(
+                "Give each a file of its own with its present settings, and a `dir` of its own. Until then, rewriting the file for one of them, as sentinels do, breaks the next start of the others.",
+            );
+            found.at(&node.member, Critical, "several nodes use one configuration file", fix).guards_data =
+                true;
+            continue;
+        }
+        if node.has_left_snapshot() {
+            let fix =
+                Fix::text("Send `SAVE`, and then `CONFIG REWRITE`; earlier, the new file may lack the data.");
+            found.at(
+                &node.member,
+                Critical,
+                "its file names another dbfilename than the one that it uses",
+                fix,
+            );
+        }
+        if state.host.as_ref().is_some_and(|host| host.has_left_dir) {
+            found.at(
+                &node.member,
+                Critical,
+                "its file names another dir than the one that it uses",
+                Fix::text("Send `BGREWRITEAOF`, or `SAVE` if appendonly is no. When that has succeeded, send `CONFIG REWRITE`; earlier, the new dir may lack the data. But if a volume was mounted on its dir after its start, send neither. Find out first whether the node or the volume has the data, and unmount the volume if the node has it."),
+            );
+        }
+        for name in ["requirepass", "masterauth"]
+            .into_iter()
+            .filter(|name| file.seen.contains_key(name) || state.was_reconfigured())
+        {
+            if file.config.get(name) != node.config.get(name) {
+                found.at(&node.member, Warning, format!("{name} is not the one in its file"), Fix::Remedy);
+            }
+        }
+        // Tanist stores its primary in its state file.
+        let was_repointed =
+            ["cmdstat_replicaof", "cmdstat_slaveof"].iter().any(|field| !state.info.text(field).is_empty());
+        if was_repointed && !node.member.is_tanist() && !node.is_primary && file.config.replicaof.is_none() {
+            found.at(&node.member, Warning, "it is a replica, but its file lacks replicaof", Fix::Remedy);
+        }
+        if case.would_follow_again(node) && file.config.replicaof.is_some() {
+            found.at(&node.member, Critical, "it is the primary, but its file has replicaof", Fix::Remedy);
+        }
+        if case.would_follow_stranger(node) {
+            found.at(
+                &node.member,
+                Critical,
+                "the replicaof in its file names a server outside of the group",
+                Fix::Remedy,
+            );
+        }
+        differences(node, state, file, found);
+    }
+}
+
+fn is_compared(directive: &Directive) -> bool {
+    let Directive { name, state, .. } = directive;
+    state.has_effect() && !APART.contains(name) && !is_harmless(name)
+}
+
+fn is_harmless(name: &str) -> bool {
+    HARMLESS.split(' ').any(|start| name.starts_with(start))
+}
+
+/// Reports each directive that has another value in the file than in the node.
+fn differences(node: &Node, state: &NodeState, file: &Loaded, found: &mut Found) {
+    let has_changed = state.was_reconfigured() || node.host().is_some_and(|host| host.has_newer_file);
+    for directive in Directive::all().iter().filter(|directive| is_compared(directive)) {
+        let (name, saved, value) =
+            (directive.name, file.config.value(directive), node.config.value(directive));
+        let is_in_file = file.seen.contains_key(name);
+        let is_expected = match name {
+            // That is the finding of another rule.
+            "appendonly" => saved == "yes",
+            // Redis has another default.
+            "repl-backlog-size" => value == "1048576" && !is_in_file,
+            // A server lowers it to its limit of open files.
+            "maxclients" => file.config.maxclients > node.config.maxclients,
+            _ => !has_changed && OF_ONE_HOST.contains(&name),
+        };
+        if saved == value || is_expected || state.info.start_options(true).any(|kept| kept == name) {
+            continue;
+        }
+        let evidence = match is_in_file {
+            _ if directive.sensitive() || name == "hash-seed" => format!("{name} is not the one in its file"),
+            true => format!("{name} is '{value}', but '{saved}' in its file"),
+            false => format!(
+                "{name} is '{value}', which is not in its file; it may be an option of its command line"
+            ),
+        };
+        found.at(&node.member, Warning.only_if(is_in_file || has_changed), evidence, Fix::Remedy);
+    }
+}
