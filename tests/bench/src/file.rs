@@ -8,12 +8,15 @@ use tanist_lab::Server;
 
 use super::cpu::per_command;
 use super::load::{self, KEY, Load, Runner};
+use super::measurements::Columns;
 use super::probe::{Probe, Prober};
+use super::turns::{self, Work};
 use super::{Contender, Sample, Setting, machine};
 
 const VALUE_BYTES: usize = 64;
 /// Clients that wait for the disk at the same time.
 const CLIENTS: usize = 50;
+const NO_REWRITE: [&str; 4] = ["--appendonly", "yes", "--auto-aof-rewrite-percentage", "0"];
 const TIMEOUT: Duration = Duration::from_secs(300);
 
 fn load(connections: usize, pipeline: usize, keys: u64) -> Load {
@@ -29,7 +32,7 @@ fn rate(server: &Server, load: Load, time: Duration) -> Result<f64> {
     Ok(writes as f64 / start.elapsed().as_secs_f64())
 }
 
-/// CPU and throughput with `everysec`, and the time per write of many clients with that and with `always`.
+/// CPU and throughput with `everysec`.
 pub(super) fn writes(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
     let keys = if setting.quick { 100_000 } else { 1_000_000 };
     let time = Duration::from_millis(if setting.quick { 500 } else { 4000 });
@@ -37,30 +40,42 @@ pub(super) fn writes(setting: &Setting, contender: &Contender) -> Result<Vec<Sam
     Runner::fill(server.addr, &load::SET, keys, VALUE_BYTES)?;
     let without = rate(&server, load(1, 16, keys), time)?;
     drop(server);
-    let no_rewrite = ["--auto-aof-rewrite-percentage", "0", "--appendonly", "yes", "--appendfsync"];
-    let server = setting.start(contender, 0, &[&no_rewrite[..], &["everysec"]].concat())?;
+    let server = setting.start(contender, 0, &NO_REWRITE)?;
     Runner::fill(server.addr, &load::SET, keys, VALUE_BYTES)?;
     let with = rate(&server, load(1, 16, keys), time)?;
     let cpu = per_command(setting, &[&server], load(1, 16, keys))?[0];
-    let mut out = vec![
+    Ok(vec![
         Sample { row: "file-cpu".into(), value: cpu },
         Sample { row: "file-slowdown".into(), value: (1.0 - with / without) * 100.0 },
-    ];
+    ])
+}
+
+/// The time per write of many clients, with `everysec` and with `always`.
+pub(super) fn clients(setting: &Setting, contenders: &[Contender]) -> Result<Columns> {
+    let (keys, count) = if setting.quick { (100_000, 2) } else { (1_000_000, 20) };
+    let (servers, length) = (turns::start(setting, contenders, &NO_REWRITE)?, Duration::from_millis(100));
+    servers.iter().try_for_each(|server| Runner::fill(server.addr, &load::SET, keys, VALUE_BYTES))?;
+    let mut columns = vec![Vec::new(); servers.len()];
     for policy in ["everysec", "always"] {
-        server.request(&format!("CONFIG SET appendfsync {policy}"))?;
         for (pipeline, suffix) in [(1, ""), (16, "-p16")] {
-            let value = 1e6 / rate(&server, load(CLIENTS, pipeline, keys), time / 2)?;
-            out.push(Sample { row: format!("file-{policy}{suffix}"), value });
+            let mut all: Vec<(_, Work<'_>)> = Vec::new();
+            for server in &servers {
+                server.request(&format!("CONFIG SET appendfsync {policy}"))?;
+                let mut runner = Runner::connect(server.addr, load(CLIENTS, pipeline, keys))?;
+                all.push((server, Box::new(move || runner.run(length))));
+            }
+            for (column, cost) in columns.iter_mut().zip(turns::costs(all, count, length)?) {
+                column.push(Sample { row: format!("file-{policy}{suffix}"), value: cost.elapsed });
+            }
         }
     }
-    Ok(out)
+    Ok(columns)
 }
 
 /// A rewrite of 10 M keys while a client writes as quickly as it can.
 pub(super) fn rewrite(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
     let keys = if setting.quick { 300_000 } else { 10_000_000 };
-    let server =
-        setting.start(contender, 0, &["--appendonly", "yes", "--auto-aof-rewrite-percentage", "0"])?;
+    let server = setting.start(contender, 0, &NO_REWRITE)?;
     Runner::fill(server.addr, &load::SET, keys, VALUE_BYTES)?;
     machine::prioritize_serving_threads(server.process.pid());
     let before = rate(&server, load(1, 16, keys), Duration::from_secs(2))?;

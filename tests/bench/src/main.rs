@@ -30,6 +30,7 @@ mod stalls;
 mod steal_time;
 mod sweep;
 mod tls;
+mod turns;
 
 use std::path::{Path, PathBuf};
 
@@ -201,9 +202,9 @@ impl Bench {
         }
         for Measurement { name, rounds, measure, .. } in selected {
             for round in 1..=self.runs.unwrap_or(*rounds) {
-                for contender in &contenders {
-                    let samples = measure(&setting, contender)
-                        .with_context(|| format!("{name}, {}, round {round}", contender.name))?;
+                let columns =
+                    measure.round(&setting, &contenders).with_context(|| format!("{name}, round {round}"))?;
+                for (contender, samples) in contenders.iter().zip(columns) {
                     for sample in samples {
                         println!("{:<28} {:<16} {:>12.3}", sample.row, contender.name, sample.value);
                         results.add(name, &contender.name, sample);

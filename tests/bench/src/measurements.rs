@@ -1,7 +1,8 @@
 //! The list of measurements. Each produces one or more rows of results.
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 
+use self::Method::{Alone, InTurns};
 use super::{
     Contender, Sample, Setting, bullmq, cluster, cores, cpu, elements, failover, file, fullsync, memory,
     quorum, replica, snapshot, stalls, sweep, tls,
@@ -14,230 +15,257 @@ pub(super) struct Measurement {
     pub(super) about: &'static str,
     /// The default number of rounds: one if a round takes long or the result hardly varies.
     pub(super) rounds: u32,
-    pub(super) measure: fn(&Setting, &Contender) -> Result<Vec<Sample>>,
+    pub(super) measure: Method,
 }
 
-pub(super) static MEASUREMENTS: [Measurement; 37] = [
+/// The samples of several contenders, in their order.
+pub(super) type Columns = Vec<Vec<Sample>>;
+
+pub(super) enum Method {
+    /// One contender runs after the other.
+    Alone(fn(&Setting, &Contender) -> Result<Vec<Sample>>),
+    /// All run, and take turns within each row.
+    InTurns(fn(&Setting, &[Contender]) -> Result<Columns>),
+}
+
+impl Method {
+    pub(super) fn round(&self, setting: &Setting, contenders: &[Contender]) -> Result<Columns> {
+        match self {
+            Alone(measure) => {
+                contenders.iter().map(|one| measure(setting, one).with_context(|| one.name.clone())).collect()
+            }
+            InTurns(measure) => measure(setting, contenders),
+        }
+    }
+}
+
+pub(super) static MEASUREMENTS: [Measurement; 38] = [
     Measurement {
         name: "gap-crash",
         about: "Pause in writes after the primary is killed, in ms",
         rounds: 3,
-        measure: failover::crash,
+        measure: Alone(failover::crash),
     },
     Measurement {
         name: "gap-tls",
         about: "Pause in writes after the primary of a group with TLS is killed, in ms",
         rounds: 3,
-        measure: failover::crash_tls,
+        measure: Alone(failover::crash_tls),
     },
     Measurement {
         name: "gap-hang",
         about: "Pause in writes after the primary is frozen, in ms",
         rounds: 1,
-        measure: failover::hang,
+        measure: Alone(failover::hang),
     },
     Measurement {
         name: "gap-added",
         about: "Time that quorum commit and TLS add to the pause of a crash and a switchover, in ms",
         rounds: 3,
-        measure: failover::added,
+        measure: Alone(failover::added),
     },
     Measurement {
         name: "planned",
         about: "Pause in ms and lost writes of a planned switchover",
         rounds: 1,
-        measure: failover::planned,
+        measure: Alone(failover::planned),
     },
     Measurement {
         name: "reboot",
         about: "Pause in ms and lost writes when the primary restarts without its data",
         rounds: 1,
-        measure: failover::reboot,
+        measure: Alone(failover::reboot),
     },
     Measurement {
         name: "cpu-p100",
         about: "CPU time per command in pipelines of 100, in µs",
         rounds: 3,
-        measure: cpu::pipeline_100,
+        measure: Alone(cpu::pipeline_100),
     },
     Measurement {
         name: "cpu-p16",
         about: "CPU time per command in pipelines of 16, in µs",
         rounds: 3,
-        measure: cpu::pipeline_16,
+        measure: Alone(cpu::pipeline_16),
     },
     Measurement {
         name: "cpu-p1",
         about: "CPU time per command without pipelining, in µs",
         rounds: 3,
-        measure: cpu::pipeline_1,
+        measure: Alone(cpu::pipeline_1),
     },
     Measurement {
         name: "lock",
         about: "Time under the node's lock per command in pipelines of 100, in ns, and the millions per second that it allows",
         rounds: 3,
-        measure: cores::lock,
+        measure: Alone(cores::lock),
     },
     Measurement {
         name: "cores",
         about: "Millions of commands per second in pipelines of 100, with I/O threads on half of the cores; higher is better",
         rounds: 3,
-        measure: cores::throughput,
+        measure: Alone(cores::throughput),
     },
     Measurement {
         name: "tls",
         about: "CPU time with TLS, per command and per new or resumed connection (RSA 2048), in µs",
         rounds: 3,
-        measure: tls::tls,
+        measure: Alone(tls::tls),
     },
     Measurement {
         name: "memory",
         about: "Memory per key beyond its key and value, by the size of the value, in bytes",
         rounds: 1,
-        measure: memory::memory,
+        measure: Alone(memory::memory),
     },
     Measurement {
         name: "defrag",
         about: "Resident and used memory in MB 30 s after nine of ten keys were deleted, and the longest wait of a GET meanwhile in ms",
         rounds: 1,
-        measure: memory::after_deletion,
+        measure: Alone(memory::after_deletion),
     },
     Measurement {
         name: sweep::NAME,
         about: "CPU time of each line of commands on small and on large data, in µs",
         rounds: 3,
-        measure: sweep::sweep,
+        measure: InTurns(sweep::sweep),
     },
     Measurement {
         name: "fullsync",
         about: "Duration of a full resync in s, and the longest wait of a SET during and before it in ms",
         rounds: 1,
-        measure: fullsync::time_and_stall,
+        measure: Alone(fullsync::time_and_stall),
     },
     Measurement {
         name: "fullsync-one-core",
         about: "Longest wait of a SET during a full resync if all of the server shares one core, in ms",
         rounds: 3,
-        measure: fullsync::stall_on_one_core,
+        measure: Alone(fullsync::stall_on_one_core),
     },
     Measurement {
         name: "fullsync-memory",
         about: "Extra memory during a full resync under writes, in percent of the data",
         rounds: 1,
-        measure: fullsync::memory_under_writes,
+        measure: Alone(fullsync::memory_under_writes),
     },
     Measurement {
         name: "snapshot-strings",
         about: "Time to save and load 10 million strings of 8 bytes, in s",
         rounds: 3,
-        measure: snapshot::small_strings,
+        measure: Alone(snapshot::small_strings),
     },
     Measurement {
         name: "snapshot-mixed",
         about: "Time to save and load 2.1 million keys of all types, in s",
         rounds: 3,
-        measure: snapshot::mixed,
+        measure: Alone(snapshot::mixed),
     },
     Measurement {
         name: "replica",
         about: "CPU time of the primary and its replica per SET in pipelines of 16, in µs",
         rounds: 3,
-        measure: replica::replica,
+        measure: Alone(replica::replica),
     },
     Measurement {
         name: "quorum",
         about: "Throughput that quorum commit costs in percent, a round trip in µs, and added latency in round trips",
         rounds: 1,
-        measure: quorum::quorum,
+        measure: Alone(quorum::quorum),
     },
     Measurement {
         name: "types-p100",
         about: "CPU time per command on large collections and of a script, in pipelines of 100, in µs",
         rounds: 3,
-        measure: cpu::types_100,
+        measure: Alone(cpu::types_100),
     },
     Measurement {
         name: "types-p16",
         about: "CPU time per LRANGE of 100 elements and MSET of 10 keys, in pipelines of 16, in µs",
         rounds: 3,
-        measure: cpu::types_16,
+        measure: Alone(cpu::types_16),
     },
     Measurement {
         name: "elements",
         about: "Memory per string, and per element by the type and size of the collection, in bytes",
         rounds: 1,
-        measure: elements::elements,
+        measure: Alone(elements::elements),
     },
     Measurement {
         name: "file",
-        about: "Append-only file: CPU time per SET in µs and lost throughput in percent with everysec, and time per SET of 50 clients in µs",
+        about: "Append-only file: CPU time per SET in µs and lost throughput in percent with everysec",
         rounds: 3,
-        measure: file::writes,
+        measure: Alone(file::writes),
+    },
+    Measurement {
+        name: "file-clients",
+        about: "Append-only file: time per SET of 50 clients, in µs",
+        rounds: 3,
+        measure: InTurns(file::clients),
     },
     Measurement {
         name: "rewrite",
         about: "Rewrite of 10 million keys: longest wait in ms, extra memory and lost throughput in percent, duration in s",
         rounds: 1,
-        measure: file::rewrite,
+        measure: Alone(file::rewrite),
     },
     Measurement {
         name: "stalls",
         about: "Longest wait of a GET while millions of keys are added, deleted or expire, in ms",
         rounds: 3,
-        measure: stalls::stalls,
+        measure: Alone(stalls::stalls),
     },
     Measurement {
         name: "zrank",
         about: "CPU time per ZRANK and ZRANGE of one rank, by the size of the sorted set, in µs",
         rounds: 1,
-        measure: cpu::rank,
+        measure: Alone(cpu::rank),
     },
     Measurement {
         name: "addjob",
         about: "CPU time per call of BullMQ's script that adds a job, in µs",
         rounds: 1,
-        measure: bullmq::add_job,
+        measure: Alone(bullmq::add_job),
     },
     Measurement {
         name: "cluster-gap",
         about: "Pause in writes to one of three shards after a crash, a switchover and a frozen primary, in ms",
         rounds: 3,
-        measure: failover::cluster,
+        measure: Alone(failover::cluster),
     },
     Measurement {
         name: "cluster-cpu",
         about: "CPU time per command in cluster mode, in pipelines of 100, in µs",
         rounds: 3,
-        measure: cluster::cpu,
+        measure: Alone(cluster::cpu),
     },
     Measurement {
         name: "cluster-memory",
         about: "Memory that cluster mode adds to each of four million keys, in bytes",
         rounds: 1,
-        measure: cluster::added_memory,
+        measure: Alone(cluster::added_memory),
     },
     Measurement {
         name: "cluster-idle",
         about: "CPU time in ms and traffic in kB of each of 100 idle nodes, per second",
         rounds: 1,
-        measure: cluster::idle,
+        measure: Alone(cluster::idle),
     },
     Measurement {
         name: "move-slots",
         about: "Duration of a move of 1,000 slots with 3 million keys, and the longest waits meanwhile, in ms",
         rounds: 3,
-        measure: super::moves::by_command,
+        measure: Alone(super::moves::by_command),
     },
     Measurement {
         name: "move-reshard",
         about: "The same with redis-cli --cluster reshard",
         rounds: 1,
-        measure: super::moves::by_tool,
+        measure: Alone(super::moves::by_tool),
     },
     Measurement {
         name: "move-large",
         about: "The same for one slot with a set of 10 million elements",
         rounds: 1,
-        measure: super::moves::large_key,
+        measure: Alone(super::moves::large_key),
     },
 ];

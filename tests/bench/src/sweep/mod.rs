@@ -4,27 +4,31 @@
 mod data;
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use tanist_admin::client::{Client, Value, items, text};
 use tanist_lab::Server;
 
+use super::measurements::Columns;
 use super::results::{Results, number};
+use super::turns::{self, Work};
 use super::{Contender, Sample, Setting};
-use data::{LARGE, SMALL};
+use data::{LARGE, SMALL, Size};
 
 pub(super) const NAME: &str = "sweep";
 const CASES: &str = include_str!("cases.txt");
 /// The categories whose commands must all have a case.
 const CATEGORIES: [&str; 9] =
     ["string", "bitmap", "hyperloglog", "list", "hash", "set", "sortedset", "geo", "stream"];
+/// Each server gets this many turns of this length for a row.
+const TURNS: u32 = 10;
+const TURN: Duration = Duration::from_millis(6);
 const SUBSCRIBERS: usize = 200;
 /// Number of ratios that the summary lists, unless more are above 1.
 const WORST: usize = 10;
 
 type Command = Vec<Vec<u8>>;
-type Measure = fn(&Setting, &Server) -> Result<f64>;
 
 fn queue(client: &mut Client, commands: &[Command]) {
     for command in commands {
@@ -38,77 +42,91 @@ fn cases() -> impl Iterator<Item = (&'static str, bool)> {
     lines.map(|line| line.strip_prefix("! ").map_or((line, false), |line| (line, true)))
 }
 
-pub(super) fn sweep(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
-    let mut out = Vec::new();
-    let is_selected = |row: &str| setting.rows.as_ref().is_none_or(|text| row.contains(text));
+pub(super) fn sweep(setting: &Setting, contenders: &[Contender]) -> Result<Columns> {
+    let mut columns = vec![Vec::new(); contenders.len()];
     for size in [SMALL, LARGE] {
-        let server = setting.start(contender, 0, &[])?;
-        let mut client = server.connect()?;
-        size.fill(&mut client)?;
-        let Value::Bulk(dump) = client.request(&["DUMP", "hash"])? else {
-            anyhow::bail!("DUMP has no payload")
-        };
+        let servers = turns::start(setting, contenders, &[])?;
+        servers.iter().try_for_each(|server| size.fill(&mut server.connect()?))?;
         for (line, grows) in cases().filter(|(line, _)| size == LARGE || !line.contains("megabyte")) {
-            let (row, commands) = (format!("{}: {line}", size.name), size.commands(line, &dump));
-            if !is_selected(&row) || !contender.own() && !has_all(&mut client, &commands)? {
-                continue;
-            }
             let repeats = if grows && size == LARGE { 1 } else { 50 };
-            let value = cpu_time(setting, &server, repeats, || {
-                (0..repeats).for_each(|_| queue(&mut client, &commands));
-                Ok(client.complete(repeats * commands.len())?)
-            });
-            out.push(Sample { value: value.with_context(|| row.clone())?, row });
+            let row = format!("{}: {line}", size.name);
+            measure(setting, &servers, &mut columns, &row, |server| commands(server, size, line, repeats))?;
         }
     }
-    let server = setting.start(contender, 0, &[])?;
-    if contender.own() {
+    let servers = turns::start(setting, contenders, &[])?;
+    for (server, _) in servers.iter().zip(contenders).filter(|(_, contender)| contender.own()) {
         require_all_commands(&mut server.connect()?)?;
     }
-    let others: [(_, Measure); 3] = [
-        ("a new connection with one GET", connections),
-        ("PUBLISH to 200 subscribers", |setting, server| publish(setting, server, 1)),
-        ("PUBLISH to 200 subscribers, in pipelines of 20", |setting, server| publish(setting, server, 20)),
-    ];
-    for (row, measure) in others.into_iter().filter(|(row, _)| is_selected(row)) {
-        out.push(Sample { row: row.to_owned(), value: measure(setting, &server)? });
+    measure(setting, &servers, &mut columns, "a new connection with one GET", |server| {
+        Ok(Some(Box::new(|| Ok(server.connect()?.request(&["GET", "key"]).map(|_| 1)?))))
+    })?;
+    for (suffix, pipeline) in [("", 1), (", in pipelines of 20", 20)] {
+        let row = format!("PUBLISH to {SUBSCRIBERS} subscribers{suffix}");
+        measure(setting, &servers, &mut columns, &row, |server| publish(server, pipeline).map(Some))?;
     }
-    Ok(out)
+    Ok(columns)
 }
 
-/// Returns the server's CPU time in µs for each of the `count` units that one call of `work` does.
-fn cpu_time(
+/// Adds a row, if it is selected, to the column of each server that can do its work.
+fn measure<'a>(
     setting: &Setting,
-    server: &Server,
-    count: usize,
-    mut work: impl FnMut() -> Result<()>,
-) -> Result<f64> {
-    let time = Duration::from_millis(if setting.quick { 5 } else { 60 });
-    (0..3).try_for_each(|_| work())?;
-    let (before, start, mut calls) = (server.process.cpu()?, Instant::now(), 0);
-    while calls < 3 || start.elapsed() < time {
-        work()?;
-        calls += 1;
+    servers: &'a [Server],
+    columns: &mut Columns,
+    row: &str,
+    work_of: impl Fn(&'a Server) -> Result<Option<Work<'a>>>,
+) -> Result<()> {
+    if setting.rows.as_ref().is_some_and(|text| !row.contains(text)) {
+        return Ok(());
     }
-    Ok((server.process.cpu()? - before).as_secs_f64() * 1e6 / (calls * count) as f64)
+    let (mut all, mut able) = (Vec::new(), Vec::new());
+    for (server, column) in servers.iter().zip(columns) {
+        if let Some(work) = work_of(server)? {
+            all.push((server, work));
+            able.push(column);
+        }
+    }
+    let costs =
+        turns::costs(all, if setting.quick { 1 } else { TURNS }, TURN).with_context(|| row.to_owned())?;
+    able.into_iter()
+        .zip(costs)
+        .for_each(|(column, cost)| column.push(Sample { row: row.to_owned(), value: cost.cpu }));
+    Ok(())
 }
 
-fn connections(setting: &Setting, server: &Server) -> Result<f64> {
-    cpu_time(setting, server, 1, || Ok(server.connect()?.request(&["GET", "key"]).map(drop)?))
+/// Returns the work of a line, unless the server lacks one of its commands.
+fn commands(server: &Server, size: Size, line: &str, repeats: usize) -> Result<Option<Work<'static>>> {
+    let mut client = server.connect()?;
+    let dump = match line.contains("{dump}").then(|| client.request(&["DUMP", "hash"])).transpose()? {
+        Some(Value::Bulk(dump)) => dump.to_vec(),
+        _ => Vec::new(),
+    };
+    let commands = size.commands(line, &dump);
+    if !has_all(&mut client, &commands)? {
+        return Ok(None);
+    }
+    Ok(Some(Box::new(move || {
+        (0..repeats).for_each(|_| queue(&mut client, &commands));
+        client.complete(repeats * commands.len())?;
+        Ok(repeats as u64)
+    })))
 }
 
-fn publish(setting: &Setting, server: &Server, pipeline: usize) -> Result<f64> {
+fn publish(server: &Server, pipeline: usize) -> Result<Work<'static>> {
     let mut publisher = server.connect()?;
     let mut subscribers = (0..SUBSCRIBERS).map(|_| server.connect()).collect::<Result<Vec<_>>>()?;
     subscribers.iter_mut().try_for_each(|client| client.request(&["SUBSCRIBE", "news"]).map(drop))?;
-    cpu_time(setting, server, pipeline, || {
+    Ok(Box::new(move || {
         (0..pipeline).for_each(|_| publisher.queue(&[b"PUBLISH", b"news", &[b'v'; 64]]));
         publisher.complete(pipeline)?;
-        Ok(subscribers.iter_mut().try_for_each(|client| client.complete(pipeline))?)
-    })
+        // A reader that follows the server's order would make it pay for a wake-up with each write, and one in the
+        // opposite order would not. So both ends come first.
+        let last = subscribers.len() - 1;
+        [last].into_iter().chain(0..last).try_for_each(|at| subscribers[at].complete(pipeline))?;
+        Ok(pipeline as u64)
+    }))
 }
 
-/// Whether a peer has these commands.
+/// Whether a server has these commands.
 fn has_all(client: &mut Client, commands: &[Command]) -> Result<bool> {
     let names = commands.iter().map(|command| command[0].as_slice());
     let reply = client.request(&[&b"COMMAND"[..], b"INFO"].into_iter().chain(names).collect::<Vec<_>>())?;

@@ -1,0 +1,53 @@
+//! Lets servers work in short turns, because the speed of a virtual machine can change by half within a second.
+
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use tanist_lab::Server;
+
+use super::{Contender, Setting, machine};
+
+/// Gives a server a little work, and returns the number of its units.
+pub(super) type Work<'a> = Box<dyn FnMut() -> Result<u64> + 'a>;
+
+/// What a unit of work has taken, in µs.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Cost {
+    /// The time of all threads of the server.
+    pub(super) cpu: f64,
+    pub(super) elapsed: f64,
+}
+
+/// Repeats the work of each server for `length`, then that of the next one, and all that `turns` times.
+pub(super) fn costs(mut all: Vec<(&Server, Work<'_>)>, turns: u32, length: Duration) -> Result<Vec<Cost>> {
+    for (_, work) in &mut all {
+        (0..3).try_for_each(|_| work().map(drop))?;
+    }
+    let before = all.iter().map(|(server, _)| server.process.cpu()).collect::<Result<Vec<_>>>()?;
+    let mut totals = vec![(0, Duration::ZERO); all.len()];
+    for _ in 0..turns {
+        for ((_, work), (units, elapsed)) in all.iter_mut().zip(&mut totals) {
+            let start = Instant::now();
+            *units += work()?;
+            while start.elapsed() < length {
+                *units += work()?;
+            }
+            *elapsed += start.elapsed();
+        }
+    }
+    let mut costs = Vec::new();
+    for (((server, _), before), (units, elapsed)) in all.iter().zip(before).zip(totals) {
+        let per_unit = |time: Duration| time.as_secs_f64() * 1e6 / units as f64;
+        costs.push(Cost { cpu: per_unit(server.process.cpu()? - before), elapsed: per_unit(elapsed) });
+    }
+    Ok(costs)
+}
+
+/// Starts a server of each contender, all on the same core.
+pub(super) fn start(setting: &Setting, contenders: &[Contender], options: &[&str]) -> Result<Vec<Server>> {
+    contenders
+        .iter()
+        .zip(0..)
+        .map(|(contender, index)| setting.start_on(contender, index, machine::SERVER_CORE, options))
+        .collect()
+}
