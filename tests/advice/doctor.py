@@ -578,6 +578,22 @@ def deleted_map(site):
     site.nodes[0].file.write_text(f"{site.nodes[0].file.read_text()}cluster-config-file other.conf\n")
 
 
+@case("unsafe-restart", tanist=True)
+def snapshot_is_older_than_the_file_that_was_turned_off(site):
+    site.node(3)
+    node = site.nodes[3]
+    site.entry = ["--node", node]
+    node.order("SAVE")
+    time.sleep(0.1)
+    node.order("SET later value")
+    node.order("BGREWRITEAOF")
+    wait("the rewrite", lambda: node.info("aof_rewrite_in_progress") == "0", TIMEOUT)
+    node.restart()
+    node.order("CONFIG SET appendonly no")
+    node.order("CONFIG REWRITE")
+    assert not site.is_tanist or node.info("rdb_changes_since_last_save") == "1"
+
+
 @case("unsafe-restart")
 def log_has_a_renamed_command(site):
     site.nodes[0].restart("appendonly yes", 'rename-command DEL ""')

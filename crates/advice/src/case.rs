@@ -113,14 +113,15 @@ impl<'a> Case<'a> {
     pub(crate) fn would_follow_stranger(&self, node: &Node) -> bool {
         let named = node.host().and_then(|host| host.file.as_ref()?.config.replicaof.as_ref());
         let is_member = |name: String| self.deployment.nodes.iter().any(|other| other.member.name == name);
-        let is_protected =
-            node.member.is_tanist() && self.sentinels().all(|sentinel| sentinel.member.is_tanist());
-        !node.is_primary
-            && !is_protected
-            && named.is_some_and(|named| {
-                Some(named) != node.config.replicaof.as_ref()
-                    && !is_member(format!("{}:{}", named.host, named.port))
-            })
+        let is_protected = node.member.is_tanist()
+            && self.sentinels().next().is_some()
+            && self.sentinels().all(|sentinel| sentinel.member.is_tanist());
+        let is_stranger = named.is_some_and(|named| {
+            Some(named) != node.config.replicaof.as_ref()
+                && !is_member(format!("{}:{}", named.host, named.port))
+        });
+        // The address on a command line is not known.
+        !node.is_primary && !is_protected && (is_stranger || node.would_revert("replicaof"))
     }
 
     /// Whether the nodes are in three or more of the places that a fault hits, with about as many in each.

@@ -94,7 +94,14 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
         doubts: doubtful().map(|(rule, _)| rule.name).collect(),
         faults: case.predictions().to_vec(),
         replicas: deployment.nodes.iter().filter(|node| !node.is_primary).map(successor).collect(),
-        unchecked: deployment.gaps.iter().cloned().chain(unseen(&case)).chain(unseen_logins(&case)).collect(),
+        unchecked: deployment
+            .gaps
+            .iter()
+            .cloned()
+            .chain(unseen(&case))
+            .chain(unseen_logins(&case))
+            .chain(unseen_trust(&case))
+            .collect(),
         precautions: PRECAUTIONS
             .into_iter()
             .filter(|_| deployment.is_running && !findings.is_empty())
@@ -144,4 +151,10 @@ fn unseen_logins(case: &Case<'_>) -> Option<String> {
         let sentinels = crate::units::counted(unknown, "sentinel");
         format!("Whether {sentinels} could log in to the nodes again. Run the command there, as their user.")
     })
+}
+
+/// A link shows only that a replica trusts its primary. A failover or a restart needs the other direction.
+fn unseen_trust(case: &Case<'_>) -> Option<String> {
+    let text = "Whether each node trusts the certificates of all others. Otherwise a restarted primary cannot get its data back.";
+    case.replicated().any(|node| node.config.tls_replication).then(|| text.to_owned())
 }

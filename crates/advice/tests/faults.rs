@@ -284,7 +284,8 @@ fn running_node_is_judged_by_what_its_next_start_would_load() {
         assert_eq!(loss(always, &[("tanist_start_options", options)], saved.clone()), expected, "{options}");
     }
     let with_file = |text: &str| {
-        let (file, has_invalid_line) = read_node_file("f", text.as_bytes(), &mut |_| Ok(Vec::new())).unwrap();
+        let (file, has_invalid_line) =
+            read_node_file("f", text.as_bytes(), Program::Tanist, &mut |_| Ok(Vec::new())).unwrap();
         NodeHost { file: Some(file), has_invalid_line, ..saved.clone() }
     };
     for (lines, host) in [
@@ -750,7 +751,7 @@ fn pair(primary: &str, replica: &str) -> Deployment {
 
 /// Returns the state of a node whose file has been changed to this text.
 fn with_newer_file(text: &str) -> Option<NodeState> {
-    let (file, _) = read_node_file("f", text.as_bytes(), &mut |_| Ok(Vec::new())).unwrap();
+    let (file, _) = read_node_file("f", text.as_bytes(), Program::Tanist, &mut |_| Ok(Vec::new())).unwrap();
     let host =
         NodeHost { file: Some(file), has_newer_file: true, names_its_dir: true, ..NodeHost::default() };
     Some(NodeState { host: Some(host), ..NodeState::default() })
@@ -845,4 +846,36 @@ fn member_that_restarts_elsewhere_needs_quorum_commit_in_its_file() {
         (group.is_running, group.nodes[0].state) = (true, Some(state));
         assert!(outcome(&group, Fault::Process).starts_with(expected), "{file}");
     }
+}
+
+#[test]
+fn files_with_a_common_address_are_on_one_host() {
+    let group = files(&[
+        "bind 10.0.0.1",
+        "bind 10.0.0.2; replicaof 10.0.0.1 6379",
+        "bind 10.0.0.2 -10.0.0.1; replica-announce-ip db; replicaof 10.0.0.1 6379",
+        "bind 10.0.0.3 127.0.0.1; replicaof 10.0.0.1 6379",
+    ]);
+    let hosts: Vec<_> = group.unwrap().nodes.into_iter().map(|node| node.member.host).collect();
+    assert_eq!(hosts, ["10.0.0.1", "10.0.0.1", "10.0.0.1", "10.0.0.3"]);
+}
+
+#[test]
+fn rules_of_a_user_apply_in_order_and_in_any_case() {
+    for (rules, is_replayed) in [
+        ("ON NOPASS ~* +@ALL", true),
+        ("on nopass ~* -@all +@all", true),
+        ("on nopass ~* +@all -@all", false),
+        ("on nopass ~* +@all nocommands", false),
+        ("on nopass ~* +@all resetkeys", false),
+        ("~* +@all reset on nopass", false),
+    ] {
+        let node = files(&[&format!("appendonly yes; appendfsync always; user default {rules}")]).unwrap();
+        assert_eq!(outcome(&node, Fault::Process).starts_with("nothing"), is_replayed, "{rules}");
+    }
+}
+
+#[test]
+fn replicas_that_announce_a_loopback_address_do_not_protect_their_primary() {
+    assert!(!outcome(&topology("abc; +replica-announce-ip 127.0.0.1"), Fault::Process).starts_with("1 s"));
 }

@@ -8,7 +8,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use rustix::fs::{FsWord, StatVfsMountFlags, statfs, statvfs};
 use tanist_advice::deployment::{
-    Fields, Member, MemberFile, Node, NodeHost, Program, missing_for_tls, read_node_file,
+    Fields, Member, MemberFile, Node, NodeHost, NodeState, Program, missing_for_tls, read_node_file,
 };
 use tanist_advice::units::Bytes;
 use tanist_aof::{Manifest, manifest_name};
@@ -74,6 +74,17 @@ impl Process {
         let identity = |path: &Path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
         let (wanted, Ok(open)) = (identity(path), fs::read_dir(self.0.join("fd"))) else { return true };
         open.flatten().any(|descriptor| identity(&descriptor.path()) == wanted)
+    }
+
+    /// A snapshot does not count if the node may have started from a later append-only file, which is now turned off.
+    fn has_snapshot(&self, config: &ServerConfig, state: &NodeState) -> bool {
+        let written = |path: PathBuf| fs::metadata(path).ok()?.modified().ok();
+        let logs = fs::read_dir(self.path(&config.appenddirname)).into_iter().flatten().flatten();
+        let last_log =
+            logs.map(|file| file.path()).chain([self.path(&config.appendfilename)]).filter_map(written).max();
+        let snapshot = written(self.path(&config.dbfilename));
+        snapshot.is_some()
+            && (snapshot >= last_log || !state.was_reconfigured() || state.info.number("rdb_saves") > 0)
     }
 
     fn has_append_only_files(&self, config: &ServerConfig, program: Program) -> bool {
@@ -162,8 +173,8 @@ fn apply_option(file: &mut Loaded, name: &str, config: &ServerConfig) {
 }
 
 /// Returns `None` for a node on another host.
-pub(super) fn of_node(node: &Node, info: &Fields) -> Option<NodeHost> {
-    let (member, config) = (&node.member, &*node.config);
+pub(super) fn of_node(node: &Node, state: &NodeState) -> Option<NodeHost> {
+    let (member, config, info) = (&node.member, &*node.config, &state.info);
     let (process, name) = (Process::of(member, info)?, info.text("config_file"));
     let text = Some(process.path(name))
         .filter(|path| path.is_file())
@@ -182,7 +193,7 @@ pub(super) fn of_node(node: &Node, info: &Fields) -> Option<NodeHost> {
         sources.extend(files.iter().map(|file| PathBuf::from(&file.path)));
         Ok(files)
     };
-    let read = text.as_ref().map(|text| read_node_file(name, text, &mut include));
+    let read = text.as_ref().map(|text| read_node_file(name, text, member.program, &mut include));
     let is_missing = !name.is_empty() && process.path(name).try_exists().is_ok_and(|exists| !exists);
     let is_refused = is_missing || !has_relative_include && read.as_ref().is_some_and(Result::is_err);
     // A file that a package or `cp -p` has put there can have an old time of modification.
@@ -201,7 +212,7 @@ pub(super) fn of_node(node: &Node, info: &Fields) -> Option<NodeHost> {
     let identity = |path: &str| fs::metadata(process.path(path)).ok().map(|dir| (dir.dev(), dir.ino()));
     let setting = |path| fs::read_to_string(path).unwrap_or_default();
     let names = file.as_ref().filter(|_| node.is_config_hidden).map_or(config, |file| &file.config);
-    let has_snapshot = process.path(&names.dbfilename).exists();
+    let has_snapshot = process.has_snapshot(names, state);
     let lacks_append_only_file = !process.has_append_only_files(names, member.program);
     let has_newer_file =
         !name.is_empty() && age.is_some_and(|age| age.as_secs() + 2 < info.number("uptime_in_seconds"));

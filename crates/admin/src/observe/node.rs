@@ -79,7 +79,7 @@ impl NodeVisit {
         let sentinel_user = visit.read_clients().filter(|_| visit.map.is_none());
         visit.read_commands(sentinel_user.as_deref());
         visit.state.write_commands = visit.read_write_commands();
-        visit.state.host = host::of_node(&visit.node, &visit.state.info);
+        visit.state.host = host::of_node(&visit.node, &visit.state);
         // These come last, because they wait while the node has no majority.
         visit.read_slow_log();
         visit.find_queue();

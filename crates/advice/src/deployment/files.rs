@@ -11,7 +11,8 @@ use tanist_topology::hosts::canonical;
 use tanist_topology::{DEFAULT_NAME, Endpoint, Kind, Topology, majority};
 
 use super::{
-    Deployment, Lapse, Member, Node, Program, Sentinel, is_loopback, lacks_password, listens_widely,
+    Deployment, Lapse, Member, Node, Program, Sentinel, is_loopback, is_one_interface, lacks_password,
+    listens_widely,
 };
 
 /// Maximum number of files that one configuration includes.
@@ -207,17 +208,14 @@ impl MemberFile {
         sentinel.node_login.filter(|(_, password)| !password.is_empty())
     }
 
-    /// Returns the host that the user has named, or else the only address that the file shows.
-    fn known_host(&self, config: &ServerConfig) -> Option<String> {
+    /// Returns the host that the user has named, and then the addresses that the file shows.
+    fn addresses(&self, config: &ServerConfig) -> Vec<String> {
         let announced = self
             .sentinel_lines()
             .find(|words| words[0] == "announce-ip")
             .and_then(|mut words| words.pop())
             .filter(|host| !host.is_empty());
-        let bound = config
-            .bind
-            .iter()
-            .find(|ip| !is_loopback(ip) && !ip.contains('*') && *ip != "0.0.0.0" && *ip != "::");
+        let bound = config.bind.iter().filter(|ip| is_one_interface(ip));
         let local = (!listens_widely(config)).then(|| "127.0.0.1".to_owned());
         let own = [&self.host, &config.replica_announce_ip, &config.cluster_announce_ip];
         let all = own
@@ -226,8 +224,26 @@ impl MemberFile {
             .chain(bound)
             .chain([&config.cluster_announce_hostname])
             .chain(&local);
-        all.map(|host| canonical(host)).find(|host| !host.is_empty())
+        all.map(|host| canonical(host.trim_start_matches('-'))).filter(|host| !host.is_empty()).collect()
     }
+}
+
+/// Returns the host of each file, if it shows any. Files with a common address are on one host, unless the user has named theirs.
+fn hosts(files: &[MemberFile], loaded: &[(Loaded, Vec<String>)]) -> Vec<Option<String>> {
+    let addresses: Vec<_> =
+        files.iter().zip(loaded).map(|(file, (loaded, _))| file.addresses(&loaded.config)).collect();
+    let mut hosts: Vec<_> = addresses.iter().map(|own| own.first().cloned()).collect();
+    let (named, others): (Vec<_>, Vec<_>) = (0..files.len()).partition(|at| !files[*at].host.is_empty());
+    let mut first_with = BTreeMap::new();
+    for &at in named.iter().chain(&others) {
+        for address in addresses[at].iter().filter(|address| !is_loopback(address)) {
+            let (own, earlier) = (hosts[at].clone(), hosts[*first_with.entry(address).or_insert(at)].clone());
+            if own != earlier && files[at].host.is_empty() {
+                hosts.iter_mut().filter(|host| **host == own).for_each(|host| host.clone_from(&earlier));
+            }
+        }
+    }
+    hosts
 }
 
 /// Returns a directive that the TLS port of a member needs, if it is missing.
@@ -253,10 +269,11 @@ pub fn missing_for_tls(config: &ServerConfig) -> Option<&'static str> {
 pub fn read_node_file(
     path: &str,
     text: &[u8],
+    program: Program,
     includes: &mut IncludeReader<'_>,
 ) -> Result<(Loaded, bool), String> {
     MemberFile::parse(path, text, includes)?
-        .load(Program::Tanist)
+        .load(program)
         .map(|(loaded, unknown)| (loaded, !unknown.is_empty()))
 }
 
@@ -316,6 +333,7 @@ impl Deployment {
                 lapse: (index != shard
                     && (!listens_widely(&config) && !is_loopback(&at.host) || config.replicaof.is_some()))
                 .then_some(Lapse::Barred),
+                is_unseen: is_loopback(&config.replica_announce_ip) && !is_loopback(&at.host),
                 config,
                 ..Node::default()
             });
@@ -372,8 +390,9 @@ impl Deployment {
         let name = group.or(groups.first().map(String::as_str)).unwrap_or(DEFAULT_NAME).to_owned();
         let (mut all, mut unplaced) = (Deployment { name, ..Deployment::default() }, Vec::new());
         let mut sentinel_configs = Vec::new();
-        for (index, file) in files.iter().enumerate() {
-            let (loaded, unknown) = file.load(program)?;
+        let contents = files.iter().map(|file| file.load(program)).collect::<Result<Vec<_>, _>>()?;
+        let placed = files.iter().zip(hosts(files, &contents));
+        for (index, ((file, host), (loaded, unknown))) in placed.zip(contents).enumerate() {
             if let Some(line) = unknown.first().filter(|_| program == Program::Tanist) {
                 return Err(format!("{}, line {line}: Tanist has no such directive", file.path));
             } else if !unknown.is_empty() {
@@ -389,7 +408,6 @@ impl Deployment {
                     file.path
                 ));
             }
-            let host = file.known_host(&loaded.config);
             let is_repeated = files.iter().filter(|other| other.path == file.path).count() > 1;
             let name = match &host {
                 Some(host) => format!("{} on {host}", file.path),
@@ -444,6 +462,14 @@ impl Deployment {
             (count, _) => count.unwrap_or(1).max(1),
         };
         if self.is_cluster {
+            if let Some(node) =
+                self.nodes.iter().find(|node| !node.config.cluster_enabled || node.config.replicaof.is_some())
+            {
+                return Err(format!(
+                    "as a node of a cluster, {} needs 'cluster-enabled yes', and no replicaof",
+                    node.member.name
+                ));
+            }
             let assumed = "Which node follows which. The first files count as the primaries, and the others follow them in turn.";
             self.gaps.push(assumed.to_owned());
         } else {

@@ -82,7 +82,7 @@ impl Deployment {
         }
     }
 
-    /// Marks the replicas whose login or TLS setting their primary would refuse.
+    /// Marks the replicas whose login, addresses or TLS setting keep them from their primary.
     pub(super) fn check_users(&mut self) {
         let primaries: Vec<Node> = self.nodes.iter().filter(|node| node.is_primary).cloned().collect();
         for node in self.nodes.iter_mut().filter(|node| !node.is_primary) {
@@ -95,7 +95,14 @@ impl Deployment {
                 false => primary.refuses_replica(node),
             };
             let port = primary.port_for(*tls_replication);
-            if is_refused || primary.denies_replication(user) || port == 0 && !node.has_own_disk {
+            let is_apart = [(&*node, primary), (primary, &*node)]
+                .iter()
+                .any(|(one, other)| one.announces_host_of(other) || !one.listens_to(&other.member));
+            if is_refused
+                || is_apart && !node.has_own_disk
+                || primary.denies_replication(user)
+                || port == 0 && !node.has_own_disk
+            {
                 node.lapse = Some(Lapse::Barred);
             }
         }
@@ -135,6 +142,8 @@ impl Deployment {
             Some("do not start with a host name, because they lack resolve-hostnames yes")
         } else if !self.nodes.iter().any(is_monitored) {
             Some("find no node with the address and the TLS settings of their files")
+        } else if !sentinel.member.is_tanist() && !is_monitored(&self.nodes[0]) {
+            Some("monitor a replica instead of the primary")
         } else {
             // A sentinel without a password is open to other hosts unless it is protected.
             let is_local = !listens_widely(config) || !sentinel.is_open && lacks_password(config);
@@ -148,12 +157,18 @@ fn address(host: &str) -> Option<IpAddr> {
 }
 
 impl Node {
-    /// Whether it announces the host of another node instead of its own, as with a copy of that node's file.
+    /// Whether it announces or binds an address that leads another node to its own host, as with a copy of that node's file.
     fn announces_host_of(&self, other: &Node) -> bool {
-        let [announced, own, theirs] =
-            [&self.config.replica_announce_ip, &self.member.host, &other.member.host]
-                .map(|host| canonical(host));
-        !announced.is_empty() && announced != own && announced == theirs
+        let config = &self.config;
+        let [own, theirs] = [self, other].map(|node| canonical(&node.member.host));
+        let announced =
+            if config.cluster_enabled { &config.cluster_announce_ip } else { &config.replica_announce_ip };
+        let binds_it = self.state.is_none() && config.bind.iter().any(|bound| canonical(bound) == theirs);
+        own != theirs
+            && match is_loopback(&theirs) {
+                true => canonical(announced) == theirs,
+                false => canonical(announced) == theirs || is_loopback(announced) || binds_it,
+            }
     }
 
     /// Whether its `bind` and `protected-mode` let this member connect.

@@ -8,8 +8,17 @@ use tanist_text::glob;
 
 use super::Node;
 
+/// Returns the name of a user and its rules. Keywords and commands are in lower case, and a `reset` has removed what precedes it.
 fn words(line: &UserLine) -> Vec<String> {
-    line.args.iter().map(|arg| String::from_utf8_lossy(arg).into_owned()).collect()
+    let mut words = Vec::new();
+    for word in line.args.iter().map(|arg| String::from_utf8_lossy(arg)) {
+        let is_text = words.is_empty() || word.starts_with(['>', '<', '~', '%', '&', '(']);
+        if !is_text && word.eq_ignore_ascii_case("reset") {
+            words.truncate(1);
+        }
+        words.push(if is_text { word.into_owned() } else { word.to_ascii_lowercase() });
+    }
+    words
 }
 
 impl Node {
@@ -32,12 +41,14 @@ impl Node {
     /// Whether the user `default` is known to lack commands or keys.
     pub(crate) fn restricts_default_user(&self) -> bool {
         let is_full = |rules: &Vec<String>| {
-            let has = |names: [&str; 2]| rules.iter().any(|rule| names.contains(&rule.as_str()));
+            let last = |names: &[&str]| rules.iter().rposition(|rule| names.contains(&rule.as_str()));
             // Other exclusions, such as `-@dangerous`, can have commands that change data too.
             let is_harmless =
                 |rule: &str| ["-@all", "-@admin", "-config", "-debug", "-keys", "-shutdown"].contains(&rule);
             let excludes_writes = rules.iter().any(|rule| rule.starts_with('-') && !is_harmless(rule));
-            has(["+@all", "allcommands"]) && has(["~*", "allkeys"]) && !excludes_writes
+            last(&["+@all", "allcommands"]) > last(&["-@all", "nocommands"])
+                && last(&["~*", "allkeys"]) > last(&["resetkeys"])
+                && !excludes_writes
         };
         // The file counts at the next start.
         let saved = self
@@ -82,7 +93,7 @@ impl Node {
                 || rule.strip_prefix('#') == Some(&hash)
         };
         // A `user default` line overrides `requirepass`.
-        !(is_on && rules.iter().any(admits))
+        !(is_on && rules.iter().rev().take_while(|rule| *rule != "resetpass").any(admits))
     }
 
     /// Whether it is known to refuse the login of a replica. That also fails with a password for a node that has none.

@@ -469,6 +469,13 @@ pub fn is_loopback(host: &str) -> bool {
     host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_loopback())
 }
 
+/// Whether an address of `bind` belongs to only one host.
+fn is_one_interface(address: &str) -> bool {
+    !is_loopback(address)
+        && !address.contains('*')
+        && !["0.0.0.0", "::"].contains(&address.trim_start_matches('-'))
+}
+
 /// Whether other hosts can connect to a server with these directives.
 pub(crate) fn listens_widely(config: &ServerConfig) -> bool {
     !config.bind.iter().all(|address| is_loopback(address))
@@ -478,7 +485,9 @@ pub(crate) fn listens_widely(config: &ServerConfig) -> bool {
 pub(crate) fn lacks_password(config: &ServerConfig) -> bool {
     let mut users = config.lists.users.iter().rev();
     match users.find(|user| user.args.first().is_some_and(|name| name == b"default")) {
-        Some(user) => [&b"on"[..], b"nopass"].iter().all(|rule| user.args.iter().any(|arg| arg == rule)),
+        Some(user) => [&b"on"[..], b"nopass"]
+            .iter()
+            .all(|rule| user.args.iter().any(|arg| arg.eq_ignore_ascii_case(rule))),
         None => config.requirepass.is_empty() && config.aclfile.is_empty(),
     }
 }

@@ -66,7 +66,7 @@ pub struct NodeHost {
     pub has_read_only_dir: bool,
     /// Whether it is a node of Tanist without a state file, by which it would remember its replicas.
     pub lacks_state_file: bool,
-    /// Whether its `dbfilename` exists.
+    /// Whether its `dbfilename` exists, and is not older than what it has loaded.
     pub has_snapshot: bool,
     /// Whether it lacks its manifest, or a file in that, or appends to another one, and has no single append-only file of Redis before 7.
     pub lacks_append_only_file: bool,

@@ -46,12 +46,12 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
     let has_failed = |field| node.state.as_ref().is_some_and(|state| state.info.text(field) == "err");
     let host = node.host();
     let was_changed = node.state.as_ref().is_some_and(NodeState::was_reconfigured);
-    // Redis and Valkey do not show whether a rewrite is the first one after `CONFIG SET appendonly yes`.
+    // Redis and Valkey do not show whether a rewrite is the first one after `CONFIG SET appendonly yes` or a full resync.
     let is_first_rewrite =
         node.state.as_ref().is_some_and(|NodeState { info, .. }| match node.member.is_tanist() {
             true => info.number("tanist_aof_incomplete") > 0,
             false => {
-                was_changed
+                (was_changed || !node.is_primary)
                     && info.number("aof_rewrite_in_progress") + info.number("aof_rewrite_scheduled") > 0
             }
         });
@@ -62,8 +62,14 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
     });
     let doubt = doubt_about_start(node).or_else(|| obstacle_to_replay(node).map(|(why, _)| why));
     match (config.appendonly, config.appendfsync) {
-        _ if is_power_lost && host.map_or(is_in_memory(&config.dir), |host| host.has_volatile_dir) => {
-            (Loss::All, "its dir is in memory")
+        _ if is_power_lost
+            && host.map_or(
+                is_volatile(&config.dir)
+                    || config.cluster_enabled && is_volatile(&config.cluster_config_file),
+                |host| host.has_volatile_dir,
+            ) =>
+        {
+            (Loss::All, "its files are in memory")
         }
         _ if host.is_some_and(|host| host.has_read_only_dir) => (Loss::All, "it cannot write to its dir"),
         _ if case.shares_files(node) => (Loss::All, "another node overwrites its files"),
@@ -93,7 +99,7 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
     }
 }
 
-fn is_in_memory(dir: &str) -> bool {
+fn is_volatile(dir: &str) -> bool {
     ["/dev/shm", "/run", "/var/run"].iter().any(|top| std::path::Path::new(dir).starts_with(top))
 }
 

@@ -206,7 +206,7 @@ impl<'a> Scene<'_, 'a> {
     fn can_copy_back(&self) -> bool {
         let is_admitted = |primary: &Node| self.survivors().any(|replica| replica.admits_former(primary));
         self.case.deployment.is_cluster
-            || self.has_tanist_majority()
+            || self.has_tanist_majority() && self.survivors().any(|replica| !replica.is_unseen)
             || is_admitted(self.primary) && self.restarted_primary().iter().all(is_admitted)
     }
 

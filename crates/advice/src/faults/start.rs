@@ -98,7 +98,7 @@ pub(super) fn doubt_about_start(node: &Node) -> Option<&'static str> {
     } else if state.has_other_files() && state.info.text("config_file").is_empty() {
         Some("it has received CONFIG SET, and has no configuration file that keeps the result")
     } else if node.lacks_snapshot() {
-        Some("its snapshot file does not exist")
+        Some("its snapshot file is missing or outdated")
     } else {
         doubt_about_dir(node)
     }

@@ -1,5 +1,7 @@
 //! The rules about settings and states that lose data.
 
+use std::path::Path;
+
 use tanist_config::choice::AppendFsync;
 
 use super::Severity::{Critical, Warning};
@@ -259,6 +261,13 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
     let needs = case.needs;
     let keeps_data = needs.checks(Input::Use) && needs.is_store()
         || needs.checks(Input::MaxLoss) && needs.max_loss < Loss::All;
+    for node in case
+        .configured()
+        .filter(|node| node.state.is_none() && Path::new(&node.config.dir).starts_with("/tmp"))
+    {
+        let evidence = "its dir is in /tmp, which many systems empty when they boot";
+        found.at(&node.member, Warning.only_if(keeps_data), evidence, Fix::text("Give it a lasting `dir`."));
+    }
     for (node, NodeState { info, .. }) in case.running() {
         let Some(host) = node.host() else { continue };
         let rewrites = ["aof_rewrite_in_progress", "aof_rewrite_scheduled", "tanist_aof_incomplete"];
@@ -272,7 +281,12 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
                 .guards_data = true;
         }
         if node.is_primary && node.lacks_snapshot() && !node.config.save.is_empty() {
-            found.at(&node.member, Warning, "its snapshot file does not exist", Fix::text("Send `BGSAVE`."));
+            found.at(
+                &node.member,
+                Warning,
+                "its snapshot file is missing or outdated",
+                Fix::text("Send `BGSAVE`."),
+            );
         }
         let has_files = node.config.appendonly || !node.config.save.is_empty();
         for (holds, evidence, remedy) in [

@@ -478,6 +478,7 @@ fn min_replicas_outage(case: &Case<'_>, found: &mut Found) {
                 0 => Fix::text(
                     "Bring its replicas back, and keep the setting until then: it may be cut off, with another primary elsewhere. Lower it only on a node that is meant to be alone.",
                 ),
+                _ if node.config.quorum_commit => Fix::set("min-replicas-to-write", 0),
                 1 => Fix::text(
                     "Add a replica. Without the setting, a primary that is cut off would lose writes without limit.",
                 ),

@@ -28,12 +28,9 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
                 Fix::at_restart("Give it a configuration file with its present settings."),
             );
         }
-        for name in state
-            .info
-            .start_options(false)
-            .filter(|name| !is_harmless(name))
-            .filter(|name| *name != "replicaof" || case.would_follow_again(node))
-        {
+        for name in state.info.start_options(false).filter(|name| !is_harmless(name)).filter(|name| {
+            *name != "replicaof" || case.would_follow_again(node) || case.would_follow_stranger(node)
+        }) {
             let severity = if name == "replicaof" { Critical } else { Warning };
             let fix = Fix::text(
                 "Change or remove that option where the node is started, before its next start. `CONFIG REWRITE` does not change it.",
@@ -85,7 +82,7 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
         if case.would_follow_again(node) && file.config.replicaof.is_some() {
             found.at(&node.member, Critical, "it is the primary, but its file has replicaof", Fix::Remedy);
         }
-        if case.would_follow_stranger(node) {
+        if case.would_follow_stranger(node) && !node.would_revert("replicaof") {
             found.at(
                 &node.member,
                 Critical,

@@ -5,6 +5,7 @@ use crate::log::file::Stage;
 use crate::log::location::FoundFiles;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
+use crate::replication::LoadedFile;
 use crate::snapshot::{SaveKind, empty_snapshot};
 use tanist_rdb::RdbVersion;
 use tanist_types::Now;
@@ -79,11 +80,14 @@ impl Node {
                 );
             }
             self.rewrite_if_due(now, outs);
-        } else if !self.config.appendonly
-            && stage != Stage::Off
-            && self.log.end_file(&self.config, &self.saving, now, outs)
-        {
-            self.save_cancel(now, outs);
+        } else if !self.config.appendonly && stage != Stage::Off {
+            // What the start has loaded may be in no snapshot, and only changes reach a save point.
+            if self.repl.copy.loaded_file == LoadedFile::AppendOnly {
+                self.stats.dirty_since_save += (self.data.total_keys() as u64).max(1);
+            }
+            if self.log.end_file(&self.config, &self.saving, now, outs) {
+                self.save_cancel(now, outs);
+            }
         }
     }
 
