@@ -1,10 +1,11 @@
 //! Runs the compact encodings with a checking allocator: each block is freed with the layout of its
-//! allocation, and nothing is written after its end.
+//! allocation, and nothing is written after its end. It also shows whether streams count their memory.
 #![allow(unsafe_code)]
 
 use std::alloc::{GlobalAlloc, Layout, System};
+use std::cell::Cell;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use tanist_collections::{IntSet, Listpack, Side};
+use tanist_collections::{Collection as _, IdWindow, IntSet, Listpack, Side, Stream, StreamId, size_class};
 
 /// Allocator that stores the size before each block and a pattern after it.
 struct CheckingAllocator;
@@ -15,6 +16,11 @@ const PATTERN: u8 = 0xa5;
 static WRONG_LAYOUTS: AtomicUsize = AtomicUsize::new(0);
 static OVERRUNS: AtomicUsize = AtomicUsize::new(0);
 
+thread_local! {
+    /// The size classes that this thread has allocated, minus those that it has freed.
+    static BALANCE: Cell<usize> = const { Cell::new(0) };
+}
+
 fn padded(layout: Layout) -> Layout {
     assert!(layout.align() <= GUARD);
     Layout::from_size_align(layout.size() + 2 * GUARD, GUARD).expect("a valid size with guards")
@@ -23,6 +29,7 @@ fn padded(layout: Layout) -> Layout {
 // SAFETY: blocks lie between guards in blocks of the system allocator, with at least the requested alignment.
 unsafe impl GlobalAlloc for CheckingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        BALANCE.set(BALANCE.get().wrapping_add(size_class(layout.size())));
         // SAFETY: the padded layout fits the guards and the block.
         unsafe {
             let block = System.alloc(padded(layout));
@@ -36,6 +43,7 @@ unsafe impl GlobalAlloc for CheckingAllocator {
     }
 
     unsafe fn dealloc(&self, ptr: *mut u8, layout: Layout) {
+        BALANCE.set(BALANCE.get().wrapping_sub(size_class(layout.size())));
         // SAFETY: the block is from `alloc`, so it has guards; it is freed with the layout of its allocation.
         unsafe {
             let block = ptr.sub(GUARD);
@@ -99,4 +107,34 @@ fn intsets_stay_within_their_size_class() {
         assert_eq!((set.len(), set.allocated()), (0, 8));
     }
     assert_sound();
+}
+
+#[test]
+fn streams_count_their_groups_and_producers() {
+    for shape in
+        [(1, 1, 1, 4), (1, 1, 1, 900), (1, 1, 2000, 4), (1, 40, 40, 4), (3, 5, 30, 36), (50, 2, 3, 4)]
+    {
+        let (groups, consumers, pending, width) = shape;
+        let (before, mut stream) = (BALANCE.get(), Stream::default());
+        let check = |stream: &Stream, step| {
+            let ratio = stream.allocated() as f64 / BALANCE.get().wrapping_sub(before) as f64;
+            assert!((0.75..1.35).contains(&ratio), "{shape:?} after {step}: {ratio}");
+        };
+        let name = |number: u64| format!("{number:width$}").into_bytes();
+        let ids = || (0..pending).map(|ms| StreamId { ms, seq: 1 });
+        for number in 0..groups {
+            let group = stream.groups_mut().entry(name(number).into()).or_default();
+            (0..consumers).for_each(|number| _ = group.add_consumer(&name(number), 0));
+            ids().for_each(|id| group.deliver(id, (id.ms % consumers) as usize, 1, 1));
+        }
+        check(&stream, "deliveries");
+        stream.groups_mut().values_mut().for_each(|group| ids().for_each(|id| group.release(id, 1)));
+        check(&stream, "releases");
+        stream.groups_mut().values_mut().for_each(|group| ids().for_each(|id| _ = group.acknowledge(id)));
+        check(&stream, "acknowledgements");
+        for id in ids() {
+            stream.producers_mut(IdWindow::MAX).record(&name(id.ms % consumers), &name(id.ms), id, 0);
+        }
+        check(&stream, "idempotent ids");
+    }
 }

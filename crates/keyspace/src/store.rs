@@ -333,7 +333,8 @@ impl Slot<'_> {
         let had = self.entry().expiry().is_some();
         // In place the entry keeps its size class; only the separate allocation of a long string can change.
         let before = self.entry().external_bytes();
-        match self.change(|entry| entry.overwrite(form, expiry, access)) {
+        let may_free = before < crate::entry::LAZYFREE_BYTES;
+        match if may_free { self.change(|entry| entry.overwrite(form, expiry, access)) } else { Err(form) } {
             Err(form) => {
                 let new = OwnedEntry::new(self.entry().key(), form, expiry, access);
                 Some(self.replace(new))

@@ -14,9 +14,6 @@ use tanist_types::{DbIndex, UnixMs};
 
 /// A growing string gets as much spare capacity as it has bytes, up to this limit (as in Redis).
 const MAX_SPARE: usize = 1 << 20;
-/// Values with more allocations than this are freed in the background (the threshold that Redis uses for
-/// `UNLINK`).
-const LAZYFREE_THRESHOLD: usize = 64;
 
 /// How a write changes the entry's expiry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -500,7 +497,7 @@ fn free_or_defer(snapshot: &mut Option<Snapshot>, deferred_free: &mut Vec<OwnedE
         && let Some(id) = snapshot::tracker(entry.entry())
     {
         snapshot.take_over(id, entry);
-    } else if entry.entry().free_effort() > LAZYFREE_THRESHOLD {
+    } else if entry.entry().is_slow_to_free() {
         deferred_free.push(entry);
     }
 }

@@ -166,8 +166,10 @@ fn edit_stream(stream: &mut Stream, policy: &EncodingPolicy, rng: &mut Rng) {
         }
         (1, _) => _ = stream.trim(Trim::MaxLen(100), TrimLimits { whole_nodes: false, entries: 0 }),
         (2, Some(id)) => {
-            let group =
-                stream.groups_mut().entry(Box::from(&b"group"[..])).or_insert_with(|| Group::new(id, None));
+            let group = stream
+                .groups_mut()
+                .entry(Box::from(&b"group"[..]))
+                .or_insert_with(|| Group::new(id, None).into());
             let place =
                 group.consumer_index(b"consumer").unwrap_or_else(|| group.add_consumer(b"consumer", 1));
             group.deliver(id, place, 2, 1);
@@ -443,5 +445,33 @@ fn collection_removed_while_emitted_is_completed() {
         assert!(emitted.state[&(0, key)].0 == beginning, "{operation}");
         assert_eq!(data.snapshot_memory(), 0);
         data.check();
+    }
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "too slow")]
+fn compressed_list_is_emitted_in_pieces_by_its_expanded_size() {
+    let mut data = keyspace(1);
+    edit::<List>(&mut data, DbIndex(0), &key(0), |list, policy| {
+        (0..4000).for_each(|_| list.push(End::Back, [&[b'x'; 100][..]].into_iter(), policy));
+        assert!(list.allocated() < 1 << 16);
+    });
+    data.snapshot_begin(1 << 16);
+    let mut emitted = Emitted::default();
+    while !emitted.slice(&mut data, 4096) {}
+    assert!(emitted.pieces == 100 && emitted.max_pieces < 4, "{}", emitted.pieces);
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "too slow")]
+fn strings_of_megabytes_are_left_to_the_background() {
+    for (len, deferred) in [(1 << 20, 0), (8 << 20, 2)] {
+        let (mut data, value) = (keyspace(1), vec![1; len]);
+        let h = data.hash(b"k");
+        for _ in 0..2 {
+            data.db_mut(DbIndex(0)).set(b"k", h, StrValue::Bytes(&value), Expiry::Clear);
+        }
+        data.db_mut(DbIndex(0)).remove(b"k", h);
+        assert_eq!(data.take_garbage().entries(), deferred);
     }
 }

@@ -116,6 +116,15 @@ impl List {
         }
     }
 
+    /// About the memory that it would take without compression. This visits each node.
+    #[must_use]
+    pub fn expanded_bytes(&self) -> usize {
+        match self.0.get() {
+            Kind::Large(large) => large.expanded_bytes(),
+            Kind::Compact(_) | Kind::Other(_) => self.allocated(),
+        }
+    }
+
     /// Whether `list-compress-depth` has compressed a part of it.
     #[must_use]
     pub fn has_compressed_nodes(&self) -> bool {

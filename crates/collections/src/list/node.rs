@@ -175,6 +175,16 @@ impl Node {
         }
     }
 
+    /// About the memory that it would take without compression.
+    pub(super) fn expanded_bytes(&self) -> usize {
+        match self.inner() {
+            Node::Compressed { bytes, .. } => {
+                lz4_flex::block::uncompressed_size(bytes.bytes()).map_or(0, |(size, _)| size)
+            }
+            other => other.allocated(),
+        }
+    }
+
     /// Returns the listpack; `None` for a large element, and while it is compressed.
     pub(super) fn pack(&self) -> Option<&Listpack> {
         match self.inner() {

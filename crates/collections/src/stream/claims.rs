@@ -21,6 +21,10 @@ impl Released {
     pub(super) fn remove(&mut self, id: StreamId) {
         if let Some(position) = self.positions.remove(&id) {
             self.queue.remove(&position);
+            if self.queue.is_empty() {
+                // That frees the last nodes of the trees.
+                *self = Released::default();
+            }
         }
     }
 

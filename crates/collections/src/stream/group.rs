@@ -5,7 +5,9 @@
 //! released and belongs to none.
 
 use super::claims::{ByIdleTime, Released};
+use super::trees::{forest_bytes, tree_bytes};
 use super::{StreamId, StreamMeta, StreamView};
+use crate::size_class::size_class;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeBounds;
 
@@ -20,6 +22,8 @@ pub struct Group {
     /// The consumers; `None` is a free slot.
     consumers: Vec<Option<Consumer>>,
     indexes: BTreeMap<Box<[u8]>, usize>,
+    /// The memory of one copy of their names.
+    name_bytes: usize,
     released: Released,
     by_idle_time: ByIdleTime,
 }
@@ -55,11 +59,6 @@ pub struct Delivery {
     owner: usize,
 }
 
-/// Approximate memory of a pending entry in both lists, and of a consumer, in bytes.
-const PER_PENDING: usize = 96;
-const PER_CONSUMER: usize = 160;
-/// The same for an entry in the index by idle time.
-const PER_INDEXED: usize = 40;
 /// The owner of a released entry. An `Option` would make each pending entry a third larger.
 const NO_OWNER: usize = usize::MAX;
 
@@ -104,11 +103,14 @@ impl Group {
         let index = match self.consumers.iter().position(Option::is_none) {
             Some(free) => free,
             None => {
+                // Most groups have one consumer.
+                self.consumers.reserve_exact(usize::from(self.consumers.is_empty()));
                 self.consumers.push(None);
                 self.consumers.len() - 1
             }
         };
         self.consumers[index] = consumer;
+        self.name_bytes += size_class(name.len());
         let old = self.indexes.insert(name.into(), index);
         assert_eq!(old, None, "the name of a new consumer must be unique");
         index
@@ -122,6 +124,8 @@ impl Group {
         for id in &consumer.pending {
             self.pending.remove(id).into_iter().for_each(|old| self.by_idle_time.remove(old.at, *id));
         }
+        self.name_bytes -= size_class(name.len());
+        self.free_empty_trees();
         Some(consumer.pending.len())
     }
 
@@ -171,12 +175,31 @@ impl Group {
 
     /// Removes a pending entry. Returns false if it was not pending.
     pub fn acknowledge(&mut self, id: StreamId) -> bool {
-        self.pending.remove(&id).map(|old| self.unlink(id, old)).is_some()
+        let Some(old) = self.pending.remove(&id) else { return false };
+        self.unlink(id, old);
+        self.free_empty_trees();
+        true
+    }
+
+    /// A tree keeps its last node until it is cleared.
+    fn free_empty_trees(&mut self) {
+        if self.pending.is_empty() {
+            self.pending.clear();
+            self.by_idle_time.0.iter_mut().for_each(BTreeSet::clear);
+        }
+        if self.indexes.is_empty() {
+            self.indexes.clear();
+            self.consumers = Vec::new();
+        }
     }
 
     fn unlink(&mut self, id: StreamId, old: Delivery) {
         let Some(owner) = old.owner() else { return self.released.remove(id) };
-        self.at_mut(owner).pending.remove(&id);
+        let own = &mut self.at_mut(owner).pending;
+        own.remove(&id);
+        if own.is_empty() {
+            own.clear();
+        }
         self.by_idle_time.remove(old.at, id);
     }
 
@@ -222,10 +245,14 @@ impl Group {
     }
 
     pub(super) fn allocated(&self) -> usize {
-        size_of::<Group>()
-            + self.pending.len() * PER_PENDING
-            + self.indexes.len() * PER_CONSUMER
-            + self.by_idle_time.len() * PER_INDEXED
+        size_class(size_of::<Group>())
+            + self.consumers.len() * size_of::<Option<Consumer>>()
+            + 2 * self.name_bytes
+            + tree_bytes::<(Box<[u8]>, usize)>(self.indexes.len())
+            + tree_bytes::<(StreamId, Delivery)>(self.pending.len())
+            + forest_bytes::<StreamId>(self.indexes.len(), self.pending.len() - self.released().len())
+            + 2 * tree_bytes::<(u64, StreamId)>(self.released().len())
+            + tree_bytes::<(u64, StreamId)>(self.by_idle_time.len())
     }
 
     pub(super) fn effort(&self) -> usize {

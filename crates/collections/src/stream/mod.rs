@@ -11,6 +11,7 @@ mod producers;
 mod range;
 #[cfg(test)]
 mod tests;
+mod trees;
 mod trim;
 mod view;
 
@@ -19,6 +20,7 @@ use crate::listpack::Listpack;
 use crate::mover::Mover;
 use crate::node_deque::reserve_one;
 use crate::policy::EncodingPolicy;
+use crate::size_class::size_class;
 use node::Node;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -38,6 +40,9 @@ const FIELD_OVERHEAD: usize = 32;
 /// Defragmentation copies the consumer groups of a stream at once, unless that is more effort than this.
 const MAX_COPIED: usize = 512;
 
+/// The consumer groups by name. Each has its own allocation, because most of the places in a tree stay empty.
+type Groups = BTreeMap<Box<[u8]>, Box<Group>>;
+
 /// A stream.
 #[derive(Clone, Default, PartialEq, Debug)]
 pub struct Stream(Box<Inner>);
@@ -45,7 +50,7 @@ pub struct Stream(Box<Inner>);
 #[derive(Clone, Default, PartialEq, Debug)]
 struct Inner {
     nodes: VecDeque<Node>,
-    groups: BTreeMap<Box<[u8]>, Group>,
+    groups: Groups,
     /// Memory of the nodes in bytes.
     node_bytes: usize,
     meta: StreamMeta,
@@ -127,12 +132,12 @@ impl Stream {
 
     /// Returns the consumer groups by name.
     #[must_use]
-    pub fn groups(&self) -> &BTreeMap<Box<[u8]>, Group> {
+    pub fn groups(&self) -> &Groups {
         &self.0.groups
     }
 
     /// Returns the consumer groups for changes.
-    pub fn groups_mut(&mut self) -> &mut BTreeMap<Box<[u8]>, Group> {
+    pub fn groups_mut(&mut self) -> &mut Groups {
         &mut self.0.groups
     }
 
@@ -378,8 +383,10 @@ impl Collection for Stream {
     }
 
     fn allocated(&self) -> usize {
-        let groups: usize = self.0.groups.values().map(Group::allocated).sum();
-        size_of::<Inner>()
+        let groups: usize =
+            self.0.groups.iter().map(|(name, group)| size_class(name.len()) + group.allocated()).sum();
+        size_class(size_of::<Inner>())
+            + trees::tree_bytes::<(Box<[u8]>, Box<Group>)>(self.0.groups.len())
             + self.0.node_bytes
             + self.0.nodes.capacity() * size_of::<Node>()
             + groups
@@ -388,7 +395,7 @@ impl Collection for Stream {
 
     fn free_effort(&self) -> usize {
         self.0.nodes.len()
-            + 2 * self.0.groups.values().map(Group::effort).sum::<usize>()
+            + 2 * self.0.groups.values().map(|group| group.effort()).sum::<usize>()
             + self.producers().map_or(0, Producers::effort)
     }
 
@@ -396,7 +403,7 @@ impl Collection for Stream {
         if from == 0 {
             self.0 = mover.rebox(std::mem::take(&mut self.0));
             mover.deque(&mut self.0.nodes);
-            let effort: usize = self.0.groups.values().take(MAX_COPIED + 1).map(Group::effort).sum();
+            let effort: usize = self.0.groups.values().take(MAX_COPIED + 1).map(|group| group.effort()).sum();
             if effort <= MAX_COPIED {
                 self.0.groups = self.0.groups.clone();
                 mover.spend(effort);

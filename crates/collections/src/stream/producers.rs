@@ -3,12 +3,12 @@
 //! An id is as old as its entry. Old ids are ignored at once, and removed when the next one is recorded.
 
 use super::StreamId;
+use super::trees::{forest_bytes, tree_bytes};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Approximate memory of a recorded id, and of a producer, without their text, in bytes.
-const PER_ID: usize = 224;
-const PER_PRODUCER: usize = 768;
+/// Approximate memory of a name without its text, in bytes.
+const PER_NAME: usize = 24;
 
 type Name = Arc<[u8]>;
 
@@ -143,9 +143,12 @@ impl Producers {
     }
 
     pub(super) fn allocated(&self) -> usize {
+        let (producers, ids) = (self.by_name.len(), self.by_age.len());
         size_of::<Producers>()
-            + self.by_age.len() * PER_ID
-            + self.by_name.len() * PER_PRODUCER
+            + tree_bytes::<(Name, Producer)>(producers)
+            + tree_bytes::<(StreamId, Name, Name)>(ids)
+            + 2 * forest_bytes::<(Name, StreamId)>(producers, ids)
+            + (producers + ids) * PER_NAME
             + self.text_bytes
     }
 

@@ -133,7 +133,7 @@ fn xgroup_create(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let edited = ctx.edit::<Stream, _>(key, hash, Missing::Create, |stream, _| {
         let exists = stream.groups().contains_key(name);
         if !exists {
-            stream.groups_mut().insert(name.into(), Group::new(id, options.read));
+            stream.groups_mut().insert(name.into(), Group::new(id, options.read).into());
         }
         !exists
     })?;

@@ -11,7 +11,7 @@ use tanist_rdb::{Encoder, Part, RdbVersion, Str, StreamInfo, TypeCode};
 
 /// Returns the oldest encoding that has all of the stream, or else the newest one of this version.
 pub(super) fn kind(stream: &Stream, version: RdbVersion) -> TypeCode {
-    let mut consumers = stream.groups().values().flat_map(Group::consumers);
+    let mut consumers = stream.groups().values().flat_map(|group| group.consumers());
     match stream.extras() {
         StreamExtras::Releases if version.has(TypeCode::STREAM_LISTPACKS_5) => TypeCode::STREAM_LISTPACKS_5,
         _ if stream.producers().is_some() && version.has(TypeCode::STREAM_LISTPACKS_4) => {
@@ -269,7 +269,7 @@ impl StreamBuilder {
         if !unassigned.is_empty() {
             return Err(Malformed("pending entry without a consumer"));
         }
-        self.stream.groups_mut().insert(name, group);
+        self.stream.groups_mut().insert(name, group.into());
         Ok(())
     }
 

@@ -39,6 +39,12 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use tanist_collections::{Collection, Hash, List, Set, SortedSet, Stream, size_class};
 use tanist_types::UnixMs;
 
+/// Values with more allocations than this are freed in the background (the threshold that Redis uses for
+/// `UNLINK`).
+const LAZYFREE_THRESHOLD: usize = 64;
+/// So are those of this size, whose pages the allocator may return to the kernel at once.
+pub(crate) const LAZYFREE_BYTES: usize = 4 << 20;
+
 /// The address of an entry, as stored in tables. Users must ensure that the entry is still alive; see the
 /// safety sections.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -218,14 +224,11 @@ impl<'a> Entry<'a> {
         }
     }
 
-    /// About the number of allocations to free with the entry.
+    /// Whether it has so many allocations or pages that they should be freed in the background.
     #[inline]
-    pub(crate) fn free_effort(&self) -> usize {
-        if is_object(self.kind()) {
-            with_collection!(self.value(), value => value.free_effort(), else 1)
-        } else {
-            1
-        }
+    pub(crate) fn is_slow_to_free(&self) -> bool {
+        let effort = || with_collection!(self.value(), value => value.free_effort(), else 1);
+        is_object(self.kind()) && effort() > LAZYFREE_THRESHOLD || self.external_bytes() >= LAZYFREE_BYTES
     }
 
     /// When the entry expires, if ever; this may be in the past.

@@ -303,6 +303,7 @@ fn cost(entry: Entry<'_>) -> usize {
     let value = match entry.value() {
         ValueRef::Str(StrRef::Bytes(bytes)) => bytes.len(),
         ValueRef::Str(StrRef::Int(_)) => 8,
+        ValueRef::List(list) => list.expanded_bytes(),
         _ => entry.external_bytes(),
     };
     entry.key().len() + value + 8

@@ -80,7 +80,8 @@ pub(super) fn is_large(entry: Entry<'_>, piece_threshold: usize) -> bool {
         ValueRef::Stream(_) => true,
         _ => tracked(entry).is_some(),
     };
-    has_pieces && entry.external_bytes() > piece_threshold
+    let expands = || matches!(entry.value(), ValueRef::List(list) if list.expanded_bytes() > piece_threshold);
+    has_pieces && (entry.external_bytes() > piece_threshold || expands())
 }
 
 /// The collection's hash table, if it has one.

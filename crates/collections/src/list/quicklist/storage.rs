@@ -66,6 +66,10 @@ impl Quicklist {
         self.nodes.iter().any(Node::is_compressed)
     }
 
+    pub(in crate::list) fn expanded_bytes(&self) -> usize {
+        self.allocated() - self.bytes + self.nodes.iter().map(Node::expanded_bytes).sum::<usize>()
+    }
+
     /// Asserts that all inner nodes are compressed if that saves memory, and no others.
     #[cfg(test)]
     pub(in crate::list) fn check_compression(&self, depth: usize) {
