@@ -54,6 +54,8 @@ pub struct Allocator {
     pub allocated: u64,
     /// In pages with at least one allocation.
     pub active: u64,
+    /// The part of `active` that large allocations have beyond their size, wherever they are moved.
+    pub padding: u64,
     /// In resident pages.
     pub resident: u64,
     /// In pages that the kernel may reclaim lazily.

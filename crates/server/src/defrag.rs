@@ -67,9 +67,24 @@ fn sparse_sizes() -> Result<SparseSizes> {
     Ok(sizes)
 }
 
+/// Returns the bytes of the page that each large allocation has for a random offset, as of the last epoch.
+pub(crate) fn padding() -> Result<u64> {
+    let page: usize = b"arenas.page\0".name().read()?;
+    let made: u64 = b"stats.arenas.0.large.nmalloc\0".name().read()?;
+    let freed: u64 = b"stats.arenas.0.large.ndalloc\0".name().read()?;
+    Ok(made.saturating_sub(freed) * page as u64)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn large_allocations_have_padding() {
+        let blocks: Vec<Vec<u8>> = (0..500).map(|_| Vec::with_capacity(1 << 19)).collect();
+        let allocator = host::allocator();
+        assert!((4096 * blocks.len() as u64..allocator.active / 4).contains(&allocator.padding));
+    }
 
     #[test]
     fn class_with_gaps_is_sparse() {

@@ -93,6 +93,7 @@ pub(crate) fn allocator() -> Allocator {
         name: format!("jemalloc-{}", version.split('-').next().unwrap_or_default()),
         allocated: bytes(stats::allocated::read()),
         active: bytes(stats::active::read()),
+        padding: crate::defrag::padding().unwrap_or(0),
         resident: bytes(stats::resident::read()),
         // Not available in the safe interface of jemalloc.
         muzzy: 0,

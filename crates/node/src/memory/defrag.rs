@@ -43,9 +43,9 @@ impl Default for Defrag {
     }
 }
 
-/// Bytes in used pages that are not allocated.
+/// Bytes in used pages that other allocations could fill.
 fn unused(allocator: &Allocator) -> u64 {
-    allocator.active.saturating_sub(allocator.allocated)
+    allocator.active.saturating_sub(allocator.allocated + allocator.padding)
 }
 
 /// Returns the share of the time that the directives give to this much fragmentation, in percent; `None` if it is too little.

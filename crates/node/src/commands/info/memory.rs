@@ -106,7 +106,7 @@ pub(super) fn memory(from: &Source<'_>, f: &mut Fields) {
     with_human(f, "maxmemory", node.config.maxmemory);
     f.put("maxmemory_policy", node.config.maxmemory_policy.word());
     for (name, part, whole) in [
-        ("allocator_frag", a.active, a.allocated),
+        ("allocator_frag", a.active.saturating_sub(a.padding), a.allocated),
         ("allocator_rss", a.resident, a.active),
         ("rss_overhead", host.rss, a.resident),
     ] {
