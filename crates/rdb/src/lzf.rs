@@ -65,7 +65,7 @@ fn copy_back(out: &mut Vec<u8>, distance: usize, length: usize) -> Result<(), Ba
 /// Compresses strings. Reuses its hash table, so that a short string does not cost clearing it.
 pub struct Compressor {
     /// By the hash of three bytes: `origin` plus their last position.
-    table: Box<[u32]>,
+    table: Box<[u32; 1 << SLOT_BITS]>,
     /// Offset of the current string's positions; smaller values belong to earlier strings.
     origin: u32,
     out: Vec<u8>,
@@ -87,7 +87,7 @@ impl Compressor {
     /// A compressor with an empty table.
     #[must_use]
     pub fn new() -> Compressor {
-        Compressor { table: vec![0; 1 << SLOT_BITS].into(), origin: 1, out: Vec::new() }
+        Compressor { table: Box::new([0; 1 << SLOT_BITS]), origin: 1, out: Vec::new() }
     }
 
     /// Lends the compressor of this thread, because a new one costs more than the payload of a small value.
@@ -110,46 +110,65 @@ impl Compressor {
         let origin = self.origin;
         self.origin = origin.checked_add(size)?;
         self.out.clear();
-        let mut literals = 0;
-        let mut at = 0;
-        while at + MIN_MATCH <= input.len() {
-            let slot = slot(input, at);
-            let last = std::mem::replace(&mut self.table[slot], origin + at as u32);
-            let length = match last.checked_sub(origin) {
-                Some(from) => match_length(input, from as usize, at),
-                None => 0,
-            };
-            if length == 0 {
-                at += 1;
-                if self.out.len() + (at - literals) > max {
-                    return None;
-                }
-                continue;
+        encode(input, max, (&mut self.table, origin), &mut self.out).then_some(&self.out[..])
+    }
+}
+
+/// Returns whether the result has at most `max` bytes; otherwise it may be incomplete.
+fn encode(
+    input: &[u8],
+    max: usize,
+    (table, origin): (&mut [u32; 1 << SLOT_BITS], u32),
+    out: &mut Vec<u8>,
+) -> bool {
+    let (mut literals, mut at) = (0, 0);
+    while at + MIN_MATCH <= input.len() {
+        let word = word_at(input, at);
+        let slot = (word as u32 & 0xff_ffff).wrapping_mul(0x9e37_79b1) >> (32 - SLOT_BITS);
+        let position = origin + at as u32;
+        let distance = (position - std::mem::replace(&mut table[slot as usize], position)) as usize;
+        let is_near = distance <= at.min(MAX_DISTANCE);
+        let difference = if is_near { word ^ word_at(input, at - distance) } else { u64::MAX };
+        if difference & 0xff_ffff != 0 {
+            at += 1;
+            if out.len() + (at - literals) > max {
+                return false;
             }
-            let from = (last - origin) as usize;
-            put_literals(&mut self.out, &input[literals..at]);
-            put_reference(&mut self.out, at - from, length);
-            at += length;
-            literals = at;
+            continue;
         }
-        put_literals(&mut self.out, &input[literals..]);
-        (self.out.len() <= max).then_some(&self.out[..])
+        let limit = MAX_MATCH.min(input.len() - at);
+        let length = match difference {
+            0 => common_prefix(&input[at - distance..][..limit], &input[at..][..limit]),
+            _ => limit.min(difference.trailing_zeros() as usize / 8),
+        };
+        match at - literals {
+            0 => {}
+            count @ 1..8 => put_word(out, word_at(input, literals) << 8 | (count - 1) as u64, count + 1),
+            _ => put_literals(out, &input[literals..at]),
+        }
+        put_reference(out, distance, length);
+        at += length;
+        literals = at;
+    }
+    put_literals(out, &input[literals..]);
+    out.len() <= max
+}
+
+/// Returns eight bytes in little-endian order, with zeros beyond the end.
+#[inline]
+fn word_at(input: &[u8], at: usize) -> u64 {
+    match input[at..].first_chunk() {
+        Some(bytes) => u64::from_le_bytes(*bytes),
+        None => input[at..].iter().rfold(0, |word, byte| word << 8 | u64::from(*byte)),
     }
 }
 
-fn slot(input: &[u8], at: usize) -> usize {
-    let three = u32::from_le_bytes([input[at], input[at + 1], input[at + 2], 0]);
-    (three.wrapping_mul(0x9e37_79b1) >> (32 - SLOT_BITS)) as usize
-}
-
-/// The number of equal bytes at `at` and `from`; zero if too few or too far apart.
-fn match_length(input: &[u8], from: usize, at: usize) -> usize {
-    if at - from > MAX_DISTANCE {
-        return 0;
-    }
-    let limit = MAX_MATCH.min(input.len() - at);
-    let length = common_prefix(&input[from..from + limit], &input[at..at + limit]);
-    if length < MIN_MATCH { 0 } else { length }
+/// Appends the first bytes of a word. A copy of a fixed length needs no call.
+#[inline]
+fn put_word(out: &mut Vec<u8>, word: u64, bytes: usize) {
+    let end = out.len() + bytes;
+    out.extend_from_slice(&word.to_le_bytes());
+    out.truncate(end);
 }
 
 /// Compares eight bytes at a time.
@@ -174,13 +193,11 @@ fn put_literals(out: &mut Vec<u8>, literals: &[u8]) {
 fn put_reference(out: &mut Vec<u8>, distance: usize, length: usize) {
     let distance = distance - 1;
     let code = length - 2;
-    if code < 7 {
-        out.push((code << 5 | distance >> 8) as u8);
-    } else {
-        out.push((7 << 5 | distance >> 8) as u8);
-        out.push((code - 7) as u8);
+    let control = (code.min(7) << 5 | distance >> 8) as u8;
+    match code.checked_sub(7) {
+        None => out.extend_from_slice(&[control, distance as u8]),
+        Some(rest) => out.extend_from_slice(&[control, rest as u8, distance as u8]),
     }
-    out.push(distance as u8);
 }
 
 #[cfg(test)]

@@ -4,29 +4,31 @@ use crate::mailbox::Mail;
 use crate::shared_node::SharedNode;
 use crate::stream::Arrival;
 use std::io;
+use std::net::TcpListener;
+use std::os::unix::net::UnixListener;
 use std::sync::Arc;
 use std::time::Duration;
 use tanist_runtime::KernelTimer;
-use tokio::net::{TcpListener, UnixListener};
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
 
 /// Delay after a failed `accept`, for example when the process is out of file descriptors.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// A listening socket.
 pub(crate) enum Listener {
-    Tcp(std::net::TcpListener),
-    Tls(std::net::TcpListener),
-    Unix(std::os::unix::net::UnixListener, String),
+    Tcp(TcpListener),
+    Tls(TcpListener),
+    Unix(UnixListener, String),
 }
 
 /// Accepts until the process ends.
 pub(crate) async fn run(shared: Arc<SharedNode>, listener: Listener) {
+    #[expect(deprecated, reason = "for descriptors that may close or change: these are ours alone")]
     let async_listener = match listener {
-        Listener::Tcp(listener) => TcpListener::from_std(listener).map(AsyncListener::Tcp),
-        Listener::Tls(listener) => TcpListener::from_std(listener).map(AsyncListener::Tls),
-        Listener::Unix(listener, path) => {
-            UnixListener::from_std(listener).map(|l| AsyncListener::Unix(l, path))
-        }
+        Listener::Tcp(listener) => AsyncFd::new(listener).map(AsyncListener::Tcp),
+        Listener::Tls(listener) => AsyncFd::new(listener).map(AsyncListener::Tls),
+        Listener::Unix(listener, path) => AsyncFd::new(listener).map(|l| AsyncListener::Unix(l, path)),
     };
     // Had beforehand: when it is needed there is no file to be had.
     let opened = async_listener.and_then(|listener| Ok((listener, KernelTimer::new()?)));
@@ -56,28 +58,29 @@ pub(crate) async fn run(shared: Arc<SharedNode>, listener: Listener) {
     }
 }
 
+/// The listeners of the runtime would register each new socket here, before its own thread does.
 enum AsyncListener {
-    Tcp(TcpListener),
-    Tls(TcpListener),
-    Unix(UnixListener, String),
+    Tcp(AsyncFd<TcpListener>),
+    Tls(AsyncFd<TcpListener>),
+    Unix(AsyncFd<UnixListener>, String),
 }
 
 impl AsyncListener {
     async fn accept(&self, shared: &SharedNode) -> io::Result<Arrival> {
         match self {
             AsyncListener::Tcp(listener) => {
-                let (stream, addr) = listener.accept().await?;
-                Ok(Arrival::Tcp(stream.into_std()?, addr, None))
+                let (stream, addr) = listener.async_io(Interest::READABLE, TcpListener::accept).await?;
+                Ok(Arrival::Tcp(stream, addr, None))
             }
             AsyncListener::Tls(listener) => {
-                let (stream, addr) = listener.accept().await?;
+                let (stream, addr) = listener.async_io(Interest::READABLE, TcpListener::accept).await?;
                 // The newest certificate.
                 let tls = shared.settings().tls.get().ok_or(io::ErrorKind::ConnectionAborted)?;
-                Ok(Arrival::Tcp(stream.into_std()?, addr, Some(tls)))
+                Ok(Arrival::Tcp(stream, addr, Some(tls)))
             }
             AsyncListener::Unix(listener, path) => {
-                let (stream, _) = listener.accept().await?;
-                Ok(Arrival::Unix(stream.into_std()?, path.clone()))
+                let (stream, _) = listener.async_io(Interest::READABLE, UnixListener::accept).await?;
+                Ok(Arrival::Unix(stream, path.clone()))
             }
         }
     }

@@ -114,38 +114,46 @@ impl Buffer {
         let allowed = (needed + OPTIONS).min(first.max(GROWTH_FACTOR * len));
         let is_short = self.free() < MIN_READ_SPACE;
         if is_large && (allowed == needed + OPTIONS || is_short && allowed > self.size) && len < needed {
-            self.fit_large_argument(allowed, needed - self.batch.bytes_parsed() - 2);
+            self.fit_large_argument(allowed);
         } else if self.free() == 0 || is_short && self.start + needed <= self.bytes.len() {
-            self.size = (2 * self.size).max(needed.min(allowed));
+            // After a second large argument, more are likely.
+            let has_many =
+                self.batch.bytes_parsed() >= MIN_SHARED && self.awaits_large_arg() && len < FIRST_GROWTH;
+            self.size = (if has_many { GROWTH_FACTOR } else { 2 } * self.size).max(needed.min(allowed));
             self.bytes.reserve_exact(self.size - self.bytes.len());
         }
         let space = self.free().min(max);
         (&mut self.bytes).limit(space)
     }
 
+    fn fit_large_argument(&mut self, size: usize) {
+        self.size = size;
+        self.bytes.reserve_exact(size_class(size) - self.bytes.len());
+        self.bytes.shrink_to(size_class(size));
+    }
+
     /// The node counts only the size class of the argument, which the rest of the command may exceed by a few bytes.
-    fn fit_large_argument(&mut self, size: usize, argument: usize) {
-        if std::mem::replace(&mut self.size, size) == size {
-            return;
-        }
-        let (class, len) = (size_class(size), self.bytes.len());
-        self.bytes.reserve_exact(class - len);
-        self.bytes.shrink_to(class);
-        if class > size_class(argument) {
-            tanist_runtime::pages::release(&mut self.bytes.spare_capacity_mut()[size - len..]);
+    fn release_uncounted(&mut self) {
+        let argument = self.batch.args(0, self.waiting()).iter().map(<[u8]>::len).max().unwrap_or(0);
+        if self.bytes.capacity() > size_class(argument) {
+            tanist_runtime::pages::release(self.bytes.spare_capacity_mut());
         }
     }
 
     /// Calls `run` with the parsed commands. It returns whether they have ended.
     #[inline]
     pub(crate) fn lend(&mut self, run: impl FnOnce(Commands<'_>) -> bool) {
-        let (batch, preparation) = (&self.batch, &self.preparation);
-        if self.parsed < MIN_SHARED || self.capacity() - self.parsed > OPTIONS {
+        if self.parsed < MIN_SHARED || self.capacity() - self.parsed > OPTIONS || self.batch.is_empty() {
+            let (batch, preparation) = (&self.batch, &self.preparation);
             if run(Commands { batch, preparation, bytes: self.waiting(), allocation: None }) {
                 self.drop_parsed();
             }
             return;
         }
+        self.release_uncounted();
+        let (batch, preparation) = (&self.batch, &self.preparation);
+        // If the next command has the same size, its beginning then need not be moved.
+        let next = Some(self.bytes.capacity()).filter(|last| *last <= MAX_POOLED).unwrap_or(INITIAL_CAPACITY);
         let request = Bytes::from(std::mem::take(&mut self.bytes));
         if run(Commands {
             batch,
@@ -155,7 +163,7 @@ impl Buffer {
         }) {
             self.drop_parsed();
             self.size = INITIAL_CAPACITY;
-            self.bytes.reserve_exact(INITIAL_CAPACITY);
+            self.bytes.reserve_exact(next);
             self.bytes.extend_from_slice(&request[std::mem::take(&mut self.start)..]);
         } else {
             self.bytes = request.into();

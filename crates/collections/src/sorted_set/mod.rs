@@ -167,6 +167,18 @@ impl SortedSet {
         }
     }
 
+    /// Like [`SortedSet::set`] for a new member that follows all others, so that a listpack need not be searched.
+    pub fn push_last(&mut self, member: &[u8], score: f64, policy: &EncodingPolicy) {
+        if let Kind::Compact(pack) = self.0.get_mut()
+            && has_room(pack, member, policy)
+            && insert_from(pack, None, member, score)
+        {
+            debug_assert!(is_valid(pack, policy));
+        } else {
+            self.set(member, score, policy);
+        }
+    }
+
     /// Sets the score in a listpack. Returns `None`, without setting it, if the set is large or has just been
     /// converted.
     fn set_compact(&mut self, member: &[u8], score: f64, policy: &EncodingPolicy) -> Option<Option<f64>> {
@@ -174,7 +186,6 @@ impl SortedSet {
             Kind::Compact(pack) => pack,
             _ => return None,
         };
-        let limit = policy.sorted_set;
         // Existing members do not trigger a conversion, even if the limits were lowered.
         if let Some((pos, old)) = find(pack, member) {
             if old != score {
@@ -188,8 +199,7 @@ impl SortedSet {
             }
             return Some(Some(old));
         }
-        let fits = pack.len() / 2 < limit.entries && member.len() <= limit.value;
-        if fits && pack.would_fit(member.len() + double::MAX_LEN) && insert_in_order(pack, member, score) {
+        if has_room(pack, member, policy) && insert_in_order(pack, member, score) {
             return Some(None);
         }
         let large = to_large(pack, policy);
@@ -374,6 +384,11 @@ fn is_valid(pack: &Listpack, policy: &EncodingPolicy) -> bool {
 
 /// Inserts a new member in order. Returns false if the listpack would be too large.
 fn insert_in_order(pack: &mut Listpack, member: &[u8], score: f64) -> bool {
+    insert_from(pack, pack.first(), member, score)
+}
+
+/// The same if it follows the members before `at`, or all of them.
+fn insert_from(pack: &mut Listpack, mut at: Option<Pos>, member: &[u8], score: f64) -> bool {
     let text;
     let score_value = match integral(score) {
         Some(n) => Value::Int(n),
@@ -384,7 +399,6 @@ fn insert_in_order(pack: &mut Listpack, member: &[u8], score: f64) -> bool {
         }
     };
     let mut digits = itoa::Buffer::new();
-    let mut at = pack.first();
     while let Some(name) = at {
         let Some(other) = pack.next(name) else { return false };
         let other_score = parse_score(pack.get(other)).unwrap_or(0.0);
@@ -396,6 +410,14 @@ fn insert_in_order(pack: &mut Listpack, member: &[u8], score: f64) -> bool {
         at = pack.next(other);
     }
     pack.push_pair(member, score_value).is_ok()
+}
+
+/// Whether the limits of a listpack allow this new member.
+fn has_room(pack: &Listpack, member: &[u8], policy: &EncodingPolicy) -> bool {
+    let limit = policy.sorted_set;
+    pack.len() / 2 < limit.entries
+        && member.len() <= limit.value
+        && pack.would_fit(member.len() + double::MAX_LEN)
 }
 
 /// Returns the score as an integer if it is one, up to 2^62 as in Redis' listpacks. Minus zero becomes zero,

@@ -9,10 +9,10 @@
 )]
 
 use std::arch::x86_64::{
-    __m128i, __m256i, _mm256_add_epi8, _mm256_add_epi64, _mm256_and_si256, _mm256_madd_epi16,
-    _mm256_maddubs_epi16, _mm256_max_epu8, _mm256_or_si256, _mm256_permutevar8x32_epi32, _mm256_sad_epu8,
-    _mm256_set_m128i, _mm256_set1_epi8, _mm256_set1_epi16, _mm256_set1_epi32, _mm256_setr_epi32,
-    _mm256_setzero_si256, _mm256_shuffle_epi8, _mm256_slli_epi32, _mm256_srli_epi16,
+    __m128i, __m256i, _MM_HINT_T0, _mm_prefetch, _mm256_add_epi8, _mm256_add_epi64, _mm256_and_si256,
+    _mm256_madd_epi16, _mm256_maddubs_epi16, _mm256_max_epu8, _mm256_mullo_epi16, _mm256_or_si256,
+    _mm256_permutevar8x32_epi32, _mm256_sad_epu8, _mm256_set_m128i, _mm256_set1_epi8, _mm256_set1_epi16,
+    _mm256_set1_epi32, _mm256_setr_epi32, _mm256_setzero_si256, _mm256_shuffle_epi8, _mm256_srli_epi16,
 };
 use std::mem::transmute;
 
@@ -58,6 +58,8 @@ pub(super) fn count_bits(blocks: &[[u8; 32]]) -> u64 {
     for group in blocks.chunks(31) {
         let mut counts = zero;
         for block in group {
+            // The processor does not prefetch across pages by itself.
+            _mm_prefetch(block.as_ptr().wrapping_add(2048).cast(), _MM_HINT_T0);
             let low = _mm256_shuffle_epi8(table, _mm256_and_si256(vector(*block), mask));
             let high =
                 _mm256_shuffle_epi8(table, _mm256_and_si256(_mm256_srli_epi16(vector(*block), 4), mask));
@@ -71,16 +73,17 @@ pub(super) fn count_bits(blocks: &[[u8; 32]]) -> u64 {
 /// Handles whole blocks of 32 registers. Returns the number of registers in them.
 #[target_feature(enable = "avx2")]
 pub(super) fn raise_to_packed(registers: &mut [u8], packed: &[u8]) -> usize {
-    // Each word gets three bytes. The second half is loaded from byte 8 of 24, so its bytes begin at 4.
-    let low = [0, 1, 2, ZERO, 3, 4, 5, ZERO, 6, 7, 8, ZERO, 9, 10, 11, ZERO];
+    // Each 16 bits get the bytes of two registers. The second half is loaded from byte 8 of 24, so its bytes begin at 4.
+    let low = [0, 1, 1, 2, 3, 4, 4, 5, 6, 7, 7, 8, 9, 10, 10, 11];
     let (spread, mut done) = (halves(low, low.map(|index| index + 4)), 0);
     for (block, source) in registers.as_chunks_mut().0.iter_mut().zip(packed.as_chunks::<24>().0) {
         let (Some(low), Some(high)) = (source.first_chunk(), source.last_chunk()) else { break };
         let words = _mm256_shuffle_epi8(halves(*low, *high), spread);
-        let byte = |shifted, index: i32| _mm256_and_si256(shifted, _mm256_set1_epi32(63 << (8 * index)));
+        // Every other pair is in the upper 12 bits already.
+        let pairs = _mm256_mullo_epi16(words, _mm256_set1_epi32(1 << 16 | 16));
         let values = _mm256_or_si256(
-            _mm256_or_si256(byte(words, 0), byte(_mm256_slli_epi32(words, 2), 1)),
-            _mm256_or_si256(byte(_mm256_slli_epi32(words, 4), 2), byte(_mm256_slli_epi32(words, 6), 3)),
+            _mm256_and_si256(_mm256_srli_epi16(pairs, 4), _mm256_set1_epi16(63)),
+            _mm256_and_si256(_mm256_srli_epi16(pairs, 2), _mm256_set1_epi16(63 << 8)),
         );
         *block = bytes(_mm256_max_epu8(vector(*block), values));
         done += 32;

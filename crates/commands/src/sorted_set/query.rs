@@ -215,10 +215,14 @@ impl Query {
                 }
             }
         }
-        found.sort_by(|a, b| a.0.total_cmp(&b.0).then_with(|| names[a.1.clone()].cmp(&names[b.1.clone()])));
+        found.sort_by(|a, b| {
+            unsigned_zero(a.0)
+                .total_cmp(&unsigned_zero(b.0))
+                .then_with(|| names[a.1.clone()].cmp(&names[b.1.clone()]))
+        });
         result.reserve(found.len(), policy);
         for (score, name) in found {
-            result.set(&names[name], score, policy);
+            result.push_last(&names[name], score, policy);
         }
         result
     }

@@ -232,6 +232,7 @@ fn zrangestore(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let logged = ctx.view::<SortedSet, _>(args, 2, |set, _| {
         let (set, mut digits) = (set?, itoa::Buffer::new());
         let ranks = query.ranks(set);
+        result.reserve(ranks.len(), &policy);
         query.walk(set, ranks.clone(), &mut |member, score| {
             result.set(member.as_bytes(&mut digits), score, &policy);
         });

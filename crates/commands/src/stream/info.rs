@@ -145,17 +145,17 @@ fn tree_nodes(stream: &Stream) -> u64 {
     let mut count = stream.nodes().len().max(1) as u64;
     // Depths of the open branches, deepest last.
     let mut open: Vec<usize> = Vec::new();
-    let mut previous: Option<[u8; 16]> = None;
+    let mut previous: Option<u128> = None;
     for (id, _) in stream.nodes() {
-        let bytes = id.to_bytes();
+        let bits = u128::from(id.ms) << 64 | u128::from(id.seq);
         if let Some(previous) = previous {
-            let shared = previous.iter().zip(&bytes).take_while(|(a, b)| a == b).count();
+            let shared = (previous ^ bits).leading_zeros() as usize / 8;
             close(&mut open, Some(shared), 16, &mut count);
             if open.last() != Some(&shared) {
                 open.push(shared);
             }
         }
-        previous = Some(bytes);
+        previous = Some(bits);
     }
     if previous.is_some() {
         close(&mut open, None, 16, &mut count);

@@ -1,10 +1,9 @@
 //! `GET` and its variants, `STRLEN`.
 
 use super::options::{Options, Syntax};
-use super::{reply_found, reply_value, str_of};
+use super::{reply_inspected, reply_value, str_of, with_value};
 use crate::lifetime::Lifetime;
 use crate::prelude::*;
-use tanist_keyspace::StrValue;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("get", 2, Family::String, get, &[READONLY, FAST])
@@ -51,8 +50,10 @@ fn strlen(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 /// `GETSET key value`
 fn getset(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (key, value, hash) = (args.at(1), args.at(2), ctx.hash(args, 1));
-    ctx.read(key, hash, reply_found)?;
-    ctx.replace(key, |ctx| ctx.db_mut().set(key, hash, StrValue::Bytes(value), Expiry::Clear));
+    reply_value(ctx, key, hash)?;
+    with_value(ctx, value, |ctx, value| {
+        ctx.replace(key, |ctx| ctx.db_mut().set(key, hash, value, Expiry::Clear))
+    });
     ctx.changed(key);
     ctx.event(b'$', "set", key);
     ctx.effect(&[b"SET", key, value]);
@@ -62,11 +63,7 @@ fn getset(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 /// `GETDEL key`
 fn getdel(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
-    let exists = ctx.read(key, hash, |found, reply| {
-        reply_found(found, reply)?;
-        Ok::<bool, Error>(found.is_some())
-    })?;
-    if exists {
+    if reply_inspected(ctx, key, hash, |_| ())?.is_some() {
         ctx.db_mut().remove(key, hash);
         ctx.changed(key);
         ctx.event(b'g', "del", key);
@@ -80,10 +77,7 @@ fn getex(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let options = Options::parse(ctx, args, 2, Syntax::GetEx)?;
     let until = options.until(ctx)?;
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
-    let found = ctx.read(key, hash, |found, reply| {
-        reply_found(found, reply)?;
-        Ok::<_, Error>(found.map(|e| e.expiry()))
-    })?;
+    let found = reply_inspected(ctx, key, hash, |entry| entry.expiry())?;
     let Some(old_expiry) = found else { return Ok(()) };
     match until {
         Some(at) if ctx.is_already_expired(at) => ctx.remove_expired(key, hash),

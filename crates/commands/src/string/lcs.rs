@@ -134,18 +134,17 @@ impl<'t> Table<'t> {
             return Err(Error::new("ERR Insufficient memory, failed allocating transient memory for LCS"));
         }
         lens.resize(cells as usize, 0);
-        let mut table = Table { a, b, lens };
-        for i in 1..=a.len() {
-            for j in 1..=b.len() {
-                let at = table.at(i, j);
-                table.lens[at] = if a[i - 1] == b[j - 1] {
-                    table.lens[table.at(i - 1, j - 1)] + 1
-                } else {
-                    table.lens[table.at(i - 1, j)].max(table.lens[table.at(i, j - 1)])
-                };
+        let (mut above, rest) = lens.split_at_mut(b.len() + 1);
+        for (row, of_a) in rest.chunks_exact_mut(b.len() + 1).zip(a) {
+            let (mut left, mut diagonal) = (0, 0);
+            for ((cell, up), of_b) in row[1..].iter_mut().zip(&above[1..]).zip(b) {
+                // Neighbours differ by at most one, so no branch is needed.
+                left = left.max((*up).max(diagonal + u32::from(of_a == of_b)));
+                (*cell, diagonal) = (left, *up);
             }
+            above = row;
         }
-        Ok(table)
+        Ok(Table { a, b, lens })
     }
 
     fn at(&self, i: usize, j: usize) -> usize {

@@ -54,20 +54,35 @@ fn reply_found(found: Option<Entry<'_>>, reply: &mut Reply<'_>) -> Outcome {
     Ok(())
 }
 
-/// Like [`reply_found`] for a read, which does not copy a large string. Returns the error for a value of another type.
+/// Like [`reply_found`], but does not copy a large string, so the command must not fail afterwards. Returns what `inspect`
+/// makes of the entry, or the error for a value of another type.
 #[inline]
-fn reply_value(ctx: &mut Ctx<'_>, key: &[u8], hash: KeyHash) -> Outcome {
-    let may_share = !ctx.caller.in_transaction;
-    let large = ctx.read(key, hash, |found, reply| match found.and_then(|entry| entry.shared()) {
-        Some(string) if may_share => Ok(Some(string.clone())),
-        _ => reply_found(found, reply).map(|()| None),
+fn reply_inspected<R>(
+    ctx: &mut Ctx<'_>,
+    key: &[u8],
+    hash: KeyHash,
+    inspect: impl FnOnce(Entry<'_>) -> R,
+) -> Result<Option<R>, Error> {
+    let (may_share, mut large) = (!ctx.caller.in_transaction, None);
+    let result = ctx.read(key, hash, |found, reply| {
+        match found.and_then(|entry| entry.shared()) {
+            Some(string) if may_share => large = Some(string.clone()),
+            _ => reply_found(found, reply)?,
+        }
+        Ok::<_, Error>(found.map(inspect))
     })?;
     if let Some(string) = large {
         ctx.reply().bulk_header(string.bytes().len());
         ctx.env.insert_reply(ctx.out, string);
         ctx.reply().raw(b"\r\n");
     }
-    Ok(())
+    Ok(result)
+}
+
+/// The same for a command that needs nothing else of the entry.
+#[inline]
+fn reply_value(ctx: &mut Ctx<'_>, key: &[u8], hash: KeyHash) -> Outcome {
+    reply_inspected(ctx, key, hash, |_| ()).map(drop)
 }
 
 /// Calls `store` with an argument as a value. A large one stays in the memory of its request.

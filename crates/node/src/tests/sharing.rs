@@ -43,6 +43,9 @@ fn replies_log_and_statistics_are_those_of_copies() {
         "GET e; EVAL return(#redis.call('get','e')) 0",
         "CLIENT REPLY SKIP; GET e; GET b; FLUSHALL",
         "SETEX f 10 %; GET f; DEL f",
+        "GETSET f %",
+        "GETSET f %; GETEX f EX 0; GETEX f EX 9; APPEND f x; GETDEL f; GETDEL f",
+        "SET f %; COPY f h; GETDEL f; GETEX h PXAT 1; GET h",
         "CONFIG SET client-output-buffer-limit normal\t300kb\t0\t0; SET g %",
         "GET g; GET g",
     ]
@@ -61,7 +64,7 @@ fn replies_log_and_statistics_are_those_of_copies() {
 
 #[test]
 fn keyspace_log_and_reply_refer_to_the_request() {
-    for line in ["SET k %", "SET k % NX EX 100", "SETEX k 100 %"] {
+    for line in ["SET k %", "SET k % NX EX 100", "SETEX k 100 %", "GETSET k %"] {
         let ((mut w, c), bytes) = (World::new().with_client(), commands(line, b'x'));
         w.node.log.backlog.activate();
         run_shared(&mut w, c, &bytes);
