@@ -330,7 +330,7 @@ def any_unsaved_directive_withholds_the_verdict(site):
 def line_removed_from_an_included_file(site):
     node = site.nodes[2]
     (included := node.directory / "more.conf").write_text("list-compress-depth 1\n")
-    node.restart(f"include {included}")
+    node.restart("save 3600 1", "save 300 100", "save 60 10000", f"include {included}")
     wait("a node that is older than the edit", lambda: int(node.info("uptime_in_seconds")) > 4, TIMEOUT)
     included.write_text("")
     assert [one["severity"] for one in site.findings("unsaved-settings")] == ["warning"]
@@ -592,6 +592,42 @@ def snapshot_is_older_than_the_file_that_was_turned_off(site):
     node.order("CONFIG SET appendonly no")
     node.order("CONFIG REWRITE")
     assert not site.is_tanist or node.info("rdb_changes_since_last_save") == "1"
+
+
+@case("unsafe-restart", tanist=True)
+def last_snapshot_has_another_name(site):
+    site.node(3, "appendonly no")
+    node = site.nodes[3]
+    site.entry = ["--node", node]
+    node.order("SAVE")
+    os.utime(node.directory / "dump.rdb", (0, time.time() - 60))
+    for line in ["SET later value", "CONFIG SET dbfilename backup.rdb", "SAVE", "CONFIG SET dbfilename dump.rdb"]:
+        node.order(line)
+    assert not site.is_tanist or node.info("rdb_changes_since_last_save") == "1"
+
+
+@case("unsafe-restart", tanist=True, classic=False)
+def password_without_its_sign(site):
+    site.nodes[0].file.write_text(f"{site.nodes[0].file.read_text()}user app on {PASSWORD}\n")
+
+
+@case("unsaved-settings", tanist=True, classic=False, is_fixed=False)
+def link_in_an_option_leads_elsewhere(site):
+    node = site.nodes[2]
+    (link := node.directory / "data").symlink_to(".")
+    node.restart(prefix=["sh", "-c", f'exec "$@" --dir {link}', "sh"])
+    assert not site.findings("unsaved-settings")
+    link.unlink()
+    link.symlink_to("..")
+
+
+@case("unsaved-settings", tanist=True, classic=False, is_fixed=False)
+def option_includes_a_file(site):
+    (included := site.nodes[2].directory / "more.conf").write_text("appendonly yes\n")
+    site.nodes[2].restart(prefix=["sh", "-c", f'exec "$@" --include {included}', "sh"])
+
+
+case("settings-differ", tanist=True)(lambda site: site.nodes[2].restart("replica-priority 0", "databases 4"))
 
 
 @case("unsafe-restart")

@@ -200,8 +200,8 @@ impl Requirements {
 
     /// Whether the data is known to exist nowhere else.
     pub(crate) fn is_store(&self) -> bool {
-        let allows_no_loss = self.checks(Input::MaxLoss) && self.max_loss == Loss::None;
-        (self.checks(Input::Use) || allows_no_loss) && self.usage == Usage::Store
+        let limits_loss = self.checks(Input::MaxLoss) && self.max_loss < Loss::Unlimited;
+        (self.checks(Input::Use) || limits_loss) && self.usage == Usage::Store
     }
 
     /// Returns an input as an option of the command line.

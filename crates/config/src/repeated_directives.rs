@@ -84,6 +84,8 @@ pub struct RepeatedDirectives {
     pub modules: Vec<Vec<String>>,
     /// The directives that the command line has set.
     pub options: Vec<&'static str>,
+    /// The absolute path of the `dir` among them, with its symbolic links.
+    pub dir_option: Option<String>,
 }
 
 /// A directive without a field in [`ServerConfig`](crate::ServerConfig).

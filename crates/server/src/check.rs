@@ -27,6 +27,13 @@ pub fn check_config(file: &Path, text: &[u8]) -> Result<Loaded, String> {
     Ok(loaded)
 }
 
+/// Whether a server would accept the `user` and `rename-command` lines of a configuration. No file is read.
+#[must_use]
+pub fn accepts_users_and_renames(config: &ServerConfig) -> bool {
+    let accepts_users = || config.aclfile.is_empty() && load_users(&mut node(config.clone())).is_ok();
+    tanist_node::check_renames(config).is_ok() && (config.lists.users.is_empty() || accepts_users())
+}
+
 /// Checks the contents of an ACL file (`aclfile`).
 ///
 /// # Errors

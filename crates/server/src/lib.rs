@@ -50,7 +50,9 @@ mod stream;
 mod timer;
 mod turn;
 
-pub use check::{check_config, check_snapshot, check_users, command_check, measure_snapshot};
+pub use check::{
+    accepts_users_and_renames, check_config, check_snapshot, check_users, command_check, measure_snapshot,
+};
 pub use start::{main, main_with};
 pub use tanist_node::{Census, DatabaseCensus, Statistics, TypeStatistics};
 

@@ -4,6 +4,7 @@
 
 use std::io::Read;
 use std::path::{Path, PathBuf};
+use tanist_config::file::ConfigFile;
 use tanist_config::{CommandLine, Loaded};
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::durable;
@@ -49,7 +50,12 @@ impl Options {
             )
         };
         let seen = alone("").or_else(|_| alone(&dir)).map(|loaded| loaded.seen).unwrap_or_default();
-        options.loaded.config.lists.options = seen.into_keys().collect();
+        let own_lines = ConfigFile::parse(&line.text(&[], options.stdin.as_deref().unwrap_or_default()));
+        let includes = own_lines.is_ok_and(|lines| lines.statements().any(|line| line.name == "include"));
+        let config = &mut options.loaded.config;
+        let dir = std::path::absolute(lossless::path(&config.dir)).ok().filter(|_| seen.contains_key("dir"));
+        config.lists.dir_option = dir.map(|dir| lossless::text(dir.as_os_str().as_encoded_bytes()));
+        config.lists.options = seen.into_keys().chain(includes.then_some("include")).collect();
         Ok(options)
     }
 

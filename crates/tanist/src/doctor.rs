@@ -8,6 +8,7 @@ use tanist_admin::account::{Account, Users};
 use tanist_admin::client::TlsOptions;
 use tanist_admin::observe::Observer;
 use tanist_admin::output::print_report;
+use tanist_advice::deployment::Program;
 use tanist_advice::rules::Severity;
 use tanist_advice::units::counted;
 use tanist_advice::{Capacity, Deployment, Report, examine, text};
@@ -58,10 +59,20 @@ enum Threshold {
     Critical,
 }
 
+/// Marks the files of Tanist nodes with lines that only the table of commands shows to be invalid.
+fn check_as_server(deployment: &mut Deployment) {
+    let own = deployment.nodes.iter_mut().filter(|node| node.member.program == Program::Tanist);
+    for host in own.filter_map(|node| node.state.as_mut()?.host.as_mut()) {
+        host.has_invalid_line |=
+            host.file.iter().any(|file| !tanist_server::accepts_users_and_renames(&file.config));
+    }
+}
+
 impl Doctor {
     /// Prints the report. Returns whether all findings are below the threshold.
     pub(crate) fn execute(&self) -> Result<bool> {
-        let (deployment, needs) = (self.observe()?, &self.requirements.0);
+        let (mut deployment, needs) = (self.observe()?, &self.requirements.0);
+        check_as_server(&mut deployment);
         ensure!(!deployment.nodes.is_empty(), "no node of this cluster has slots");
         let report = examine(&deployment, needs, &Capacity::estimate(needs));
         print_report(

@@ -70,21 +70,37 @@ impl Process {
             .then_some("is in a directory that is missing, or that its user may not write")
     }
 
+    /// Returns when a file has last changed, and each symbolic link on the way to it, in Unix seconds.
+    fn change_times(&self, path: &Path) -> impl Iterator<Item = u64> {
+        let way = path.ancestors().take_while(|step| step.parent() != Some(&self.0));
+        let links = way.filter_map(|step| fs::symlink_metadata(step).ok()).filter(fs::Metadata::is_symlink);
+        links.chain(fs::metadata(path)).filter_map(|file| file.ctime().try_into().ok())
+    }
+
     fn may_have_open(&self, path: &Path) -> bool {
         let identity = |path: &Path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
         let (wanted, Ok(open)) = (identity(path), fs::read_dir(self.0.join("fd"))) else { return true };
         open.flatten().any(|descriptor| identity(&descriptor.path()) == wanted)
     }
 
-    /// A snapshot does not count if the node may have started from a later append-only file, which is now turned off.
+    /// A snapshot does not count if the node may have started from a later append-only file, which is now turned off,
+    /// or has saved to another path since.
     fn has_snapshot(&self, config: &ServerConfig, state: &NodeState) -> bool {
         let written = |path: PathBuf| fs::metadata(path).ok()?.modified().ok();
         let logs = fs::read_dir(self.path(&config.appenddirname)).into_iter().flatten().flatten();
         let last_log =
             logs.map(|file| file.path()).chain([self.path(&config.appendfilename)]).filter_map(written).max();
         let snapshot = written(self.path(&config.dbfilename));
-        snapshot.is_some()
-            && (snapshot >= last_log || !state.was_reconfigured() || state.info.number("rdb_saves") > 0)
+        let number = |field| state.info.number(field);
+        // The save ends with a sync, some time after its last write.
+        let began =
+            number("rdb_last_save_time").saturating_sub(number("rdb_last_bgsave_time_sec")).saturating_sub(2);
+        let needed = if number("rdb_saves") > 0 {
+            UNIX_EPOCH.checked_add(Duration::from_secs(began))
+        } else {
+            last_log
+        };
+        snapshot.is_some() && (snapshot >= needed || !state.was_reconfigured())
     }
 
     fn has_append_only_files(&self, config: &ServerConfig, program: Program) -> bool {
@@ -197,8 +213,7 @@ pub(super) fn of_node(node: &Node, state: &NodeState) -> Option<NodeHost> {
     let is_missing = !name.is_empty() && process.path(name).try_exists().is_ok_and(|exists| !exists);
     let is_refused = is_missing || !has_relative_include && read.as_ref().is_some_and(Result::is_err);
     // A file that a package or `cp -p` has put there can have an old time of modification.
-    let changed =
-        sources.iter().filter_map(|path| u64::try_from(fs::metadata(path).ok()?.ctime()).ok()).max();
+    let changed = sources.iter().flat_map(|path| process.change_times(path)).max();
     let age = changed.and_then(|seconds| (UNIX_EPOCH + Duration::from_secs(seconds)).elapsed().ok());
     let is_in_memory =
         |path: &str| statfs(process.path(path)).is_ok_and(|disk| IN_MEMORY.contains(&disk.f_type));
@@ -208,7 +223,7 @@ pub(super) fn of_node(node: &Node, state: &NodeState) -> Option<NodeHost> {
     }
     let named_dir =
         file.as_ref().filter(|file| file.seen.contains_key("dir")).map(|file| base.resolve(&file.config.dir));
-    let named_dir = named_dir.filter(|dir| dir.starts_with('/'));
+    let named_dir = info.0.get("tanist_start_dir").cloned().or(named_dir).filter(|dir| dir.starts_with('/'));
     let identity = |path: &str| fs::metadata(process.path(path)).ok().map(|dir| (dir.dev(), dir.ino()));
     let setting = |path| fs::read_to_string(path).unwrap_or_default();
     let names = file.as_ref().filter(|_| node.is_config_hidden).map_or(config, |file| &file.config);

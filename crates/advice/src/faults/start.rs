@@ -61,7 +61,7 @@ pub(super) fn doubt_about_dir(node: &Node) -> Option<&'static str> {
     if node.would_revert("dir") {
         Some("its command line names another dir")
     } else if host.is_some_and(|host| host.has_left_dir) {
-        Some("its configuration file names another dir")
+        Some("its next start would be in another dir")
     } else if may_move && is_uncertain {
         Some("CONFIG SET may have changed its dir, which is not absolute in its configuration file")
     } else {

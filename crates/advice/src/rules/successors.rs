@@ -248,7 +248,9 @@ fn cannot_rejoin(case: &Case<'_>, found: &mut Found) {
                 && other.config.masterauth != *own
         };
         let objects = |other: &Node| {
-            let is_known = user.is_empty() || other.state.is_some();
+            let is_known = user.is_empty()
+                || other.state.is_some()
+                || !other.has_own_disk && !other.config.replicate_users;
             is_known && other.refuses(user, own) || !user.is_empty() && shows_other(other)
         };
         let mut others = case.shards.iter().filter(|shard| shard[0].shard == node.shard).flatten();
@@ -313,6 +315,10 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
         // A replica without a priority may have another purpose, but must not evict if it is the last resort.
         let matters = |name: &&str| match replica.config.replica_priority > 0 || case.deployment.is_cluster {
             true => *name != "appendfsync" || primary.config.appendonly,
+            // These decide whether it can apply all writes.
+            false if name.ends_with("databases") || *name == "proto-max-bulk-len" => {
+                safety(replica, name) < safety(primary, name)
+            }
             false => name.starts_with("maxmemory") && replica.why_not_promoted(case.deployment).is_none(),
         };
         renames_differ(primary, replica, found);

@@ -37,6 +37,23 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
             );
             found.at(&node.member, severity, format!("its command line has another value of {name}"), fix);
         }
+        if state.info.start_options(true).any(|name| name == "include") {
+            let evidence = "its command line includes a file, which may have changed since its start";
+            found.at(
+                &node.member,
+                Warning,
+                evidence,
+                Fix::at_restart("Include that in its configuration file instead."),
+            );
+        }
+        if state.host.as_ref().is_some_and(|host| host.has_left_dir) {
+            found.at(
+                &node.member,
+                Critical,
+                "its file or its command line names another dir than the one that it uses",
+                Fix::text("Send `BGREWRITEAOF`, or `SAVE` if appendonly is no. When that has succeeded, send `CONFIG REWRITE`; earlier, the new dir may lack the data. But if a volume was mounted on its dir after its start, send neither. Find out first whether the node or the volume has the data, and unmount the volume if the node has it."),
+            );
+        }
         let Some(file) = state.host.as_ref().and_then(|host| host.file.as_ref()) else { continue };
         let file_id = |node: &Node| node.host().and_then(|host| host.file_id);
         if case.running().filter(|(other, _)| file_id(other) == file_id(node)).count() > 1 {
@@ -55,14 +72,6 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
                 Critical,
                 "its file names another dbfilename than the one that it uses",
                 fix,
-            );
-        }
-        if state.host.as_ref().is_some_and(|host| host.has_left_dir) {
-            found.at(
-                &node.member,
-                Critical,
-                "its file names another dir than the one that it uses",
-                Fix::text("Send `BGREWRITEAOF`, or `SAVE` if appendonly is no. When that has succeeded, send `CONFIG REWRITE`; earlier, the new dir may lack the data. But if a volume was mounted on its dir after its start, send neither. Find out first whether the node or the volume has the data, and unmount the volume if the node has it."),
             );
         }
         for name in ["requirepass", "masterauth"]
@@ -129,6 +138,12 @@ fn differences(node: &Node, state: &NodeState, file: &Loaded, found: &mut Found)
                 "{name} is '{value}', which is not in its file; it may be an option of its command line"
             ),
         };
-        found.at(&node.member, Warning.only_if(is_in_file || has_changed), evidence, Fix::Remedy);
+        let fix = match name == "save" && !node.member.is_tanist() {
+            true => Fix::text(
+                "Send `CONFIG REWRITE`, and keep the `save` lines above any `include`. Below one, only the last counts.",
+            ),
+            false => Fix::Remedy,
+        };
+        found.at(&node.member, Warning.only_if(is_in_file || has_changed), evidence, fix);
     }
 }

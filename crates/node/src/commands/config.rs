@@ -143,6 +143,9 @@ impl Node {
         let ends_quorum = self.config.quorum_commit && !config.quorum_commit;
         let must_announce = self.repl.must_announce_again(&self.config, &config);
         let has_moved = self.config.dir != config.dir;
+        if has_moved || self.config.dbfilename != config.dbfilename {
+            self.count_keys_as_unsaved();
+        }
         self.config = (*config).clone();
         self.configure_cluster(has_moved, now);
         self.refresh_stamp(now);

@@ -81,9 +81,9 @@ impl Node {
             }
             self.rewrite_if_due(now, outs);
         } else if !self.config.appendonly && stage != Stage::Off {
-            // What the start has loaded may be in no snapshot, and only changes reach a save point.
+            // What the start has loaded may be in no snapshot.
             if self.repl.copy.loaded_file == LoadedFile::AppendOnly {
-                self.stats.dirty_since_save += (self.data.total_keys() as u64).max(1);
+                self.count_keys_as_unsaved();
             }
             if self.log.end_file(&self.config, &self.saving, now, outs) {
                 self.save_cancel(now, outs);

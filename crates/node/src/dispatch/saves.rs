@@ -50,6 +50,11 @@ impl Node {
         self.saving.begin(&self.config, &mut self.data, &self.stats, save, now, outs);
     }
 
+    /// Called when the snapshot file may lack the data although that has not changed, so that a save point is reached.
+    pub(crate) fn count_keys_as_unsaved(&mut self) {
+        self.stats.dirty_since_save += self.data.total_keys() as u64;
+    }
+
     /// Called before all data is deleted.
     pub(crate) fn save_after_flush(&mut self, now: Now, outs: &mut Outputs) {
         if self.saving.note_flush(&self.config) {

@@ -83,10 +83,25 @@ impl Files {
                     );
                 }
                 Deployment::of_files(&files, program, self.shards, self.name.as_deref())
+                    .and_then(check_as_server)
             }
         };
         deployment.map(Some).map_err(Error::msg)
     }
+}
+
+/// Checks the lines that only the table of commands shows to be invalid. Redis and Valkey can have further commands.
+fn check_as_server(mut deployment: Deployment) -> Result<Deployment, String> {
+    for node in deployment.nodes.iter().filter(|node| !tanist_server::accepts_users_and_renames(&node.config))
+    {
+        let text =
+            format!("{} has a user or rename-command line that `tanist check` refuses", node.member.name);
+        if node.member.program == Program::Tanist {
+            return Err(text);
+        }
+        deployment.gaps.push(format!("Whether all nodes start: {text}."));
+    }
+    Ok(deployment)
 }
 
 fn read(argument: &str) -> Result<MemberFile> {
