@@ -174,6 +174,16 @@ impl<'a> Sketch<'a> {
         if index == REGISTERS { Ok(()) } else { Err(Corrupt) }
     }
 
+    /// Like [`estimate`] of its registers, without expanding a sparse form.
+    pub fn estimate(&self) -> Result<u64, Corrupt> {
+        if self.is_dense() {
+            return Ok(estimate(&*self.registers()?));
+        }
+        let mut histogram = [0; 64];
+        self.runs(|_, len, value| histogram[usize::from(value)] += len as u32)?;
+        Ok(estimate_from(&histogram))
+    }
+
     /// Raises `registers` to the maximum of both.
     pub fn merge_into(&self, registers: &mut [u8; REGISTERS]) -> Result<(), Corrupt> {
         if self.is_dense() {
@@ -316,9 +326,13 @@ fn merge_runs(bytes: &mut Vec<u8>, mut at: usize) {
 
 /// Estimates the number of distinct elements.
 pub fn estimate(registers: &[u8; REGISTERS]) -> u64 {
+    estimate_from(&vectors::histogram(registers))
+}
+
+/// The same from the number of registers with each value.
+fn estimate_from(histogram: &[u32; 64]) -> u64 {
     const M: f64 = REGISTERS as f64;
     const ALPHA: f64 = 0.721_347_520_444_481_7;
-    let histogram = vectors::histogram(registers);
     let count = |value: usize| f64::from(histogram[value]);
     let mut z = M * tau((M - count(HASH_BITS as usize + 1)) / M);
     for value in (1..=HASH_BITS as usize).rev() {

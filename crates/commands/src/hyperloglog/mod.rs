@@ -104,7 +104,7 @@ fn pfcount(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let count = match known {
         Ok(count) => count,
         Err(mut sketch) => {
-            let count = estimate(&*sketch.registers()?);
+            let count = sketch.estimate()?;
             // A replica does not cache the estimate itself: its data must equal the primary's, which logs its
             // own.
             if !ctx.env.is_replica() || ctx.caller.is_primary {
