@@ -68,6 +68,12 @@ impl Node {
         }
     }
 
+    /// Whether a session waits for an element. If its client has left unnoticed, that element would be lost.
+    #[must_use]
+    pub fn is_blocked_on_keys(&self, id: SessionId) -> bool {
+        self.clients.sessions.get(id).is_some_and(|session| self.clients.blocking.blocks(session))
+    }
+
     /// Logs in a client as the first enabled user that its TLS certificate names. Without one it stays the default user.
     pub fn log_in_certified(&mut self, id: SessionId, names: &[String]) {
         if names.is_empty() {

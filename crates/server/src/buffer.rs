@@ -114,7 +114,7 @@ impl Buffer {
         let allowed = (needed + OPTIONS).min(first.max(GROWTH_FACTOR * len));
         let is_short = self.free() < MIN_READ_SPACE;
         if is_large && (allowed == needed + OPTIONS || is_short && allowed > self.size) && len < needed {
-            self.fit_large_argument(allowed);
+            self.resize(allowed);
         } else if self.free() == 0 || is_short && self.start + needed <= self.bytes.len() {
             // After a second large argument, more are likely.
             let has_many =
@@ -126,7 +126,23 @@ impl Buffer {
         (&mut self.bytes).limit(space)
     }
 
-    fn fit_large_argument(&mut self, size: usize) {
+    /// Number of bytes that follow the parsed commands.
+    pub(crate) fn beyond_batch(&self) -> usize {
+        self.len() - self.parsed
+    }
+
+    /// Like [`Buffer::read_space`] while the batch is halted, which may last: the buffer keeps little more than its content.
+    pub(crate) fn space_beyond_batch(&mut self, max: usize) -> Limit<&mut Vec<u8>> {
+        let size = (self.len() + self.beyond_batch().max(MIN_READ_SPACE)).max(INITIAL_CAPACITY);
+        if self.free() == 0 || self.size > 2 * size {
+            self.bytes.drain(..std::mem::take(&mut self.start));
+            self.resize(size);
+        }
+        let space = self.free().min(max);
+        (&mut self.bytes).limit(space)
+    }
+
+    fn resize(&mut self, size: usize) {
         self.size = size;
         self.bytes.reserve_exact(size_class(size) - self.bytes.len());
         self.bytes.shrink_to(size_class(size));
@@ -182,7 +198,9 @@ impl Buffer {
         max: usize,
     ) -> Result<Progress, ProtocolError> {
         let bytes = &self.bytes[self.start..];
-        let progress = self.batch.parse(bytes, limits, max)?;
+        // A large command is a batch of its own, so that its memory is not kept for a later one that waits.
+        let is_large = self.batch.bytes_needed().max(self.batch.bytes_parsed()) >= MIN_SHARED;
+        let progress = self.batch.parse(bytes, limits, if is_large { 1 } else { max })?;
         preparer.prepare(&self.batch, bytes, &mut self.preparation);
         self.parsed = progress.consumed;
         Ok(progress)
@@ -287,8 +305,10 @@ mod tests {
         assert_eq!((buffer.len(), buffer.unread()), (head + 300_000, 300_000));
         assert_eq!(buffer.capacity(), head + 300_002 + OPTIONS);
         feed(&mut buffer, b"\r\nPING\r\n");
-        assert_eq!(parse(&mut buffer).commands, 2);
-        buffer.drop_parsed();
+        for _ in 0..2 {
+            assert_eq!(parse(&mut buffer).commands, 1);
+            buffer.drop_parsed();
+        }
         assert!(buffer.is_empty() && buffer.unread() == 0 && !buffer.awaits_large_arg());
     }
 

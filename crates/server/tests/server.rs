@@ -222,6 +222,33 @@ fn pipeline_continues_after_a_blocking_command() {
 }
 
 #[test]
+fn worker_that_has_left_gets_no_job_whatever_it_has_sent() {
+    let server = Server::start("left-worker", &["--save", ""]);
+    let (mut other, mut large) = (server.connect(), Vec::new());
+    encode_command(&mut large, &[&b"SET"[..], b"result", &vec![b'x'; 5 << 20]]);
+    let mut awaits = |line: &str| {
+        wait_until(line, || other.command("INFO clients").contains(line));
+    };
+    for pipeline in [[&large, &b"BLPOP jobs 0\r\n"[..]], [b"BLPOP jobs 0\r\n", &large]] {
+        let mut worker = server.connect();
+        worker.send(&pipeline.concat());
+        awaits("blocked_clients:1");
+        drop(worker);
+        awaits("blocked_clients:0");
+    }
+    assert_eq!([other.command("RPUSH jobs job"), other.command("LLEN jobs")], ["1", "1"]);
+}
+
+#[test]
+fn large_value_counts_once_while_a_later_command_waits() {
+    let server = Server::start("counted-once", &["--save", "", "--maxmemory", "30mb"]);
+    let (mut worker, mut pipeline) = (server.connect(), Vec::new());
+    encode_command(&mut pipeline, &[&b"SET"[..], b"result", &vec![b'x'; 18 << 20]]);
+    worker.send(&[&pipeline[..], b"SET done 1\r\nBLPOP jobs 0\r\n"].concat());
+    assert_eq!([worker.read_text(), worker.read_text(), server.connect().command("SET k v")], ["OK"; 3]);
+}
+
+#[test]
 fn large_value_is_stored_and_returned() {
     let server = Server::start("large", &["--save", ""]);
     let mut client = server.connect();

@@ -36,7 +36,8 @@ const READS_PER_POLL: usize = 4;
 const LARGE_ARG_BYTES_PER_POLL: usize = 1024 * 1024;
 /// Commands per poll, rounded up to whole batches.
 const COMMANDS_PER_POLL: usize = 2 * MAX_BATCH;
-/// A blocked connection reads ahead up to this many bytes, which also detects that the client has disconnected.
+/// A halted connection reads this many bytes beyond its batch, which also detects that the client has disconnected. One that is
+/// blocked on keys must detect that, so only `client-query-buffer-limit` bounds it.
 const READ_AHEAD: usize = 1024 * 1024;
 /// Up to this many unparsed bytes are copied out of the read buffer, so that it can return to the pool.
 const MAX_STASHED: usize = 4096;
@@ -213,7 +214,9 @@ impl Connection {
             if let Some(from) = halted {
                 if self.handle.resumed.take() {
                     halted = self.run_commands(cx, &mut buffer, Some(from))?;
-                } else if buffer.len() >= READ_AHEAD {
+                } else if buffer.beyond_batch() >= READ_AHEAD
+                    && !self.io.shared.run_batch(|node, _, _| node.is_blocked_on_keys(self.session))
+                {
                     break;
                 }
             }
@@ -229,7 +232,12 @@ impl Connection {
                 yield_to_io(cx);
                 break;
             }
-            let read = pin!(self.stream.read_buf(&mut buffer.read_space(READ_AHEAD))).poll(cx);
+            let mut space = if halted.is_some() {
+                buffer.space_beyond_batch(READ_AHEAD)
+            } else {
+                buffer.read_space(READ_AHEAD)
+            };
+            let read = pin!(self.stream.read_buf(&mut space)).poll(cx);
             if self.handle.in_handshake.get() {
                 self.follow_handshake(&read);
             }
@@ -250,7 +258,7 @@ impl Connection {
                 Poll::Ready(Ok(0) | Err(_)) => return Err(Closed),
                 Poll::Ready(Ok(n)) => received += n,
             }
-            if buffer.len() > self.io.shared.settings().query_buffer() {
+            if buffer.beyond_batch() > self.io.shared.settings().query_buffer() {
                 let exceeded = tanist_node::Input::QueryBufferExceeded(self.session);
                 self.io.shared.with_node(|node, now, outs| node.step(now, exceeded, outs));
                 return Err(Closed);
