@@ -3,7 +3,7 @@
 
 use crate::access::AccessOnWrite;
 use crate::db::Db;
-use crate::entry::{Entry, EntryMut, Form, MAX_INLINE_STRING, OwnedEntry};
+use crate::entry::{Entry, EntryMut, Form, LAZYFREE_BYTES, MAX_INLINE_STRING, OwnedEntry};
 use crate::keyspace::CreatedKeys;
 use crate::object::{Object, Typed};
 use crate::snapshot::{self, DbSlot, Snapshot};
@@ -490,14 +490,17 @@ fn str_of(entry: Entry<'_>) -> StrRef<'_> {
     }
 }
 
-/// Passes a removed entry to the snapshot if that tracks it. Otherwise frees it, now if that is fast.
+/// Passes a removed entry to the snapshot if that tracks it. Otherwise frees it, now if that is fast. Only one
+/// large string waits at a time, because a single step can create and remove gigabytes of them.
 #[inline]
 fn free_or_defer(snapshot: &mut Option<Snapshot>, deferred_free: &mut Vec<OwnedEntry>, entry: OwnedEntry) {
     if let Some(snapshot) = snapshot
         && let Some(id) = snapshot::tracker(entry.entry())
     {
         snapshot.take_over(id, entry);
-    } else if entry.entry().is_slow_to_free() {
+    } else if entry.entry().has_many_allocations()
+        || deferred_free.is_empty() && entry.entry().external_bytes() >= LAZYFREE_BYTES
+    {
         deferred_free.push(entry);
     }
 }

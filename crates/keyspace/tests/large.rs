@@ -464,13 +464,14 @@ fn compressed_list_is_emitted_in_pieces_by_its_expanded_size() {
 
 #[test]
 #[cfg_attr(miri, ignore = "too slow")]
-fn strings_of_megabytes_are_left_to_the_background() {
-    for (len, deferred) in [(1 << 20, 0), (8 << 20, 2)] {
+fn one_string_of_megabytes_at_a_time_is_left_to_the_background() {
+    for (len, deferred) in [(1 << 20, 0), (8 << 20, 1)] {
         let (mut data, value) = (keyspace(1), vec![1; len]);
         let h = data.hash(b"k");
-        for _ in 0..2 {
+        for _ in 0..4 {
             data.db_mut(DbIndex(0)).set(b"k", h, StrValue::Bytes(&value), Expiry::Clear);
         }
+        assert_eq!(data.take_garbage().entries(), deferred);
         data.db_mut(DbIndex(0)).remove(b"k", h);
         assert_eq!(data.take_garbage().entries(), deferred);
     }

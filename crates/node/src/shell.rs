@@ -68,10 +68,15 @@ impl Node {
         }
     }
 
-    /// Whether a session waits for an element. If its client has left unnoticed, that element would be lost.
+    /// Whether a session waits in a command that blocks, or for `CLIENT PAUSE`. If its client left unnoticed, its commands could
+    /// later take an element, or overwrite a newer value.
     #[must_use]
-    pub fn is_blocked_on_keys(&self, id: SessionId) -> bool {
-        self.clients.sessions.get(id).is_some_and(|session| self.clients.blocking.blocks(session))
+    pub fn must_notice_departure(&self, id: SessionId) -> bool {
+        match self.clients.sessions.get(id).and_then(|session| session.waiting) {
+            Some(Waiting::Blocked { .. }) => true,
+            Some(Waiting::Paused) => self.clients.pause.is_some(),
+            _ => false,
+        }
     }
 
     /// Logs in a client as the first enabled user that its TLS certificate names. Without one it stays the default user.

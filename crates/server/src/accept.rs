@@ -11,9 +11,13 @@ use std::time::Duration;
 use tanist_runtime::KernelTimer;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
+use tokio::sync::Semaphore;
 
 /// Delay after a failed `accept`, for example when the process is out of file descriptors.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// So many accepted sockets at a time may wait for their check of `maxclients`. More would take the descriptors of files.
+const MAX_ARRIVALS: usize = 4;
 
 /// A listening socket.
 pub(crate) enum Listener {
@@ -40,11 +44,12 @@ pub(crate) async fn run(shared: Arc<SharedNode>, listener: Listener) {
             return;
         }
     };
-    loop {
+    let places = Arc::new(Semaphore::new(MAX_ARRIVALS));
+    while let Ok(place) = places.clone().acquire_owned().await {
         match listener.accept(&shared).await {
             Ok(arrival) => {
                 let mailbox = shared.mailbox(shared.least_loaded());
-                mailbox.push(Mail::Arrive(arrival));
+                mailbox.push(Mail::Arrive(arrival, place));
                 mailbox.wake();
             }
             Err(error) if is_connection_error(&error) => {}

@@ -131,6 +131,11 @@ impl Buffer {
         self.len() - self.parsed
     }
 
+    /// Number of bytes that are known to belong to the command at which the parser has stopped.
+    pub(crate) fn of_last_command(&self) -> usize {
+        self.batch.bytes_needed().min(self.beyond_batch()).max(self.batch.bytes_parsed())
+    }
+
     /// Like [`Buffer::read_space`] while the batch is halted, which may last: the buffer keeps little more than its content.
     pub(crate) fn space_beyond_batch(&mut self, max: usize) -> Limit<&mut Vec<u8>> {
         let size = (self.len() + self.beyond_batch().max(MIN_READ_SPACE)).max(INITIAL_CAPACITY);

@@ -17,7 +17,7 @@ use tanist_node::SessionId;
 use tanist_runtime::KernelTimer;
 use tanist_runtime::stream::Stream;
 use tokio::io::AsyncWriteExt;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, OwnedSemaphorePermit};
 
 /// State that the connections of one thread share.
 pub(crate) struct IoThread {
@@ -131,7 +131,7 @@ impl IoThread {
                 Mail::Close { session, flush } => self.with_handle(session, |h| h.close(flush)),
                 Mail::NotifyDrained(session) => self.with_handle(session, Handle::notify_drained),
                 Mail::Resume(session) => self.with_handle(session, Handle::resume),
-                Mail::Arrive(arrival) => self.serve(arrival),
+                Mail::Arrive(arrival, place) => self.serve(arrival, place),
                 Mail::Stop => self.stopped.set(true),
             }
         }
@@ -164,14 +164,16 @@ impl IoThread {
         self.refusals.set(self.refusals.get() - 1);
     }
 
-    fn serve(self: &Rc<Self>, arrival: Arrival) {
+    fn serve(self: &Rc<Self>, arrival: Arrival, place: OwnedSemaphorePermit) {
         let io = self.clone();
         tokio::task::spawn_local(async move {
             let keepalive = io.shared.with_node(|node, _, _| node.config().tcp_keepalive);
             let Ok((stream, peer)) = arrival.register(Duration::from_secs(keepalive.into())) else {
                 return;
             };
-            match io.shared.connect(io.thread, peer) {
+            let admission = io.shared.connect(io.thread, peer);
+            drop(place);
+            match admission {
                 Ok(new_session) => {
                     let session = new_session.session;
                     let handle = Rc::new(Handle::default());

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use tanist_node::SessionId;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, OwnedSemaphorePermit};
 
 /// One message.
 #[derive(Debug)]
@@ -21,8 +21,8 @@ pub(crate) enum Mail {
     NotifyDrained(SessionId),
     /// Resume the connection's suspended batch.
     Resume(SessionId),
-    /// Serve a new connection.
-    Arrive(Arrival),
+    /// Serve a new connection. Its listener gets the permit back when the node has admitted or refused it.
+    Arrive(Arrival, OwnedSemaphorePermit),
     /// Stop the thread.
     Stop,
 }

@@ -240,6 +240,26 @@ fn worker_that_has_left_gets_no_job_whatever_it_has_sent() {
 }
 
 #[test]
+fn long_pipeline_of_a_client_that_has_left_in_a_pause_does_not_run() {
+    let server = Server::start("left-in-pause", &["--save", ""]);
+    let (mut other, mut writer) = (server.connect(), server.connect());
+    other.command("CLIENT PAUSE 600000 WRITE");
+    writer.send(&b"SET key old\r\n".repeat(250_000));
+    drop(writer);
+    wait_until("its end", || other.command("INFO clients").contains("connected_clients:1"));
+    assert_eq!([other.command("CLIENT UNPAUSE"), other.command("EXISTS key")], ["OK", "0"]);
+}
+
+#[test]
+fn query_buffer_limit_does_not_count_commands_that_can_run() {
+    let server = Server::start("many-below-limit", &["--client-query-buffer-limit", "1mb"]);
+    let (mut client, mut pipeline, value) = (server.connect(), b"SAVE\r\n".to_vec(), vec![b'x'; 300_000]);
+    (0..20).for_each(|_| encode_command(&mut pipeline, &[&b"MSET"[..], b"a", &value, b"b", &value]));
+    client.send(&pipeline);
+    (0..=20).for_each(|_| assert_eq!(client.read_text(), "OK"));
+}
+
+#[test]
 fn large_value_counts_once_while_a_later_command_waits() {
     let server = Server::start("counted-once", &["--save", "", "--maxmemory", "30mb"]);
     let (mut worker, mut pipeline) = (server.connect(), Vec::new());

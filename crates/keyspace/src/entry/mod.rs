@@ -224,11 +224,11 @@ impl<'a> Entry<'a> {
         }
     }
 
-    /// Whether it has so many allocations or pages that they should be freed in the background.
+    /// Whether it has so many allocations that they should be freed in the background.
     #[inline]
-    pub(crate) fn is_slow_to_free(&self) -> bool {
-        let effort = || with_collection!(self.value(), value => value.free_effort(), else 1);
-        is_object(self.kind()) && effort() > LAZYFREE_THRESHOLD || self.external_bytes() >= LAZYFREE_BYTES
+    pub(crate) fn has_many_allocations(&self) -> bool {
+        is_object(self.kind())
+            && with_collection!(self.value(), value => value.free_effort(), else 1) > LAZYFREE_THRESHOLD
     }
 
     /// When the entry expires, if ever; this may be in the past.

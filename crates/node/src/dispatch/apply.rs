@@ -160,6 +160,10 @@ impl Node {
         run.out.clear();
         applier.session.last_command = Some(command);
         self.call(run, &mut applier.session, args, index, command, prepared.hash, true);
+        if self.log.is_replaying && self.data.has_garbage() {
+            // No client waits, and a file can remove many times the data that fits into memory.
+            drop(self.data.take_garbage());
+        }
         if let [b'-', error @ ..] = run.out.as_slice() {
             let failure = Failure::new(Some(command), &String::from_utf8_lossy(error));
             self.handle_failure(applier, &failure, run.outs)

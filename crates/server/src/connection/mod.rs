@@ -37,7 +37,7 @@ const LARGE_ARG_BYTES_PER_POLL: usize = 1024 * 1024;
 /// Commands per poll, rounded up to whole batches.
 const COMMANDS_PER_POLL: usize = 2 * MAX_BATCH;
 /// A halted connection reads this many bytes beyond its batch, which also detects that the client has disconnected. One that is
-/// blocked on keys must detect that, so only `client-query-buffer-limit` bounds it.
+/// blocked or paused must detect that, so only `client-query-buffer-limit` bounds it.
 const READ_AHEAD: usize = 1024 * 1024;
 /// Up to this many unparsed bytes are copied out of the read buffer, so that it can return to the pool.
 const MAX_STASHED: usize = 4096;
@@ -214,11 +214,17 @@ impl Connection {
             if let Some(from) = halted {
                 if self.handle.resumed.take() {
                     halted = self.run_commands(cx, &mut buffer, Some(from))?;
-                } else if buffer.beyond_batch() >= READ_AHEAD
-                    && !self.io.shared.run_batch(|node, _, _| node.is_blocked_on_keys(self.session))
-                {
+                }
+            }
+            if halted.is_some()
+                && buffer.beyond_batch() >= READ_AHEAD
+                && !matches!(self.input, Input::Ended)
+                && self.handle.closing.get() == Closing::No
+            {
+                if !self.io.shared.run_batch(|node, _, _| node.must_notice_departure(self.session)) {
                     break;
                 }
+                self.limit_input(buffer.beyond_batch())?;
             }
             if matches!(self.input, Input::InTurn) {
                 self.io.join_turn(Waiting { session: self.session, handle: self.handle.clone(), buffer });
@@ -258,13 +264,10 @@ impl Connection {
                 Poll::Ready(Ok(0) | Err(_)) => return Err(Closed),
                 Poll::Ready(Ok(n)) => received += n,
             }
-            if buffer.beyond_batch() > self.io.shared.settings().query_buffer() {
-                let exceeded = tanist_node::Input::QueryBufferExceeded(self.session);
-                self.io.shared.with_node(|node, now, outs| node.step(now, exceeded, outs));
-                return Err(Closed);
-            }
             if halted.is_none() {
+                self.limit_input(buffer.of_last_command())?;
                 halted = self.run_commands(cx, &mut buffer, None)?;
+                self.limit_input(buffer.of_last_command())?;
             }
         }
         let usage = match halted.is_some() || buffer.len() > MAX_STASHED {
@@ -277,6 +280,17 @@ impl Connection {
         self.stash_input(buffer, halted);
         self.report_buffered(usage);
         if self.handle.is_aborted() { Err(Closed) } else { Ok(()) }
+    }
+
+    /// Closes the connection if this much input, which cannot run yet, exceeds `client-query-buffer-limit`.
+    #[inline]
+    fn limit_input(&self, bytes: usize) -> Result<(), Closed> {
+        if bytes <= self.io.shared.settings().query_buffer() {
+            return Ok(());
+        }
+        let exceeded = tanist_node::Input::QueryBufferExceeded(self.session);
+        self.io.shared.with_node(|node, now, outs| node.step(now, exceeded, outs));
+        Err(Closed)
     }
 
     /// Takes the buffer back, and returns it with the position of a suspended command.
