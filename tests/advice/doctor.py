@@ -630,6 +630,10 @@ def option_includes_a_file(site):
 case("settings-differ", tanist=True)(lambda site: site.nodes[2].restart("replica-priority 0", "databases 4"))
 
 
+case("unreachable-address", tanist=True)(lambda site: site.node(3, f"replicaof {site.host(0)} 6379", f"replica-announce-ip {site.host(1)}"))
+case("failover-command-missing")(lambda site: site.nodes[0].file.write_text(f'{site.nodes[0].file.read_text()}rename-command CONFIG ""\n'))
+
+
 @case("unsafe-restart")
 def log_has_a_renamed_command(site):
     site.nodes[0].restart("appendonly yes", 'rename-command DEL ""')

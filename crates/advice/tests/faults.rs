@@ -134,7 +134,7 @@ fn sentinels_of_redis_wait_for_a_primary_that_applies_a_long_log() {
     let node = "appendonly yes; protected-mode no";
     let replica = format!("{node}; replicaof 10.0.0.1 6379");
     let mut group = files(&[node, &replica, sentinel, sentinel, sentinel]).unwrap();
-    assert_eq!(outcome(&group, Fault::Process), "11 s of writes, 8 s");
+    assert_eq!(outcome(&group, Fault::Process), "15 s of writes, 8 s");
     let info = Fields([("aof_current_size".to_owned(), "840000000".to_owned())].into());
     group.nodes[0].state = Some(NodeState { info, ..NodeState::default() });
     assert!(outcome(&group, Fault::Process).ends_with(", 30.2 s"), "{}", outcome(&group, Fault::Process));
@@ -624,8 +624,8 @@ fn redis_group(primary: &str, replica: &str, sentinel: &str) -> Result<Deploymen
 fn group_of_redis_loses_writes_to_members_that_return() {
     const LIMITED: &str = "min-replicas-to-write 1; min-replicas-max-lag 1";
     for (nodes, sentinel, fault, loss) in [
-        ("", "", Fault::Process, "13 s of writes"),
-        ("", "", Fault::Power, "13 s of writes"),
+        ("", "", Fault::Process, "17 s of writes"),
+        ("", "", Fault::Power, "17 s of writes"),
         (LIMITED, "", Fault::HostCutOff, "5 s of writes"),
         (LIMITED, "sentinel monitor g 10.0.0.1 6379 1", Fault::HostCutOff, "writes without limit"),
     ] {
@@ -878,4 +878,14 @@ fn rules_of_a_user_apply_in_order_and_in_any_case() {
 #[test]
 fn replicas_that_announce_a_loopback_address_do_not_protect_their_primary() {
     assert!(!outcome(&topology("abc; +replica-announce-ip 127.0.0.1"), Fault::Process).starts_with("1 s"));
+}
+
+#[test]
+fn losses_before_and_after_a_power_failure_add_up() {
+    let node = "protected-mode no; appendonly yes; min-replicas-to-write 1; min-replicas-max-lag 1";
+    let (replica, sentinel) =
+        (format!("{node}; replicaof 10.0.0.1 6379"), "sentinel monitor g 10.0.0.1 6379 2");
+    let group = files(&[node, &replica, &replica, sentinel, sentinel, sentinel]).unwrap();
+    // 4 s are not synced, and a replica that boots late confirms the writes of its former primary for 14 s.
+    assert!(outcome(&group, Fault::Power).starts_with("18 s"));
 }

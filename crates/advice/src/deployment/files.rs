@@ -91,6 +91,12 @@ impl MemberFile {
         self.statements.iter().any(|line| line.name == "node")
     }
 
+    /// Whether it has lines of a sentinel.
+    #[must_use]
+    pub fn is_sentinel(&self) -> bool {
+        self.sentinel_lines().next().is_some()
+    }
+
     /// Whether it has a line that Redis and Valkey would refuse.
     #[must_use]
     pub fn is_only_for_tanist(&self) -> bool {
@@ -421,10 +427,14 @@ impl Deployment {
                 host: host.unwrap_or_else(|| format!("of {name}")),
                 name,
                 zone,
-                program,
+                program: if file.is_only_for_tanist() && file.is_sentinel() {
+                    Program::Tanist
+                } else {
+                    program
+                },
                 failure: None,
             };
-            if file.sentinel_lines().next().is_none() {
+            if !file.is_sentinel() {
                 all.nodes.push(Node { member, config: Arc::new(loaded.config), ..Node::default() });
             } else {
                 let lacks_group = || format!("{} has no line 'sentinel monitor {}'", file.path, all.name);

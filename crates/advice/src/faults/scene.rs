@@ -124,7 +124,10 @@ impl<'a> Scene<'_, 'a> {
             match primary.min_replicas() {
                 0 => redirections + DEMOTION,
                 // The last replica keeps confirming writes while an earlier one has a full resync.
-                _ if others > 1 => redirections.max(DEMOTION) + until_refusal,
+                // So does one that boots as late as the primary.
+                _ if others > 1 || others > 0 && self.fault == Fault::Power => {
+                    redirections.max(DEMOTION) + until_refusal
+                }
                 _ => redirections + until_refusal,
             }
         };
@@ -298,7 +301,9 @@ impl<'a> Scene<'_, 'a> {
             Fault::Process if self.restarts_unchecked() => worse(self.lag(), self.restart_before_failover()),
             _ => self.lag(),
         };
-        Effect { loss: self.return_during_failover().into_iter().fold(loss, worse), downtime }
+        // The successor may have copied the files of a restarted primary. The limit of its return includes the usual lag.
+        let join = if self.fault == Fault::Process && loss.0 > Loss::Writes(LAG) { both } else { worse };
+        Effect { loss: self.return_during_failover().into_iter().fold(loss, join), downtime }
     }
 
     /// Returns what a primary accepts while it is cut off. It discards that when it returns.
@@ -417,7 +422,8 @@ impl<'a> Scene<'_, 'a> {
             loss = worse(loss, (Loss::Unlimited, why));
         }
         let unfit = self.unfit_successor(running().copied());
-        loss = self.return_during_failover().into_iter().chain(unfit).fold(loss, worse);
+        loss = self.return_during_failover().into_iter().fold(loss, both);
+        loss = unfit.into_iter().fold(loss, worse);
         let unlisted = self.case.deployment.unlisted_replicas();
         if unlisted > 0 && (!self.has_quorum_commit() || self.nodes.len() + unlisted > members) {
             loss = worse(loss, (Loss::Unlimited, UNLISTED.to_owned()));
@@ -444,4 +450,14 @@ impl<'a> Scene<'_, 'a> {
 
 fn worse(first: (Loss, String), second: (Loss, String)) -> (Loss, String) {
     if second.0 > first.0 { second } else { first }
+}
+
+/// Returns the sum of two losses that one fault can cause after each other.
+fn both(first: (Loss, String), second: (Loss, String)) -> (Loss, String) {
+    match (first.0, second.0) {
+        (Loss::Writes(one), Loss::Writes(other)) => {
+            (Loss::Writes(one.saturating_add(other)), format!("{}; then {}", first.1, second.1))
+        }
+        _ => worse(first, second),
+    }
 }

@@ -8,7 +8,7 @@ use tanist_topology::majority;
 use super::Severity::{Critical, Note, Warning};
 use super::{Fix, Found, Rule, Source, quoted};
 use crate::case::Case;
-use crate::deployment::{Listed, Member, Node, Sentinel, Watch, host_name, is_loopback};
+use crate::deployment::{Lapse, Listed, Member, Node, Sentinel, Watch, host_name, is_loopback};
 use crate::faults::FAILOVER;
 use crate::outcome::{Downtime, Fault};
 use crate::requirements::Input;
@@ -357,7 +357,33 @@ pub(super) fn is_hidden(case: &Case<'_>, node: &Node) -> bool {
     !node.member.is_up() && is_connected()
 }
 
+/// Reports a primary with a replica that is none of the known nodes. That one confirms writes from an unknown place.
+fn unknown_replicas(shard: &[&Node], found: &mut Found) {
+    let [primary @ Node { state: Some(state), .. }, replicas @ ..] = shard else { return };
+    let listed: Vec<String> = state.info.acknowledging_replicas().collect();
+    let distinct: BTreeSet<&String> = listed.iter().filter(|name| **name != primary.member.name).collect();
+    let known =
+        replicas.iter().filter(|node| !matches!(node.lapse, Some(Lapse::Chained | Lapse::Primary))).count();
+    if listed.len() > known.min(distinct.len()) {
+        let evidence =
+            "it has a replica that announces the address of another node, or is outside of its cluster";
+        let fix = Fix::text(
+            "`CLIENT LIST TYPE replica` shows where its replicas are. Let each announce its own address.",
+        );
+        found.at(&primary.member, if primary.min_replicas() > 0 { Critical } else { Warning }, evidence, fix);
+    }
+}
+
 fn unreachable(case: &Case<'_>, found: &mut Found) {
+    case.shards.iter().for_each(|shard| unknown_replicas(shard, found));
+    for node in case.deployment.nodes.iter().filter(|node| node.is_unseen && !case.deployment.is_running) {
+        // A replica that serves only local readers may be meant not to count.
+        let counts = node.config.replica_priority > 0
+            || case.configured().any(|other| other.config.quorum_commit || other.min_replicas() > 0);
+        let evidence =
+            "with its bind, protected-mode, ports and announced address, most sentinels cannot reach it";
+        found.at(&node.member, Critical.only_if(counts), evidence, Fix::Remedy);
+    }
     let has_other_hosts =
         case.deployment.members().any(|member| member.is_up() && !is_loopback(&member.host));
     for node in case.deployment.nodes.iter().filter(|_| case.deployment.is_running) {

@@ -195,6 +195,13 @@ fn not_one_primary(case: &Case<'_>, found: &mut Found) {
             .at(&node.member, Critical, format!("it {}", Lapse::Primary.text()), Fix::text(fix))
             .guards_data = true;
     }
+    for node in case.configured().filter(|node| node.is_primary && node.config.quorum_commit_forming) {
+        if case.deployment.is_running || !node.config.quorum_commit {
+            let fix =
+                Fix::text("Add its replicas and turn on quorum commit, or else turn that directive off.");
+            found.at(&node.member, Critical, "quorum-commit-forming is yes, so it refuses writes", fix);
+        }
+    }
     for (node, NodeState { info, .. }) in case.running().filter(|(node, _)| node.is_primary) {
         if info.0.contains_key("min_slaves_good_slaves")
             && info.number("min_slaves_good_slaves") < node.min_replicas() as u64
@@ -429,7 +436,7 @@ fn command_missing(case: &Case<'_>, found: &mut Found) {
                 fix,
             );
         }
-        let renamed = node.config.lists.renames.iter().map(|rename| rename.old.to_ascii_lowercase());
+        let renamed = node.renames().into_iter().flatten().map(|rename| rename.old.to_ascii_lowercase());
         let is_known =
             |name: &String| has_sentinels && case.sentinels().all(|sentinel| sentinel.renamed.contains(name));
         let renamed = renamed.filter(|name| !is_known(name));
@@ -452,6 +459,8 @@ fn command_missing(case: &Case<'_>, found: &mut Found) {
         let users = logins.map(|(user, _)| if user.is_empty() { "default" } else { user });
         let denied: BTreeSet<&str> = users.flat_map(|user| node.denied_to_sentinel(user)).collect();
         needed.extend(denied.into_iter().map(str::to_owned));
+        let mut seen = BTreeSet::new();
+        needed.retain(|name| seen.insert(name.clone()));
         if !needed.is_empty() {
             found.at(
                 &node.member,

@@ -75,7 +75,8 @@ impl Files {
                     Some(Server::Redis) | None => Program::Redis,
                     Some(Server::Valkey) => Program::Valkey,
                 };
-                if let Some(file) = files.iter().find(|file| file.is_only_for_tanist()) {
+                if let Some(file) = files.iter().find(|file| file.is_only_for_tanist() && !file.is_sentinel())
+                {
                     ensure!(
                         program == Program::Tanist,
                         "{} has a directive that only Tanist accepts",
