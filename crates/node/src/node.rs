@@ -393,9 +393,14 @@ impl Node {
         if timeout == 0 {
             return;
         }
+        let waits = self.clients.sessions.others().filter(|s| s.waiting.is_some() || !s.held.is_empty());
+        for id in waits.map(|s| s.id).collect::<Vec<_>>() {
+            // The reply that ends a wait must not find its connection overdue.
+            self.clients.sessions.get_mut(id).into_iter().for_each(|s| s.last_busy = now.mono);
+        }
         for s in self.clients.sessions.others() {
-            let exempt = s.kind != SessionKind::Normal || s.waiting.is_some() || s.monitor;
-            if !exempt && now.mono.since(s.last_active) > Duration::from_secs(timeout) {
+            let exempt = s.kind != SessionKind::Normal || s.monitor;
+            if !exempt && now.mono.since(s.last_active.max(s.last_busy)) > Duration::from_secs(timeout) {
                 outs.log(
                     LogLevel::Verbose,
                     "Disconnecting a client that was idle for longer than 'timeout'.",

@@ -68,13 +68,13 @@ impl Node {
         }
     }
 
-    /// Whether a session waits in a command that blocks, or for `CLIENT PAUSE`. If its client left unnoticed, its commands could
-    /// later take an element, or overwrite a newer value.
+    /// Whether a session waits in a command that blocks, or for a pause, a switchover or a shutdown. If its client left
+    /// unnoticed, its commands could later take an element, or overwrite a newer value.
     #[must_use]
     pub fn must_notice_departure(&self, id: SessionId) -> bool {
         match self.clients.sessions.get(id).and_then(|session| session.waiting) {
             Some(Waiting::Blocked { .. }) => true,
-            Some(Waiting::Paused) => self.clients.pause.is_some(),
+            Some(Waiting::Paused) => self.clients.pause.is_some() || self.is_log_frozen(),
             _ => false,
         }
     }

@@ -17,7 +17,7 @@ use tanist_node::SessionId;
 use tanist_runtime::KernelTimer;
 use tanist_runtime::stream::Stream;
 use tokio::io::AsyncWriteExt;
-use tokio::sync::{Notify, OwnedSemaphorePermit};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 /// State that the connections of one thread share.
 pub(crate) struct IoThread {
@@ -33,8 +33,6 @@ pub(crate) struct IoThread {
     /// Clients that connected with TLS lately, and when.
     handshakes: RefCell<VecDeque<(Instant, Rc<Handle>)>>,
     handshake_began: Notify,
-    /// Number of refused TLS connections that are still open.
-    refusals: Cell<usize>,
     /// Set when the thread must stop.
     stopped: Cell<bool>,
     /// Allocation reused by [`IoThread::deliver`].
@@ -44,7 +42,7 @@ pub(crate) struct IoThread {
 /// A client must complete the TLS handshake in this time.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// So many refused TLS connections at a time get their error, each within this time. They use spare file descriptors.
-const MAX_REFUSALS: usize = 8;
+static REFUSALS: Semaphore = Semaphore::const_new(8);
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of pooled read buffers, besides those for a turn.
 const MAX_POOLED_BUFFERS: usize = 4;
@@ -61,7 +59,6 @@ impl IoThread {
             has_unwritten_log: Notify::new(),
             handshakes: RefCell::default(),
             handshake_began: Notify::new(),
-            refusals: Cell::new(0),
             stopped: Cell::new(false),
             mail: Cell::default(),
         }
@@ -145,12 +142,9 @@ impl IoThread {
     }
 
     /// Completes the handshake to send the error. A restarted primary must be able to tell a full replica from a dead one.
-    async fn refuse_with_tls(&self, mut stream: Stream, error: &str) {
-        if self.refusals.get() == MAX_REFUSALS {
-            return;
-        }
+    async fn refuse_with_tls(mut stream: Stream, error: &str) {
+        let Ok(_place) = REFUSALS.try_acquire() else { return };
         let Ok(alarm) = KernelTimer::new() else { return };
-        self.refusals.set(self.refusals.get() + 1);
         let send = async {
             stream.write_all(error.as_bytes()).await?;
             stream.shutdown().await?;
@@ -161,7 +155,6 @@ impl IoThread {
             _ = send => {}
             _ = alarm.after(REFUSAL_TIMEOUT) => {}
         }
-        self.refusals.set(self.refusals.get() - 1);
     }
 
     fn serve(self: &Rc<Self>, arrival: Arrival, place: OwnedSemaphorePermit) {
@@ -191,7 +184,7 @@ impl IoThread {
                     io.handles.borrow_mut().remove(&session);
                     io.shared.disconnect(io.thread, session);
                 }
-                Err(error) if stream.is_in_handshake() => io.refuse_with_tls(stream, error).await,
+                Err(error) if stream.is_in_handshake() => IoThread::refuse_with_tls(stream, error).await,
                 Err(error) => stream.write_best_effort(error.as_bytes()),
             }
         });

@@ -408,7 +408,8 @@ fn default_io_threads() -> u16 {
 
 /// Returns the number of file descriptors for other uses than client connections. Each I/O thread has a runtime and timers.
 pub(crate) fn reserved_files(threads: usize) -> u32 {
-    32 + 7 * threads.saturating_sub(1) as u32
+    // About 30 are always open. The others are for files, and for connections until they are refused.
+    64 + 7 * threads.saturating_sub(1) as u32
 }
 
 /// Builds a runtime without tokio's timers; see `tanist_runtime::alarm`.

@@ -260,6 +260,18 @@ fn query_buffer_limit_does_not_count_commands_that_can_run() {
 }
 
 #[test]
+fn slow_transfer_is_not_idle() {
+    let server = Server::start("slow-transfer", &["--save", "", "--timeout", "2"]);
+    let (mut client, mut command) = (server.connect(), Vec::new());
+    encode_command(&mut command, &[&b"SET"[..], b"key", &vec![b'x'; 800_000]]);
+    for piece in command.chunks(10_000) {
+        client.send(piece);
+        std::thread::sleep(std::time::Duration::from_millis(40));
+    }
+    assert_eq!([client.read_text(), client.read_to_end()], ["OK", ""]);
+}
+
+#[test]
 fn large_value_counts_once_while_a_later_command_waits() {
     let server = Server::start("counted-once", &["--save", "", "--maxmemory", "30mb"]);
     let (mut worker, mut pipeline) = (server.connect(), Vec::new());

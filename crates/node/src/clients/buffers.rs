@@ -84,6 +84,9 @@ impl Clients {
         now: Mono,
     ) -> Option<SessionKind> {
         let s = self.sessions.get_mut(id)?;
+        if (unread, spare) != (s.query_buffer, s.spare) || unsent < s.unsent {
+            s.last_busy = now;
+        }
         s.query_buffer = unread;
         s.spare = spare;
         s.unsent = unsent;

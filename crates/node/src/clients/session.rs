@@ -86,6 +86,8 @@ pub(crate) struct Session {
     pub(crate) peer: Peer,
     pub(crate) created: Mono,
     pub(crate) last_active: Mono,
+    /// When it was last seen to wait for the node, or to transfer a part of a request or a reply.
+    pub(crate) last_busy: Mono,
     pub(crate) db: DbIndex,
     pub(crate) proto: Proto,
     /// Has authenticated, or did not need to.
@@ -162,6 +164,7 @@ impl Session {
             peer,
             created: now.mono,
             last_active: now.mono,
+            last_busy: now.mono,
             db: DbIndex(0),
             proto: Proto::Resp2,
             authenticated: false,

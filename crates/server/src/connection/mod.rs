@@ -211,10 +211,8 @@ impl Connection {
             if reads == 0 && halted.is_none() && self.has_more {
                 halted = self.run_commands(cx, &mut buffer, None)?;
             }
-            if let Some(from) = halted {
-                if self.handle.resumed.take() {
-                    halted = self.run_commands(cx, &mut buffer, Some(from))?;
-                }
+            if halted.is_some() && self.handle.resumed.take() {
+                halted = self.run_commands(cx, &mut buffer, halted)?;
             }
             if halted.is_some()
                 && buffer.beyond_batch() >= READ_AHEAD
