@@ -634,6 +634,13 @@ case("unreachable-address", tanist=True)(lambda site: site.node(3, f"replicaof {
 case("failover-command-missing")(lambda site: site.nodes[0].file.write_text(f'{site.nodes[0].file.read_text()}rename-command CONFIG ""\n'))
 
 
+@case("saving-fails", is_fixed=False)
+def disk_is_full_before_the_next_save(site):
+    node = site.nodes[2]
+    (disk := node.directory / "disk").mkdir()
+    node.restart(f"dir {disk}", "appendonly no", prefix=in_own_mounts(f"mount -t tmpfs -o size=16k small {disk}"))
+
+
 @case("unsafe-restart")
 def log_has_a_renamed_command(site):
     site.nodes[0].restart("appendonly yes", 'rename-command DEL ""')

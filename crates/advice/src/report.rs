@@ -101,6 +101,7 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
             .chain(unseen(&case))
             .chain(unseen_logins(&case))
             .chain(unseen_trust(&case))
+            .chain(keyless_writes(&case))
             .collect(),
         precautions: PRECAUTIONS
             .into_iter()
@@ -157,4 +158,11 @@ fn unseen_logins(case: &Case<'_>) -> Option<String> {
 fn unseen_trust(case: &Case<'_>) -> Option<String> {
     let text = "Whether each node trusts the certificates of all others. Otherwise a restarted primary cannot get its data back.";
     case.replicated().any(|node| node.config.tls_replication).then(|| text.to_owned())
+}
+
+/// A cluster that is down refuses only commands with keys.
+fn keyless_writes(case: &Case<'_>) -> Option<String> {
+    let text = "Writes without keys, such as `FUNCTION LOAD`. A primary that is cut off accepts them for as long as that lasts, and then loses them.";
+    let is_exposed = case.replicated().any(|node| !node.config.quorum_commit && node.min_replicas() == 0);
+    (case.deployment.is_cluster && is_exposed).then(|| text.to_owned())
 }

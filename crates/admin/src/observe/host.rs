@@ -6,7 +6,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
-use rustix::fs::{FsWord, StatVfsMountFlags, statfs, statvfs};
+use rustix::fs::{FsWord, StatVfs, StatVfsMountFlags, statfs, statvfs};
 use tanist_advice::deployment::{
     Fields, Member, MemberFile, Node, NodeHost, NodeState, Program, missing_for_tls, read_node_file,
 };
@@ -14,12 +14,15 @@ use tanist_advice::units::Bytes;
 use tanist_aof::{Manifest, manifest_name};
 use tanist_config::{Loaded, ServerConfig};
 use tanist_runtime::config_dir::ConfigDir;
-use tanist_runtime::durable;
+use tanist_runtime::{durable, tls};
 
 /// The unit of the times in `/proc/<pid>/stat`, per second.
 const TICKS: f64 = 100.0;
 /// Maximum difference between the age of a process and the uptime that it has reported, in seconds.
 const MAX_AGE_ERROR: f64 = 10.0;
+
+/// A disk with fewer free blocks counts as full.
+const MIN_BLOCKS: u64 = 8;
 
 /// The types of the file systems in memory: tmpfs and ramfs.
 const IN_MEMORY: [FsWord; 2] = [0x0102_1994, 0x8584_58f6_u32 as FsWord];
@@ -65,6 +68,13 @@ impl Process {
         };
         if statvfs(dir).is_ok_and(|disk| disk.f_flag.contains(StatVfsMountFlags::RDONLY)) {
             return Some("is on a read-only file system");
+        }
+        // Some file systems report no size, or no number of files.
+        let is_full = |disk: StatVfs| {
+            disk.f_blocks > 0 && disk.f_bavail < MIN_BLOCKS || disk.f_files > 0 && disk.f_favail == 0
+        };
+        if statvfs(dir).is_ok_and(is_full) {
+            return Some("is on a full disk");
         }
         (!fs::metadata(dir).is_ok_and(may_write))
             .then_some("is in a directory that is missing, or that its user may not write")
@@ -143,6 +153,26 @@ impl Process {
         absent
             .map(|(directive, _)| directive)
             .or_else(|| missing_for_tls(next).filter(|_| running.tls_port == 0))
+    }
+
+    /// Whether Tanist would refuse the TLS files of a configuration, as a renewed certificate with the former key.
+    fn has_unusable_tls(&self, next: &ServerConfig) -> bool {
+        let mut here = next.clone();
+        let paths = [
+            &mut here.tls_cert_file,
+            &mut here.tls_key_file,
+            &mut here.tls_client_cert_file,
+            &mut here.tls_client_key_file,
+            &mut here.tls_ca_cert_file,
+            &mut here.tls_ca_cert_dir,
+        ];
+        for path in paths.into_iter().filter(|path| !path.is_empty()) {
+            if !path.starts_with('/') {
+                return false;
+            }
+            *path = self.path(path).to_string_lossy().into_owned();
+        }
+        tls::is_used(next) && tls::Tls::load(&here).is_err()
     }
 
     /// Whether the next start of a Tanist node, whose configuration file may be `edited`, would find no state file.
@@ -236,7 +266,12 @@ pub(super) fn of_node(node: &Node, state: &NodeState) -> Option<NodeHost> {
     Some(NodeHost {
         names_its_dir: named_dir.is_some(),
         file_id: identity(name).filter(|_| file.is_some()),
-        missing_file: file.as_ref().and_then(|file| process.missing_file(file, config)),
+        missing_file: file.as_ref().and_then(|file| {
+            let is_unusable = || member.program == Program::Tanist && process.has_unusable_tls(&file.config);
+            process
+                .missing_file(file, config)
+                .or_else(|| is_unusable().then_some("TLS files in a usable state"))
+        }),
         file,
         has_left_dir: named_dir.is_some_and(|dir| identity(&dir) != identity(".")),
         dir_id: identity("."),

@@ -234,14 +234,16 @@ fn saving_fails(case: &Case<'_>, found: &mut Found) {
                 Fix::text("Repair or relieve that disk."),
             );
         } else if node.host().is_some_and(|host| host.has_read_only_dir) {
-            let needs_files =
-                node.member.is_tanist() || node.config.appendonly || !node.config.save.is_empty();
+            let needs_files = node.member.is_tanist()
+                || node.config.cluster_enabled
+                || node.config.appendonly
+                || !node.config.save.is_empty();
             found.at(
                 &node.member,
                 Warning.only_if(needs_files),
                 "it cannot write to its dir",
                 Fix::text(
-                    "Make its `dir` writable for its user. Do not restart it before it has saved its data.",
+                    "Make its `dir` writable for its user, with free space. Do not restart it before it has saved its data.",
                 ),
             );
         }

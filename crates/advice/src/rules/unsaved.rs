@@ -124,6 +124,8 @@ fn differences(node: &Node, state: &NodeState, file: &Loaded, found: &mut Found)
             "appendonly" => saved == "yes",
             // Redis has another default.
             "repl-backlog-size" => value == "1048576" && !is_in_file,
+            // Redis 8 ignores it in a cluster.
+            "databases" => node.config.cluster_enabled && value == "1",
             // A server lowers it to its limit of open files.
             "maxclients" => file.config.maxclients > node.config.maxclients,
             _ => !has_changed && OF_ONE_HOST.contains(&name),
