@@ -68,15 +68,18 @@ impl Node {
         }
     }
 
-    /// Whether a session waits in a command that blocks, or for a pause, a switchover or a shutdown. If its client left
-    /// unnoticed, its commands could later take an element, or overwrite a newer value.
+    /// Whether the shell should read more input of a halted session, which has this many bytes behind its batch. Only that shows
+    /// whether its client has left, so that its commands do not later take an element or overwrite a newer value. But input
+    /// takes memory, and a switchover must not evict keys.
     #[must_use]
-    pub fn must_notice_departure(&self, id: SessionId) -> bool {
-        match self.clients.sessions.get(id).and_then(|session| session.waiting) {
-            Some(Waiting::Blocked { .. }) => true,
-            Some(Waiting::Paused) => self.clients.pause.is_some() || self.is_log_frozen(),
-            _ => false,
-        }
+    pub fn reads_further(&self, id: SessionId, waiting: usize) -> bool {
+        /// More than the sockets hold of what a client has sent before it has left.
+        const MAX_WAITING: usize = 16 << 20;
+        let limit = self.config.maxmemory;
+        let has_room = || limit == 0 || self.memory_users().parts(None).used() + 8 * (waiting as u64) < limit;
+        let fits = waiting < MAX_WAITING && (waiting as u64) < self.config.client_query_buffer_limit / 2;
+        self.clients.sessions.get(id).is_some_and(|session| self.clients.blocking.blocks(session))
+            || fits && !self.continues_soon(id) && has_room()
     }
 
     /// Logs in a client as the first enabled user that its TLS certificate names. Without one it stays the default user.

@@ -272,6 +272,21 @@ fn slow_transfer_is_not_idle() {
 }
 
 #[test]
+fn input_that_waits_for_a_pause_evicts_nothing() {
+    let server = Server::start(
+        "pause-evicts",
+        &["--save", "", "--maxmemory", "30mb", "--maxmemory-policy", "allkeys-lru"],
+    );
+    let (mut other, mut writer, mut command) = (server.connect(), server.connect(), Vec::new());
+    other.command("SETRANGE kept 15000000 x");
+    encode_command(&mut command, &[&b"SET"[..], b"key", &vec![b'x'; 500_000]]);
+    other.command("CLIENT PAUSE 1000 WRITE");
+    writer.send(&command.repeat(100));
+    (0..100).for_each(|_| assert_eq!(writer.read_text(), "OK"));
+    assert_eq!(other.command("EXISTS kept"), "1");
+}
+
+#[test]
 fn large_value_counts_once_while_a_later_command_waits() {
     let server = Server::start("counted-once", &["--save", "", "--maxmemory", "30mb"]);
     let (mut worker, mut pipeline) = (server.connect(), Vec::new());

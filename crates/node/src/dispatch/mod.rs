@@ -63,6 +63,9 @@ pub(crate) use role::NewRole;
 pub(crate) use routing::common_slot;
 pub(crate) use window::WINDOW;
 
+/// A session with so many bytes of replies that wait for a commit or the disk continues when they have left. More could evict keys.
+const MAX_HELD_REPLIES: usize = 4 << 20;
+
 impl Node {
     /// Runs the commands of `batch` for a session, starting at index `from`. Replies are appended to `out`;
     /// messages to other sessions go to `outs`.
@@ -186,6 +189,10 @@ impl Node {
         buf: &[u8],
         from: usize,
     ) -> BatchResult {
+        if session.held.bytes >= MAX_HELD_REPLIES && session.waiting.is_none() && from < batch.len() {
+            run.waits_for_replies = true;
+            return BatchResult { done: from, next: Next::Wait };
+        }
         let mut done = from;
         let begin = run.out.len();
         let mut kind = session.kind;

@@ -36,8 +36,8 @@ const READS_PER_POLL: usize = 4;
 const LARGE_ARG_BYTES_PER_POLL: usize = 1024 * 1024;
 /// Commands per poll, rounded up to whole batches.
 const COMMANDS_PER_POLL: usize = 2 * MAX_BATCH;
-/// A halted connection reads this many bytes beyond its batch, which also detects that the client has disconnected. One that is
-/// blocked or paused must detect that, so only `client-query-buffer-limit` bounds it.
+/// A halted connection reads this many bytes beyond its batch, which also detects that the client has disconnected. The node
+/// decides about more.
 const READ_AHEAD: usize = 1024 * 1024;
 /// Up to this many unparsed bytes are copied out of the read buffer, so that it can return to the pool.
 const MAX_STASHED: usize = 4096;
@@ -219,7 +219,11 @@ impl Connection {
                 && !matches!(self.input, Input::Ended)
                 && self.handle.closing.get() == Closing::No
             {
-                if !self.io.shared.run_batch(|node, _, _| node.must_notice_departure(self.session)) {
+                if !self
+                    .io
+                    .shared
+                    .run_batch(|node, _, _| node.reads_further(self.session, buffer.beyond_batch()))
+                {
                     break;
                 }
                 self.limit_input(buffer.beyond_batch())?;
