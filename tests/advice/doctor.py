@@ -642,6 +642,19 @@ def disk_is_full_before_the_next_save(site):
 
 
 @case("unsafe-restart")
+def user_may_not_list_its_includes(site):
+    node = site.nodes[2]
+    (parts := node.directory / "conf.d").mkdir()
+    (parts / "more.conf").write_text("appendonly yes\n")
+    site.machine.directory.chmod(0o755)
+    node.stop()
+    run("chown", "-R", "65534", node.directory)
+    node.restart(f"include {parts}/*.conf", prefix=["setpriv", "--reuid=65534"])
+    wait("a node that can start again", lambda: not site.findings("unsafe-restart"), TIMEOUT)
+    parts.chmod(0o100)
+
+
+@case("unsafe-restart")
 def log_has_a_renamed_command(site):
     site.nodes[0].restart("appendonly yes", 'rename-command DEL ""')
 

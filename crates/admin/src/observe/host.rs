@@ -21,6 +21,11 @@ const TICKS: f64 = 100.0;
 /// Maximum difference between the age of a process and the uptime that it has reported, in seconds.
 const MAX_AGE_ERROR: f64 = 10.0;
 
+/// The permissions in the mode of a file.
+const READ: u32 = 4;
+const WRITE: u32 = 2;
+const ENTER: u32 = 1;
+
 /// A disk with fewer free blocks counts as full.
 const MIN_BLOCKS: u64 = 8;
 
@@ -51,21 +56,44 @@ impl Process {
             .map_or_else(|| self.0.join("cwd").join(path), |rest| self.0.join("root").join(rest))
     }
 
-    /// Returns why it cannot create a file in a directory, as the rest of a sentence about that file.
-    fn obstacle_to_writing(&self, dir: &Path) -> Option<&'static str> {
-        let user = fs::metadata(&self.0).ok()?;
+    /// Whether the mode of an existing file gives its user these permissions.
+    fn may(&self, permissions: u32, file: &fs::Metadata) -> bool {
+        let Some(user) = fs::metadata(&self.0).ok().filter(|user| user.uid() != 0) else { return true };
         let status = fs::read_to_string(self.0.join("status")).unwrap_or_default();
         let groups = status.lines().find_map(|line| line.strip_prefix("Groups:")).unwrap_or_default();
         let is_in =
             |group: u32| group == user.gid() || groups.split_whitespace().any(|id| id.parse() == Ok(group));
-        let may_write = |dir: fs::Metadata| {
-            let bit = match () {
-                () if dir.uid() == user.uid() => 0o200,
-                () if is_in(dir.gid()) => 0o020,
-                () => 0o002,
-            };
-            user.uid() == 0 || dir.mode() & bit != 0
+        let shift = match () {
+            () if file.uid() == user.uid() => 6,
+            () if is_in(file.gid()) => 3,
+            () => 0,
         };
+        file.mode() >> shift & permissions == permissions
+    }
+
+    /// Whether a file exists that its user may not reach, or not open with these permissions.
+    fn is_denied(&self, permissions: u32, path: &Path) -> bool {
+        let lacks =
+            |permissions, path: &Path| fs::metadata(path).is_ok_and(|file| !self.may(permissions, &file));
+        lacks(permissions, path)
+            || path.ancestors().skip(1).take_while(|dir| *dir != self.0).any(|dir| lacks(ENTER, dir))
+    }
+
+    /// Whether its next start could not open its data, or one of these sources of its configuration.
+    fn lacks_access(&self, config: &ServerConfig, sources: &[PathBuf]) -> bool {
+        let logs = self.path(&config.appenddirname);
+        let mut own = fs::read_dir(&logs).into_iter().flatten().flatten().map(|file| file.path());
+        let needed =
+            |path: &Path| if path.to_string_lossy().ends_with(".incr.aof") { READ | WRITE } else { READ };
+        sources.iter().any(|path| self.is_denied(READ, path))
+            || match config.appendonly {
+                true => self.is_denied(WRITE, &logs) || own.any(|path| self.is_denied(needed(&path), &path)),
+                false => self.is_denied(READ, &self.path(&config.dbfilename)),
+            }
+    }
+
+    /// Returns why it cannot create a file in a directory, as the rest of a sentence about that file.
+    fn obstacle_to_writing(&self, dir: &Path) -> Option<&'static str> {
         if statvfs(dir).is_ok_and(|disk| disk.f_flag.contains(StatVfsMountFlags::RDONLY)) {
             return Some("is on a read-only file system");
         }
@@ -76,7 +104,7 @@ impl Process {
         if statvfs(dir).is_ok_and(is_full) {
             return Some("is on a full disk");
         }
-        (!fs::metadata(dir).is_ok_and(may_write))
+        (!fs::metadata(dir).is_ok_and(|dir| self.may(WRITE, &dir)))
             .then_some("is in a directory that is missing, or that its user may not write")
     }
 
@@ -263,15 +291,21 @@ pub(super) fn of_node(node: &Node, state: &NodeState) -> Option<NodeHost> {
         !name.is_empty() && age.is_some_and(|age| age.as_secs() + 2 < info.number("uptime_in_seconds"));
     let lacks_state_file = member.program == Program::Tanist
         && process.lacks_state_file(config, file.as_ref().filter(|_| has_newer_file));
+    let has_unusable_tls =
+        |file: &Loaded| member.program == Program::Tanist && process.has_unusable_tls(&file.config);
+    let missing_file = file
+        .as_ref()
+        .and_then(|file| process.missing_file(file, config))
+        .or_else(|| file.iter().any(has_unusable_tls).then_some("TLS files in a usable state"))
+        .or_else(|| {
+            process
+                .lacks_access(names, &sources)
+                .then_some("configuration and data with permissions for its user")
+        });
     Some(NodeHost {
         names_its_dir: named_dir.is_some(),
         file_id: identity(name).filter(|_| file.is_some()),
-        missing_file: file.as_ref().and_then(|file| {
-            let is_unusable = || member.program == Program::Tanist && process.has_unusable_tls(&file.config);
-            process
-                .missing_file(file, config)
-                .or_else(|| is_unusable().then_some("TLS files in a usable state"))
-        }),
+        missing_file,
         file,
         has_left_dir: named_dir.is_some_and(|dir| identity(&dir) != identity(".")),
         dir_id: identity("."),

@@ -5,7 +5,9 @@ use std::net::IpAddr;
 use tanist_config::ServerConfig;
 use tanist_topology::hosts::canonical;
 
-use super::{Deployment, Lapse, Member, Node, Sentinel, is_loopback, lacks_password, listens_widely};
+use super::{
+    Deployment, Lapse, Member, Node, Sentinel, is_loopback, is_one_interface, lacks_password, listens_widely,
+};
 
 impl Deployment {
     /// Marks the replicas and the sentinels that their files keep from working. `of_sentinels` has the directives of each
@@ -32,7 +34,7 @@ impl Deployment {
                 > 1
         };
         if self.nodes.iter().any(has_neighbour) {
-            self.gaps.push("Whether the nodes of a host are started in different directories. Their dir is relative, and in one directory they would overwrite each other's files.".to_owned());
+            self.gaps.push("Whether the nodes of a host are started in different directories, or have their files there with config-relative-paths. Their dir is relative, and in one directory they would overwrite each other's files.".to_owned());
         }
         if self
             .sentinels
@@ -167,7 +169,11 @@ impl Node {
         own != theirs
             && match is_loopback(&theirs) {
                 true => canonical(announced) == theirs,
-                false => canonical(announced) == theirs || is_loopback(announced) || binds_it,
+                false => {
+                    canonical(announced) == theirs
+                        || !announced.is_empty() && !is_one_interface(announced)
+                        || binds_it
+                }
             }
     }
 

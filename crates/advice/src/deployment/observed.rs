@@ -72,7 +72,7 @@ pub struct NodeHost {
     pub lacks_append_only_file: bool,
     /// Whether its server would refuse its configuration file, or not find it.
     pub has_invalid_line: bool,
-    /// The directive of another file that its next start would need and not find.
+    /// The directive or the description of other files that its next start would need and could not use.
     pub missing_file: Option<&'static str>,
     /// Whether its configuration file, or one that it includes, was changed after its start.
     pub has_newer_file: bool,

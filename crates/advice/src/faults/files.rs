@@ -51,7 +51,7 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
         node.state.as_ref().is_some_and(|NodeState { info, .. }| match node.member.is_tanist() {
             true => info.number("tanist_aof_incomplete") > 0,
             false => {
-                (was_changed || !node.is_primary)
+                (was_changed || !node.is_primary || info.number("second_repl_offset") > 0)
                     && info.number("aof_rewrite_in_progress") + info.number("aof_rewrite_scheduled") > 0
             }
         });

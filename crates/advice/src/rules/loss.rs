@@ -306,6 +306,11 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
             );
             found.at(&node.member, Critical, evidence, fix).guards_data = true;
         }
+        if host.lacks_state_file && !node.is_primary && node.knows_quorum_commit() {
+            let evidence = "its next start would find no state file for its port, so it would have no vote";
+            let fix = Fix::text("Restart it while all other nodes run, and wait until it is a member again.");
+            found.at(&node.member, Warning, evidence, fix);
+        }
         if let Some(evidence) = conflict_with_files(node).filter(|_| has_files && !node.has_left_snapshot()) {
             let fix = Fix::text(
                 "Make that file agree with the running node before its next start, unless its command line overrides the file.",
@@ -317,7 +322,7 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
                 "cluster-config-file" => {
                     "Make its configuration file name the one that it uses, and send `CLUSTER SAVECONFIG`."
                 }
-                _ => "Restore that file or its directory, or correct the directive.",
+                _ => "Restore that file, its directory or their permissions, or correct the directive.",
             };
             let evidence = format!("its next start would not find its {directive}");
             found.at(&node.member, Critical, evidence, Fix::text(fix));
