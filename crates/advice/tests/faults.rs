@@ -889,3 +889,11 @@ fn losses_before_and_after_a_power_failure_add_up() {
     // 4 s are not synced, and a replica that boots late confirms the writes of its former primary for 14 s.
     assert!(outcome(&group, Fault::Power).starts_with("18 s"));
 }
+
+#[test]
+fn copied_announcements_and_replicas_that_skip_writes_void_the_table() {
+    assert!(report(&topology("abc")).doubts.is_empty());
+    assert!(report(&topology("abc; +replica-announce-ip 10.0.0.1")).doubts.contains("unreachable-address"));
+    let group = redis_group("", "maxmemory 1gb; replica-ignore-maxmemory no", "").unwrap();
+    assert!(report(&group).doubts.contains("unpredictable-setting"));
+}

@@ -272,6 +272,8 @@ impl<'a> Scene<'_, 'a> {
         let time = |Sentinel { member, watch, .. }: &Sentinel| match self.fault {
             _ if !member.is_tanist() => watch.down_after.saturating_add(CLASSIC_FAILOVER),
             Fault::Process if watch.detects_crashes => FAILOVER,
+            // A refused connection is no silence.
+            Fault::Process => detection(Duration::ZERO, watch.down_after),
             _ if self.primary.member.is_tanist() => detection(watch.silent_after, watch.down_after),
             _ => detection(Duration::ZERO, watch.down_after),
         };

@@ -400,6 +400,15 @@ fn unpredictable(case: &Case<'_>, found: &mut Found) {
     for node in case.configured() {
         let has = |name, word| node.setting(name).split(' ').any(|part| part == word);
         let skips_saving = |name| ["nosave", "now", "force"].into_iter().any(|word| has(name, word));
+        // A full replica of Redis or Valkey that may not evict drops the writes of its primary.
+        if !node.config.replica_ignore_maxmemory
+            && node.config.maxmemory > 0
+            && !node.evicts()
+            && !node.member.is_tanist()
+        {
+            let evidence = "replica-ignore-maxmemory is no, so at its maxmemory it skips writes as a replica";
+            found.at(&node.member, Critical, evidence, Fix::set("replica-ignore-maxmemory", "yes"));
+        }
         let (source, own) = (&node.config.bind_source_addr, &node.member.host);
         let is_foreign = source != own && case.deployment.members().any(|member| member.host == *source)
             || is_loopback(source) && !is_loopback(own) && case.spans_hosts();

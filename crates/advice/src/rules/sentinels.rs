@@ -1,6 +1,6 @@
 //! The rules about the sentinels of a group, and about the detection of failures.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tanist_topology::majority;
@@ -374,7 +374,24 @@ fn unknown_replicas(shard: &[&Node], found: &mut Found) {
     }
 }
 
+/// Reports nodes on different hosts that announce one address and port, as with a copied file.
+fn same_announcements(case: &Case<'_>, found: &mut Found) {
+    let mut hosts = BTreeMap::new();
+    for Node { member, config, .. } in case.configured() {
+        let (ip, port) = match case.deployment.is_cluster {
+            true => (&config.cluster_announce_ip, config.cluster_announce_port),
+            false => (&config.replica_announce_ip, config.replica_announce_port),
+        };
+        let address = (ip, if port == 0 { config.main_port() } else { port });
+        if !ip.is_empty() && *hosts.entry(address).or_insert(&member.host) != &member.host {
+            let evidence = format!("it announces {ip} with the same port as a node on another host");
+            found.at(member, Critical, evidence, Fix::text("Let each node announce its own address."));
+        }
+    }
+}
+
 fn unreachable(case: &Case<'_>, found: &mut Found) {
+    same_announcements(case, found);
     case.shards.iter().for_each(|shard| unknown_replicas(shard, found));
     for node in case.deployment.nodes.iter().filter(|node| node.is_unseen && !case.deployment.is_running) {
         // A replica that serves only local readers may be meant not to count.
