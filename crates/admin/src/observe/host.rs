@@ -94,14 +94,15 @@ impl Process {
 
     /// Returns why it cannot create a file in a directory, as the rest of a sentence about that file.
     fn obstacle_to_writing(&self, dir: &Path) -> Option<&'static str> {
-        if statvfs(dir).is_ok_and(|disk| disk.f_flag.contains(StatVfsMountFlags::RDONLY)) {
+        let disk = statvfs(dir);
+        if disk.as_ref().is_ok_and(|disk| disk.f_flag.contains(StatVfsMountFlags::RDONLY)) {
             return Some("is on a read-only file system");
         }
         // Some file systems report no size, or no number of files.
         let is_full = |disk: StatVfs| {
             disk.f_blocks > 0 && disk.f_bavail < MIN_BLOCKS || disk.f_files > 0 && disk.f_favail == 0
         };
-        if statvfs(dir).is_ok_and(is_full) {
+        if disk.is_ok_and(is_full) {
             return Some("is on a full disk");
         }
         (!fs::metadata(dir).is_ok_and(|dir| self.may(WRITE, &dir)))

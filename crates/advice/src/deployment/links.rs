@@ -166,15 +166,9 @@ impl Node {
         let announced =
             if config.cluster_enabled { &config.cluster_announce_ip } else { &config.replica_announce_ip };
         let binds_it = self.state.is_none() && config.bind.iter().any(|bound| canonical(bound) == theirs);
+        let announces_any_host = !announced.is_empty() && !is_one_interface(announced);
         own != theirs
-            && match is_loopback(&theirs) {
-                true => canonical(announced) == theirs,
-                false => {
-                    canonical(announced) == theirs
-                        || !announced.is_empty() && !is_one_interface(announced)
-                        || binds_it
-                }
-            }
+            && (canonical(announced) == theirs || !is_loopback(&theirs) && (announces_any_host || binds_it))
     }
 
     /// Whether its `bind` and `protected-mode` let this member connect.

@@ -411,7 +411,7 @@ fn unpredictable(case: &Case<'_>, found: &mut Found) {
         }
         let (source, own) = (&node.config.bind_source_addr, &node.member.host);
         let is_foreign = source != own && case.deployment.members().any(|member| member.host == *source)
-            || is_loopback(source) && !is_loopback(own) && case.spans_hosts();
+            || is_loopback(source) && case.spans_hosts();
         for (name, usual, is_unusual) in [
             ("bind-source-addr", "", is_foreign && !is_loopback(own) && !source.is_empty()),
             ("import-mode", "no", node.config.import_mode),

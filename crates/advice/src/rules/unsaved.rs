@@ -8,7 +8,7 @@ use crate::case::Case;
 use crate::deployment::{Node, NodeState};
 
 /// The beginnings of the names of directives that change neither what a fault loses nor whether a node returns. All others
-/// are compared, so a directive that nobody has thought about counts as important.
+/// are compared, including any that is added later.
 const HARMLESS: &str = "acllog- active always-show-logo aof-timestamp- auto-aof- busy-reply- cluster-announce-human- \
     cluster-slot- commandlog- config-relative- daemonize enable- io-threads jemalloc- latency- lazyfree- lfu- log \
     maxmemory-eviction- maxmemory-samples metrics- oom-score- pidfile proc-title- quorum-commit-forming \
