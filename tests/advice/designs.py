@@ -136,6 +136,8 @@ def main():
         results = [prove(tanist, seed, not options.untimed) for seed in range(options.seed, options.seed + options.proofs)]
         print(f"{results.count(True)} of {len(results)} proofs hold")
         raise SystemExit(not all(results))
+    for option in [[], ["--node"]]:
+        assert "secret" not in run(tanist, "doctor", *option, "redis://:secret@127.0.0.1", status=2)
     for requirements in WRITTEN:
         run_written_files(tanist, requirements)
     for shipped in [None, ROOT / "deploy/docker/topology.conf", ROOT / "deploy/docker/cluster.conf"]:

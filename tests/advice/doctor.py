@@ -569,6 +569,25 @@ def log_in_a_missing_directory(site):
     node.file.write_text(f"{node.file.read_text()}logfile {node.directory}/absent/log\n")
 
 
+@case("unsafe-restart", tanist=True)
+def socket_in_a_missing_directory(site):
+    node = site.nodes[0]
+    node.file.write_text(f"{node.file.read_text()}unixsocket {node.directory}/absent/socket\n")
+
+
+@case("unsafe-restart")
+def emptied_append_only_file(site):
+    site.nodes[0].order(f"SET long {'x' * 10000}")
+    for file in (site.nodes[0].directory / "appendonlydir").glob("*.incr.aof"):
+        file.write_text("")
+
+
+@case("sentinel-cannot-save", tanist=True)
+def deleted_file_of_a_sentinel(site):
+    # A sentinel of a new group may still write the file again.
+    wait("the finding", lambda: site.sentinels[1].file.unlink(missing_ok=True) or site.findings("sentinel-cannot-save"), TIMEOUT)
+
+
 @case("unsafe-restart", cluster=True, tanist=True, classic=False)
 def deleted_map(site):
     # A node of a new cluster may still write the file again.

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use serde::Serialize;
 
@@ -101,6 +102,7 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
             .chain(unseen(&case))
             .chain(unseen_logins(&case))
             .chain(unseen_trust(&case))
+            .chain(unseen_cleaning(&case))
             .chain(keyless_writes(&case))
             .collect(),
         precautions: PRECAUTIONS
@@ -158,6 +160,12 @@ fn unseen_logins(case: &Case<'_>) -> Option<String> {
 fn unseen_trust(case: &Case<'_>) -> Option<String> {
     let text = "Whether each node trusts the certificates of all others. Otherwise a restarted primary cannot get its data back.";
     case.replicated().any(|node| node.config.tls_replication).then(|| text.to_owned())
+}
+
+/// A file system on a disk does not show whether something empties it.
+fn unseen_cleaning(case: &Case<'_>) -> Option<String> {
+    let text = "Whether the hosts empty /tmp when they boot. Nodes keep their files there, and would lose all of them.";
+    case.running().any(|(node, _)| Path::new(&node.config.dir).starts_with("/tmp")).then(|| text.to_owned())
 }
 
 /// A cluster that is down refuses only commands with keys.

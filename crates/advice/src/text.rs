@@ -111,7 +111,7 @@ impl Design {
             );
         }
         text + "\n"
-            + &faults(&self.report.faults)
+            + &faults(&self.report)
             + "\n"
             + &paragraph("", &self.capacity.text)
             + &findings(&self.report.findings, Severity::Warning)
@@ -122,7 +122,7 @@ impl Report {
     /// Returns what each fault does, whether the replicas would work, the findings, and what was not checked.
     #[must_use]
     pub fn text(&self) -> String {
-        let mut text = format!("This is {}.\n\n{}", self.summary, faults(&self.faults));
+        let mut text = format!("This is {}.\n\n{}", self.summary, faults(self));
         if !self.doubts.is_empty() {
             let rules = Vec::from_iter(self.doubts.iter().copied()).join(", ");
             text += &paragraph("", &format!("A fault can be worse than that until you resolve: {rules}."));
@@ -158,12 +158,13 @@ impl Report {
     }
 }
 
-fn faults(predictions: &[Prediction]) -> String {
+fn faults(Report { faults: predictions, doubts, .. }: &Report) -> String {
     let has_requirements = predictions.iter().any(|seen| seen.is_required);
     let row = |seen: &Prediction| {
         let verdict = match (seen.is_missed, seen.is_required) {
             (true, _) => "MISSED",
-            (_, true) => "met",
+            (_, true) if doubts.is_empty() => "met",
+            (_, true) => "in doubt",
             _ if has_requirements => "not required",
             _ => "",
         };

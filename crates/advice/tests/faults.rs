@@ -897,3 +897,27 @@ fn copied_announcements_and_replicas_that_skip_writes_void_the_table() {
     let group = redis_group("", "maxmemory 1gb; replica-ignore-maxmemory no", "").unwrap();
     assert!(report(&group).doubts.contains("unpredictable-setting"));
 }
+
+#[test]
+fn directives_that_contradict_a_topology_void_the_table() {
+    assert!(report(&topology("abc; +port 6379; +cluster-enabled no")).doubts.is_empty());
+    for line in ["+port 7000", "+cluster-enabled yes", "sentinel-directive port 7000"] {
+        assert!(report(&topology(&format!("abc; {line}"))).doubts.contains("unreachable-address"), "{line}");
+    }
+    let group = topology("abc; sentinel-directive sentinel announce-ip 10.0.0.1");
+    assert!(outcome(&group, Fault::Host).ends_with("until repaired"));
+}
+
+#[test]
+fn shards_need_the_same_bus() {
+    for line in ["tls-cluster yes", "tls-replication yes", "requirepass other"] {
+        let cluster = topology(&format!("shards 3; abc; +requirepass usual; member-directive b 6379 {line}"));
+        assert!(report(&cluster).doubts.contains("bus-port"), "{line}");
+    }
+}
+
+#[test]
+fn pattern_without_a_file_is_listed_as_not_checked() {
+    let unchecked = report(&files(&["include /etc/parts/*.conf"]).unwrap()).unchecked;
+    assert!(unchecked.iter().any(|gap| gap.contains("/etc/parts/*.conf")));
+}

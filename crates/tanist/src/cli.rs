@@ -111,6 +111,13 @@ pub fn run(args: Vec<OsString>) -> ExitCode {
 fn with_advice(mut error: clap::Error, args: &[OsString]) -> clap::Error {
     let cli = command();
     let called = args.get(1).and_then(|name| cli.find_subcommand(name));
+    if called.is_some_and(|called| called.get_name() == "doctor")
+        && matches!(error.get(ContextKind::InvalidArg), Some(ContextValue::String(word)) if !word.starts_with('-'))
+    {
+        // It is not repeated, because it may be a password or a URL with one.
+        let text = "unexpected argument; name a member with --node HOST:PORT or --sentinel HOST:PORT\n";
+        return clap::Error::raw(error.kind(), text);
+    }
     if called.is_some_and(|called| called.get_arguments().any(|option| option.get_id() == "directive"))
         && error.kind() == clap::error::ErrorKind::UnknownArgument
         && let Some(ContextValue::String(unexpected)) = error.get(ContextKind::InvalidArg)

@@ -44,11 +44,13 @@ pub enum Network {
     Namespaces,
 }
 
-/// Returns the name under which [`loopback_addresses`] lists a host.
+/// Returns the same name for all spellings of a host. [`loopback_addresses`] lists it under that name.
 pub fn canonical(host: &str) -> String {
-    match host.to_ascii_lowercase() {
-        name if name == "localhost" => Ipv4Addr::LOCALHOST.to_string(),
-        name => name,
+    let name = host.strip_suffix('.').unwrap_or(host).to_ascii_lowercase();
+    match name.parse::<IpAddr>() {
+        Ok(ip) => ip.to_canonical().to_string(),
+        Err(_) if name == "localhost" => Ipv4Addr::LOCALHOST.to_string(),
+        Err(_) => name,
     }
 }
 
@@ -77,6 +79,13 @@ pub fn loopback_addresses(topology: &Topology) -> Result<Vec<(String, Ipv4Addr)>
 mod tests {
     use super::*;
     use crate::Endpoint;
+
+    #[test]
+    fn spellings_of_a_host_are_one_host() {
+        for [one, other] in [["A.", "a"], ["::ffff:10.0.0.1", "10.0.0.1"], ["FD00:0::01", "fd00::1"]] {
+            assert_eq!(canonical(one), other);
+        }
+    }
 
     #[test]
     fn each_host_has_a_loopback_address() {

@@ -21,6 +21,11 @@ const TICKS: f64 = 100.0;
 /// Maximum difference between the age of a process and the uptime that it has reported, in seconds.
 const MAX_AGE_ERROR: f64 = 10.0;
 
+/// The report of a member is younger than this when its files are read.
+const REPORT_AGE: Duration = Duration::from_secs(2);
+/// A node may count so many bytes of an incomplete command that its start has cut off.
+const MAX_TORN: u64 = 4096;
+
 /// The permissions in the mode of a file.
 const READ: u32 = 4;
 const WRITE: u32 = 2;
@@ -79,13 +84,20 @@ impl Process {
             || path.ancestors().skip(1).take_while(|dir| *dir != self.0).any(|dir| lacks(ENTER, dir))
     }
 
-    /// Whether its next start could not open its data, or one of these sources of its configuration.
+    /// Whether its next start could not open its data, a file that a directive names, or one of these sources of its configuration.
     fn lacks_access(&self, config: &ServerConfig, sources: &[PathBuf]) -> bool {
         let logs = self.path(&config.appenddirname);
         let mut own = fs::read_dir(&logs).into_iter().flatten().flatten().map(|file| file.path());
         let needed =
             |path: &Path| if path.to_string_lossy().ends_with(".incr.aof") { READ | WRITE } else { READ };
+        let of_tls = [&config.tls_cert_file, &config.tls_key_file, &config.tls_ca_cert_file];
+        let read = of_tls.into_iter().filter(|_| tls::is_used(config)).chain([&config.aclfile]);
+        let map = config.cluster_enabled.then_some((READ | WRITE, &config.cluster_config_file));
+        // A device such as `/dev/stdout` would be that of this command.
+        let log = Some((WRITE, &config.logfile)).filter(|(_, path)| !path.starts_with("/dev/"));
+        let mut named = read.map(|path| (READ, path)).chain(map).chain(log);
         sources.iter().any(|path| self.is_denied(READ, path))
+            || named.any(|(needed, path)| !path.is_empty() && self.is_denied(needed, &self.path(path)))
             || match config.appendonly {
                 true => self.is_denied(WRITE, &logs) || own.any(|path| self.is_denied(needed(&path), &path)),
                 false => self.is_denied(READ, &self.path(&config.dbfilename)),
@@ -161,6 +173,18 @@ impl Process {
             || fs::read(dir.join(manifest_name(&config.appendfilename))).is_ok_and(|now| now != bytes)
     }
 
+    /// Whether the append-only files have much less than a node of Redis or Valkey has written, which it does not notice.
+    fn has_shortened_files(&self, config: &ServerConfig, info: &Fields) -> Option<bool> {
+        let dir = self.path(&config.appenddirname);
+        let path = dir.join(manifest_name(&config.appendfilename));
+        let manifest = Manifest::parse(&fs::read(&path).ok()?).ok()?;
+        let sizes = manifest.files().map(|file| Some(fs::metadata(dir.join(&file.name)).ok()?.len()));
+        let (present, written) = (sizes.sum::<Option<u64>>()?, info.number("aof_current_size"));
+        // A rewrite may have ended after the report.
+        let is_settled = fs::metadata(path).ok()?.modified().ok()?.elapsed().ok()? > REPORT_AGE;
+        Some(is_settled && written.saturating_sub(present) > MAX_TORN.min(written / 2))
+    }
+
     /// Returns the directive of a file that a start with this configuration file needs, and that does not exist.
     fn missing_file(&self, file: &Loaded, running: &ServerConfig) -> Option<&'static str> {
         let next = &file.config;
@@ -174,9 +198,10 @@ impl Process {
             ("tls-key-file", &next.tls_key_file),
             ("tls-ca-cert-file", &next.tls_ca_cert_file),
         ];
-        let log_dir = next.logfile.rsplit_once('/').map_or("", |(dir, _)| dir);
+        let dirs = [("logfile", &next.logfile), ("unixsocket", &next.unixsocket)]
+            .map(|(directive, path)| (directive, path.rsplit_once('/').map_or("", |(dir, _)| dir)));
         let of_tls = of_tls.into_iter().filter(|_| next.tls_port != 0 || next.tls_replication);
-        let mut named = of_tls.chain([("aclfile", next.aclfile.as_str()), ("logfile", log_dir)]);
+        let mut named = of_tls.chain([("aclfile", next.aclfile.as_str())]).chain(dirs);
         // Where a relative path starts is not known, and the certificates in use may be options of the command line.
         let absent = named.find(|(_, path)| path.starts_with('/') && is_absent(path));
         absent
@@ -287,7 +312,8 @@ pub(super) fn of_node(node: &Node, state: &NodeState) -> Option<NodeHost> {
     let setting = |path| fs::read_to_string(path).unwrap_or_default();
     let names = file.as_ref().filter(|_| node.is_config_hidden).map_or(config, |file| &file.config);
     let has_snapshot = process.has_snapshot(names, state);
-    let lacks_append_only_file = !process.has_append_only_files(names, member.program);
+    let lacks_append_only_file = !process.has_append_only_files(names, member.program)
+        || member.program != Program::Tanist && process.has_shortened_files(names, info) == Some(true);
     let has_newer_file =
         !name.is_empty() && age.is_some_and(|age| age.as_secs() + 2 < info.number("uptime_in_seconds"));
     let lacks_state_file = member.program == Program::Tanist
@@ -301,7 +327,7 @@ pub(super) fn of_node(node: &Node, state: &NodeState) -> Option<NodeHost> {
         .or_else(|| {
             process
                 .lacks_access(names, &sources)
-                .then_some("configuration and data with permissions for its user")
+                .then_some("configuration, log and data with permissions for its user")
         });
     Some(NodeHost {
         names_its_dir: named_dir.is_some(),
@@ -331,7 +357,9 @@ pub(super) fn file_problem(member: &Member, info: &Fields) -> Option<String> {
     let (process, name) = (Process::of(member, info)?, info.text("config_file"));
     let mounts = fs::read_to_string(process.0.join("mountinfo")).unwrap_or_default();
     let is_mounted = mounts.lines().any(|line| line.split(' ').nth(4) == Some(&name.replace(' ', "\\040")));
+    let is_missing = process.path(name).try_exists().is_ok_and(|exists| !exists);
     let problem = process.obstacle_to_writing(process.path(name).parent()?);
+    let problem = problem.or(is_missing.then_some("is missing, so it would not start again"));
     let problem = problem.or(is_mounted.then_some("is mounted by itself, so it cannot be replaced"))?;
     Some(format!("{name} {problem}"))
 }

@@ -1,14 +1,13 @@
-//! Reads a deployment from a topology file, or from the configuration files of its members.
+//! Reads a deployment from the configuration files of its members.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 use tanist_config::choice::TlsAuthClients;
 use tanist_config::file::{ConfigFile, Statement};
 use tanist_config::{Directive, IncludeReader, LoadError, Loaded, MAX_INCLUDE_DEPTH, ServerConfig};
+use tanist_topology::DEFAULT_NAME;
 use tanist_topology::hosts::canonical;
-use tanist_topology::{DEFAULT_NAME, Endpoint, Kind, Topology, majority};
 
 use super::{
     Deployment, Lapse, Member, Node, Program, Sentinel, is_loopback, is_one_interface, lacks_password,
@@ -31,6 +30,8 @@ pub struct MemberFile {
     /// The positions of the `save` lines that follow an `include` in their file. In Redis and Valkey, each replaces the earlier ones,
     /// as the first of the other lines does.
     late_saves: BTreeSet<usize>,
+    /// The patterns of `include` that match no file here.
+    unmatched: Vec<String>,
 }
 
 impl MemberFile {
@@ -64,7 +65,9 @@ impl MemberFile {
             };
             has_included = true;
             let pattern = self.in_last_dir(&pattern);
-            for included in includes(&pattern).map_err(|why| format!("{path} includes {pattern}: {why}"))? {
+            let matches = includes(&pattern).map_err(|why| format!("{path} includes {pattern}: {why}"))?;
+            self.unmatched.extend(matches.is_empty().then_some(pattern));
+            for included in matches {
                 *count += 1;
                 if depth >= MAX_INCLUDE_DEPTH || *count > MAX_INCLUDES {
                     return Err(format!("{path} includes itself, or more than {MAX_INCLUDES} files"));
@@ -73,6 +76,13 @@ impl MemberFile {
             }
         }
         Ok(())
+    }
+
+    /// Returns a sentence about each included file that may exist only on the member's host.
+    pub(super) fn gaps(&self) -> impl Iterator<Item = String> {
+        self.unmatched
+            .iter()
+            .map(|pattern| format!("The included files {pattern}, of which this machine has none."))
     }
 
     /// Returns a path as it applies after the `dir` lines so far.
@@ -125,7 +135,7 @@ impl MemberFile {
     }
 
     /// Returns the directives of a server, and the lines of those that Tanist does not have. Their text may be a password.
-    fn load(&self, program: Program) -> Result<(Loaded, Vec<String>), String> {
+    pub(super) fn load(&self, program: Program) -> Result<(Loaded, Vec<String>), String> {
         let (mut loaded, mut unknown, mut has_saves) = (Loaded::default(), Vec::new(), false);
         for (position, line) in self.statements.iter().enumerate().filter(|(_, line)| line.name != "sentinel")
         {
@@ -160,7 +170,7 @@ impl MemberFile {
     }
 
     /// Returns the sentinel with this file; `None` if it does not monitor the group.
-    fn sentinel(&self, member: Member, group: &str, loaded: &Loaded) -> Option<Sentinel> {
+    pub(super) fn sentinel(&self, member: Member, group: &str, loaded: &Loaded) -> Option<Sentinel> {
         // A sentinel is protected only if its file says so.
         let is_protected = loaded.config.protected_mode && loaded.seen.contains_key("protected-mode");
         let is_open = !is_protected && listens_widely(&loaded.config) && lacks_password(&loaded.config);
@@ -284,95 +294,6 @@ pub fn read_node_file(
 }
 
 impl Deployment {
-    /// Returns the deployment that containers make of a topology.
-    ///
-    /// # Errors
-    /// The first invalid directive.
-    pub fn of_topology(topology: &Topology) -> Result<Deployment, String> {
-        Deployment::of_topology_with(topology, &mut |_| Err("that file is not available".to_owned()))
-    }
-
-    /// Like [`Deployment::of_topology`], with the files that its directives include.
-    ///
-    /// # Errors
-    /// The first invalid directive, or the first file that cannot be read.
-    pub fn of_topology_with(
-        topology: &Topology,
-        includes: &mut IncludeReader<'_>,
-    ) -> Result<Deployment, String> {
-        let shards = usize::from(topology.shards);
-        let mut all =
-            Deployment { name: topology.name.clone(), is_cluster: shards > 0, ..Deployment::default() };
-        let mut own: BTreeMap<(Kind, usize), Vec<&str>> = BTreeMap::new();
-        for (kind, number, line) in &topology.directives.member {
-            own.entry((*kind, number - 1)).or_default().push(line);
-        }
-        let text = |kind, index| {
-            let lines = topology.directives.lines(kind).iter().map(String::as_str);
-            lines.chain(own.get(&(kind, index)).into_iter().flatten().copied()).collect::<Vec<_>>()
-        };
-        let mut parse =
-            |lines: &[&str]| MemberFile::parse("the directives", lines.join("\n").as_bytes(), includes);
-        let member = |at: &Endpoint, config: &ServerConfig| Member {
-            name: at.to_string(),
-            host: canonical(&at.host),
-            zone: config.availability_zone.clone(),
-            ..Member::default()
-        };
-        let heartbeat = topology.directives.silent_after_default().unwrap_or(0);
-        let mut configs: BTreeMap<Vec<&str>, Arc<ServerConfig>> = BTreeMap::new();
-        for (index, at) in topology.nodes.iter().enumerate() {
-            let lines = text(Kind::Node, index);
-            if !configs.contains_key(&lines) {
-                configs.insert(
-                    lines.clone(),
-                    Arc::new(as_in_container(parse(&lines)?.load(Program::Tanist)?.0, topology, heartbeat)),
-                );
-            }
-            let (config, shard) = (configs[&lines].clone(), index % shards.max(1));
-            all.nodes.push(Node {
-                member: member(at, &config),
-                shard,
-                is_primary: index == shard,
-                has_own_disk: true,
-                // A topology sets the addresses and the roles itself.
-                lapse: (index != shard
-                    && (!listens_widely(&config) && !is_loopback(&at.host) || config.replicaof.is_some()))
-                .then_some(Lapse::Barred),
-                is_unseen: is_loopback(&config.replica_announce_ip) && !is_loopback(&at.host),
-                config,
-                ..Node::default()
-            });
-        }
-        for (index, at) in topology.sentinels.iter().enumerate() {
-            let (name, first) = (&topology.name, &topology.nodes[0]);
-            let monitor = format!(
-                "sentinel monitor {name} {} {} {}",
-                first.host,
-                first.port,
-                majority(topology.sentinels.len())
-            );
-            let lines = text(Kind::Sentinel, index)
-                .into_iter()
-                .map(|line| tanist_topology::directives::sentinel_line(line, name));
-            let lines: Vec<String> = [monitor].into_iter().chain(lines).collect();
-            let file = parse(&lines.iter().map(String::as_str).collect::<Vec<_>>())?;
-            let loaded = file.load(Program::Tanist)?.0;
-            let mut sentinel = file
-                .sentinel(member(at, &loaded.config), name, &loaded)
-                .ok_or("the group has an invalid name")?;
-            sentinel.watch.silent_after = sentinel.watch.silent_after.max(Duration::from_millis(heartbeat));
-            let is_local = !listens_widely(&loaded.config) && !is_loopback(&at.host);
-            sentinel.obstacle = is_local.then_some("listen only on their own hosts");
-            // Passwords may come from the environment.
-            all.sentinels.push(Sentinel { is_open: false, node_login: None, ..sentinel });
-        }
-        all.gaps.push("Passwords and TLS, which containers can get from their environment.".to_owned());
-        all.check_users();
-        all.share_zones();
-        Ok(all)
-    }
-
     /// Returns the deployment whose members have these files. The first `shards` nodes of a cluster are its primaries, and
     /// the others follow them in turn.
     ///
@@ -452,6 +373,7 @@ impl Deployment {
                 unplaced.join(", ")
             ));
         }
+        all.gaps.extend(files.iter().flat_map(MemberFile::gaps).collect::<BTreeSet<_>>());
         all.assign_roles(shards)?;
         all.check_links(&sentinel_configs);
         all.share_zones();
@@ -492,21 +414,4 @@ impl Deployment {
         }
         Ok(())
     }
-}
-
-/// Adds the directives that the entry point of a container gives a node.
-fn as_in_container(
-    Loaded { mut config, seen, .. }: Loaded,
-    topology: &Topology,
-    heartbeat_ms: u64,
-) -> ServerConfig {
-    config.quorum_commit |= topology.quorum_commit && !seen.contains_key("quorum-commit");
-    if topology.quorum_commit && !seen.contains_key("appendfsync") {
-        config.appendfsync = tanist_config::choice::AppendFsync::Always;
-    }
-    if config.masterauth.is_empty() {
-        config.masterauth = config.requirepass.clone();
-    }
-    config.cluster_silent_after = config.cluster_silent_after.max(heartbeat_ms as u32);
-    config
 }

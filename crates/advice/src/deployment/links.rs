@@ -110,6 +110,15 @@ impl Deployment {
         }
     }
 
+    /// Returns why the other sentinels cannot reach one at the address that it announces.
+    pub(super) fn wrong_announcement(&self, sentinel: &Sentinel) -> Option<&'static str> {
+        let own = sentinel.announced.as_ref()?;
+        let mut remote = self.sentinels.iter().filter(|other| other.member.host != sentinel.member.host);
+        remote
+            .any(|other| other.announced.as_ref() == Some(own))
+            .then_some("announce the same address on several hosts")
+    }
+
     fn obstacle_of(
         &self,
         sentinel: &Sentinel,
@@ -126,20 +135,13 @@ impl Deployment {
             .any(|other| other.member.host != sentinel.member.host && !is_loopback(&other.member.host));
         let user = sentinel.node_login.as_ref().map(|(user, _)| user).filter(|user| !user.is_empty());
         let is_alone = self.sentinels.len() == 1;
-        let shares_address =
-            |other: &&Sentinel| other.announced.is_some() && other.announced == sentinel.announced;
         if !is_alone
             && sentinel.saved_peers == 0
             && user.is_some_and(|user| self.nodes.iter().all(|node| node.denies_hellos(user)))
         {
             Some("cannot find each other, because their user lacks the channel __sentinel__:hello")
-        } else if self
-            .sentinels
-            .iter()
-            .filter(shares_address)
-            .any(|other| other.member.host != sentinel.member.host)
-        {
-            Some("announce the same address on several hosts")
+        } else if let Some(why) = self.wrong_announcement(sentinel) {
+            Some(why)
         } else if !sentinel.member.is_tanist() && !resolves_names && address(host).is_none() {
             Some("do not start with a host name, because they lack resolve-hostnames yes")
         } else if !self.nodes.iter().any(is_monitored) {

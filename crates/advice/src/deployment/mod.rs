@@ -5,6 +5,7 @@ mod links;
 mod logins;
 mod observed;
 mod standing;
+mod topology;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -142,6 +143,8 @@ pub struct Deployment {
     pub sentinels: Vec<Sentinel>,
     /// The addresses of sentinels that monitor its nodes under another name, and that name.
     pub foreign_sentinels: Vec<(String, String)>,
+    /// The members whose directives contradict their topology file, each with the reason.
+    pub contradictions: Vec<(Member, &'static str)>,
     /// What could not be found out, each as a sentence with the reason.
     pub gaps: Vec<String>,
 }

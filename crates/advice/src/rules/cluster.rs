@@ -141,7 +141,30 @@ fn stale(case: &Case<'_>, found: &mut Found) {
     }
 }
 
+/// Returns why two nodes would not accept a new link from each other.
+fn mismatch(one: &Node, other: &Node) -> Option<&'static str> {
+    let [own, theirs] = [one, other].map(|node| {
+        let passwords = [&node.config.masterauth, &node.config.requirepass];
+        Vec::from_iter(passwords.into_iter().filter(|password| !password.is_empty()))
+    });
+    if one.config.tls_cluster != other.config.tls_cluster {
+        Some("another tls-cluster")
+    } else if !one.member.is_tanist() {
+        None
+    } else if one.config.tls_replication != other.config.tls_replication {
+        Some("another tls-replication")
+    } else {
+        (own != theirs && !own.iter().any(|password| theirs.contains(password))).then_some("other passwords")
+    }
+}
+
 fn bus(case: &Case<'_>, found: &mut Found) {
+    if let Some(first) = case.configured().next().filter(|_| case.deployment.is_cluster) {
+        for (node, why) in case.configured().filter_map(|node| Some((node, mismatch(first, node)?))) {
+            let evidence = format!("it has {why} than {}, so they refuse new links", first.member.name);
+            found.at(&node.member, Critical, evidence, Fix::text("Use the same on all nodes."));
+        }
+    }
     let replies = |name: &&String| case.running().any(|(node, _)| node.member.name == **name);
     for (node, state) in case.running() {
         if let Some(other) = state.broken_links.iter().find(replies) {

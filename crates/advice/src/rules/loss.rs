@@ -1,5 +1,6 @@
 //! The rules about settings and states that lose data.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use tanist_config::choice::AppendFsync;
@@ -279,7 +280,12 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
                 "If its `appenddirname` has files, they are those of another node or of a backup, so move them to a safe place. Then create that directory if it is missing, and send `BGREWRITEAOF`. Skip all this if you have put them there for its next start.",
             );
             found
-                .at(&node.member, Critical, "the append-only file that it writes is not in its dir", fix)
+                .at(
+                    &node.member,
+                    Critical,
+                    "the append-only file that it writes is not in its dir, or was cut short",
+                    fix,
+                )
                 .guards_data = true;
         }
         if node.is_primary && node.lacks_snapshot() && !node.config.save.is_empty() {
@@ -335,6 +341,21 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
 }
 
 fn shared_files(case: &Case<'_>, found: &mut Found) {
+    let mut maps = BTreeSet::new();
+    let is_planned = |node: &&Node| node.config.cluster_enabled && node.state.is_none() && !node.has_own_disk;
+    for Node { member, config, .. } in case.configured().filter(is_planned) {
+        let path = Path::new(&config.dir).join(&config.cluster_config_file);
+        if path.is_absolute() && !maps.insert((&member.host, path)) {
+            let evidence =
+                "another node of its host has the same cluster-config-file, so only one of them starts";
+            found.at(
+                member,
+                Critical,
+                evidence,
+                Fix::text("Give each node a `cluster-config-file` of its own."),
+            );
+        }
+    }
     for node in case.configured().filter(|node| case.shares_files(node)) {
         let evidence = format!(
             "several nodes on {} store their data in {}",

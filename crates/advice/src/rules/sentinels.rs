@@ -17,6 +17,9 @@ use crate::units::{counted, time};
 /// A detection that takes this long is worth a note, even without a requirement.
 const SLOW_DETECTION: Duration = Duration::from_secs(15);
 
+/// A shorter timeout was probably meant as seconds.
+const HASTY_DETECTION: Duration = Duration::from_millis(100);
+
 pub(super) const RULES: &[Rule] = &[
     Rule::new("too-few-sentinels", too_few, [
         "A failover needs a majority of the sentinels, and of one or two none remains when a host fails.",
@@ -60,9 +63,9 @@ pub(super) const RULES: &[Rule] = &[
     ]),
     Rule::new("sentinel-cannot-save", cannot_save, [
         "A sentinel stores its votes and the current primary by replacing its file.",
-        "Put the file into a directory that the sentinel may write. In a container, mount the directory and not the file.",
+        "Put the file into a directory that the sentinel may write. In a container, mount the directory and not the file. Then send `SENTINEL FLUSHCONFIG`.",
         "reference/sentinel.md#a-file-that-cannot-be-written",
-    ]).seen_in(Source::Host),
+    ]).seen_in(Source::Host).casting_doubt(),
     Rule::new("sentinel-cannot-log-in", cannot_log_in, [
         "A sentinel takes a member that refuses it for down, and cannot promote it or get its vote.",
         "Give the sentinels the passwords of the nodes and of each other, and check the network between them.",
@@ -392,6 +395,9 @@ fn same_announcements(case: &Case<'_>, found: &mut Found) {
 
 fn unreachable(case: &Case<'_>, found: &mut Found) {
     same_announcements(case, found);
+    for (member, why) in &case.deployment.contradictions {
+        found.at(member, Critical, *why, Fix::text("Remove that directive."));
+    }
     case.shards.iter().for_each(|shard| unknown_replicas(shard, found));
     for node in case.deployment.nodes.iter().filter(|node| node.is_unseen && !case.deployment.is_running) {
         // A replica that serves only local readers may be meant not to count.
@@ -472,7 +478,11 @@ fn detection(case: &Case<'_>, found: &mut Found) {
             let evidence = format!("a lost host is noticed only after {name}, {}", time(needed));
             found.at(member, if is_too_long { Warning } else { Note }, evidence, fix);
         }
-        if slowest > timeout / 2 {
+        if timeout < HASTY_DETECTION {
+            let evidence =
+                format!("{timeout_name} is {}, so any short delay causes a failover", time(timeout));
+            found.at(member, Warning, evidence, fix(timeout_name, shortest));
+        } else if slowest > timeout / 2 {
             let evidence = format!(
                 "{timeout_name} is {}, and SLOWLOG has a command of {}",
                 time(timeout),

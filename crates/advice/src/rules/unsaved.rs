@@ -51,7 +51,7 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
                 &node.member,
                 Critical,
                 "its file or its command line names another dir than the one that it uses",
-                Fix::text("Send `BGREWRITEAOF`, or `SAVE` if appendonly is no. When that has succeeded, send `CONFIG REWRITE`; earlier, the new dir may lack the data. But if a volume was mounted on its dir after its start, send neither. Find out first whether the node or the volume has the data, and unmount the volume if the node has it."),
+                Fix::text("Send `BGREWRITEAOF`, or `SAVE` if appendonly is no. When that has succeeded, send `CONFIG REWRITE`, or correct the option `--dir` if it has one; earlier, the new dir may lack the data. But if a volume was mounted on its dir after its start, send neither. Find out first whether the node or the volume has the data, and unmount the volume if the node has it."),
             );
         }
         let Some(file) = state.host.as_ref().and_then(|host| host.file.as_ref()) else { continue };
