@@ -5,6 +5,7 @@ use crate::db::{Cursor, Db, ExpireProgress};
 use crate::entry::{Entry, OwnedEntry};
 use crate::index::{KeyHasher, KeyOrder};
 use crate::masks::Masks;
+use crate::removed::Removed;
 use crate::snapshot::{self, Snapshot, SnapshotPart, SnapshotProgress};
 use crate::store::Store;
 use crate::write::{DbMut, Writer};
@@ -57,7 +58,7 @@ pub struct Keyspace {
     /// Databases that finished snapshots no longer need.
     garbage: Vec<Store>,
     /// Removed entries that are slow to free; the caller frees them in the background.
-    deferred_free: Vec<OwnedEntry>,
+    removed: Removed,
     /// Keys created since the last [`Keyspace::take_created`]; `None` if they are not recorded.
     created: Option<CreatedKeys>,
     masks: Masks,
@@ -88,7 +89,7 @@ impl Keyspace {
             policy,
             snapshot: None,
             garbage: Vec::new(),
-            deferred_free: Vec::new(),
+            removed: Removed::default(),
             created: None,
             masks: Masks::default(),
             stream_extras: StreamExtras::None,
@@ -136,15 +137,23 @@ impl Keyspace {
     #[inline]
     #[must_use]
     pub fn db_mut(&mut self, index: DbIndex) -> DbMut<'_> {
+        if self.removed.has_grown() {
+            self.limit_removed();
+        }
         let db = &mut self.dbs[index.index()];
         let writer = Writer {
             index,
             snapshot: &mut self.snapshot,
             snapshot_slot: db.snapshot_slot,
-            deferred_free: &mut self.deferred_free,
+            deferred_free: &mut self.removed.entries,
             access_on_write: self.access_on_write,
         };
         DbMut { db, writer, policy: &self.policy, created: &mut self.created }
+    }
+
+    #[cold]
+    fn limit_removed(&mut self) {
+        self.removed.limit(self.used_memory());
     }
 
     /// Switches the recording of created keys for [`Keyspace::take_created`] on or off.
@@ -418,7 +427,7 @@ impl Keyspace {
     ) -> Option<SnapshotProgress> {
         let snapshot = self.snapshot.as_mut()?;
         let progress =
-            snapshot.next(&mut self.dbs, budget.max(1), emit, &mut self.garbage, &mut self.deferred_free);
+            snapshot.next(&mut self.dbs, budget.max(1), emit, &mut self.garbage, &mut self.removed.entries);
         if progress.done {
             self.snapshot = None;
         }
@@ -444,13 +453,14 @@ impl Keyspace {
     #[inline]
     #[must_use]
     pub fn has_garbage(&self) -> bool {
-        !self.garbage.is_empty() || !self.deferred_free.is_empty()
+        !self.garbage.is_empty() || !self.removed.entries.is_empty()
     }
 
     /// Returns what finished snapshots and large removed values left to free. Drop it where freeing may take
     /// time.
     pub fn take_garbage(&mut self) -> Garbage {
-        let (stores, entries) = (std::mem::take(&mut self.garbage), std::mem::take(&mut self.deferred_free));
+        let (stores, entries) =
+            (std::mem::take(&mut self.garbage), std::mem::take(&mut self.removed).entries);
         Garbage { stores, entries, ..Garbage::default() }
     }
 

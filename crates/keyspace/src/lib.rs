@@ -24,6 +24,7 @@ mod index;
 mod keyspace;
 mod masks;
 mod object;
+mod removed;
 mod snapshot;
 mod store;
 mod value;

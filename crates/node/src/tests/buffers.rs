@@ -279,3 +279,19 @@ fn request_above_maxmemory_clients_is_not_run() {
     assert_eq!(w.closed(), [large]);
     assert_eq!(w.run(c, "EXISTS k"), ":0");
 }
+
+#[test]
+fn batch_keeps_old_collections_for_the_background_but_does_not_pile_up_new_ones() {
+    let (mut w, c) = World::new().with_client();
+    for _ in 0..100 {
+        w.run(c, &format!("RPUSH list {}", "x".repeat(10_000)));
+    }
+    let mut deferred = |line: fn(usize) -> String| {
+        let before = w.node.stats.lazyfreed_objects;
+        w.raw(c, (0..60).map(line).collect::<String>().as_bytes());
+        w.node.stats.lazyfreed_objects - before
+    };
+    assert!((1..20).contains(&deferred(|_| "COPY list copy REPLACE\r\n".to_owned())));
+    deferred(|number| format!("COPY list {number}\r\n"));
+    assert_eq!(deferred(|number| format!("DEL {number}\r\n")), 60);
+}
