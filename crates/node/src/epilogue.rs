@@ -38,7 +38,7 @@ impl Node {
             self.throttle_writers(now, outs);
         }
         self.output_removed_values(outs);
-        self.clients.count_sent(outs, before, &mut self.stats);
+        self.clients.count_sent(outs, before, now.mono, &mut self.stats);
         self.follow_up(outs);
         let at = self.positions();
         if !self.commit.is_open(at) {
@@ -97,6 +97,9 @@ impl Node {
     /// Holds and releases output. What is held counts for the limits of its session.
     fn pass_gate(&mut self, at: Positions, before: usize, now: Now, outs: &mut Outputs) {
         self.commit.gate_outputs(at, &mut self.clients.sessions, before, now.mono, outs);
+        if self.commit.update_room() {
+            self.clients.release_paused(outs);
+        }
         while let Some(id) = self.commit.next_resized() {
             self.clients.count_client(id, now.mono, &mut self.stats, outs);
             self.clients.enforce_output_limit(id, &self.config, now.mono, &mut self.stats, outs);
@@ -106,7 +109,7 @@ impl Node {
     /// Lets the outputs from index `first` on wait only for the earlier output of their session. They reveal no data, and
     /// were added after the end of a step.
     pub(crate) fn send_in_order(&mut self, id: SessionId, first: usize, now: Now, outs: &mut Outputs) {
-        self.clients.count_sent(outs, first, &mut self.stats);
+        self.clients.count_sent(outs, first, now.mono, &mut self.stats);
         let at = self.positions();
         let Some(session) = self.clients.sessions.get_mut(id) else { return };
         for output in outs.split_off(first) {

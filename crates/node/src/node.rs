@@ -290,11 +290,11 @@ impl Node {
             self.rewrite_if_due(now, outs);
         }
         if now.mono >= self.next_cron {
-            self.next_cron = now.mono + CRON;
+            let due = std::mem::replace(&mut self.next_cron, now.mono + CRON);
             if !self.debug.cron_paused {
                 self.stats.sample(now.mono);
                 self.stats.key_sizes.slice(&self.data, now.mono);
-                self.close_idle(now, outs);
+                self.close_idle(due, now, outs);
                 self.clients.enforce_client_memory(now.mono, &mut self.stats, outs);
                 self.clients.trim_table(0, self.config.tracking_table_max_keys, outs);
                 self.save_if_due(now, outs);
@@ -387,8 +387,9 @@ impl Node {
         }
     }
 
-    /// `timeout`: closes idle clients.
-    fn close_idle(&mut self, now: Now, outs: &mut Outputs) {
+    /// `timeout`: closes the clients that were idle when this check was `due`. If the node has stalled since, it has not read
+    /// their input.
+    fn close_idle(&mut self, due: Mono, now: Now, outs: &mut Outputs) {
         let timeout = u64::from(self.config.timeout);
         if timeout == 0 {
             return;
@@ -400,7 +401,7 @@ impl Node {
         }
         for s in self.clients.sessions.others() {
             let exempt = s.kind != SessionKind::Normal || s.monitor;
-            if !exempt && now.mono.since(s.last_active.max(s.last_busy)) > Duration::from_secs(timeout) {
+            if !exempt && due.since(s.last_active.max(s.last_busy)) > Duration::from_secs(timeout) {
                 outs.log(
                     LogLevel::Verbose,
                     "Disconnecting a client that was idle for longer than 'timeout'.",

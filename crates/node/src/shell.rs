@@ -57,6 +57,7 @@ impl Node {
         let is_own_hold = self.clients.pause.is_none()
             && !self.log.file.is_slow
             && (self.log.rewrites.is_switching()
+                || self.commit.is_full()
                 || self.migration.running.is_some()
                 || self.saving.reloading.is_some());
         match session.waiting {
@@ -70,16 +71,18 @@ impl Node {
 
     /// Whether the shell should read more input of a halted session, which has this many bytes behind its batch. Only that shows
     /// whether its client has left, so that its commands do not later take an element or overwrite a newer value. But input
-    /// takes memory, and a switchover must not evict keys.
+    /// takes memory.
     #[must_use]
     pub fn reads_further(&self, id: SessionId, waiting: usize) -> bool {
         /// More than the sockets hold of what a client has sent before it has left.
         const MAX_WAITING: usize = 16 << 20;
-        let limit = self.config.maxmemory;
-        let has_room = || limit == 0 || self.memory_users().parts(None).used() + 8 * (waiting as u64) < limit;
+        /// So much may be read ahead beyond `maxmemory`, for all clients together.
+        const RESERVE: u64 = 16 << 20;
+        let (limit, memory) = (self.config.maxmemory, self.memory_users().maintained());
+        let has_room = limit == 0 || memory.delayed < RESERVE || memory.used() + 8 * (waiting as u64) < limit;
         let fits = waiting < MAX_WAITING && (waiting as u64) < self.config.client_query_buffer_limit / 2;
         self.clients.sessions.get(id).is_some_and(|session| self.clients.blocking.blocks(session))
-            || fits && !self.continues_soon(id) && has_room()
+            || fits && !self.continues_soon(id) && has_room
     }
 
     /// Logs in a client as the first enabled user that its TLS certificate names. Without one it stays the default user.

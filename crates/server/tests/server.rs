@@ -272,6 +272,30 @@ fn slow_transfer_is_not_idle() {
 }
 
 #[test]
+fn slow_sender_of_a_small_command_and_client_of_a_stalled_node_are_not_idle() {
+    let server = Server::start("not-idle", &["--timeout", "2", "--enable-debug-command", "yes"]);
+    let mut client = server.connect();
+    for byte in b"ECHO 0123456789\r\n" {
+        client.send(&[*byte]);
+        std::thread::sleep(std::time::Duration::from_millis(200));
+    }
+    assert_eq!(client.read_text(), "0123456789");
+    assert_eq!(client.command("DEBUG SLEEP 2.5"), "OK");
+    assert_eq!(client.command("PING"), "PONG");
+}
+
+#[test]
+fn input_after_quit_does_not_cut_off_earlier_replies() {
+    let server = Server::start("after-quit", &[]);
+    let mut client = server.connect();
+    client.send(b"SETRANGE k 19999999 x\r\nGETDEL k\r\nQUIT\r\n");
+    assert_eq!(client.read().as_int(), Some(20_000_000));
+    client.send(&b"PING\r\n".repeat(100_000));
+    assert_eq!(client.read_text().len(), 20_000_000);
+    assert_eq!(client.read_text(), "OK");
+}
+
+#[test]
 fn input_that_waits_for_a_pause_evicts_nothing() {
     let server = Server::start(
         "pause-evicts",

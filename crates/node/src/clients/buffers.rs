@@ -84,7 +84,8 @@ impl Clients {
         now: Mono,
     ) -> Option<SessionKind> {
         let s = self.sessions.get_mut(id)?;
-        if (unread, spare) != (s.query_buffer, s.spare) || unsent < s.unsent {
+        // Unless more output waits, the report is about bytes that were read or written.
+        if unsent <= s.unsent {
             s.last_busy = now;
         }
         s.query_buffer = unread;
@@ -188,12 +189,15 @@ impl Clients {
     }
 
     /// Counts the bytes sent to sessions outside of their own batches: all outputs from index `from` on.
-    pub(crate) fn count_sent(&mut self, outs: &Outputs, from: usize, stats: &mut Stats) {
+    pub(crate) fn count_sent(&mut self, outs: &Outputs, from: usize, now: Mono, stats: &mut Stats) {
         for output in outs.from(from) {
             if let Output::Send { session, bytes } = output {
                 stats.net_out += bytes.len() as u64;
                 if let Some(s) = self.sessions.get_mut(*session) {
                     s.bytes_out += bytes.len() as u64;
+                    if s.unsent == 0 {
+                        s.last_busy = now;
+                    }
                 }
             }
         }

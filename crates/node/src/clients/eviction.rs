@@ -9,6 +9,7 @@ use super::session::{Session, SessionId, SessionKind};
 use crate::clients::describe::Running;
 use crate::output::{LogLevel, Output, Outputs};
 use crate::stats::Stats;
+use std::collections::BTreeMap;
 use tanist_config::{PercentOrBytes, ServerConfig};
 use tanist_types::Mono;
 
@@ -16,13 +17,17 @@ use tanist_types::Mono;
 const MIN_CLIENT_MEMORY_LIMIT: u64 = 128 << 10;
 
 /// Memory used by all clients.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct ClientMemory {
     /// In bytes; `None` if there is no limit.
     limit: Option<u64>,
     /// Whether the sum is maintained.
     enabled: bool,
     sum: u64,
+    /// The part of the sum that does not count for `maxmemory` ([`super::grace`]).
+    delayed: u64,
+    /// The sessions that have some of it.
+    delayed_of: BTreeMap<SessionId, u64>,
     /// Incremented when the sum restarts at zero; sizes counted in earlier rounds are ignored.
     round: u32,
     /// The limit has changed: measure all clients again.
@@ -44,7 +49,8 @@ impl ClientMemory {
         self.recount = before != (self.limit, self.enabled);
         if !before.1 {
             // The sizes of the sessions are outdated.
-            self.sum = 0;
+            (self.sum, self.delayed) = (0, 0);
+            self.delayed_of.clear();
             self.round += 1;
         }
     }
@@ -53,7 +59,18 @@ impl ClientMemory {
     pub(crate) fn uncount(&mut self, s: &Session) {
         if self.enabled {
             self.sum -= s.counted.size_in(self.round);
+            self.set_delayed(s.id, 0);
         }
+    }
+
+    fn set_delayed(&mut self, id: SessionId, bytes: u64) {
+        let old = if bytes == 0 { self.delayed_of.remove(&id) } else { self.delayed_of.insert(id, bytes) };
+        self.delayed = self.delayed - old.unwrap_or(0) + bytes;
+    }
+
+    /// Returns the part of [`ClientMemory::sum`] that clients have because the node made them wait.
+    pub(crate) fn delayed(&self) -> u64 {
+        if self.enabled { self.delayed } else { 0 }
     }
 
     /// Returns the memory of all clients in bytes, as last measured; zero if neither limit is set.
@@ -85,18 +102,19 @@ impl Clients {
         if std::mem::take(&mut self.memory.recount) {
             return self.count_all_clients(now, stats, outs);
         }
-        if self.add_client(id) {
+        if self.add_client(id, now) {
             self.evict_surplus_clients(now, stats, outs);
         }
     }
 
     /// Updates the sum with a session's current size. Returns whether it has grown.
-    fn add_client(&mut self, id: SessionId) -> bool {
+    fn add_client(&mut self, id: SessionId, now: Mono) -> bool {
         let Some(s) = self.sessions.get_mut(id) else { return false };
         let new = if counts(s) { s.memory() as u64 } else { 0 };
         let round = self.memory.round;
         let old = std::mem::replace(&mut s.counted, Counted { round, size: new }).size_in(round);
         self.memory.sum = self.memory.sum - old + new;
+        self.memory.set_delayed(id, new.min(s.delayed_memory(now) as u64));
         new > old
     }
 
@@ -124,7 +142,7 @@ impl Clients {
     /// Measures all sessions again: commands of other clients may have made them larger.
     fn count_all_clients(&mut self, now: Mono, stats: &mut Stats, outs: &mut Outputs) {
         for id in self.sessions.ids().collect::<Vec<_>>() {
-            self.add_client(id);
+            self.add_client(id, now);
         }
         self.evict_surplus_clients(now, stats, outs);
     }
@@ -133,6 +151,11 @@ impl Clients {
     pub(crate) fn enforce_client_memory(&mut self, now: Mono, stats: &mut Stats, outs: &mut Outputs) {
         if self.memory.limit.is_some() {
             self.count_all_clients(now, stats, outs);
+        } else if self.memory.enabled {
+            // Their time to catch up may have passed.
+            for id in Vec::from_iter(self.memory.delayed_of.keys().copied()) {
+                self.add_client(id, now);
+            }
         }
     }
 
@@ -159,6 +182,7 @@ impl Clients {
             s.counted = Counted::default();
             let line = crate::clients::describe::line(s, now, Running::default());
             self.memory.sum -= size;
+            self.memory.set_delayed(id, 0);
             stats.evicted_clients += 1;
             outs.log(
                 LogLevel::Notice,

@@ -51,13 +51,13 @@ impl Pubsub {
 
     /// Removes all subscriptions of a closed session.
     pub(crate) fn remove_session(&mut self, session: &Session) {
-        for channel in &session.channels {
+        for channel in session.channels.iter() {
             self.unsubscribe(session.id, channel);
         }
-        for pattern in &session.patterns {
+        for pattern in session.patterns.iter() {
             self.pattern_unsubscribe(session.id, pattern);
         }
-        for channel in &session.shard_channels {
+        for channel in session.shard_channels.iter() {
             self.shard_unsubscribe(session.id, channel);
         }
     }
@@ -96,7 +96,7 @@ impl Clients {
             self.after_reply.extend(message(session.proto, "message", channel, payload));
             count += 1;
         }
-        for pattern in &session.patterns {
+        for pattern in session.patterns.iter() {
             if tanist_text::glob::matches(pattern, channel) {
                 self.after_reply.extend(pattern_message(session.proto, pattern, channel, payload));
                 count += 1;

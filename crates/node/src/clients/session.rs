@@ -2,7 +2,9 @@
 
 use crate::clients::acl::User;
 use crate::clients::eviction::Counted;
+use crate::clients::grace::Grace;
 use crate::clients::held::HeldOutput;
+use crate::clients::names::Names;
 use crate::clients::tracking::{Mode, Tracking};
 use crate::clients::watch::{ExecStart, Multi, WatchedKey};
 use crate::command::Command;
@@ -10,7 +12,7 @@ use crate::input::Peer;
 pub(crate) use crate::input::SessionId;
 use crate::stats::command_log::Caller;
 use hashbrown::HashMap;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tanist_protocol::{HELLO_CHANNEL, STATE_CHANNEL};
 use tanist_resp::Proto;
@@ -103,9 +105,9 @@ pub(crate) struct Session {
     pub(crate) watched: Vec<WatchedKey>,
     /// A watched key has changed: the next `EXEC` returns null.
     pub(crate) watched_key_changed: bool,
-    pub(crate) channels: BTreeSet<Box<[u8]>>,
-    pub(crate) patterns: BTreeSet<Box<[u8]>>,
-    pub(crate) shard_channels: BTreeSet<Box<[u8]>>,
+    pub(crate) channels: Names,
+    pub(crate) patterns: Names,
+    pub(crate) shard_channels: Names,
     pub(crate) monitor: bool,
     pub(crate) reply_mode: ReplyMode,
     pub(crate) no_evict: bool,
@@ -148,6 +150,7 @@ pub(crate) struct Session {
     pub(crate) unsent: usize,
     /// Output that waits in the reply gate.
     pub(crate) held: HeldOutput,
+    pub(crate) grace: Grace,
 }
 
 impl Session {
@@ -177,9 +180,9 @@ impl Session {
             last_exec: ExecStart::default(),
             watched: Vec::new(),
             watched_key_changed: false,
-            channels: BTreeSet::new(),
-            patterns: BTreeSet::new(),
-            shard_channels: BTreeSet::new(),
+            channels: Names::default(),
+            patterns: Names::default(),
+            shard_channels: Names::default(),
             monitor: false,
             reply_mode: ReplyMode::On,
             no_evict: false,
@@ -206,6 +209,7 @@ impl Session {
             counted: Counted::default(),
             unsent: 0,
             held: HeldOutput::default(),
+            grace: Grace::default(),
         };
         session.become_default(user);
         session
@@ -273,7 +277,7 @@ impl Session {
 
     /// Memory of the commands queued after `MULTI`, in bytes.
     pub(crate) fn queued_memory(&self) -> usize {
-        self.multi.iter().flat_map(|m| &m.queue).map(|q| q.args.memory()).sum()
+        self.multi.as_ref().map_or(0, |multi| multi.memory())
     }
 
     /// Bytes of output that the socket has not got yet.
@@ -283,11 +287,7 @@ impl Session {
 
     /// Estimated memory in bytes, including the shell's buffers.
     pub(crate) fn memory(&self) -> usize {
-        let names: usize = [&self.channels, &self.patterns, &self.shard_channels]
-            .into_iter()
-            .flatten()
-            .map(|name| name.len() + size_of::<Box<[u8]>>())
-            .sum();
+        let names = self.channels.memory() + self.patterns.memory() + self.shard_channels.memory();
         let prefixes: usize = match self.tracking.as_ref().map(|t| &t.mode) {
             Some(Mode::Prefixes(prefixes)) => prefixes.iter().map(|p| p.len() + PREFIX_OVERHEAD).sum(),
             _ => 0,
@@ -301,6 +301,13 @@ impl Session {
             + names
             + prefixes
             + watched
+    }
+
+    /// The part of [`Session::memory`] that it has because the node made it wait.
+    pub(crate) fn delayed_memory(&self, now: Mono) -> usize {
+        let input = self.query_buffer + self.spare + self.queued_memory();
+        let output = self.held.bytes + self.unsent.min(self.grace.covered_output(now));
+        output + if self.grace.covers_input(now) { input } else { 0 }
     }
 
     /// Number of subscriptions to channels and patterns, without shard channels.

@@ -24,6 +24,8 @@ pub(crate) struct ExecStart {
 #[derive(Debug)]
 pub(crate) struct Multi {
     pub(crate) queue: Vec<Queued>,
+    /// That of the queue, in bytes.
+    memory: usize,
     /// Database selected after the queued commands.
     pub(crate) db: DbIndex,
     /// A command was rejected while queueing: `EXEC` will fail.
@@ -33,7 +35,21 @@ pub(crate) struct Multi {
 impl Multi {
     /// Starts a transaction with this database selected.
     pub(crate) fn new(db: DbIndex) -> Multi {
-        Multi { queue: Vec::new(), db, aborted: false }
+        Multi { queue: Vec::new(), memory: 0, db, aborted: false }
+    }
+
+    pub(crate) fn push(&mut self, queued: Queued) {
+        self.memory += queued.args.memory();
+        self.queue.push(queued);
+    }
+
+    /// Frees the queue of a transaction that will fail.
+    pub(crate) fn clear(&mut self) {
+        (self.queue, self.memory) = (Vec::new(), 0);
+    }
+
+    pub(crate) fn memory(&self) -> usize {
+        self.memory
     }
 }
 
@@ -90,7 +106,7 @@ impl Watchers {
     pub(crate) fn fail_watch(&mut self, session: &mut Session) {
         session.watched_key_changed = true;
         if let Some(multi) = &mut session.multi {
-            multi.queue = Vec::new();
+            multi.clear();
         }
         for watched in std::mem::take(&mut session.watched) {
             self.remove(session.id, &watched);

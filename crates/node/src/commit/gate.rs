@@ -24,17 +24,33 @@ use crate::clients::Clients;
 use crate::clients::session::{Session, SessionId, SessionKind, Sessions, Waiting};
 use crate::input::{Next, Stopwatch};
 use crate::output::{Output, Outputs};
+use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::time::Duration;
+use tanist_resp::Piece;
 use tanist_types::{LogPos, Mono};
 
 /// Replies usually wait for less than this.
 const UNUSUAL_WAIT: Duration = Duration::from_millis(100);
 
+/// With so many bytes of waiting output, commands that would add more are delayed until half of it has left. That is less than
+/// the default output limit of a subscriber.
+const CAPACITY: usize = 16 << 20;
+
+/// Whether the gate takes the output of further commands.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+enum Room {
+    #[default]
+    Free,
+    Full,
+}
+
 /// Outputs that wait.
 #[derive(Debug, Default)]
 pub(super) struct ReplyGate {
     held: Queues,
+    /// As of the end of the last step.
+    room: Room,
     /// The end of the last change that the running batch may reveal, if it has read or changed data.
     observed: Option<LogPos>,
     /// The end of the last entry that was only appended to confirm reads.
@@ -113,13 +129,15 @@ impl Commit {
             None => None,
         };
         let Some(condition) = condition.or(is_behind.then_some(commit)) else { return next };
-        clients.shared_replies.inserts.copy_into(out);
-        self.gate.held.hold(
-            session,
-            Output::Send { session: id, bytes: out.split_off(begin).into() },
-            condition,
-            now,
-        );
+        let mut earlier = begin;
+        std::mem::take(&mut clients.shared_replies.inserts).for_each_piece(out, |piece| {
+            let bytes = match piece {
+                Piece::Plain(bytes) => Bytes::copy_from_slice(&bytes[std::mem::take(&mut earlier)..]),
+                Piece::Shared(bytes) => bytes.clone(),
+            };
+            self.gate.held.hold(session, Output::Send { session: id, bytes }, condition, now);
+        });
+        out.truncate(begin);
         if next != Next::Close {
             return next;
         }
@@ -210,7 +228,28 @@ impl Commit {
                 self.pass_in_order(at, session, output, now, outs);
             }
         }
-        self.gate.held.release(at.rule.map(|r| r.up_to), at.rule.map(|r| r.received), sessions, outs);
+        self.gate.held.release(at.rule.map(|r| r.up_to), at.rule.map(|r| r.received), sessions, now, outs);
+    }
+
+    /// Whether commands for data, and messages, must wait until output has left.
+    #[inline]
+    pub(crate) fn is_full(&self) -> bool {
+        self.gate.room == Room::Full
+    }
+
+    /// Decides that at the end of a step. Returns whether the delayed commands may now continue. They do when the majority or
+    /// the disk has failed, which may last: then they get an error, or a reply that does not wait.
+    #[inline]
+    pub(crate) fn update_room(&mut self) -> bool {
+        let was_full = self.is_full();
+        let limit = if was_full { CAPACITY / 2 } else { CAPACITY };
+        let may_continue = |rule: Rule| match rule.guarantee {
+            Guarantee::Majority => self.quorum.is_reached(),
+            _ => !is_failing(rule),
+        };
+        let is_full = self.gate.held.memory >= limit && self.gate.rule.is_some_and(may_continue);
+        self.gate.room = if is_full { Room::Full } else { Room::Free };
+        was_full && !is_full
     }
 
     /// Passes on an output that reveals no data, after the session's earlier output.
@@ -310,8 +349,11 @@ impl ReplyGate {
 /// Whether new output must wait for the entries before `end`. While the disk of a node without quorum commit fails, reads
 /// continue: only the output that follows a write waits.
 fn must_hold(rule: Rule, end: LogPos, follows_write: bool) -> bool {
-    let is_failing = rule.is_stalled && rule.guarantee <= Guarantee::Durable;
-    rule.up_to < end && (!is_failing || follows_write)
+    rule.up_to < end && (!is_failing(rule) || follows_write)
+}
+
+fn is_failing(rule: Rule) -> bool {
+    rule.is_stalled && rule.guarantee <= Guarantee::Durable
 }
 
 /// Replicas get the log itself. Sentinels get no data, and without them there may be no majority.

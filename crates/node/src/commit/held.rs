@@ -28,12 +28,23 @@ pub(super) struct Held {
     pub(super) since: Mono,
     session: SessionId,
     output: Output,
+    /// In bytes. A message counts only for its first receiver, with whom the others share it.
+    memory: usize,
 }
 
 impl Held {
     fn bytes(&self) -> usize {
-        if let Output::Send { bytes, .. } = &self.output { bytes.len() } else { 0 }
+        content(&self.output).len()
     }
+}
+
+fn content(output: &Output) -> &[u8] {
+    if let Output::Send { bytes, .. } = output { bytes } else { &[] }
+}
+
+fn memory(output: &Output, previous: Option<&Output>) -> usize {
+    let is_shared = previous.is_some_and(|previous| std::ptr::eq(content(previous), content(output)));
+    size_of::<Held>() + if is_shared { 0 } else { content(output).len() }
 }
 
 /// Outputs in order.
@@ -67,6 +78,8 @@ pub(super) struct Queues {
     parked: Queue,
     /// Number of outputs in all of them.
     len: usize,
+    /// Their memory in bytes.
+    pub(super) memory: usize,
     /// Memory of the outputs of sessions that were closed since the last sweep, in bytes.
     abandoned: usize,
     /// Sessions whose waiting output has changed its size notably.
@@ -108,7 +121,9 @@ impl Queues {
             (_, Condition::Commit(needs)) => (&mut self.commits, needs),
             (_, Condition::Confirmation(needs)) => (&mut self.confirmations, needs),
         };
-        let held = Held { needs, since, session: session.id, output };
+        let memory = memory(&output, queue.0.back().map(|last| &last.output));
+        let held = Held { needs, since, session: session.id, output, memory };
+        self.memory += memory;
         own.outputs += 1;
         own.bytes += held.bytes();
         if own.bytes >= NOTABLE_BYTES {
@@ -134,17 +149,20 @@ impl Queues {
         committed: Option<LogPos>,
         received: Option<LogPos>,
         sessions: &mut Sessions,
+        now: Mono,
         outs: &mut Outputs,
     ) {
         // A session's replies in the first queue are older than those in the second one.
         for held in self.confirmations.release(received).chain(self.commits.release(committed)) {
             self.len -= 1;
-            let Some(Session { held: own, .. }) = sessions.get_mut(held.session) else { continue };
+            self.memory -= held.memory;
+            let Some(Session { held: own, grace, .. }) = sessions.get_mut(held.session) else { continue };
             if own.bytes >= NOTABLE_BYTES {
                 self.resized.push(held.session);
             }
             own.outputs -= 1;
             own.bytes -= held.bytes();
+            grace.note_released(held.bytes(), now);
             outs.push(held.output);
         }
     }
@@ -173,10 +191,15 @@ impl Queues {
     }
 
     fn retain(&mut self, keeps: impl Fn(SessionId) -> bool) {
-        self.len = 0;
+        (self.len, self.memory) = (0, 0);
         for queue in [&mut self.commits, &mut self.confirmations, &mut self.parked] {
             queue.0.retain(|held| keeps(held.session));
             self.len += queue.0.len();
+            let mut previous = None;
+            for held in &mut queue.0 {
+                held.memory = memory(&held.output, previous.replace(&held.output));
+                self.memory += held.memory;
+            }
         }
     }
 }

@@ -107,3 +107,42 @@ fn new_primary_requests_confirmations_although_its_former_log_was_longer() {
     commit.begin_epoch(Mono::ZERO);
     assert!(commit.may_request_confirmation(LogPos(10)));
 }
+
+#[test]
+fn full_gate_delays_commands_until_half_has_left_or_the_disk_fails() {
+    let mut failing = at(Guarantee::Durable, 16, 1);
+    failing.rule.iter_mut().for_each(|rule| rule.is_stalled = true);
+    for relief in [at(Guarantee::Durable, 16, 9), failing] {
+        let mut b = Bench::new();
+        for end in 1..=16 {
+            b.reply(at(Guarantee::Durable, end, 0), &"x".repeat(1 << 20));
+            b.step(at(Guarantee::Durable, end, 0));
+            assert_eq!((b.commit.update_room(), b.commit.is_full()), (false, end == 16));
+        }
+        b.step(at(Guarantee::Durable, 16, 1));
+        assert!(!b.commit.update_room() && b.commit.is_full());
+        b.step(relief);
+        assert!(b.commit.update_room() && !b.commit.is_full());
+    }
+}
+
+#[test]
+fn shared_message_fills_the_gate_once() {
+    let (mut b, mut outs) = (Bench::new(), Outputs::new());
+    std::iter::repeat_n(bytes::Bytes::from(vec![0; 1 << 20]), 100)
+        .for_each(|bytes| outs.send(b.session, bytes));
+    b.commit.gate_outputs(at(Guarantee::Durable, 1, 0), &mut b.clients.sessions, 0, Mono::ZERO, &mut outs);
+    b.commit.update_room();
+    assert_eq!((outs.len(), b.commit.is_full()), (0, false));
+}
+
+#[test]
+fn released_reply_counts_for_maxmemory_only_if_it_stays_unread() {
+    let mut b = Bench::new();
+    b.reply(at(Guarantee::Durable, 1, 0), "reply");
+    b.step(at(Guarantee::Durable, 1, 1));
+    let session = b.clients.sessions.get_mut(b.session).expect("the session");
+    session.unsent = 100;
+    let after = |seconds| session.delayed_memory(Mono::ZERO + std::time::Duration::from_secs(seconds));
+    assert_eq!([0, 2, 4].map(after), [5, 5, 0]);
+}

@@ -200,6 +200,9 @@ impl Node {
         if self.must_wait(session, command, traits) || reveals_log && self.holds_reads() {
             return Verdict::Hold;
         }
+        if self.commit.is_full() && !run.is_retry && needs_room(session, command, traits) {
+            return Verdict::Hold;
+        }
         // A blocked client has had its turn.
         if self.repl.replicas.throttle.is_closed()
             && !run.is_retry
@@ -431,12 +434,12 @@ impl Node {
         (self.migration.running.is_some() || self.saving.reloading.is_some()) && traits.may_write()
     }
 
-    /// Whether a command must wait because a replica lags, and queues its session then. A transaction waits at its `EXEC`.
+    /// Whether a command must wait because a replica lags, and queues its session then.
     #[cold]
     fn waits_for_turn(&mut self, session: &Session, command: &Command, traits: CallTraits) -> bool {
-        let runs_now = session.multi.is_none() || command.full_name == "exec";
-        let is_exempt = command.flags.has(Flags::ADMIN) || session.is_sentinel() && !traits.may_write();
-        traits.logs() && runs_now && !is_exempt && self.repl.replicas.throttle.delay(session)
+        traits.logs()
+            && may_be_throttled(session, command, traits)
+            && self.repl.replicas.throttle.delay(session)
     }
 
     /// Whether all commands for data must wait.
@@ -507,6 +510,7 @@ impl Node {
             || self.log.holds_writes()
             || self.repl.awaits_copies()
             || self.is_log_frozen()
+            || self.commit.is_full()
             || self.repl.replicas.throttle.is_closed()
             || self.migration.running.is_some()
             || self.saving.reloading.is_some()
@@ -521,6 +525,19 @@ impl Node {
             _ => Conditions::Any,
         }
     }
+}
+
+/// A transaction waits at its `EXEC`. Operators and sentinels may be needed to end the wait.
+fn may_be_throttled(session: &Session, command: &Command, traits: CallTraits) -> bool {
+    let runs_now = session.multi.is_none() || command.full_name == "exec";
+    let is_exempt = command.flags.has(Flags::ADMIN) || session.is_sentinel() && !traits.may_write();
+    runs_now && !is_exempt
+}
+
+/// Whether a command waits while the reply gate is full.
+#[cold]
+fn needs_room(session: &Session, command: &Command, traits: CallTraits) -> bool {
+    (traits.uses_data() || traits.logs()) && may_be_throttled(session, command, traits)
 }
 
 fn allowed_while_subscribed(command: &Command) -> bool {

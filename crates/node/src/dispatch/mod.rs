@@ -41,7 +41,9 @@ mod users;
 mod window;
 
 use crate::clients::buffers::{close_for_large_replies, reply_limit};
-use crate::clients::session::{DebugMode, ReplyMode, Session, SessionId, SessionKind, apply_reply_mode};
+use crate::clients::session::{
+    DebugMode, ReplyMode, Session, SessionId, SessionKind, Waiting, apply_reply_mode,
+};
 use crate::command::{Command, Family, Flags};
 use crate::commit::BatchReply;
 use crate::context::Ctx;
@@ -63,7 +65,8 @@ pub(crate) use role::NewRole;
 pub(crate) use routing::common_slot;
 pub(crate) use window::WINDOW;
 
-/// A session with so many bytes of replies that wait for a commit or the disk continues when they have left. More could evict keys.
+/// A session with so many bytes of replies that wait for a commit or the disk continues when they have left, so that
+/// it does not fill the reply gate for all others.
 const MAX_HELD_REPLIES: usize = 4 << 20;
 
 impl Node {
@@ -136,6 +139,7 @@ impl Node {
             done = result.done;
         };
         let end = watch.read();
+        session.last_busy = end;
         self.stats.count_cycle(end.since(now.mono));
         self.update_fast_cost(&run, end);
         let waits_for_replies = run.waits_for_replies;
@@ -152,6 +156,9 @@ impl Node {
             self.clients.shared_replies.inserts.clear();
             result.next = Next::Close;
         }
+        let is_delayed =
+            result.next == Next::Wait && !matches!(session.waiting, Some(Waiting::Blocked { .. }));
+        session.grace.note_batch(is_delayed, now.mono);
         self.clients.sessions.put_back(session);
         self.repl.replicas.throttle.end_turn(id, self.log.end().0.saturating_sub(log_end.0));
         self.clients.count_client(id, now.mono, &mut self.stats, outs);
@@ -349,7 +356,7 @@ impl Node {
     pub(crate) fn refuse(&mut self, out: &mut Vec<u8>, session: &mut Session, error: &Error) {
         if let Some(multi) = &mut session.multi {
             multi.aborted = true;
-            multi.queue = Vec::new();
+            multi.clear();
         }
         self.stats.count_error(error.code());
         Reply::new(out, session.proto).error(error.text());

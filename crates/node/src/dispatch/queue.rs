@@ -41,7 +41,7 @@ impl Node {
             }
             // The queue of a transaction that will fail is not needed.
             if !multi.aborted && !session.watched_key_changed {
-                multi.queue.push(Queued { index, command, args: OwnedArgs::new(&args) });
+                multi.push(Queued { index, command, args: OwnedArgs::new(&args) });
             }
         }
         Reply::new(run.out, session.proto).simple("QUEUED");

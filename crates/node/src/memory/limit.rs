@@ -25,6 +25,8 @@ pub(crate) struct Parts {
     /// Old values held by a snapshot.
     pub(crate) snapshot: u64,
     pub(crate) clients: u64,
+    /// The part of that which they have because the node made them wait.
+    pub(crate) delayed: u64,
     /// Table of the keys that clients have cached.
     pub(crate) tracking: u64,
     /// Source of scripts and functions. As in Redis, the Lua interpreters are not included: their garbage
@@ -41,12 +43,12 @@ pub(crate) struct Parts {
 impl Parts {
     /// Memory limited by `maxmemory`.
     pub(crate) fn counted(&self) -> u64 {
-        self.startup + self.data + self.clients + self.tracking + self.scripts + self.backlog
+        self.startup + self.data + self.clients + self.tracking + self.scripts + self.backlog - self.delayed
     }
 
     /// Memory that eviction would not free.
     pub(crate) fn not_counted(&self) -> u64 {
-        self.snapshot + self.surplus + self.replicas
+        self.snapshot + self.surplus + self.replicas + self.delayed
     }
 
     pub(crate) fn used(&self) -> u64 {
@@ -83,7 +85,7 @@ impl MemoryUsers<'_> {
                 SessionKind::Normal | SessionKind::Pubsub => parts.clients += bytes,
             }
         }
-        parts
+        Parts { delayed: self.clients.memory.delayed().min(parts.clients), ..parts }
     }
 
     #[inline]
@@ -113,13 +115,13 @@ impl MemoryUsers<'_> {
             && !self.log.is_loading()
             && !(self.repl.is_replica()
                 && (self.config.replica_ignore_maxmemory || self.repl.shares_data(self.log)))
-            && self.limited_memory() > limit
+            && self.maintained().counted() > limit
     }
 
-    /// Memory to compare with `maxmemory`. Uses the maintained sum of client memory instead of visiting every
-    /// client.
+    /// Like [`MemoryUsers::parts`] if `maxmemory` is set, with the maintained sum of the clients, and without replicas.
     #[inline]
-    fn limited_memory(&self) -> u64 {
-        self.parts_without_sessions().counted() + self.clients.memory.sum()
+    pub(crate) fn maintained(&self) -> Parts {
+        let memory = &self.clients.memory;
+        Parts { clients: memory.sum(), delayed: memory.delayed(), ..self.parts_without_sessions() }
     }
 }

@@ -229,6 +229,23 @@ fn client_buffers_count_toward_maxmemory() {
 }
 
 #[test]
+fn input_of_a_delayed_client_counts_only_after_its_time_to_catch_up() {
+    let (mut w, c) = world("allkeys-lru");
+    let other = w.connect();
+    assert_eq!(set(&mut w, c, "key"), "OK");
+    w.run(c, "CLIENT PAUSE 10000 WRITE");
+    assert_eq!(w.raw(other, b"DEL absent\r\n").1, Next::Wait);
+    w.step(Input::Buffered { session: other, unread: 0, spare: 1 << 20, unsent: 0 });
+    w.advance_ms(10_000);
+    w.run(other, "DEL absent");
+    for keys in [":1", ":0"] {
+        w.advance_ms(1500);
+        w.advance_ms(1);
+        assert_eq!(w.run(c, "DBSIZE"), keys);
+    }
+}
+
+#[test]
 fn tracking_table_counts_toward_maxmemory() {
     let (mut w, c) = world("noeviction");
     w.run(c, "CLIENT TRACKING ON REDIRECT 1");

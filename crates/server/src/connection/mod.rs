@@ -7,7 +7,7 @@
 mod batch;
 mod handle;
 
-use crate::buffer::{Buffer, Commands};
+use crate::buffer::{Buffer, Commands, INITIAL_CAPACITY};
 use crate::debugging::Link;
 use crate::io::IoThread;
 use crate::outbox::{MAX_SLICES, Outbox};
@@ -36,9 +36,11 @@ const READS_PER_POLL: usize = 4;
 const LARGE_ARG_BYTES_PER_POLL: usize = 1024 * 1024;
 /// Commands per poll, rounded up to whole batches.
 const COMMANDS_PER_POLL: usize = 2 * MAX_BATCH;
+/// Maximum size of one read, in bytes.
+const MAX_READ: usize = 1024 * 1024;
 /// A halted connection reads this many bytes beyond its batch, which also detects that the client has disconnected. The node
 /// decides about more.
-const READ_AHEAD: usize = 1024 * 1024;
+const READ_AHEAD: usize = 64 * 1024;
 /// Up to this many unparsed bytes are copied out of the read buffer, so that it can return to the pool.
 const MAX_STASHED: usize = 4096;
 
@@ -170,8 +172,8 @@ impl Connection {
         self.report_buffered(self.reported);
         match self.handle.closing.get() {
             Closing::No => self.read(cx),
-            Closing::Flush if !self.is_sent() => Ok(()),
-            Closing::Flush | Closing::Now => Err(Closed),
+            Closing::Flush => self.close_if_done(cx),
+            Closing::Now => Err(Closed),
         }
     }
 
@@ -233,7 +235,7 @@ impl Connection {
                 return Ok(());
             }
             if self.handle.closing.get() != Closing::No || matches!(self.input, Input::Ended) {
-                return self.close_if_done();
+                return self.close_if_done(cx);
             }
             let large = halted.is_none() && buffer.awaits_large_arg() && received < LARGE_ARG_BYTES_PER_POLL;
             if reads >= READS_PER_POLL && !large || self.has_more {
@@ -241,9 +243,9 @@ impl Connection {
                 break;
             }
             let mut space = if halted.is_some() {
-                buffer.space_beyond_batch(READ_AHEAD)
+                buffer.space_beyond_batch(MAX_READ)
             } else {
-                buffer.read_space(READ_AHEAD)
+                buffer.read_space(MAX_READ)
             };
             let read = pin!(self.stream.read_buf(&mut space)).poll(cx);
             if self.handle.in_handshake.get() {
@@ -279,8 +281,14 @@ impl Connection {
             }
             false => BufferUsage::default(),
         };
+        // A client in the middle of a command is not idle, although none has run.
+        let is_sending = received > 0 && buffer.len() >= received;
         self.stash_input(buffer, halted);
-        self.report_buffered(usage);
+        if is_sending {
+            self.report(usage);
+        } else {
+            self.report_buffered(usage);
+        }
         if self.handle.is_aborted() { Err(Closed) } else { Ok(()) }
     }
 
@@ -321,8 +329,27 @@ impl Connection {
     }
 
     /// Ends the connection if the node has closed it and all output is sent.
-    fn close_if_done(&self) -> Result<(), Closed> {
+    fn close_if_done(&mut self, cx: &mut Context<'_>) -> Result<(), Closed> {
+        if self.handle.closing.get() == Closing::Flush && self.successor.is_none() {
+            self.discard_input(cx);
+        }
         if self.handle.closing.get() != Closing::No && self.is_sent() { Err(Closed) } else { Ok(()) }
+    }
+
+    /// Empties the socket. Closing one with unread input resets the connection, which drops the replies on their way.
+    fn discard_input(&mut self, cx: &mut Context<'_>) {
+        let mut buffer = self.io.borrow_buffer();
+        let has_more = (0..MAX_READ / INITIAL_CAPACITY).all(|_| {
+            buffer.clear();
+            matches!(
+                pin!(self.stream.read_buf(&mut buffer.read_space(MAX_READ))).poll(cx),
+                Poll::Ready(Ok(1..))
+            )
+        });
+        self.io.return_buffer(buffer);
+        if has_more {
+            yield_to_io(cx);
+        }
     }
 
     /// Stops reading, and reports why to the node.
@@ -533,12 +560,14 @@ impl Connection {
     /// Reports the buffer usage to the node if it has changed. The node may close the connection because of it
     /// (`client-output-buffer-limit`).
     fn report_buffered(&mut self, usage: BufferUsage) {
-        let unsent = self.output.len();
-        let reported = BufferUsage { unsent, ..usage };
-        if std::mem::replace(&mut self.reported, reported) == reported {
-            return;
+        if self.reported != (BufferUsage { unsent: self.output.len(), ..usage }) {
+            self.report(usage);
         }
-        let BufferUsage { unread, spare, unsent } = reported;
+    }
+
+    fn report(&mut self, usage: BufferUsage) {
+        self.reported = BufferUsage { unsent: self.output.len(), ..usage };
+        let BufferUsage { unread, spare, unsent } = self.reported;
         let input = tanist_node::Input::Buffered { session: self.session, unread, spare, unsent };
         self.io.shared.with_node(|node, now, outs| node.step(now, input, outs));
         self.io.deliver();

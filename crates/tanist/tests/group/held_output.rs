@@ -68,6 +68,27 @@ fn held_messages_count_for_the_output_limit() {
 }
 
 #[test]
+fn held_replies_and_messages_evict_nothing() {
+    let (mut listeners, text) = (Vec::new(), "x".repeat(1_000_000));
+    let group = without_majority("evict", "maxmemory 30mb\nmaxmemory-policy allkeys-lru", |group| {
+        listeners = (0..40).map(|_| subscribe(group, "news")).collect();
+    });
+    let mut writer = group.connect(0);
+    send(&mut writer, &["SET", "large", &text]);
+    send(&mut writer, &["PUBLISH", "news", &text]);
+    await_calls(&group, "publish", 1);
+    let mut readers: Vec<_> = (0..40).map(|_| group.connect(0)).collect();
+    readers.iter_mut().for_each(|reader| send(reader, &["GET", "large"]));
+    for replica in [1, 2] {
+        group.signal(replica, Signal::CONT);
+    }
+    for mut client in listeners.into_iter().chain(readers) {
+        client.read().unwrap();
+    }
+    assert_eq!(group.connect(0).info("stats").unwrap()["evicted_keys"], "0");
+}
+
+#[test]
 fn end_of_quorum_commit_does_not_acknowledge_a_held_write() {
     let group = without_majority("weaker", "", |_| {});
     let mut writer = group.connect(0);

@@ -159,6 +159,10 @@ fn adopt(session: &mut Session, user: Option<&Arc<User>>) -> bool {
         return true;
     }
     session.set_user(user.clone(), session.authenticated);
-    session.channels.iter().chain(&session.shard_channels).all(|channel| user.allows_channel(channel, false))
+    session
+        .channels
+        .iter()
+        .chain(session.shard_channels.iter())
+        .all(|channel| user.allows_channel(channel, false))
         && session.patterns.iter().all(|pattern| user.allows_channel(pattern, true))
 }
