@@ -93,6 +93,12 @@ impl FileNames {
     }
 }
 
+/// Whether a file with this name and size has been emptied. It would pass as one without commands, but a snapshot has a header.
+#[must_use]
+pub fn is_emptied(name: &str, size: u64) -> bool {
+    size == 0 && name.ends_with(".base.rdb")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -230,6 +230,10 @@ fn files_that_are_changed_under_a_running_node_are_written_again() {
         "rm -r appendonlydir",
         "truncate -s 0 appendonlydir/*incr*",
         "mv appendonlydir old && cp -a old copy && mv -T copy appendonlydir",
+        "truncate -s 0 appendonlydir/*base*",
+        // The node must have seen the file before it can notice a change.
+        "sleep 3 && truncate -s 9 appendonlydir/*base*",
+        "sleep 3 && sed -i s/incr/lost/ appendonlydir/*manifest",
     ];
     for (change, stops_at_once) in
         changes.map(|change| (change, false)).into_iter().chain([(changes[3], true)])
@@ -249,6 +253,14 @@ fn files_that_are_changed_under_a_running_node_are_written_again() {
         }
         assert_eq!(Server::start_in(server.dir.clone(), &args).connect().command("GET n"), "2", "{change}");
     }
+}
+
+#[test]
+fn emptied_base_prevents_the_start() {
+    let args = ["--appendonly", "yes"];
+    let dir = Server::start_in(directory("emptied-base", &[]), &args).stop();
+    std::fs::write(dir.join("appendonlydir/appendonly.aof.1.base.rdb"), "").unwrap();
+    assert!(refused_start(&dir, &args).contains("base.rdb is empty"));
 }
 
 #[test]

@@ -19,7 +19,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tanist_durable::{FileSystem, describe, if_found};
+use tanist_durable::{FileSystem, Metadata, describe, if_found};
 use tanist_node::{Appender, FileTask, Input, Location, SLOW_WRITE};
 
 /// Share of a sync's duration, up to a maximum, for which the next one waits for more entries.
@@ -213,11 +213,20 @@ impl<F: FileSystem> AppendOnlyFiles<F> {
         Ok(())
     }
 
-    /// A11: returns the first of these files that does not exist, or else the current one if it is lost.
+    /// A11: returns the first of these files that is missing or was changed, or else the current one if it is lost.
     async fn find_lost(&self, fs: &F, names: &[String], current: Option<Current<F>>) -> Option<PathBuf> {
         let location = self.queue().location.clone();
-        for path in names.iter().map(|name| location.path(name)) {
-            if matches!(if_found(fs.metadata(&path).await), Ok(None)) {
+        for name in names {
+            let path = location.path(name);
+            let Ok(found) = if_found(fs.metadata(&path).await) else { continue };
+            let Some(now) = found.filter(|file| !tanist_aof::is_emptied(name, file.len)) else {
+                return Some(path);
+            };
+            // That of a backup can have the same length.
+            let is_other_manifest =
+                |last: Metadata| path == location.manifest && last.modified != now.modified;
+            let last = self.queue().seen.insert(path.clone(), now);
+            if last.is_some_and(|last| now.len < last.len || is_other_manifest(last)) {
                 return Some(path);
             }
         }
@@ -238,6 +247,7 @@ impl<F: FileSystem> AppendOnlyFiles<F> {
     async fn list(&self, fs: &F, manifest: Vec<u8>) -> io::Result<()> {
         let listed = std::mem::take(&mut self.queue().listed);
         if listed != manifest {
+            self.queue().seen.clear();
             let path = self.claimed(fs)?.manifest;
             write_manifest(fs, &path, &manifest).await?;
         }
@@ -283,6 +293,7 @@ impl<F: FileSystem> AppendOnlyFiles<F> {
                 let prepared = self.queue().prepared.take().filter(|(prepared, _)| *prepared == name);
                 writer.open(fs, path, is_new, prepared.map(|(_, file)| file)).await?;
                 let mut queue = self.queue();
+                queue.seen.clear();
                 (queue.confirmed, queue.synced) = (writer.length(), writer.length());
             }
             FileTask::Recover => {
@@ -298,6 +309,7 @@ impl<F: FileSystem> AppendOnlyFiles<F> {
                 }
                 writer.recover(fs, synced, confirmed).await?;
                 let mut queue = self.queue();
+                queue.seen.clear();
                 (queue.has_failed, queue.synced) = (false, confirmed);
             }
             FileTask::Close => {

@@ -2,9 +2,10 @@
 
 use super::Pending;
 use super::writer::{Current, Writer};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::path::PathBuf;
 use std::sync::Arc;
-use tanist_durable::FileSystem;
+use tanist_durable::{FileSystem, Metadata};
 use tanist_node::{Appender, FileTask, Location};
 use tanist_types::{LogPos, Mono};
 
@@ -26,6 +27,8 @@ pub(super) struct Queue<F: FileSystem> {
     pub(super) prepared: Option<(String, F::File)>,
     /// The manifest, if it is surely on the disk.
     pub(super) listed: Vec<u8>,
+    /// The manifest and its files at the last look, unless the node may have replaced one since.
+    pub(super) seen: BTreeMap<PathBuf, Metadata>,
 }
 
 /// Who has the writer.
@@ -83,6 +86,7 @@ impl<F: FileSystem> Queue<F> {
             last_location: Location::default(),
             prepared: None,
             listed: Vec::new(),
+            seen: BTreeMap::new(),
         }
     }
 
@@ -202,6 +206,7 @@ impl<F: FileSystem> Queue<F> {
         self.has_failed = true;
         self.disk_tasks.clear();
         self.listed.clear();
+        self.seen.clear();
         !is_handled
     }
 
@@ -209,5 +214,6 @@ impl<F: FileSystem> Queue<F> {
     pub(super) fn closed(&mut self) {
         self.has_failed = false;
         (self.prepared, self.listed) = (None, Vec::new());
+        self.seen.clear();
     }
 }

@@ -27,6 +27,14 @@ pub(super) async fn load(
             let (name, reason) = (lossless::shown(&entry.name), describe(&error));
             format!("The manifest lists {name} but it cannot be used: {reason}")
         })?;
+        if tanist_aof::is_emptied(&entry.name, file.len) {
+            give_up_vote(host).await;
+            return Err(format!(
+                "{} is empty, so the data from before the last rewrite is missing. Restore that file, or move its \
+                 directory away if another node has the data",
+                lossless::shown(&entry.name)
+            ));
+        }
         sizes.push(file.len);
     }
     found.size = sizes.iter().sum();

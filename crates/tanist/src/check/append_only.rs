@@ -68,6 +68,9 @@ pub(super) fn check_file(
     let mut file = File::open(path).context("cannot be opened")?;
     repair::require_bytes_as_written(&mut file)?;
     let size = file.metadata()?.len();
+    if tanist_aof::is_emptied(&path.to_string_lossy(), size) {
+        bail!("is empty, so the data from before the last rewrite is missing");
+    }
     let (mut out, mut start) = (Vec::new(), 0);
     if scan::begins_with_snapshot(&mut file)? {
         let census = tanist_server::check_snapshot(&mut file).map_err(Error::msg)?;
