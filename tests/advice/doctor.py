@@ -582,6 +582,17 @@ def emptied_append_only_file(site):
         file.write_text("")
 
 
+@case("unsafe-restart")
+def user_in_an_included_file(site):
+    (included := site.nodes[2].directory / "users.conf").write_text("user app off\n")
+    site.nodes[2].restart(f"include {included}")
+
+
+@case("node-down")
+def replica_has_keys_that_its_primary_lacks(site):
+    site.nodes[0].call("EVAL", "for i = 1, 200 do redis.call('SET', i, i) end redis.set_repl(redis.REPL_NONE) redis.call('FLUSHALL')", "0")
+
+
 @case("sentinel-cannot-save", tanist=True)
 def deleted_file_of_a_sentinel(site):
     # A sentinel of a new group may still write the file again.

@@ -103,6 +103,7 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
             .chain(unseen_logins(&case))
             .chain(unseen_trust(&case))
             .chain(unseen_cleaning(&case))
+            .chain(moved_keys(&case))
             .chain(keyless_writes(&case))
             .collect(),
         precautions: PRECAUTIONS
@@ -166,6 +167,13 @@ fn unseen_trust(case: &Case<'_>) -> Option<String> {
 fn unseen_cleaning(case: &Case<'_>) -> Option<String> {
     let text = "Whether the hosts empty /tmp when they boot. Nodes keep their files there, and would lose all of them.";
     case.running().any(|(node, _)| Path::new(&node.config.dir).starts_with("/tmp")).then(|| text.to_owned())
+}
+
+/// The age of a write says nothing about when its key has reached a node.
+fn moved_keys(case: &Case<'_>) -> Option<String> {
+    let text = "Keys that a resharding has just moved. A node can lose them like its last writes, however old they are, so send `BGSAVE` afterwards.";
+    (case.deployment.is_cluster && case.configured().any(|node| node.has_only_snapshots()))
+        .then(|| text.to_owned())
 }
 
 /// A cluster that is down refuses only commands with keys.

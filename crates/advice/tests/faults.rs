@@ -585,8 +585,8 @@ fn replica_of_redis_needs_the_commands_that_its_primary_sends() {
 fn sentinels_need_the_commands_for_monitoring_and_promotion() {
     for (line, missing) in [
         ("user s on >p &* +@all", None),
-        ("user s on >p &* +ping +info +@pubsub +slaveof +@transaction", None),
-        ("user s on >p &* +ping +info +@pubsub", Some("EXEC, MULTI, SLAVEOF")),
+        ("user s on >p &* +ping +info +@pubsub +config|rewrite +client +slaveof +@transaction", None),
+        ("user s on >p &* +ping +info +@pubsub +config|rewrite +client", Some("EXEC, MULTI, SLAVEOF")),
         ("user s on >p &* +@all -@dangerous", Some("INFO, SLAVEOF")),
         ("user s on >p &* +@all; rename-command SUBSCRIBE \"\"", Some("SUBSCRIBE")),
     ] {
@@ -920,4 +920,43 @@ fn shards_need_the_same_bus() {
 fn pattern_without_a_file_is_listed_as_not_checked() {
     let unchecked = report(&files(&["include /etc/parts/*.conf"]).unwrap()).unchecked;
     assert!(unchecked.iter().any(|gap| gap.contains("/etc/parts/*.conf")));
+}
+
+#[test]
+fn includes_that_a_rewrite_of_redis_breaks_are_found() {
+    for (own, included, is_unsafe) in [
+        ("", "maxmemory 1gb", true),
+        ("save 5 1\nsave 9 9", "maxmemory 1gb", false),
+        ("", "save 5 1", false),
+        ("appendonly yes", "save 5 1\nsave 9 9", false),
+        ("appendonly yes", "user app on nopass", true),
+        ("appendonly yes", "replicaof a 1", true),
+        ("", "sentinel MONITOR g a 1 2", true),
+    ] {
+        let mut include =
+            |path: &str| Ok(vec![tanist_config::Included { path: path.into(), bytes: included.into() }]);
+        let file = MemberFile::parse("f", format!("{own}\ninclude more\n").as_bytes(), &mut include).unwrap();
+        let found = [Program::Redis, Program::Tanist].map(|program| file.unsafe_include(program).is_some());
+        assert_eq!(found, [is_unsafe, false], "{own}; {included}");
+    }
+}
+
+#[test]
+fn files_of_redis_show_stale_snapshots_denied_promotions_and_second_names() {
+    for (replica, sentinel, rule) in [
+        ("appendonly no; repl-diskless-load swapdb", "", "unpredictable-setting"),
+        ("user default on nopass ~* &* +@all -config", "", "failover-command-missing"),
+        ("", "sentinel monitor twin 10.0.0.1 6379 2", "foreign-sentinel"),
+    ] {
+        let parse = |text: String| {
+            MemberFile::parse("f", text.replace("; ", "\n").as_bytes(), &mut |_| Ok(Vec::new())).unwrap()
+        };
+        let texts = [
+            String::new(),
+            format!("replicaof 10.0.0.1 6379; {replica}"),
+            format!("sentinel monitor g 10.0.0.1 6379 1; {sentinel}"),
+        ];
+        let group = Deployment::of_files(&texts.map(parse), Program::Redis, None, Some("g")).unwrap();
+        assert!(report(&group).doubts.contains(rule), "{rule}");
+    }
 }

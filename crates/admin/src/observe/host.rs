@@ -12,7 +12,7 @@ use tanist_advice::deployment::{
 };
 use tanist_advice::units::Bytes;
 use tanist_aof::{Manifest, manifest_name};
-use tanist_config::{Loaded, ServerConfig};
+use tanist_config::{IncludeReader, Loaded, ServerConfig};
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::{durable, tls};
 
@@ -59,6 +59,12 @@ impl Process {
     fn path(&self, path: &str) -> PathBuf {
         path.strip_prefix('/')
             .map_or_else(|| self.0.join("cwd").join(path), |rest| self.0.join("root").join(rest))
+    }
+
+    fn configuration(&self, info: &Fields, includes: &mut IncludeReader<'_>) -> Option<MemberFile> {
+        let name = info.text("config_file");
+        let text = durable::read_text(&Some(self.path(name)).filter(|path| path.is_file())?).ok()?;
+        MemberFile::parse(name, &text, includes).ok()
     }
 
     /// Whether the mode of an existing file gives its user these permissions.
@@ -157,23 +163,22 @@ impl Process {
     fn has_append_only_files(&self, config: &ServerConfig, program: Program) -> bool {
         let dir = self.path(&config.appenddirname);
         let Ok(bytes) = fs::read(dir.join(manifest_name(&config.appendfilename))) else {
-            return self.path(&config.appendfilename).exists();
+            let single = self.path(&config.appendfilename);
+            return single.exists() && self.may_have_open(&single);
         };
         // Redis and Valkey keep appending to their former file after `CONFIG SET dir`.
         let is_whole = |manifest: Manifest| {
+            // Tanist lists its next file before it uses that.
+            let mut last = manifest.files().rev().take(if program == Program::Tanist { 2 } else { 1 });
             manifest.files().all(|file| dir.join(&file.name).exists())
-                && (program == Program::Tanist
-                    || manifest
-                        .files()
-                        .next_back()
-                        .is_none_or(|last| self.may_have_open(&dir.join(&last.name))))
+                && last.any(|file| self.may_have_open(&dir.join(&file.name)))
         };
         // A rewrite may have just replaced the manifest and deleted its files.
         Manifest::parse(&bytes).is_ok_and(is_whole)
             || fs::read(dir.join(manifest_name(&config.appendfilename))).is_ok_and(|now| now != bytes)
     }
 
-    /// Whether the append-only files have much less than a node of Redis or Valkey has written, which it does not notice.
+    /// Whether the append-only files have much less than the node has written.
     fn has_shortened_files(&self, config: &ServerConfig, info: &Fields) -> Option<bool> {
         let dir = self.path(&config.appenddirname);
         let path = dir.join(manifest_name(&config.appendfilename));
@@ -313,7 +318,7 @@ pub(super) fn of_node(node: &Node, state: &NodeState) -> Option<NodeHost> {
     let names = file.as_ref().filter(|_| node.is_config_hidden).map_or(config, |file| &file.config);
     let has_snapshot = process.has_snapshot(names, state);
     let lacks_append_only_file = !process.has_append_only_files(names, member.program)
-        || member.program != Program::Tanist && process.has_shortened_files(names, info) == Some(true);
+        || process.has_shortened_files(names, info) == Some(true);
     let has_newer_file =
         !name.is_empty() && age.is_some_and(|age| age.as_secs() + 2 < info.number("uptime_in_seconds"));
     let lacks_state_file = member.program == Program::Tanist
@@ -366,8 +371,15 @@ pub(super) fn file_problem(member: &Member, info: &Fields) -> Option<String> {
 
 /// Returns the user and the password for the nodes from the file of a sentinel on this host.
 pub(super) fn node_login(member: &Member, info: &Fields, group: &str) -> Option<(String, String)> {
-    let (process, name) = (Process::of(member, info)?, info.text("config_file"));
-    let text = durable::read_text(&Some(process.path(name)).filter(|path| path.is_file())?).ok()?;
     // A sentinel writes the settings of its groups to this file, also those that came from an included one.
-    MemberFile::parse(name, &text, &mut |_| Ok(Vec::new())).ok()?.node_login(group)
+    Process::of(member, info)?.configuration(info, &mut |_| Ok(Vec::new()))?.node_login(group)
+}
+
+/// Returns how a rewrite would break the configuration file of a member on this host, because of its includes.
+pub(super) fn unsafe_include(member: &Member, info: &Fields) -> Option<&'static str> {
+    let process = Process::of(member, info)?;
+    let mut include = |pattern: &str| {
+        Ok(ConfigDir::default().include(&process.path(pattern).to_string_lossy()).unwrap_or_default())
+    };
+    process.configuration(info, &mut include)?.unsafe_include(member.program)
 }

@@ -219,13 +219,14 @@ fn member(address: &str, info: &Fields) -> Member {
     // Members may know one host by its name and by its address.
     let written = || Endpoint::parse(address, 0).map_or_else(|_| address.to_owned(), |at| at.host);
     let host = resolve(address).map_or_else(|_| written(), |at| at.ip().to_string());
-    Member {
+    let member = Member {
         name: address.to_owned(),
         host,
         zone: info.text("availability_zone").to_owned(),
         program,
-        failure: None,
-    }
+        ..Member::default()
+    };
+    Member { unsafe_include: host::unsafe_include(&member, info), ..member }
 }
 
 /// Keeps one visit of each process, if possible that at a `listed` address. Returns that address for each of the others.

@@ -51,12 +51,13 @@ pub(super) fn read(
     });
     // A file that it cannot replace may be outdated.
     let node_login = host::node_login(&member, info, &name).filter(|_| file_problem.is_none());
-    let state = SentinelState { listed: listed.collect(), replicas, other_names, file_problem };
+    let state = SentinelState { listed: listed.collect(), replicas, file_problem };
     let (id, is_open) = (sentinels::id(client).unwrap_or_default(), is_open(client, &member, info));
     let (state, denies_votes_to) = (Some(state), user_without_votes(client));
     let sentinel = Sentinel {
         member,
         watch,
+        other_names,
         id,
         is_open,
         node_login,

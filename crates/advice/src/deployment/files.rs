@@ -1,6 +1,7 @@
 //! Reads a deployment from the configuration files of its members.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use tanist_config::choice::TlsAuthClients;
@@ -30,6 +31,8 @@ pub struct MemberFile {
     /// The positions of the `save` lines that follow an `include` in their file. In Redis and Valkey, each replaces the earlier ones,
     /// as the first of the other lines does.
     late_saves: BTreeSet<usize>,
+    /// The positions of the lines of each `include` in the file itself.
+    included: Vec<Range<usize>>,
     /// The patterns of `include` that match no file here.
     unmatched: Vec<String>,
 }
@@ -67,6 +70,7 @@ impl MemberFile {
             let pattern = self.in_last_dir(&pattern);
             let matches = includes(&pattern).map_err(|why| format!("{path} includes {pattern}: {why}"))?;
             self.unmatched.extend(matches.is_empty().then_some(pattern));
+            let first = self.statements.len();
             for included in matches {
                 *count += 1;
                 if depth >= MAX_INCLUDE_DEPTH || *count > MAX_INCLUDES {
@@ -74,8 +78,34 @@ impl MemberFile {
                 }
                 self.add(&included.path, &included.bytes, includes, depth + 1, count)?;
             }
+            self.included.extend((depth == 0).then_some(first..self.statements.len()));
         }
         Ok(())
+    }
+
+    /// Returns how a rewrite would break it. Redis and Valkey leave included files as they are, and append their settings.
+    #[must_use]
+    pub fn unsafe_include(&self, program: Program) -> Option<&'static str> {
+        let first =
+            self.included.first().filter(|_| program != Program::Tanist && !self.is_only_for_tanist())?;
+        let of_line = |line: &Statement| match (
+            line.name.as_str(),
+            line.text_args().first()?.to_lowercase().as_str(),
+        ) {
+            ("user", _) | ("sentinel", "monitor") => {
+                Some("repeats its included user or sentinel monitor lines, and then it does not start")
+            }
+            ("replicaof" | "slaveof", host) if host != "no" => {
+                Some("keeps its included replicaof, so after a promotion it restarts as a replica")
+            }
+            _ => None,
+        };
+        let config = self.load(program).ok()?.0.config;
+        let places = self.statements[..first.start].iter().filter(|line| line.name == "save").count();
+        let needs_points = program == Program::Redis && !self.is_sentinel() && !config.appendonly;
+        let of_saves = (needs_points && config.save.len() > places.max(1))
+            .then_some("puts save lines below its include, where only the last one counts");
+        self.included.iter().flat_map(|lines| &self.statements[lines.clone()]).find_map(of_line).or(of_saves)
     }
 
     /// Returns a sentence about each included file that may exist only on the member's host.
@@ -205,11 +235,12 @@ impl MemberFile {
         }
         // A failover under any of its names replaces the primary.
         for words in self.sentinel_lines() {
-            if let [verb, _, host, port, quorum] = &words[..]
+            if let [verb, name, host, port, quorum] = &words[..]
                 && verb == "monitor"
                 && sentinel.watch.primary == format!("{host}:{port}")
             {
                 sentinel.watch.quorum = quorum.parse().unwrap_or(usize::MAX).min(sentinel.watch.quorum);
+                sentinel.other_names.extend((name != group).then(|| name.clone()));
             }
         }
         sentinel.node_login = Some(login);
@@ -354,6 +385,7 @@ impl Deployment {
                     program
                 },
                 failure: None,
+                unsafe_include: file.unsafe_include(program),
             };
             if !file.is_sentinel() {
                 all.nodes.push(Node { member, config: Arc::new(loaded.config), ..Node::default() });

@@ -129,12 +129,14 @@ impl Node {
 
     /// Returns the commands for monitoring and promotion that the user of a sentinel is known to lack.
     pub(crate) fn denied_to_sentinel(&self, user: &str) -> Vec<&'static str> {
-        const NEEDED: [&[&str]; 5] = [
+        const NEEDED: [&[&str]; 7] = [
             &["ping", "@fast", "@connection"],
             &["info", "@slow", "@dangerous"],
             &["slaveof", "@admin", "@slow", "@dangerous"],
             &["multi", "@fast", "@transaction"],
             &["exec", "@slow", "@transaction"],
+            &["config", "config|rewrite", "@admin", "@slow", "@dangerous"],
+            &["client", "client|kill", "@admin", "@slow", "@dangerous", "@connection"],
         ];
         // Tanist promotes with a command of its own, which either of these rules or the permission for `SLAVEOF` allows.
         let allows = |rule: &String| {

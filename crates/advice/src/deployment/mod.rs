@@ -47,6 +47,8 @@ pub struct Member {
     pub program: Program,
     /// Why it did not reply. Its settings are not known then.
     pub failure: Option<String>,
+    /// How a rewrite would break its configuration file, because of what that includes.
+    pub unsafe_include: Option<&'static str>,
 }
 
 /// A data node.
@@ -79,6 +81,8 @@ pub struct Sentinel {
     pub member: Member,
     /// Its settings for the group.
     pub watch: Watch,
+    /// Further names under which it monitors the same primary.
+    pub other_names: Vec<String>,
     /// Empty if it has none yet.
     pub id: String,
     /// Whether other hosts can direct it without a password.
@@ -198,7 +202,7 @@ impl Sentinel {
     pub(crate) fn former_name<'a>(&self, group: &'a Deployment) -> Option<&'a str> {
         // With Redis or Valkey on either side, the commands contain no name.
         let is_named = self.member.is_tanist() && group.nodes.iter().all(|node| node.member.is_tanist());
-        let known = &self.state.as_ref().filter(|_| is_named)?.other_names;
+        let known = (is_named && self.state.is_some()).then_some(&self.other_names)?;
         let mut stored = group.nodes.iter().filter_map(|node| node.state.as_ref()?.group.as_ref());
         stored.find(|name| **name != group.name && !known.contains(name)).map(String::as_str)
     }

@@ -95,8 +95,6 @@ pub struct SentinelState {
     pub listed: Vec<Listed>,
     /// The number of replicas that it monitors, including those that it does not list.
     pub replicas: usize,
-    /// Further names under which it monitors the same primary.
-    pub other_names: Vec<String>,
     /// Why it cannot replace its file. Only its host shows that.
     pub file_problem: Option<String>,
 }

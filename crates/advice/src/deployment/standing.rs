@@ -32,6 +32,8 @@ pub enum Lapse {
     Foreign,
     /// It follows its primary, but has changed or deleted keys by itself.
     Altered,
+    /// It follows its primary, but has many more keys, which that may have lost.
+    Fuller,
     /// It is no member of its primary's quorum commit.
     Outsider,
     /// It is one, but the primary acknowledges writes without it.
@@ -50,6 +52,7 @@ impl Lapse {
             Lapse::Chained => "follows another replica",
             Lapse::Foreign => "follows a server with other data",
             Lapse::Altered => "has changed its own data, or lacks many keys of its primary",
+            Lapse::Fuller => "has many more keys than its primary",
             Lapse::Outsider => "is no member of quorum commit",
             Lapse::Dropped => "is not in sync for quorum commit",
         }
@@ -143,8 +146,11 @@ fn lapse(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<Lapse
         return Some(Lapse::Chained);
     }
     let theirs = theirs?;
-    if node.state.as_ref()?.lacks_keys_of(primary.state.as_ref()?) || own.text("tanist_own_changes") == "1" {
+    let (here, there) = (node.state.as_ref()?, primary.state.as_ref()?);
+    if here.has_reached(there) && here.lacks_keys_of(there) || own.text("tanist_own_changes") == "1" {
         return Some(Lapse::Altered);
+    } else if here.has_reached(there) && there.lacks_keys_of(here) && node.config.replica_read_only {
+        return Some(Lapse::Fuller);
     }
     let members: Vec<_> = info::Member::all(|name| theirs.0.get(name).map(String::as_str)).collect();
     let is_it =
@@ -160,6 +166,10 @@ fn lapse(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<Lapse
 }
 
 impl Node {
+    pub(crate) fn has_only_snapshots(&self) -> bool {
+        !self.config.appendonly && !self.config.save.is_empty()
+    }
+
     /// Whether it relies on a snapshot, and has keys from before its last one, which its host does not show.
     pub(crate) fn lacks_snapshot(&self) -> bool {
         let has_saved_keys = |NodeState { info, .. }: &NodeState| {
@@ -178,14 +188,18 @@ impl NodeState {
         [&self.info].into_iter().chain(&self.later)
     }
 
-    /// Whether this replica has had clearly fewer keys all the time, although it has caught up with the primary's first reading.
-    fn lacks_keys_of(&self, primary: &NodeState) -> bool {
+    /// Whether this replica has caught up with the first reading of its primary.
+    fn has_reached(&self, primary: &NodeState) -> bool {
         let reached = self.readings().map(|own| own.number("master_repl_offset")).max().unwrap_or(0);
-        let own = self.readings().map(|own| own.total("keys")).max().unwrap_or(0);
-        let theirs = primary.readings().map(|theirs| theirs.total("keys")).min().unwrap_or(0);
-        let percent = if self.info.number("evicted_keys") > 0 { 98 } else { 90 };
         reached + IDLE_BYTES >= primary.info.number("master_repl_offset")
-            && own + MIN_MISSING < theirs * percent / 100
+    }
+
+    /// Whether it has had clearly fewer keys than another node all the time.
+    fn lacks_keys_of(&self, other: &NodeState) -> bool {
+        let own = self.readings().map(|own| own.total("keys")).max().unwrap_or(0);
+        let theirs = other.readings().map(|theirs| theirs.total("keys")).min().unwrap_or(0);
+        let has_evicted = self.info.number("evicted_keys") > 0 && self.info.text("role") != "master";
+        own + MIN_MISSING < theirs * if has_evicted { 98 } else { 90 } / 100
     }
 
     /// Whether this process may have received `CONFIG SET`, so that it may start with other settings.
@@ -211,7 +225,7 @@ impl NodeState {
         let of_replica = |line: &String| {
             let part = |name| info::part(line, name).and_then(|value| value.parse::<u64>().ok()).unwrap_or(0);
             let bytes = self.info.number("master_repl_offset").saturating_sub(part("offset").max(least));
-            match bytes.checked_div(self.log_rate.0).map(Duration::from_secs) {
+            match bytes.saturating_mul(1000).checked_div(self.log_rate.0).map(Duration::from_millis) {
                 _ if info::part(line, "state") != Some("online") => Loss::None,
                 _ if part("lag") > REPORTED_LAG.as_secs() => Loss::Unlimited,
                 Some(time) if bytes > IDLE_BYTES && time > REPORTED_LAG => Loss::Writes(time),

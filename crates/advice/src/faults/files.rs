@@ -82,7 +82,10 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
         (true, _) if is_first_rewrite => (Loss::Unlimited, "its append-only file may not be complete yet"),
         (false, _) if config.save.is_empty() => (Loss::All, "it stores nothing on disk"),
         (false, _) if has_failed("rdb_last_bgsave_status") => (Loss::Unlimited, "its snapshots fail"),
-        (false, _) => (snapshot_loss(case, node), "it loads its last snapshot"),
+        (false, _) => {
+            let next = node.restarted().map_or(Loss::None, |next| snapshot_loss(case, &next));
+            (snapshot_loss(case, node).max(next), "it loads its last snapshot")
+        }
         _ if has_failed("aof_last_write_status") => (Loss::Unlimited, "it cannot write its append-only file"),
         _ if node.state.as_ref().is_some_and(NodeState::has_slow_disk) => {
             (Loss::Unlimited, "its disk is slow or hangs")

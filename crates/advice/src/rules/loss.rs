@@ -116,7 +116,7 @@ pub(super) const RULES: &[Rule] = &[
         unsaved::settings,
         [
             "The next restart undoes directives that were changed with `CONFIG SET`.",
-            "Send `CONFIG REWRITE`, or change the file and the options that start the node.",
+            "Send `CONFIG REWRITE`, or change the file, the files that it includes, and the options that start the node.",
             "operate/maintenance.md#other-procedures",
         ],
     )
@@ -191,7 +191,7 @@ fn isolated_primary(case: &Case<'_>, found: &mut Found) {
 }
 
 fn snapshots_only(case: &Case<'_>, found: &mut Found) {
-    for node in case.configured().filter(|node| !node.config.appendonly && !node.config.save.is_empty()) {
+    for node in case.configured().filter(|node| node.has_only_snapshots()) {
         let (loss, needs) = (snapshot_loss(case, node), case.needs);
         let is_too_much = needs.checks(Input::MaxLoss) && needs.is_store() && loss > needs.max_loss;
         let evidence =
@@ -252,6 +252,14 @@ fn saving_fails(case: &Case<'_>, found: &mut Found) {
 }
 
 fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
+    for (member, harm) in
+        case.deployment.members().filter_map(|member| Some((member, member.unsafe_include?)))
+    {
+        // Sentinels rewrite the files in each failover.
+        let severity = if case.deployment.sentinels.is_empty() { Warning } else { Critical };
+        let fix = Fix::text("Put those lines into the file itself, above any `include`, and nowhere else.");
+        found.at(member, severity, format!("a rewrite of its file {harm}"), fix).guards_data = true;
+    }
     for node in case.configured().filter(|node| node.config.appendonly && !node.config.aof_load_truncated) {
         let evidence = "aof-load-truncated is no, so it may not start after a power failure";
         found.at(&node.member, Warning, evidence, Fix::set("aof-load-truncated", "yes"));
@@ -429,6 +437,13 @@ fn unpredictable(case: &Case<'_>, found: &mut Found) {
         {
             let evidence = "replica-ignore-maxmemory is no, so at its maxmemory it skips writes as a replica";
             found.at(&node.member, Critical, evidence, Fix::set("replica-ignore-maxmemory", "yes"));
+        }
+        if !node.member.is_tanist() && node.has_only_snapshots() && !has("repl-diskless-load", "disabled") {
+            let evidence =
+                "with its repl-diskless-load, a full resync leaves a snapshot of any age on its disk";
+            let fix =
+                Fix::text("Send `CONFIG SET repl-diskless-load disabled`, `BGSAVE` and `CONFIG REWRITE`.");
+            found.at(&node.member, Warning, evidence, fix);
         }
         let (source, own) = (&node.config.bind_source_addr, &node.member.host);
         let is_foreign = source != own && case.deployment.members().any(|member| member.host == *source)

@@ -215,7 +215,7 @@ fn departed(case: &Case<'_>, found: &mut Found) {
 fn foreign(case: &Case<'_>, found: &mut Found) {
     // Those of Tanist fail a group with several names over only once.
     for sentinel in case.sentinels().filter(|sentinel| !sentinel.member.is_tanist()) {
-        for name in sentinel.state.iter().flat_map(|state| &state.other_names) {
+        for name in &sentinel.other_names {
             found.at(
                 &sentinel.member,
                 Critical,

@@ -107,8 +107,10 @@ fn node_down(case: &Case<'_>, found: &mut Found) {
         let is_intended = matches!(node.lapse, Some(Lapse::Chained | Lapse::Outsider | Lapse::Altered))
             && node.config.replica_priority == 0;
         if let Some(evidence) = node.member.failure.clone().or(lapse) {
-            let may_be_only_copy =
-                node.is_primary || node.has_other_keys() || is_down_beside_empty_primary(case, node);
+            let may_be_only_copy = node.is_primary
+                || node.has_other_keys()
+                || node.lapse == Some(Lapse::Fuller)
+                || is_down_beside_empty_primary(case, node);
             let severity = if may_be_only_copy { Critical } else { Warning.only_if(!is_intended) };
             found.at(&node.member, severity, evidence, return_of(case, node)).guards_data = may_be_only_copy;
         }
@@ -156,6 +158,10 @@ fn return_of(case: &Case<'_>, node: &Node) -> Fix {
     } else if node.lapse == Some(Lapse::Altered) {
         Fix::text(
             "Send it `SAVE`, because no other file has the keys that clients have written to it. When that has succeeded, stop it, move its data files away, and start it again, so that it copies its primary anew.",
+        )
+    } else if node.lapse == Some(Lapse::Fuller) {
+        Fix::text(
+            "Back it up now, because its next full resync deletes those keys. Then find out whether the primary has lost them.",
         )
     } else if node.lapse == Some(Lapse::Foreign) {
         Fix::text(

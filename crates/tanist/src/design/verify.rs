@@ -110,6 +110,10 @@ fn read(argument: &str) -> Result<MemberFile> {
         argument.split_once('=').filter(|_| !Path::new(argument).exists()).unwrap_or(("", argument));
     let (zone, host) = place.split_once('/').unwrap_or(("", place));
     ensure!(host.matches(':').count() != 1, "{host} is no host; the port is in the file");
+    ensure!(
+        !Path::new(path).is_dir(),
+        "{path} is a directory; name its topology.conf, or the files of all members"
+    );
     let text = durable::read_text(Path::new(path)).with_context(|| format!("cannot read {path}"))?;
     // The working directory of its server is not known, so relative paths start beside the file.
     let dir = ConfigDir::at(Path::new(path).parent().unwrap_or(Path::new("")).to_owned());
