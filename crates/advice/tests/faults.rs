@@ -587,7 +587,7 @@ fn sentinels_need_the_commands_for_monitoring_and_promotion() {
         ("user s on >p &* +@all", None),
         ("user s on >p &* +ping +info +@pubsub +config|rewrite +client +slaveof +@transaction", None),
         ("user s on >p &* +ping +info +@pubsub +config|rewrite +client", Some("EXEC, MULTI, SLAVEOF")),
-        ("user s on >p &* +@all -@dangerous", Some("INFO, SLAVEOF")),
+        ("user s on >p &* +@all -@dangerous", Some("CLIENT, CONFIG, INFO, SLAVEOF")),
         ("user s on >p &* +@all; rename-command SUBSCRIBE \"\"", Some("SUBSCRIBE")),
     ] {
         let node = format!("protected-mode no; {line}");

@@ -27,14 +27,6 @@ pub(super) async fn load(
             let (name, reason) = (lossless::shown(&entry.name), describe(&error));
             format!("The manifest lists {name} but it cannot be used: {reason}")
         })?;
-        if tanist_aof::is_emptied(&entry.name, file.len) {
-            give_up_vote(host).await;
-            return Err(format!(
-                "{} is empty, so the data from before the last rewrite is missing. Restore that file, or move its \
-                 directory away if another node has the data",
-                lossless::shown(&entry.name)
-            ));
-        }
         sizes.push(file.len);
     }
     found.size = sizes.iter().sum();
@@ -43,7 +35,10 @@ pub(super) async fn load(
     let last = tanist_aof::last_used(&sizes);
     for (index, entry) in found.manifest.files().enumerate() {
         let is_last = index >= last;
-        let loaded = load_file(host, &location.path(&entry.name), is_last, start).await;
+        let loaded = match tanist_aof::is_emptied(&entry.name, sizes[index]) {
+            true => Err(Failure::Emptied),
+            false => load_file(host, &location.path(&entry.name), is_last, start).await,
+        };
         if loaded.as_ref().is_err_and(|failure| failure.is_damage(is_last)) {
             give_up_vote(host).await;
         }
@@ -84,6 +79,7 @@ pub(crate) async fn reload(host: &impl Host, location: &Location) -> Result<(), 
 enum Failure {
     Io(io::Error),
     File(FileError),
+    Emptied,
 }
 
 impl Failure {
@@ -91,7 +87,7 @@ impl Failure {
     fn is_damage(&self, is_last: bool) -> bool {
         match self {
             Failure::File(FileError::Format(error)) => !(is_last && error.is_incomplete_end()),
-            Failure::File(FileError::Snapshot(_) | FileError::Gap(_)) => true,
+            Failure::File(FileError::Snapshot(_) | FileError::Gap(_)) | Failure::Emptied => true,
             Failure::File(FileError::Command { .. }) | Failure::Io(_) => false,
         }
     }
@@ -154,6 +150,10 @@ async fn load_file(host: &impl Host, path: &Path, is_last: bool, start: Mono) ->
 fn explain(failure: &Failure, name: &str, is_last: bool) -> String {
     let fix = "copy the directory of the file, then run `tanist check --fix <filename.manifest>`";
     match failure {
+        Failure::Emptied => format!(
+            "The AOF file {name} is empty, so the data from before the last rewrite is missing. Restore that file, or \
+             move its directory away if another node has the data"
+        ),
         Failure::Io(error) => format!("Can't read the AOF file {name}: {}", describe(error)),
         Failure::File(FileError::Format(error)) if error.is_incomplete_end() && !is_last => {
             format!(
