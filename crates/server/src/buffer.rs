@@ -74,6 +74,11 @@ impl Buffer {
         self.size
     }
 
+    /// The part of that size that has input or will get it soon. The rest is untouched or about to be freed.
+    pub(crate) fn occupied(&self) -> usize {
+        self.size.min(self.len().max(self.batch.bytes_needed()) + MIN_READ_SPACE)
+    }
+
     fn free(&self) -> usize {
         self.capacity() - self.bytes.len()
     }
@@ -103,6 +108,11 @@ impl Buffer {
     /// little space.
     pub(crate) fn read_space(&mut self, max: usize) -> Limit<&mut Vec<u8>> {
         let (needed, len) = (self.batch.bytes_needed(), self.len());
+        if self.start > 0 && self.size > MAX_POOLED.max(GROWTH_FACTOR * len.max(needed)) {
+            // The input that had needed this size has run.
+            self.bytes.drain(..std::mem::take(&mut self.start));
+            self.resize((len + MIN_READ_SPACE).max(MAX_POOLED));
+        }
         // Only the first argument that is large: a command with many would be moved for each.
         let is_large = needed.saturating_sub(self.batch.bytes_parsed()) >= MIN_SHARED
             && self.batch.bytes_parsed() < MIN_SHARED;

@@ -311,6 +311,30 @@ fn input_that_waits_for_a_pause_evicts_nothing() {
 }
 
 #[test]
+fn command_and_transaction_that_have_run_no_longer_count() {
+    let server = Server::start("has-run", &["--maxmemory", "40mb"]);
+    let (mut client, element) = (server.connect(), vec![b'x'; 100_000]);
+    let push = |count| {
+        let mut bytes = Vec::new();
+        tanist_resp::encode_command(
+            &mut bytes,
+            &[vec![&b"RPUSH"[..], b"list"], vec![&element[..]; count]].concat(),
+        );
+        bytes
+    };
+    for (input, replies) in
+        [(push(220), 1), ([b"MULTI\r\n", &push(1).repeat(220)[..], b"EXEC\r\n"].concat(), 222)]
+    {
+        client.send(&[&input[..], b"SET next 1\r\n"].concat());
+        (0..replies).for_each(|_| _ = client.read());
+        assert_eq!(
+            [client.read_text(), client.command("LLEN list"), client.command("FLUSHALL")],
+            ["OK", "220", "OK"]
+        );
+    }
+}
+
+#[test]
 fn large_value_counts_once_while_a_later_command_waits() {
     let server = Server::start("counted-once", &["--save", "", "--maxmemory", "30mb"]);
     let (mut worker, mut pipeline) = (server.connect(), Vec::new());

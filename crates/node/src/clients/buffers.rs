@@ -91,6 +91,7 @@ impl Clients {
         s.query_buffer = unread;
         s.spare = spare;
         s.unsent = unsent;
+        s.grace.note_unsent(unsent, now);
         self.buffers.recent.record_usage(now, unread, unsent);
         Some(s.kind)
     }

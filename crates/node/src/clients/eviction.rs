@@ -24,7 +24,7 @@ pub(crate) struct ClientMemory {
     /// Whether the sum is maintained.
     enabled: bool,
     sum: u64,
-    /// The part of the sum that does not count for `maxmemory` ([`super::grace`]).
+    /// The part of the sum that counts for no limit ([`super::grace`]).
     delayed: u64,
     /// The sessions that have some of it.
     delayed_of: BTreeMap<SessionId, u64>,
@@ -61,6 +61,27 @@ impl ClientMemory {
             self.sum -= s.counted.size_in(self.round);
             self.set_delayed(s.id, 0);
         }
+    }
+
+    /// Updates the sum with a session's current size. Returns whether the part that is limited has grown.
+    fn measure(&mut self, s: &mut Session, now: Mono) -> bool {
+        let (before, round) = (self.limited(), self.round);
+        let size = if counts(s) { s.memory() as u64 } else { 0 };
+        self.sum =
+            self.sum - std::mem::replace(&mut s.counted, Counted { round, size }).size_in(round) + size;
+        self.set_delayed(s.id, size.min(s.delayed_memory(now) as u64));
+        self.limited() > before
+    }
+
+    /// Measures the running session if its batch has freed memory, as `EXEC` does.
+    pub(crate) fn note_shrunk(&mut self, running: &mut Session, now: Mono) {
+        if (running.memory() as u64) < running.counted.size_in(self.round) {
+            self.measure(running, now);
+        }
+    }
+
+    fn limited(&self) -> u64 {
+        self.sum - self.delayed
     }
 
     fn set_delayed(&mut self, id: SessionId, bytes: u64) {
@@ -107,15 +128,8 @@ impl Clients {
         }
     }
 
-    /// Updates the sum with a session's current size. Returns whether it has grown.
     fn add_client(&mut self, id: SessionId, now: Mono) -> bool {
-        let Some(s) = self.sessions.get_mut(id) else { return false };
-        let new = if counts(s) { s.memory() as u64 } else { 0 };
-        let round = self.memory.round;
-        let old = std::mem::replace(&mut s.counted, Counted { round, size: new }).size_in(round);
-        self.memory.sum = self.memory.sum - old + new;
-        self.memory.set_delayed(id, new.min(s.delayed_memory(now) as u64));
-        new > old
+        self.sessions.get_mut(id).is_some_and(|s| self.memory.measure(s, now))
     }
 
     /// Measures a session including the request of `size` bytes that it has sent, before any command of it
@@ -161,7 +175,7 @@ impl Clients {
 
     fn evict_surplus_clients(&mut self, now: Mono, stats: &mut Stats, outs: &mut Outputs) {
         if let Some(limit) = self.memory.limit
-            && self.memory.sum > limit
+            && self.memory.limited() > limit
         {
             self.evict_clients(limit, now, stats, outs);
         }
@@ -170,19 +184,18 @@ impl Clients {
     /// Closes the largest clients until the others fit into the limit.
     fn evict_clients(&mut self, limit: u64, now: Mono, stats: &mut Stats, outs: &mut Outputs) {
         let round = self.memory.round;
+        let size = |s: &Session| s.counted.size_in(round) - self.memory.delayed_of.get(&s.id).unwrap_or(&0);
         let evictable = |s: &&Session| counts(s) && !s.no_evict;
         let mut all: Vec<(u64, SessionId)> =
-            self.sessions.others().filter(evictable).map(|s| (s.counted.size_in(round), s.id)).collect();
+            self.sessions.others().filter(evictable).map(|s| (size(s), s.id)).collect();
         all.sort_unstable();
-        while self.memory.sum > limit
-            && let Some((size, id)) = all.pop()
+        while self.memory.limited() > limit
+            && let Some((_, id)) = all.pop()
         {
             let Some(s) = self.sessions.get_mut(id) else { continue };
             s.close_after_reply = true;
-            s.counted = Counted::default();
+            self.memory.measure(s, now);
             let line = crate::clients::describe::line(s, now, Running::default());
-            self.memory.sum -= size;
-            self.memory.set_delayed(id, 0);
             stats.evicted_clients += 1;
             outs.log(
                 LogLevel::Notice,

@@ -96,6 +96,7 @@ impl Ctx<'_> {
         if !self.node.is_short_of_memory() {
             return false;
         }
+        self.node.clients.memory.note_shrunk(self.session, self.now.mono);
         let paused = self.node.is_paused_for_expiry();
         let (memory, mut remover) = self.node.remover(self.outs);
         let running = Some(&mut *self.session);

@@ -41,9 +41,7 @@ mod users;
 mod window;
 
 use crate::clients::buffers::{close_for_large_replies, reply_limit};
-use crate::clients::session::{
-    DebugMode, ReplyMode, Session, SessionId, SessionKind, Waiting, apply_reply_mode,
-};
+use crate::clients::session::{DebugMode, ReplyMode, Session, SessionId, SessionKind, apply_reply_mode};
 use crate::command::{Command, Family, Flags};
 use crate::commit::BatchReply;
 use crate::context::Ctx;
@@ -147,6 +145,8 @@ impl Node {
         session.bytes_out += written;
         if result.next == Next::Continue {
             session.query_buffer = buf.len().saturating_sub(batch.consumed() + batch.bytes_parsed());
+            // That included the commands, whose data the keys may have now.
+            session.spare = 0;
         }
         self.stats.net_out += written;
         let has_written = session.last_write != last_write && self.log.changes != changes;
@@ -156,9 +156,8 @@ impl Node {
             self.clients.shared_replies.inserts.clear();
             result.next = Next::Close;
         }
-        let is_delayed =
-            result.next == Next::Wait && !matches!(session.waiting, Some(Waiting::Blocked { .. }));
-        session.grace.note_batch(is_delayed, now.mono);
+        let is_delayed = result.next == Next::Wait && !self.clients.blocking.blocks(&session);
+        session.grace.note_batch(is_delayed, session.query_buffer, end);
         self.clients.sessions.put_back(session);
         self.repl.replicas.throttle.end_turn(id, self.log.end().0.saturating_sub(log_end.0));
         self.clients.count_client(id, now.mono, &mut self.stats, outs);
@@ -196,16 +195,20 @@ impl Node {
         buf: &[u8],
         from: usize,
     ) -> BatchResult {
-        if session.held.bytes >= MAX_HELD_REPLIES && session.waiting.is_none() && from < batch.len() {
-            run.waits_for_replies = true;
-            return BatchResult { done: from, next: Next::Wait };
-        }
         let mut done = from;
         let begin = run.out.len();
         let mut kind = session.kind;
         self.clients.batch_reply_limit = reply_limit(&self.config, session);
         let mut own;
         'windows: while done < batch.len() {
+            let replies = run.out.len() - run.began.0 + self.clients.shared_replies.inserts.bytes();
+            if session.held.bytes + replies >= MAX_HELD_REPLIES
+                && session.waiting.is_none()
+                && !self.commit.is_open(self.positions())
+            {
+                run.waits_for_replies = true;
+                return BatchResult { done, next: Next::Wait };
+            }
             let count = WINDOW.min(batch.len() - done);
             let window = if let Some(window) = preparation.0.get(done..done + count) {
                 let again = preparation::look_up(&self.table, self.data.hasher(), (batch, buf), done);

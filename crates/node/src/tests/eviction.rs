@@ -230,18 +230,21 @@ fn client_buffers_count_toward_maxmemory() {
 
 #[test]
 fn input_of_a_delayed_client_counts_only_after_its_time_to_catch_up() {
-    let (mut w, c) = world("allkeys-lru");
-    let other = w.connect();
-    assert_eq!(set(&mut w, c, "key"), "OK");
-    w.run(c, "CLIENT PAUSE 10000 WRITE");
-    assert_eq!(w.raw(other, b"DEL absent\r\n").1, Next::Wait);
-    w.step(Input::Buffered { session: other, unread: 0, spare: 1 << 20, unsent: 0 });
-    w.advance_ms(10_000);
-    w.run(other, "DEL absent");
-    for keys in [":1", ":0"] {
-        w.advance_ms(1500);
-        w.advance_ms(1);
-        assert_eq!(w.run(c, "DBSIZE"), keys);
+    for waits in ["DEL absent\r\n", "WAIT 1 10000\r\n"] {
+        let (mut w, c) = world("allkeys-lru");
+        let other = w.connect();
+        assert_eq!(set(&mut w, c, "key"), "OK");
+        w.run(c, "CLIENT PAUSE 10000 WRITE");
+        assert_eq!(w.raw(other, waits.as_bytes()).1, Next::Wait);
+        w.step(Input::Buffered { session: other, unread: 0, spare: 1 << 20, unsent: 0 });
+        w.advance_ms(10_000);
+        w.run(other, "DEL absent");
+        w.step(Input::Buffered { session: other, unread: 0, spare: 1 << 20, unsent: 0 });
+        for keys in [":1", ":0"] {
+            w.advance_ms(1500);
+            w.advance_ms(1);
+            assert_eq!(w.run(c, "DBSIZE"), keys);
+        }
     }
 }
 

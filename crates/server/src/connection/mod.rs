@@ -92,7 +92,7 @@ enum Input {
 struct BufferUsage {
     /// Input not executed yet.
     unread: usize,
-    /// Free space in the read buffer.
+    /// The rest of the read buffer.
     spare: usize,
     /// Output not sent yet.
     unsent: usize,
@@ -277,7 +277,7 @@ impl Connection {
         let usage = match halted.is_some() || buffer.len() > MAX_STASHED {
             true => {
                 let unread = buffer.unread();
-                BufferUsage { unread, spare: buffer.capacity() - unread, unsent: 0 }
+                BufferUsage { unread, spare: buffer.occupied() - unread, unsent: 0 }
             }
             false => BufferUsage::default(),
         };
@@ -313,6 +313,9 @@ impl Connection {
     /// Returns the position of a suspended command.
     fn follow(&mut self, Outcome { result, unread }: Outcome) -> Option<usize> {
         self.reported.unread = unread;
+        if result.next == Next::Continue {
+            self.reported.spare = 0;
+        }
         if result.next == Next::Close {
             self.handle.request_close(Closing::Flush);
         }

@@ -70,9 +70,13 @@ fn held_messages_count_for_the_output_limit() {
 #[test]
 fn held_replies_and_messages_evict_nothing() {
     let (mut listeners, text) = (Vec::new(), "x".repeat(1_000_000));
-    let group = without_majority("evict", "maxmemory 30mb\nmaxmemory-policy allkeys-lru", |group| {
-        listeners = (0..40).map(|_| subscribe(group, "news")).collect();
-    });
+    let group = without_majority(
+        "evict",
+        "maxmemory 30mb\nmaxmemory-clients 10mb\nmaxmemory-policy allkeys-lru",
+        |group| {
+            listeners = (0..40).map(|_| subscribe(group, "news")).collect();
+        },
+    );
     let mut writer = group.connect(0);
     send(&mut writer, &["SET", "large", &text]);
     send(&mut writer, &["PUBLISH", "news", &text]);
