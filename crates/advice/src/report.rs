@@ -104,6 +104,7 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
             .chain(unseen_trust(&case))
             .chain(unseen_cleaning(&case))
             .chain(moved_keys(&case))
+            .chain(assumed_times(&case))
             .chain(keyless_writes(&case))
             .collect(),
         precautions: PRECAUTIONS
@@ -174,6 +175,12 @@ fn moved_keys(case: &Case<'_>) -> Option<String> {
     let text = "Keys that a resharding has just moved. A node can lose them like its last writes, however old they are, so send `BGSAVE` afterwards.";
     (case.deployment.is_cluster && case.configured().any(|node| node.has_only_snapshots()))
         .then(|| text.to_owned())
+}
+
+/// Nothing fences a primary of Redis or Valkey, so no setting guarantees the seconds in the table.
+fn assumed_times(case: &Case<'_>) -> Option<String> {
+    let text = "How soon these members replace and demote a primary. The table assumes usual times, which Redis and Valkey do not guarantee.";
+    (!case.is_only_tanist() && case.replicated().next().is_some()).then(|| text.to_owned())
 }
 
 /// A cluster that is down refuses only commands with keys.

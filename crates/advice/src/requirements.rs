@@ -276,14 +276,15 @@ pub(crate) fn number(text: &str, range: RangeInclusive<u64>) -> Result<u64, Stri
 }
 
 fn list(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|c: char| c == ',' || c == '+' || c.is_whitespace()).filter(|word| !word.is_empty())
+    text.split(|c: char| c == ',' || c == '+' || c.is_whitespace())
+        .filter(|word| !["", "and", "&"].contains(&&*word.to_lowercase()))
 }
 
 /// Parses the value of `--survive`. A zone includes its hosts, and a host its processes.
 fn faults(text: &str) -> Result<BTreeSet<Fault>, String> {
     const EXPECTED: &str = "expected process, host, zone or power, or several of them with commas";
     let mut all = BTreeSet::new();
-    for word in list(text).filter(|word| *word != "and") {
+    for word in list(text) {
         all.extend(match word {
             "process" | "processes" => &Fault::ALL[..1],
             "host" | "hosts" => &Fault::ALL[..3],
@@ -324,6 +325,7 @@ fn supply(text: &str) -> Result<Supply, String> {
     let is_name = |name: &String| {
         name.parse::<IpAddr>().is_ok()
             || name.len() <= 253
+                && name != "or"
                 && name.starts_with(|c: char| c.is_ascii_alphanumeric())
                 && name.chars().all(|c| c.is_ascii_alphanumeric() || ['-', '.', '_'].contains(&c))
     };
@@ -339,6 +341,13 @@ fn supply(text: &str) -> Result<Supply, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn words_between_names_are_no_zones() {
+        assert_eq!(supply("east and west").map(|zones| zones.count), Ok(2));
+        assert!(supply("east or west").is_err());
+        assert!(Requirements::default().set(Input::Data, "1 5gb").is_err());
+    }
 
     #[test]
     fn table_has_the_order_of_the_inputs() {

@@ -143,7 +143,8 @@ pub(crate) fn decimal(number: f64) -> String {
 
 /// Splits a text into its number, and its unit in lower case without blanks.
 fn quantity(text: &str) -> Option<(f64, String)> {
-    if text.len() > MAX_LENGTH {
+    let is_group = |word: &str| matches!(word.bytes().take_while(u8::is_ascii_digit).count(), 0 | 3);
+    if text.len() > MAX_LENGTH || !text.split_whitespace().skip(1).all(is_group) {
         return None;
     }
     let is_filler = |c: &char| c.is_whitespace() || ['_', '\'', '\u{2019}'].contains(c);

@@ -13,10 +13,12 @@ fn topology(lines: &str) -> Deployment {
     Deployment::of_topology(&Topology::parse(text.as_bytes(), "t").unwrap()).unwrap()
 }
 
+fn member_file(name: &str, lines: &str) -> Result<MemberFile, String> {
+    MemberFile::parse(name, lines.replace("; ", "\n").as_bytes(), &mut |_| Ok(Vec::new()))
+}
+
 fn files(texts: &[&str]) -> Result<Deployment, String> {
-    let parse = |(number, text): (usize, &&str)| {
-        MemberFile::parse(&format!("f{number}"), text.replace("; ", "\n").as_bytes(), &mut |_| Ok(Vec::new()))
-    };
+    let parse = |(number, text): (usize, &&str)| member_file(&format!("f{number}"), text);
     Deployment::of_files(
         &texts.iter().enumerate().map(parse).collect::<Result<Vec<_>, _>>()?,
         Program::Redis,
@@ -948,9 +950,7 @@ fn files_of_redis_show_stale_snapshots_denied_promotions_and_second_names() {
         ("user default on nopass ~* &* +@all -config", "", "failover-command-missing"),
         ("", "sentinel monitor twin 10.0.0.1 6379 2", "foreign-sentinel"),
     ] {
-        let parse = |text: String| {
-            MemberFile::parse("f", text.replace("; ", "\n").as_bytes(), &mut |_| Ok(Vec::new())).unwrap()
-        };
+        let parse = |text: String| member_file("f", &text).unwrap();
         let texts = [
             String::new(),
             format!("replicaof 10.0.0.1 6379; {replica}"),
@@ -958,5 +958,45 @@ fn files_of_redis_show_stale_snapshots_denied_promotions_and_second_names() {
         ];
         let group = Deployment::of_files(&texts.map(parse), Program::Redis, None, Some("g")).unwrap();
         assert!(report(&group).doubts.contains(rule), "{rule}");
+    }
+}
+
+#[test]
+fn names_of_hosts_hide_no_wrong_address() {
+    for (lines, is_copy) in [
+        ("bind 10.0.0.2; replicaof 10.0.0.1 6379", true),
+        ("bind 10.0.0.2; replicaof 10.0.0.7 6379", false),
+        ("bind 10.0.0.1; replicaof 10.0.0.1 6379", false),
+        ("replica-announce-ip 10.0.0.1; replicaof 10.0.0.1 6379", false),
+    ] {
+        let all = [("a", "bind 10.0.0.1"), ("b", lines), ("c", "sentinel monitor g 10.0.0.1 6379 1")].map(
+            |(host, text)| {
+                let mut file = member_file(host, &format!("protected-mode no; {text}")).unwrap();
+                file.host = host.to_owned();
+                file
+            },
+        );
+        let replica = &Deployment::of_files(&all, Program::Tanist, None, None).unwrap().nodes[1];
+        assert_eq!(replica.lapse.is_none() && !replica.is_unseen, is_copy, "{lines}");
+    }
+}
+
+#[test]
+fn sentinels_and_nodes_must_rename_a_command_alike() {
+    for (primary, is_missing) in
+        [("rename-command CONFIG new", false), ("rename-command CONFIG old", true), ("", true)]
+    {
+        let group = redis_group(primary, "rename-command CONFIG new", "sentinel rename-command g config NEW")
+            .unwrap();
+        assert_eq!(report(&group).doubts.contains("failover-command-missing"), is_missing, "{primary}");
+    }
+}
+
+#[test]
+fn leader_of_redis_without_help_may_demote_only_at_its_timeout() {
+    let mut alone = redis_group("", "", "").unwrap();
+    alone.sentinels.truncate(1);
+    for group in [alone, redis_group("", "", "sentinel parallel-syncs g 0").unwrap()] {
+        assert!(outcome(&group, Fault::Power).contains("min of writes"), "{}", outcome(&group, Fault::Power));
     }
 }

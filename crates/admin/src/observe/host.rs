@@ -8,7 +8,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use rustix::fs::{FsWord, StatVfs, StatVfsMountFlags, statfs, statvfs};
 use tanist_advice::deployment::{
-    Fields, Member, MemberFile, Node, NodeHost, NodeState, Program, missing_for_tls, read_node_file,
+    Fields, Member, MemberFile, Node, NodeHost, NodeState, Program, Sentinel, missing_for_tls, read_node_file,
 };
 use tanist_advice::units::Bytes;
 use tanist_aof::{Manifest, manifest_name};
@@ -369,10 +369,10 @@ pub(super) fn file_problem(member: &Member, info: &Fields) -> Option<String> {
     Some(format!("{name} {problem}"))
 }
 
-/// Returns the user and the password for the nodes from the file of a sentinel on this host.
-pub(super) fn node_login(member: &Member, info: &Fields, group: &str) -> Option<(String, String)> {
+/// Returns what the file of a sentinel on this host says about a group.
+pub(super) fn saved_sentinel(member: &Member, info: &Fields, group: &str) -> Option<Sentinel> {
     // A sentinel writes the settings of its groups to this file, also those that came from an included one.
-    Process::of(member, info)?.configuration(info, &mut |_| Ok(Vec::new()))?.node_login(group)
+    Process::of(member, info)?.configuration(info, &mut |_| Ok(Vec::new()))?.sentinel_of(group)
 }
 
 /// Returns how a rewrite would break the configuration file of a member on this host, because of its includes.

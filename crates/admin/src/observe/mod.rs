@@ -258,7 +258,7 @@ fn assemble(
         .filter_map(|visit| visit.as_node()?.map.take())
         .max_by_key(|map| map.nodes().len());
     let mut all = Deployment { name, is_cluster: map.is_some(), is_running: true, ..Deployment::default() };
-    let mut primaries = Vec::new();
+    let mut followed = BTreeMap::new();
     let subscribed = visits
         .values_mut()
         .filter_map(|visit| Some(visit.as_node()?.subscribed_sentinels))
@@ -267,7 +267,7 @@ fn assemble(
     for (address, visit) in visits {
         match visit {
             Visit::Node(node) => {
-                primaries.push(main(&node.primary()));
+                followed.insert(address, main(&node.primary()));
                 all.gaps.extend(node.gap());
                 all.nodes.push(node.into_node());
             }
@@ -294,7 +294,10 @@ fn assemble(
         let found = all.sentinels.len();
         all.gaps.push(format!("{subscribed} sentinels are connected to the nodes, but only {found} were found. Name one with --sentinel."));
     }
-    // A group has one primary: that which most members name.
+    // A group has one primary: that which most members name, also through a chain of replicas.
+    let root =
+        |node| std::iter::successors(Some(node), |at| followed.get(*at)).take(followed.len() + 1).last();
+    let mut primaries: Vec<String> = followed.values().filter_map(root).cloned().collect();
     primaries.extend(
         all.sentinels
             .iter()
@@ -339,7 +342,7 @@ fn assemble(
         .nodes
         .iter()
         .filter_map(|node| node.state.as_ref())
-        .any(|state| state.was_reconfigured() || !state.info.text("cmdstat_replicaof").is_empty())
+        .any(|state| state.was_reconfigured() || state.was_repointed())
     {
         all.gaps.push("The options that start the nodes. A restart applies them again, whatever CONFIG REWRITE has saved.".to_owned());
     }

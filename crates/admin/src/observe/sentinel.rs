@@ -50,7 +50,8 @@ pub(super) fn read(
         obstacle.map(|_| format!("{} is on a disk that is full or has failed", info.text("config_file")))
     });
     // A file that it cannot replace may be outdated.
-    let node_login = host::node_login(&member, info, &name).filter(|_| file_problem.is_none());
+    let saved =
+        host::saved_sentinel(&member, info, &name).filter(|_| file_problem.is_none()).unwrap_or_default();
     let state = SentinelState { listed: listed.collect(), replicas, file_problem };
     let (id, is_open) = (sentinels::id(client).unwrap_or_default(), is_open(client, &member, info));
     let (state, denies_votes_to) = (Some(state), user_without_votes(client));
@@ -60,7 +61,8 @@ pub(super) fn read(
         other_names,
         id,
         is_open,
-        node_login,
+        node_login: saved.node_login.filter(|(_, password)| !password.is_empty()),
+        renamed: saved.renamed,
         denies_votes_to,
         obstacle,
         state,

@@ -209,6 +209,7 @@ impl MemberFile {
         let has_only_one = !requirepass.is_empty() && aclfile.is_empty() && lists.users.is_empty();
         sentinel.own_password = has_only_one.then(|| requirepass.clone());
         sentinel.peer_password = Some(requirepass.clone());
+        let mut renamed = BTreeMap::new();
         let (mut login, mut announced) = ((String::new(), String::new()), (None, loaded.config.port));
         for words in self.sentinel_lines() {
             match words.iter().map(String::as_str).collect::<Vec<_>>()[..] {
@@ -226,8 +227,8 @@ impl MemberFile {
                 }
                 ["auth-pass", name, password] if name == group => password.clone_into(&mut login.1),
                 ["auth-user", name, user] if name == group => user.clone_into(&mut login.0),
-                ["rename-command", name, old, _] if name == group => {
-                    sentinel.renamed.push(old.to_ascii_lowercase())
+                ["rename-command", name, old, new] if name == group => {
+                    renamed.insert(old.to_ascii_lowercase(), new.to_ascii_lowercase());
                 }
                 [setting, name, value] if name == group => sentinel.watch.set(setting, value),
                 _ => {}
@@ -243,16 +244,15 @@ impl MemberFile {
                 sentinel.other_names.extend((name != group).then(|| name.clone()));
             }
         }
-        sentinel.node_login = Some(login);
+        (sentinel.node_login, sentinel.renamed) = (Some(login), Some(renamed));
         sentinel.announced = announced.0.map(|host| (host, announced.1));
         (!sentinel.watch.primary.is_empty()).then_some(sentinel)
     }
 
-    /// Returns the user and the password with which a sentinel logs in to the nodes of a group, if the file has a password.
+    /// Returns what the lines of a sentinel say about a group.
     #[must_use]
-    pub fn node_login(&self, group: &str) -> Option<(String, String)> {
-        let sentinel = self.sentinel(Member::default(), group, &Loaded::default())?;
-        sentinel.node_login.filter(|(_, password)| !password.is_empty())
+    pub fn sentinel_of(&self, group: &str) -> Option<Sentinel> {
+        self.sentinel(Member::default(), group, &Loaded::default())
     }
 
     /// Returns the host that the user has named, and then the addresses that the file shows.

@@ -80,7 +80,7 @@ impl Deployment {
                 logins.find(|user| users.denies_votes(user)).map(str::to_owned);
         }
         if self.nodes.len() > 1 {
-            self.gaps.push("Whether the host names in the files lead to these members.".to_owned());
+            self.gaps.push("Whether the host names and addresses in the files lead to these members. Run `tanist doctor` before the first write.".to_owned());
         }
     }
 
@@ -157,7 +157,7 @@ impl Deployment {
 }
 
 fn address(host: &str) -> Option<IpAddr> {
-    canonical(host).trim_matches(['[', ']']).parse().ok()
+    canonical(host).trim_matches(['[', ']', '-']).parse().ok()
 }
 
 impl Node {
@@ -167,7 +167,12 @@ impl Node {
         let [own, theirs] = [self, other].map(|node| canonical(&node.member.host));
         let announced =
             if config.cluster_enabled { &config.cluster_announce_ip } else { &config.replica_announce_ip };
-        let binds_it = self.state.is_none() && config.bind.iter().any(|bound| canonical(bound) == theirs);
+        // The user may have given its host a name.
+        let is_bound_there =
+            |ip: &String| self.state.is_none() && is_one_interface(ip) && other.config.bind.contains(ip);
+        let first = config.bind.iter().find(|ip| is_one_interface(ip));
+        let binds_it = self.state.is_none() && config.bind.iter().any(|bound| canonical(bound) == theirs)
+            || is_bound_there(first.filter(|_| announced.is_empty()).unwrap_or(announced));
         let announces_any_host = !announced.is_empty() && !is_one_interface(announced);
         own != theirs
             && (canonical(announced) == theirs || !is_loopback(&theirs) && (announces_any_host || binds_it))
@@ -209,7 +214,9 @@ impl Node {
     fn is_at(&self, host: &str, port: u16, is_tls: bool, from: &Member) -> bool {
         let own = &self.config;
         let names = [&self.member.host, &own.replica_announce_ip].into_iter().chain(&own.bind);
-        let is_host = match address(host).filter(|_| address(&self.member.host).is_some()) {
+        let has_address = address(&self.member.host).is_some()
+            || names.clone().any(|name| is_one_interface(name) && address(name).is_some());
+        let is_host = match address(host).filter(|_| has_address) {
             _ if is_loopback(host) => self.member.host == from.host || is_loopback(&from.host),
             Some(named) => names.filter_map(|name| address(name)).any(|known| known == named),
             None => true,

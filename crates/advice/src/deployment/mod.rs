@@ -7,6 +7,7 @@ mod observed;
 mod standing;
 mod topology;
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -91,8 +92,8 @@ pub struct Sentinel {
     pub node_login: Option<(String, String)>,
     /// The host and the port that its file announces, if it has `announce-ip`.
     pub announced: Option<(String, u16)>,
-    /// The commands of the nodes for which its file has other names.
-    pub renamed: Vec<String>,
+    /// The commands of the nodes for which its file has other names, with those, in lower case; `None` if the file is not known.
+    pub renamed: Option<BTreeMap<String, String>>,
     /// The only password that it accepts, if its file shows one.
     pub own_password: Option<String>,
     /// Its password for the user `default` on the other sentinels, if its file shows that.
@@ -126,6 +127,8 @@ pub struct Watch {
     pub hides_stale_view: bool,
     /// `fast-crash-detection`.
     pub detects_crashes: bool,
+    /// `parallel-syncs`.
+    pub parallel_syncs: i64,
     /// `pick-policy majority`.
     pub picks_by_majority: bool,
 }
@@ -163,6 +166,7 @@ impl Default for Watch {
             silent_after: Duration::ZERO,
             hides_stale_view: true,
             detects_crashes: true,
+            parallel_syncs: 1,
             picks_by_majority: false,
         }
     }
@@ -179,6 +183,7 @@ impl Watch {
             "silent-after-milliseconds" => self.silent_after = time.unwrap_or(self.silent_after),
             "stale-view-timeout" => self.hides_stale_view = time != Some(Duration::ZERO),
             "fast-crash-detection" => self.detects_crashes = !value.eq_ignore_ascii_case("no"),
+            "parallel-syncs" => self.parallel_syncs = value.parse().unwrap_or(self.parallel_syncs),
             "pick-policy" => self.picks_by_majority = value.eq_ignore_ascii_case("majority"),
             _ => {}
         }

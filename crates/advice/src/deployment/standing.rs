@@ -210,6 +210,12 @@ impl NodeState {
             .any(|field| !self.info.text(field).is_empty())
     }
 
+    /// Whether this process has received `REPLICAOF`.
+    #[must_use]
+    pub fn was_repointed(&self) -> bool {
+        ["cmdstat_replicaof", "cmdstat_slaveof"].iter().any(|field| !self.info.text(field).is_empty())
+    }
+
     /// Whether it is a Tanist node whose disk is slow or hangs.
     pub(crate) fn has_slow_disk(&self) -> bool {
         DiskCondition::parse(self.info.text("tanist_disk_state")) == Some(DiskCondition::Slow)

@@ -98,7 +98,10 @@ impl Deployment {
             let why = contradiction(&loaded, at, topology);
             all.contradictions.extend(why.map(|why| (sentinel.member.clone(), why)));
             // Passwords may come from the environment.
-            all.sentinels.push(Sentinel { is_open: false, node_login: None, ..sentinel });
+            let has_password = all.nodes.iter().all(|node| !node.config.requirepass.is_empty());
+            let node_login =
+                sentinel.node_login.take().filter(|(_, password)| has_password && !password.is_empty());
+            all.sentinels.push(Sentinel { is_open: false, node_login, ..sentinel });
         }
         for index in 0..all.sentinels.len() {
             let sentinel = &all.sentinels[index];

@@ -118,7 +118,7 @@ impl<'a> Scene<'_, 'a> {
             return None;
         }
         let others = u32::try_from(self.nodes.len().saturating_sub(2)).unwrap_or(u32::MAX);
-        let redirections = REDIRECTION.saturating_mul(others);
+        let redirections = self.redirections(others);
         let limit_of = |primary: &Node| {
             let until_refusal = Duration::from_secs(primary.config.min_replicas_max_lag.into()) + 2 * LAG;
             match primary.min_replicas() {
@@ -137,6 +137,17 @@ impl<'a> Scene<'_, 'a> {
             time(limit)
         );
         Some((Loss::Writes(limit), why))
+    }
+
+    /// Returns the time in which the leader of a failover redirects so many replicas.
+    fn redirections(&self, replicas: u32) -> Duration {
+        let classic = || self.case.sentinels().filter(|sentinel| !sentinel.member.is_tanist());
+        // No other sentinel acts while the leader waits for resyncs; or the leader redirects nobody until it gives up.
+        let is_slow =
+            self.case.sentinels().count() == 1 || classic().any(|sentinel| sentinel.watch.parallel_syncs < 1);
+        let timeouts =
+            classic().filter(|_| is_slow && replicas > 0).map(|sentinel| sentinel.watch.failover_timeout);
+        timeouts.fold(REDIRECTION.saturating_mul(replicas), Duration::max)
     }
 
     /// Returns the loss if a replica with old data is promoted. The priority counts before the data.

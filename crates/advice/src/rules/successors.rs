@@ -423,7 +423,7 @@ fn command_missing(case: &Case<'_>, found: &mut Found) {
         let is_classic = case.sentinels().any(|sentinel| !sentinel.member.is_tanist());
         let of_sentinels: &[&str] = match node.member.is_tanist() {
             true if !is_classic => &["tanist"],
-            _ if has_sentinels => &["slaveof", "config", "client", "exec"],
+            _ if has_sentinels => &["slaveof", "config", "client", "multi", "exec"],
             _ => &[],
         };
         let of_monitoring: &[&str] =
@@ -443,11 +443,18 @@ fn command_missing(case: &Case<'_>, found: &mut Found) {
             );
         }
         let renamed = node.renames().into_iter().flatten().map(|rename| rename.old.to_ascii_lowercase());
-        let is_known =
-            |name: &String| has_sentinels && case.sentinels().all(|sentinel| sentinel.renamed.contains(name));
-        let renamed = renamed.filter(|name| !is_known(name));
-        let missing =
-            renamed.chain(node.state.iter().flat_map(|state| state.unavailable_commands.iter().cloned()));
+        let sent = || case.sentinels().filter_map(|sentinel| sentinel.renamed.as_ref());
+        let is_agreed = |name: &String| {
+            let own =
+                node.renames().into_iter().flatten().rfind(|rename| rename.old.eq_ignore_ascii_case(name));
+            let own = own.map(|rename| rename.new.to_ascii_lowercase());
+            own.is_some() && sent().next().is_some() && sent().all(|names| names.get(name) == own.as_ref())
+        };
+        let expected = sent().flatten().filter(|(old, new)| old != new && node.renames().is_some());
+        let missing = renamed
+            .chain(expected.map(|(old, _)| old.clone()))
+            .chain(node.state.iter().flat_map(|state| state.unavailable_commands.iter().cloned()))
+            .filter(|name| !is_agreed(name));
         let mut needed: Vec<String> = missing
             .filter(|name| {
                 ["psync", "replconf"]

@@ -83,9 +83,11 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
             }
         }
         // Tanist stores its primary in its state file.
-        let was_repointed =
-            ["cmdstat_replicaof", "cmdstat_slaveof"].iter().any(|field| !state.info.text(field).is_empty());
-        if was_repointed && !node.member.is_tanist() && !node.is_primary && file.config.replicaof.is_none() {
+        if state.was_repointed()
+            && !node.member.is_tanist()
+            && !node.is_primary
+            && file.config.replicaof.is_none()
+        {
             found.at(&node.member, Warning, "it is a replica, but its file lacks replicaof", Fix::Remedy);
         }
         if case.would_follow_again(node) && file.config.replicaof.is_some() {
