@@ -90,8 +90,8 @@ impl Clients {
         }
         s.query_buffer = unread;
         s.spare = spare;
+        s.grace.note_unsent(s.unsent, unsent, now);
         s.unsent = unsent;
-        s.grace.note_unsent(unsent, now);
         self.buffers.recent.record_usage(now, unread, unsent);
         Some(s.kind)
     }

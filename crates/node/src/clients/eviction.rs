@@ -75,7 +75,7 @@ impl ClientMemory {
 
     /// Measures the running session if its batch has freed memory, as `EXEC` does.
     pub(crate) fn note_shrunk(&mut self, running: &mut Session, now: Mono) {
-        if (running.memory() as u64) < running.counted.size_in(self.round) {
+        if self.enabled && (running.memory() as u64) < running.counted.size_in(self.round) {
             self.measure(running, now);
         }
     }

@@ -4,23 +4,32 @@
 use std::time::Duration;
 use tanist_types::Mono;
 
-/// How long a client has at least to catch up after a wait.
-const PERIOD: Duration = Duration::from_secs(2);
+/// Time in which a connection that continues runs its next batch, or reports the output that its socket has not taken.
+const PATIENCE: Duration = Duration::from_secs(2);
+/// Maximum covered output of a session in bytes, since a client may not read through any number of stalls.
+const MAX_OUTPUT: usize = 32 << 20;
 
-/// With more bytes of input after a batch, the node is still working off what it has read ahead.
-const BEHIND: usize = 1 << 20;
-
-/// The recent waits of one session.
+/// What the waits of one session have left behind.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Grace {
-    /// Its input does not count before this time.
-    input_until: Mono,
-    /// The last period in which the reply gate has released output.
-    period: u64,
-    /// The bytes released in that period, and in the one before.
-    released: [usize; 2],
-    /// The unsent bytes of a client that is catching up, and the time by which they must become fewer.
-    backlog: (usize, Mono),
+    /// The least input that it has had since its last delay.
+    input: Expiring,
+    /// Output that was released after a stall. The socket has taken it, unless the connection reports it.
+    released: Expiring,
+    /// The reported bytes of that which are still unsent.
+    output: usize,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Expiring {
+    bytes: usize,
+    until: Mono,
+}
+
+impl Expiring {
+    fn at(self, now: Mono) -> usize {
+        if now < self.until { self.bytes } else { 0 }
+    }
 }
 
 impl Grace {
@@ -28,62 +37,65 @@ impl Grace {
     #[inline]
     pub(crate) fn note_batch(&mut self, is_delayed: bool, unread: usize, now: Mono) {
         if is_delayed {
-            self.input_until = Mono::NEVER;
-        } else if self.input_until == Mono::NEVER || unread > BEHIND && self.covers_input(now) {
-            self.input_until = now + PERIOD;
+            self.input = Expiring { bytes: usize::MAX, until: Mono::NEVER };
+        } else if unread < self.input.bytes {
+            self.input = Expiring { bytes: unread, until: now + PATIENCE };
         }
     }
 
-    #[inline]
+    /// Records output that a stall has held.
     pub(crate) fn note_released(&mut self, bytes: usize, now: Mono) {
-        (self.released, self.period) = (self.released_at(now), period(now));
-        self.released[0] += bytes;
+        self.released = Expiring { bytes: self.released.at(now) + bytes, until: now + PATIENCE };
     }
 
-    pub(crate) fn note_unsent(&mut self, unsent: usize, now: Mono) {
-        if unsent <= self.released_at(now).iter().sum() || unsent < self.backlog_at(now) {
-            self.backlog = (unsent, now + PERIOD);
-        }
+    /// Records that the connection has `unsent` bytes instead of `before`.
+    pub(crate) fn note_unsent(&mut self, before: usize, unsent: usize, now: Mono) {
+        let arrived = unsent.saturating_sub(before).min(self.released.at(now));
+        self.released.bytes -= arrived;
+        self.output = (self.output + arrived).min(unsent).min(MAX_OUTPUT);
     }
 
     pub(crate) fn covers_input(&self, now: Mono) -> bool {
-        now < self.input_until
+        now < self.input.until
     }
 
-    /// The bytes of output that the client has had no time to read.
-    pub(crate) fn covered_output(&self, now: Mono) -> usize {
-        self.released_at(now).iter().sum::<usize>() + self.backlog_at(now)
+    pub(crate) fn covered_output(&self) -> usize {
+        self.output
     }
-
-    fn backlog_at(&self, now: Mono) -> usize {
-        let (bytes, until) = self.backlog;
-        if now < until { bytes } else { 0 }
-    }
-
-    fn released_at(&self, now: Mono) -> [usize; 2] {
-        match period(now).saturating_sub(self.period) {
-            0 => self.released,
-            1 => [0, self.released[0]],
-            _ => [0; 2],
-        }
-    }
-}
-
-fn period(now: Mono) -> u64 {
-    now.nanos() / PERIOD.as_nanos() as u64
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn at(second: u64) -> Mono {
+        Mono::ZERO + Duration::from_secs(second)
+    }
+
     #[test]
-    fn output_is_covered_for_as_long_as_it_shrinks() {
-        let (mut grace, at) =
-            (Grace::default(), |second: usize| Mono::ZERO + Duration::from_secs(second as u64));
-        grace.note_released(100, at(0));
-        (0..=20).for_each(|second| grace.note_unsent(100 - second, at(second)));
-        grace.note_unsent(90, at(21));
-        assert_eq!([21, 22].map(|second| grace.covered_output(at(second))), [80, 0]);
+    fn only_the_output_of_stalls_is_covered_and_only_up_to_a_limit() {
+        let (mut grace, mut before) = (Grace::default(), 0);
+        let steps = [
+            (100, 90, 90),
+            (0, 80, 80),
+            (50, 130, 130),
+            (0, 500, 130),
+            (0, 0, 0),
+            (0, 9, 0),
+            (1 << 30, 1 << 30, MAX_OUTPUT),
+        ];
+        for (minute, (released, unsent, covered)) in (0..).zip(steps) {
+            grace.note_released(released, at(60 * minute));
+            grace.note_unsent(std::mem::replace(&mut before, unsent), unsent, at(60 * minute));
+            assert_eq!(grace.covered_output(), covered, "{minute}");
+        }
+    }
+
+    #[test]
+    fn input_is_covered_for_as_long_as_it_shrinks() {
+        let mut grace = Grace::default();
+        grace.note_batch(true, 0, at(0));
+        (1..).zip([90, 80, 70, 75]).for_each(|(second, unread)| grace.note_batch(false, unread, at(second)));
+        assert_eq!([4, 5].map(|second| grace.covers_input(at(second))), [true, false]);
     }
 }

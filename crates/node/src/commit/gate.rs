@@ -18,7 +18,7 @@
 //! Invariants (`docs/internals/invariants.md`): A4, Q1, Q2.
 
 use super::Commit;
-use super::held::{Condition, Queues};
+use super::held::{Condition, Queues, UNUSUAL_WAIT};
 use super::positions::{Guarantee, Positions, Rule};
 use crate::clients::Clients;
 use crate::clients::session::{Session, SessionId, SessionKind, Sessions, Waiting};
@@ -26,12 +26,8 @@ use crate::input::{Next, Stopwatch};
 use crate::output::{Output, Outputs};
 use bytes::Bytes;
 use std::collections::BTreeSet;
-use std::time::Duration;
 use tanist_resp::Piece;
 use tanist_types::{LogPos, Mono};
-
-/// Replies usually wait for less than this.
-const UNUSUAL_WAIT: Duration = Duration::from_millis(100);
 
 /// With so many bytes of waiting output, commands that would add more are delayed until half of it has left. That is less than
 /// the default output limit of a subscriber.

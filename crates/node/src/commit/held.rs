@@ -4,7 +4,11 @@ use crate::clients::held::{HeldOutput, HeldState};
 use crate::clients::session::{Session, SessionId, Sessions};
 use crate::output::{Output, Outputs};
 use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
 use tanist_types::{LogPos, Mono};
+
+/// Replies usually wait for less than this.
+pub(super) const UNUSUAL_WAIT: Duration = Duration::from_millis(100);
 
 /// Fewer waiting bytes than this are not checked against the limits of a session.
 const NOTABLE_BYTES: usize = 1024;
@@ -162,7 +166,9 @@ impl Queues {
             }
             own.outputs -= 1;
             own.bytes -= held.bytes();
-            grace.note_released(held.bytes(), now);
+            if now.since(held.since) >= UNUSUAL_WAIT {
+                grace.note_released(held.bytes(), now);
+            }
             outs.push(held.output);
         }
     }

@@ -137,12 +137,18 @@ fn shared_message_fills_the_gate_once() {
 }
 
 #[test]
-fn released_reply_counts_for_maxmemory_only_if_it_stays_unread() {
-    let mut b = Bench::new();
-    b.reply(at(Guarantee::Durable, 1, 0), "reply");
-    b.step(at(Guarantee::Durable, 1, 1));
-    let session = b.clients.sessions.get_mut(b.session).expect("the session");
-    session.unsent = 100;
-    let after = |seconds| session.delayed_memory(Mono::ZERO + std::time::Duration::from_secs(seconds));
-    assert_eq!([0, 2, 4].map(after), [5, 5, 0]);
+fn unread_reply_counts_for_maxmemory_unless_a_stall_has_held_it() {
+    for (millis, covered) in [(99, 0), (100, 5)] {
+        let (mut b, now) = (Bench::new(), Mono::ZERO + std::time::Duration::from_millis(millis));
+        b.reply(at(Guarantee::Durable, 1, 0), "reply");
+        b.commit.gate_outputs(
+            at(Guarantee::Durable, 1, 1),
+            &mut b.clients.sessions,
+            0,
+            now,
+            &mut Outputs::new(),
+        );
+        b.clients.note_buffers(b.session, (0, 0, 100), now);
+        assert_eq!(b.clients.sessions.get(b.session).map(|s| s.delayed_memory(now)), Some(covered));
+    }
 }

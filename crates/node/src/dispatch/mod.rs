@@ -120,9 +120,15 @@ impl Node {
         let mut result = loop {
             let result = self.run_windows(&mut run, &mut session, (batch, preparation), buf, done);
             self.clients.batch_reply_limit = usize::MAX;
+            if result.next == Next::Continue {
+                session.query_buffer = buf.len().saturating_sub(batch.consumed() + batch.bytes_parsed());
+                // That included the commands, whose data the keys may have now.
+                session.spare = 0;
+            }
             if !self.has_ready_clients() {
                 break result;
             }
+            self.clients.memory.note_shrunk(&mut session, now.mono);
             // Clients blocked on keys may need to see this session like any other.
             self.clients.sessions.put_back(session);
             self.serve_ready(run.now, watch, run.outs);
@@ -143,11 +149,6 @@ impl Node {
         let waits_for_replies = run.waits_for_replies;
         let written = (run.out.len() - begin + self.clients.shared_replies.inserts.bytes()) as u64;
         session.bytes_out += written;
-        if result.next == Next::Continue {
-            session.query_buffer = buf.len().saturating_sub(batch.consumed() + batch.bytes_parsed());
-            // That included the commands, whose data the keys may have now.
-            session.spare = 0;
-        }
         self.stats.net_out += written;
         let has_written = session.last_write != last_write && self.log.changes != changes;
         if has_written && self.commit.abandons(session.last_write) {

@@ -249,6 +249,19 @@ fn input_of_a_delayed_client_counts_only_after_its_time_to_catch_up() {
 }
 
 #[test]
+fn transaction_does_not_count_twice_for_the_worker_that_it_wakes() {
+    let (mut w, c) = world("allkeys-lru");
+    let worker = w.connect();
+    assert_eq!(w.raw(worker, b"BLMOVE jobs taken LEFT LEFT 0\r\n").1, Next::Wait);
+    w.run(c, "MULTI");
+    for _ in 0..120 {
+        w.run(c, &format!("RPUSH jobs {}", "x".repeat(1000)));
+    }
+    w.run(c, "EXEC");
+    assert_eq!(w.run(c, "LLEN jobs"), ":119");
+}
+
+#[test]
 fn tracking_table_counts_toward_maxmemory() {
     let (mut w, c) = world("noeviction");
     w.run(c, "CLIENT TRACKING ON REDIRECT 1");

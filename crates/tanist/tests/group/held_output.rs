@@ -81,8 +81,9 @@ fn held_replies_and_messages_evict_nothing() {
     send(&mut writer, &["SET", "large", &text]);
     send(&mut writer, &["PUBLISH", "news", &text]);
     await_calls(&group, "publish", 1);
-    let mut readers: Vec<_> = (0..40).map(|_| group.connect(0)).collect();
+    let mut readers: Vec<_> = (0..8).map(|_| group.connect(0)).collect();
     readers.iter_mut().for_each(|reader| send(reader, &["GET", "large"]));
+    std::thread::sleep(std::time::Duration::from_millis(200));
     for replica in [1, 2] {
         group.signal(replica, Signal::CONT);
     }
