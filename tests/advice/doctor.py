@@ -588,6 +588,12 @@ def user_in_an_included_file(site):
     site.nodes[2].restart(f"include {included}")
 
 
+@case("unsaved-settings", tanist=True, is_fixed=False)
+def file_of_a_replica_names_the_former_server(site):
+    node = site.nodes[2]
+    node.file.write_text(f"{node.file.read_text()}replicaof {site.host(8)} 6379\n")
+
+
 @case("node-down")
 def replica_has_keys_that_its_primary_lacks(site):
     site.nodes[0].call("EVAL", "for i = 1, 200 do redis.call('SET', i, i) end redis.set_repl(redis.REPL_NONE) redis.call('FLUSHALL')", "0")

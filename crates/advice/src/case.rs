@@ -97,8 +97,8 @@ impl<'a> Case<'a> {
     /// prevents that.
     pub(crate) fn would_follow_again(&self, node: &Node) -> bool {
         let file = node.host().and_then(|host| host.file.as_ref());
-        let is_assigned = node.state.as_ref().is_some_and(|state| state.info.number("tanist_epoch") > 0)
-            && self.sentinels().any(|sentinel| sentinel.member.is_tanist());
+        let is_assigned =
+            node.has_role_from_sentinels() && self.sentinels().any(|sentinel| sentinel.member.is_tanist());
         node.is_primary
             && !self.deployment.is_cluster
             && !is_assigned
@@ -108,12 +108,12 @@ impl<'a> Case<'a> {
                 }))
     }
 
-    /// Whether a restart would make this replica copy a server outside of the group. Nodes and sentinels of Tanist together
-    /// prevent that.
+    /// Whether a restart would make this replica copy a server outside of the group. An election by Tanist's sentinels
+    /// prevents that.
     pub(crate) fn would_follow_stranger(&self, node: &Node) -> bool {
         let named = node.host().and_then(|host| host.file.as_ref()?.config.replicaof.as_ref());
         let is_member = |name: String| self.deployment.nodes.iter().any(|other| other.member.name == name);
-        let is_protected = node.member.is_tanist()
+        let is_protected = node.has_role_from_sentinels()
             && self.sentinels().next().is_some()
             && self.sentinels().all(|sentinel| sentinel.member.is_tanist());
         let is_stranger = named.is_some_and(|named| {

@@ -301,7 +301,9 @@ fn hosts(text: &str) -> Result<Supply, String> {
     let hosts = supply(text)?;
     let addresses: Vec<IpAddr> = hosts.names.iter().filter_map(|name| name.parse().ok()).collect();
     let local = hosts.names.iter().filter(|name| is_loopback(name)).count();
-    let is_number = |name: &String| name.bytes().all(|byte| byte.is_ascii_digit());
+    let is_number = |name: &String| {
+        name.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') && name.parse::<IpAddr>().is_err()
+    };
     if (1..hosts.names.len()).contains(&local) {
         Err("the other hosts cannot reach localhost; name this machine by its address".to_owned())
     } else if addresses.iter().any(IpAddr::is_unspecified) || hosts.names.iter().any(is_number) {
@@ -329,6 +331,13 @@ fn supply(text: &str) -> Result<Supply, String> {
                 && name.starts_with(|c: char| c.is_ascii_alphanumeric())
                 && name.chars().all(|c| c.is_ascii_alphanumeric() || ['-', '.', '_'].contains(&c))
     };
+    let numbers = names.iter().filter(|name| {
+        ["one", "two", "three", "four", "five", "six"].contains(&&*name.to_lowercase())
+            || name.parse::<u32>().is_ok()
+    });
+    if numbers.count() == 1 && !text.contains(',') {
+        return Err("expected only a number in digits, or names with commas between them".to_owned());
+    }
     let distinct: BTreeSet<String> = names.iter().map(|name| canonical(name)).collect();
     if !(1..=MAX_NODES).contains(&names.len()) || !names.iter().all(is_name) || distinct.len() < names.len() {
         return Err(
@@ -345,7 +354,7 @@ mod tests {
     #[test]
     fn words_between_names_are_no_zones() {
         assert_eq!(supply("east and west").map(|zones| zones.count), Ok(2));
-        assert!(supply("east or west").is_err());
+        assert!(["east or west", "two data centers", "10.0.0.300"].iter().all(|text| hosts(text).is_err()));
         assert!(Requirements::default().set(Input::Data, "1 5gb").is_err());
     }
 

@@ -1000,3 +1000,26 @@ fn leader_of_redis_without_help_may_demote_only_at_its_timeout() {
         assert!(outcome(&group, Fault::Power).contains("min of writes"), "{}", outcome(&group, Fault::Power));
     }
 }
+
+#[test]
+fn failover_that_is_only_uncertain_loses_as_much_as_a_certain_one() {
+    for line in ["", "sentinel failover-timeout g 180"] {
+        let group = redis_group("appendfsync always", "appendfsync always", line).unwrap();
+        assert!(outcome(&group, Fault::Process).starts_with("13 s of writes"), "{line}");
+    }
+    assert!(
+        outcome(&topology("abc; +replica-read-only no"), Fault::Process).starts_with("writes without limit")
+    );
+}
+
+#[test]
+fn announced_names_need_sentinels_that_resolve_them() {
+    for (resolves, fails_over) in [("yes", true), ("no", false)] {
+        let sentinel = format!("sentinel monitor g 10.0.0.1 6379 1; sentinel resolve-hostnames {resolves}");
+        let replica = "protected-mode no; replicaof 10.0.0.1 6379; replica-announce-ip b";
+        assert_eq!(
+            !files(&["protected-mode no", replica, &sentinel]).unwrap().nodes[1].is_unseen,
+            fails_over
+        );
+    }
+}

@@ -62,8 +62,11 @@ impl Deployment {
                 .sentinels
                 .iter()
                 .zip(of_sentinels)
-                .filter(|(sentinel, (config, _))| {
-                    !names_other && node.listens_to(&sentinel.member) && node.announces_port_for(config)
+                .filter(|(sentinel, (config, resolves_names))| {
+                    (*resolves_names || !is_name(&node.config.replica_announce_ip))
+                        && !names_other
+                        && node.listens_to(&sentinel.member)
+                        && node.announces_port_for(config)
                 })
                 .count();
             (self.nodes[index].lapse, self.nodes[index].is_unseen) =
@@ -144,6 +147,13 @@ impl Deployment {
             Some(why)
         } else if !sentinel.member.is_tanist() && !resolves_names && address(host).is_none() {
             Some("do not start with a host name, because they lack resolve-hostnames yes")
+        } else if !is_alone
+            && !resolves_names
+            && self.sentinels.iter().flat_map(|other| &other.announced).any(|(host, _)| is_name(host))
+        {
+            Some("announce host names, but lack resolve-hostnames yes")
+        } else if !is_alone && (if config.tls_replication { config.tls_port } else { config.port }) == 0 {
+            Some("have no port for each other that matches their tls-replication")
         } else if !self.nodes.iter().any(is_monitored) {
             Some("find no node with the address and the TLS settings of their files")
         } else if !sentinel.member.is_tanist() && !is_monitored(&self.nodes[0]) {
@@ -158,6 +168,10 @@ impl Deployment {
 
 fn address(host: &str) -> Option<IpAddr> {
     canonical(host).trim_matches(['[', ']', '-']).parse().ok()
+}
+
+fn is_name(host: &str) -> bool {
+    !host.is_empty() && address(host).is_none()
 }
 
 impl Node {

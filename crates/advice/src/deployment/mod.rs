@@ -193,8 +193,9 @@ impl Watch {
 impl Sentinel {
     /// Whether it is known that it does not reach another sentinel, cannot log in there, or may not ask for its vote.
     pub(crate) fn is_stranger_to(&self, other: &Sentinel) -> bool {
-        let mut listed = self.state.iter().flat_map(|state| &state.listed);
-        listed.any(|listed| listed.name == other.member.name && listed.is_unusable)
+        let is_usable = |listed: &Listed| listed.name == other.member.name && !listed.is_unusable;
+        self.member.name != other.member.name
+            && self.state.as_ref().is_some_and(|state| !state.listed.iter().any(is_usable))
             || other.denies_votes_to.is_some()
             || self
                 .peer_password

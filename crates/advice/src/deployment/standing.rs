@@ -166,6 +166,11 @@ fn lapse(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<Lapse
 }
 
 impl Node {
+    /// Whether it is a Tanist node that ignores `replicaof` at its start for that reason.
+    pub(crate) fn has_role_from_sentinels(&self) -> bool {
+        self.state.as_ref().is_some_and(|state| state.group.is_some())
+    }
+
     pub(crate) fn has_only_snapshots(&self) -> bool {
         !self.config.appendonly && !self.config.save.is_empty()
     }

@@ -115,6 +115,7 @@ pub(crate) fn renamed_logged_command(node: &Node) -> Option<&'static str> {
     let missing = LOGGED_WRITES.into_iter().find(|name| known.is_some_and(|known| !known.contains(*name)));
     missing
         .or_else(|| LOGGED_WRITES.into_iter().chain(LOGGED_OTHERS).find(is_renamed))
+        .or_else(|| Some("function").filter(|name| !node.config.aof_use_rdb_preamble && is_renamed(name)))
         .filter(|_| !node.member.is_tanist())
 }
 

@@ -113,6 +113,15 @@ impl<'a> Scene<'_, 'a> {
     /// fence it, and may redirect one replica after the other before they demote it.
     fn return_during_failover(&self) -> Option<(Loss, String)> {
         let can_return = !matches!(self.fault, Fault::Host | Fault::Zone) && self.nodes.len() > 1;
+        if can_return
+            && !self.has_quorum_commit()
+            && !self.primary.config.replica_read_only
+            && !self.case.deployment.is_cluster
+        {
+            let why =
+                "the primary returns as a replica, and keeps accepting writes; its successor lacks them";
+            return self.case.sentinels().next().map(|_| (Loss::Unlimited, why.to_owned()));
+        }
         let is_unfenced = self.case.sentinels().next().is_some() && !self.case.is_only_tanist();
         if !can_return || self.has_quorum_commit() || !is_unfenced {
             return None;
@@ -381,6 +390,11 @@ impl<'a> Scene<'_, 'a> {
             _ if has_copy => self.lag(),
             _ => (Loss::All, "its disk is gone".to_owned()),
         };
+        let may_fail_over = has_copy && !self.has_quorum_commit() && self.case.sentinels().next().is_some();
+        let surprise = may_fail_over.then(|| self.with_failover(Duration::ZERO).loss);
+        let surprise =
+            surprise.map(|(loss, how)| (loss, format!("if a replica is promoted all the same, {how}")));
+        let (loss, rest) = surprise.into_iter().fold((loss, rest), worse);
         let lacks_vote = self.needs_majority()
             && self.keeps_majority().is_err()
             && self.holds_elections()

@@ -395,6 +395,15 @@ fn same_announcements(case: &Case<'_>, found: &mut Found) {
 
 fn unreachable(case: &Case<'_>, found: &mut Found) {
     same_announcements(case, found);
+    for sentinel in case.sentinels().filter(|sentinel| !sentinel.member.is_tanist()) {
+        let (mut seen, listed) = (BTreeSet::new(), sentinel.state.iter().flat_map(|state| &state.listed));
+        for twice in listed.filter(|listed| !listed.is_sentinel && !seen.insert(&listed.name)) {
+            let evidence =
+                format!("it lists {} under two addresses, and can make it its own replica", twice.name);
+            let fix = "Give that node `replica-announce-ip`. Then send `SENTINEL RESET *` to one sentinel every 30 seconds.";
+            found.at(&sentinel.member, Critical, evidence, Fix::text(fix));
+        }
+    }
     for (member, why) in &case.deployment.contradictions {
         found.at(member, Critical, *why, Fix::text("Remove that directive."));
     }

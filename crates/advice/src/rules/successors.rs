@@ -188,6 +188,17 @@ fn return_of(case: &Case<'_>, node: &Node) -> Fix {
 }
 
 fn not_one_primary(case: &Case<'_>, found: &mut Found) {
+    for (node, _) in
+        case.running().filter(|(node, state)| node.is_primary && state.info.text("role") == "slave")
+    {
+        let fix = "Unless a failover or a start is in progress, back up all nodes, and find out which has the latest data before you promote one.";
+        found.at(
+            &node.member,
+            Critical,
+            "it is named as the primary, but is a replica itself",
+            Fix::text(fix),
+        );
+    }
     for node in case.deployment.nodes.iter().filter(|node| node.lapse == Some(Lapse::Primary)) {
         let fix = match case.deployment.is_cluster {
             true => {
