@@ -162,6 +162,7 @@ mod tests {
                 .map_err(|why| why.to_string())
         };
         assert_eq!([check("sentinel parallel-syncs g 1"), check("from-a-later-version 1")], [Ok(()), Ok(())]);
+        assert_eq!(check("sentinel known-replica g 10.0.0.2 0"), Ok(()));
         for line in [
             "sentinel parallel-syncs other 1",
             "sentinel paralel-syncs g 1",

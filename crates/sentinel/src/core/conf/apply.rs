@@ -148,6 +148,8 @@ fn group_statement(loaded: &mut Loaded, line: &Line, name: &str, args: &[String]
             g.leader_epoch = g.leader_epoch.max(Epoch(number(n)?));
             loaded.epoch = loaded.epoch.max(g.leader_epoch);
         }
+        // Redis and Valkey take a backup with `redis-cli --rdb` for a replica.
+        ("known-replica", [_, port]) if port == "0" => {}
         ("known-replica", [host, port]) => g.replicas.push(address(host, port, names)?),
         ("known-sentinel", [host, port, id]) => {
             let id = id.parse().map_err(|_| "A sentinel's id has 40 hexadecimal digits.")?;
