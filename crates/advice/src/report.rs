@@ -154,7 +154,7 @@ fn unseen_logins(case: &Case<'_>) -> Option<String> {
     let unknown = case.sentinels().filter(|sentinel| sentinel.node_login.is_none()).count();
     (unknown > 0 && case.running().any(|(node, _)| !node.admits_anybody())).then(|| {
         let sentinels = crate::units::counted(unknown, "sentinel");
-        format!("Whether {sentinels} could log in to the nodes again. Run the command there, as their user.")
+        format!("Whether {sentinels} could log in to the nodes again. Only their files show that, to their user on their host, and a sentinel of Tanist may have its password from elsewhere. Restart one to be sure.")
     })
 }
 

@@ -1023,3 +1023,14 @@ fn announced_names_need_sentinels_that_resolve_them() {
         );
     }
 }
+
+#[test]
+fn snapshots_limit_no_loss_during_a_backup() {
+    let (mut group, mut needs) = (topology("node a; +save 60 1"), Requirements::default());
+    needs.set(Input::MaxLoss, "1h").unwrap();
+    let found = examine(&group, &needs, &Capacity::estimate(&needs)).findings;
+    assert!(found.iter().any(|it| it.rule == "snapshots-only" && it.severity == Severity::Warning));
+    let info = Fields([("slave0".to_owned(), "ip=b,port=0,state=send_bulk".to_owned())].into());
+    group.nodes[0].state = Some(NodeState { info, ..NodeState::default() });
+    assert!(outcome(&group, Fault::Process).starts_with("writes without limit"));
+}

@@ -290,6 +290,7 @@ fn assemble(
             }
         }
     }
+    all.connected_sentinels = subscribed;
     if subscribed > all.sentinels.len() {
         let found = all.sentinels.len();
         all.gaps.push(format!("{subscribed} sentinels are connected to the nodes, but only {found} were found. Name one with --sentinel."));

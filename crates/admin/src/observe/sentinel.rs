@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow};
-use tanist_advice::deployment::{Fields, Listed, Member, Sentinel, SentinelState, Watch, is_loopback};
+use tanist_advice::deployment::{
+    Fields, Listed, Member, Program, Sentinel, SentinelState, Watch, is_loopback,
+};
 use tanist_protocol::info;
 
 use super::host;
@@ -52,6 +54,9 @@ pub(super) fn read(
     // A file that it cannot replace may be outdated.
     let saved =
         host::saved_sentinel(&member, info, &name).filter(|_| file_problem.is_none()).unwrap_or_default();
+    // Tanist can have a password that is not in this file.
+    let node_login =
+        saved.node_login.filter(|(_, password)| !password.is_empty() || member.program != Program::Tanist);
     let state = SentinelState { listed: listed.collect(), replicas, file_problem };
     let (id, is_open) = (sentinels::id(client).unwrap_or_default(), is_open(client, &member, info));
     let (state, denies_votes_to) = (Some(state), user_without_votes(client));
@@ -61,7 +66,7 @@ pub(super) fn read(
         other_names,
         id,
         is_open,
-        node_login: saved.node_login.filter(|(_, password)| !password.is_empty()),
+        node_login,
         renamed: saved.renamed,
         denies_votes_to,
         obstacle,

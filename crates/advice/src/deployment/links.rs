@@ -224,7 +224,7 @@ impl Node {
             && (primary.has_own_disk && masterauth.is_empty() || !self.refuses_replica(primary))
     }
 
-    /// Whether a member may reach this node at an address. A host name can stand for any host.
+    /// Whether a member may reach this node at an address. A host name can stand for any host, unless it is that member's own.
     fn is_at(&self, host: &str, port: u16, is_tls: bool, from: &Member) -> bool {
         let own = &self.config;
         let names = [&self.member.host, &own.replica_announce_ip].into_iter().chain(&own.bind);
@@ -233,7 +233,7 @@ impl Node {
         let is_host = match address(host).filter(|_| has_address) {
             _ if is_loopback(host) => self.member.host == from.host || is_loopback(&from.host),
             Some(named) => names.filter_map(|name| address(name)).any(|known| known == named),
-            None => true,
+            None => canonical(host) != from.host || self.member.host == from.host,
         };
         let own_port = self.port_for(is_tls);
         is_host && own_port != 0 && [own_port, own.replica_announce_port].contains(&port)

@@ -148,6 +148,8 @@ pub struct Deployment {
     pub spare_nodes: Vec<Member>,
     #[allow(missing_docs)]
     pub sentinels: Vec<Sentinel>,
+    /// The number of sentinels that are connected to its nodes, whether or not they were found.
+    pub connected_sentinels: usize,
     /// The addresses of sentinels that monitor its nodes under another name, and that name.
     pub foreign_sentinels: Vec<(String, String)>,
     /// The members whose directives contradict their topology file, each with the reason.

@@ -215,10 +215,20 @@ impl NodeState {
             .any(|field| !self.info.text(field).is_empty())
     }
 
-    /// Whether this process has received `REPLICAOF`.
+    /// Whether a backup or a full resync is reading its data.
+    pub(crate) fn sends_snapshot(&self) -> bool {
+        self.info
+            .0
+            .iter()
+            .any(|(name, line)| info::is_replica(name) && info::part(line, "state") != Some("online"))
+    }
+
+    /// Whether a command may have changed the role of this process.
     #[must_use]
     pub fn was_repointed(&self) -> bool {
-        ["cmdstat_replicaof", "cmdstat_slaveof"].iter().any(|field| !self.info.text(field).is_empty())
+        ["cmdstat_replicaof", "cmdstat_slaveof", "cmdstat_failover", "cmdstat_config|resetstat"]
+            .iter()
+            .any(|field| !self.info.text(field).is_empty())
     }
 
     /// Whether it is a Tanist node whose disk is slow or hangs.

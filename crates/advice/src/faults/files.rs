@@ -82,6 +82,9 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
         (true, _) if is_first_rewrite => (Loss::Unlimited, "its append-only file may not be complete yet"),
         (false, _) if config.save.is_empty() => (Loss::All, "it stores nothing on disk"),
         (false, _) if has_failed("rdb_last_bgsave_status") => (Loss::Unlimited, "its snapshots fail"),
+        (false, _) if node.state.as_ref().is_some_and(NodeState::sends_snapshot) => {
+            (Loss::Unlimited, "it saves no snapshot while it sends one")
+        }
         (false, _) => {
             let next = node.restarted().map_or(Loss::None, |next| snapshot_loss(case, &next));
             (snapshot_loss(case, node).max(next), "it loads its last snapshot")

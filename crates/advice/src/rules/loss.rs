@@ -193,10 +193,15 @@ fn isolated_primary(case: &Case<'_>, found: &mut Found) {
 fn snapshots_only(case: &Case<'_>, found: &mut Found) {
     for node in case.configured().filter(|node| node.has_only_snapshots()) {
         let (loss, needs) = (snapshot_loss(case, node), case.needs);
-        let is_too_much = needs.checks(Input::MaxLoss) && needs.is_store() && loss > needs.max_loss;
-        let evidence =
-            format!("appendonly is no, and with 'save {}' a snapshot can lack {loss}", node.setting("save"));
-        let severity = Warning.only_if(is_too_much || needs.forbids_loss(Fault::Power, loss));
+        // No save point fires while a node sends its data, which can take any time.
+        let is_too_much =
+            needs.checks(Input::MaxLoss) && needs.is_store() && Loss::Unlimited > needs.max_loss;
+        let more = if loss < Loss::Unlimited { ", and more during a slow backup or resync" } else { "" };
+        let evidence = format!(
+            "appendonly is no, and with 'save {}' a snapshot can lack {loss}{more}",
+            node.setting("save")
+        );
+        let severity = Warning.only_if(is_too_much || needs.forbids_loss(Fault::Power, Loss::Unlimited));
         found.at(&node.member, severity, evidence, Fix::set("appendonly", "yes"));
     }
 }
@@ -313,7 +318,7 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
                 found.at(&node.member, Warning.only_if(keeps_data), evidence, Fix::at_restart(remedy));
             }
         }
-        if host.lacks_state_file && node.is_primary && info.number("connected_slaves") > 0 {
+        if host.lacks_state_file && node.is_primary && info.replicas().next().is_some() {
             let evidence = "its next start would find no state file for its port, so its replicas would copy its older files";
             let fix = Fix::text(
                 "If its configuration file has another port, change that back. Otherwise let a replica take over, or send `SAVE` without writers and restart the node.",

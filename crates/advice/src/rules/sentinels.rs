@@ -395,6 +395,11 @@ fn same_announcements(case: &Case<'_>, found: &mut Found) {
 
 fn unreachable(case: &Case<'_>, found: &mut Found) {
     same_announcements(case, found);
+    if case.deployment.connected_sentinels > 0 && case.deployment.sentinels.is_empty() {
+        let evidence =
+            "sentinels are connected to the nodes, but none was found, so the table lacks their failovers";
+        found.add(Critical, evidence, Fix::text("Run this command with `--sentinel`."));
+    }
     for sentinel in case.sentinels().filter(|sentinel| !sentinel.member.is_tanist()) {
         let (mut seen, listed) = (BTreeSet::new(), sentinel.state.iter().flat_map(|state| &state.listed));
         for twice in listed.filter(|listed| !listed.is_sentinel && !seen.insert(&listed.name)) {
