@@ -70,9 +70,6 @@ pub(super) enum Node {
     },
 }
 
-/// Memory for sharing a node in bytes: the node itself and two counters.
-const SHARE_OVERHEAD: usize = size_class(size_of::<Node>() + 2 * size_of::<usize>());
-
 const _: () = assert!(size_of::<Node>() == 16);
 
 /// A node of a list, for reading.
@@ -113,11 +110,6 @@ impl Node {
 
     pub(super) fn plain(element: &[u8]) -> Node {
         Node::Plain(Plain::new(element))
-    }
-
-    /// Returns how many bytes sharing this node will allocate.
-    pub(super) fn share_overhead(&self) -> usize {
-        if matches!(self, Node::Shared { .. }) { 0 } else { SHARE_OVERHEAD }
     }
 
     /// Makes the node shareable.
@@ -166,12 +158,12 @@ impl Node {
         }
     }
 
-    /// Allocated memory in bytes.
+    /// Allocated memory in bytes, without that for sharing it: a snapshot must not cause evictions.
     pub(super) fn allocated(&self) -> usize {
         match self {
             Node::Packed { pack, .. } => pack.allocated(),
             Node::Plain(bytes) | Node::Compressed { bytes, .. } => bytes.0.allocated(),
-            Node::Shared { node, .. } => SHARE_OVERHEAD + node.allocated(),
+            Node::Shared { node, .. } => node.allocated(),
         }
     }
 

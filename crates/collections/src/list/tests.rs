@@ -377,8 +377,9 @@ fn parts_of_a_node_are_emitted_as_one() {
     }
     assert_eq!((texts(&read), sizes(&read)), (texts(&list), sizes(&list)));
     assert_eq!(sizes(&list), [(518 * 12 + 7, 518), (682 * 12 + 7, 682)]);
-    let frozen = list.freeze();
-    assert_eq!(sizes(&frozen), sizes(&list));
+    let (before, frozen) = (read.allocated(), list.freeze());
+    drop(read.freeze());
+    assert_eq!((sizes(&frozen), read.allocated()), (sizes(&list), before));
     check(&list);
 }
 

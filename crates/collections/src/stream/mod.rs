@@ -193,9 +193,7 @@ impl Stream {
     pub fn freeze(&mut self) -> Stream {
         let inner = &mut *self.0;
         let mut frozen = VecDeque::with_capacity(inner.nodes.len());
-        let node_bytes = &mut inner.node_bytes;
         let share = |node: Node| {
-            *node_bytes += node.share_overhead();
             let node = node.into_shared();
             frozen.push_back(node.clone());
             node

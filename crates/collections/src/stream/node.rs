@@ -16,7 +16,6 @@
 use super::StreamId;
 use crate::listpack::{Iter, Listpack, Pos, Value};
 use crate::mover::Mover;
-use crate::size_class::size_class;
 use crate::tagged_ptr::{Kind, TaggedPtr};
 use std::sync::Arc;
 
@@ -32,10 +31,6 @@ pub(super) struct Node {
 
 /// A listpack that belongs to the stream only, or one that is shared with a copy and therefore never changed.
 type MaybeShared = TaggedPtr<Listpack, Arc<Listpack>>;
-
-/// Memory for sharing a listpack in bytes: the `Arc` with its counters, and the box that holds the `Arc`.
-const SHARE_OVERHEAD: usize =
-    size_class(size_of::<Listpack>() + 2 * size_of::<usize>()) + size_class(size_of::<Arc<Listpack>>());
 
 const _: () = assert!(size_of::<Node>() == 24);
 
@@ -209,11 +204,6 @@ impl Node {
             };
     }
 
-    /// Returns how many bytes sharing this node will allocate.
-    pub(super) fn share_overhead(&self) -> usize {
-        if self.is_shared() { 0 } else { SHARE_OVERHEAD }
-    }
-
     /// Makes the node shareable.
     pub(super) fn into_shared(self) -> Node {
         let listpack = match self.listpack.into_kind() {
@@ -224,9 +214,9 @@ impl Node {
         Node { base: self.base, listpack }
     }
 
-    /// Allocated memory in bytes.
+    /// Allocated memory in bytes, without that for sharing it: a snapshot must not cause evictions.
     pub(super) fn allocated(&self) -> usize {
-        self.pack().allocated() + if self.is_shared() { SHARE_OVERHEAD } else { 0 }
+        self.pack().allocated()
     }
 
     fn header(&self) -> (i64, i64) {

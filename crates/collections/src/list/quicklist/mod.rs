@@ -143,7 +143,6 @@ impl Quicklist {
         self.join_parts();
         let mut frozen = VecDeque::with_capacity(self.nodes.len());
         let share = |node: Node| {
-            self.bytes += node.share_overhead();
             let node = node.into_shared();
             frozen.push_back(node.clone());
             node
