@@ -17,7 +17,8 @@ use tanist_types::{DbIndex, HashSlot, Rng, SlotSet, UnixMs};
 #[must_use = "drop it where freeing may take time, such as a background thread"]
 pub struct Garbage {
     stores: Vec<Store>,
-    snapshot: Option<Snapshot>,
+    /// Boxed, because the size of this type is that of each output of a node.
+    snapshot: Option<Box<Snapshot>>,
     entries: Vec<OwnedEntry>,
     tracking: Vec<DeferredFree>,
 }
@@ -35,7 +36,7 @@ impl Garbage {
     /// The number of entries that will be freed.
     #[must_use]
     pub fn entries(&self) -> usize {
-        let in_snapshot = self.snapshot.as_ref().map_or(0, Snapshot::owned_entries);
+        let in_snapshot = self.snapshot.as_deref().map_or(0, Snapshot::owned_entries);
         self.stores.iter().map(Store::len).sum::<usize>() + in_snapshot + self.entries.len()
     }
 
@@ -438,7 +439,7 @@ impl Keyspace {
     pub fn snapshot_abort(&mut self) -> Garbage {
         let mut snapshot = self.snapshot.take();
         let tracking = snapshot.as_mut().map(|snapshot| snapshot.untrack(&mut self.dbs)).unwrap_or_default();
-        Garbage { snapshot, tracking, ..Garbage::default() }
+        Garbage { snapshot: snapshot.map(Box::new), tracking, ..Garbage::default() }
     }
 
     /// For each database that was not empty when the snapshot began: index, number of keys, and number of

@@ -288,6 +288,9 @@ pub struct Outputs {
 }
 
 impl Outputs {
+    /// The number of outputs for which a queue keeps its capacity.
+    pub const USUAL: usize = 1 << 15;
+
     /// Creates an empty collection.
     #[must_use]
     pub fn new() -> Outputs {
@@ -344,6 +347,12 @@ impl Outputs {
     /// Removes and returns all outputs in order, keeping the capacity.
     pub fn drain(&mut self) -> std::vec::Drain<'_, Output> {
         self.items.drain(..)
+    }
+
+    /// Frees the capacity that a burst has needed.
+    #[inline]
+    pub fn trim(&mut self) {
+        self.items.shrink_to(Outputs::USUAL);
     }
 
     /// Whether there are no outputs.

@@ -1,6 +1,7 @@
 //! Queries of the shell and of the simulator.
 
 use crate::clients::session::{SessionId, Waiting};
+use crate::commit::Room;
 use crate::node::Node;
 use crate::replication::NodeStatus;
 use std::time::Duration;
@@ -57,7 +58,7 @@ impl Node {
         let is_own_hold = self.clients.pause.is_none()
             && !self.log.file.is_slow
             && (self.log.rewrites.is_switching()
-                || self.commit.is_full()
+                || self.commit.room() == Room::Full
                 || self.migration.running.is_some()
                 || self.saving.reloading.is_some());
         match session.waiting {

@@ -132,6 +132,7 @@ impl IoThread {
                 Mail::Stop => self.stopped.set(true),
             }
         }
+        mail.shrink_to(tanist_node::Outputs::USUAL);
         self.mail.set(mail);
     }
 

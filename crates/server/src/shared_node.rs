@@ -263,6 +263,7 @@ impl SharedNode {
                 after_unlock.wake |= 1 << thread;
             }
         }
+        outs.trim();
     }
 
     fn finish(&self, after_unlock: AfterUnlock) {

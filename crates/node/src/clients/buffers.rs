@@ -7,7 +7,7 @@
 //! ([`tanist_replication::Replicas::too_slow`]): they share the log instead of having a buffer each.
 
 use super::Clients;
-use super::session::{Session, SessionId, SessionKind};
+use super::session::{Ending, Session, SessionId, SessionKind};
 use crate::clients::describe::Running;
 use crate::output::{LogLevel, Output, Outputs};
 use crate::stats::Stats;
@@ -122,7 +122,7 @@ impl Clients {
         stats: &mut Stats,
         outs: &mut Outputs,
     ) {
-        let Some(s) = self.sessions.get(id).filter(|s| !s.close_after_reply) else { return };
+        let Some(s) = self.sessions.get(id).filter(|s| s.ending != Some(Ending::Now)) else { return };
         let mut limit = output_limit(config, s.kind);
         let mut size = s.pending_output() as u64;
         if !self.is_authenticated(id) {
@@ -140,7 +140,7 @@ impl Clients {
             note_overflow(s, now, stats, outs);
             self.buffers.above_soft.remove(&id);
             if let Some(s) = self.sessions.get_mut(id) {
-                s.close_after_reply = true;
+                s.ending = Some(Ending::Now);
             }
             outs.push(Output::Close { session: id, flush: false });
         }
@@ -223,7 +223,7 @@ pub(crate) fn close_for_large_replies(
     outs: &mut Outputs,
 ) {
     note_overflow(session, now, stats, outs);
-    session.close_after_reply = true;
+    session.ending = Some(Ending::Now);
 }
 
 fn note_overflow(session: &Session, now: Mono, stats: &mut Stats, outs: &mut Outputs) {

@@ -47,7 +47,7 @@ pub(crate) fn flags(s: &Session) -> String {
         (tracking.is_some_and(|t| t.broken), 'R'),
         (tracking.is_some_and(|t| matches!(t.mode, Mode::Prefixes(_))), 'B'),
         (s.watched_key_changed, 'd'),
-        (s.close_after_reply, 'c'),
+        (s.ending.is_some(), 'c'),
         (s.peer.unix, 'U'),
         (s.readonly, 'r'),
         (s.no_evict, 'e'),

@@ -5,7 +5,7 @@
 //! clients, is set.
 
 use super::Clients;
-use super::session::{Session, SessionId, SessionKind};
+use super::session::{Ending, Session, SessionId, SessionKind};
 use crate::clients::describe::Running;
 use crate::output::{LogLevel, Output, Outputs};
 use crate::stats::Stats;
@@ -150,7 +150,7 @@ impl Clients {
             s.query_buffer = size;
         }
         self.count_client(id, now, stats, outs);
-        self.sessions.get(id).is_none_or(|s| !s.close_after_reply)
+        self.sessions.get(id).is_none_or(|s| s.ending != Some(Ending::Now))
     }
 
     /// Measures all sessions again: commands of other clients may have made them larger.
@@ -193,7 +193,7 @@ impl Clients {
             && let Some((_, id)) = all.pop()
         {
             let Some(s) = self.sessions.get_mut(id) else { continue };
-            s.close_after_reply = true;
+            s.ending = Some(Ending::Now);
             self.memory.measure(s, now);
             let line = crate::clients::describe::line(s, now, Running::default());
             stats.evicted_clients += 1;
@@ -208,5 +208,5 @@ impl Clients {
 
 /// Whether the session counts as a client. A session that is being closed frees its memory soon.
 fn counts(s: &Session) -> bool {
-    s.kind != SessionKind::Replica && !s.close_after_reply
+    s.kind != SessionKind::Replica && s.ending != Some(Ending::Now)
 }

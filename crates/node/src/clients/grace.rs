@@ -4,8 +4,10 @@
 use std::time::Duration;
 use tanist_types::Mono;
 
-/// Time in which a connection that continues runs its next batch, or reports the output that its socket has not taken.
+/// Time in which a connection that continues runs its next batch.
 const PATIENCE: Duration = Duration::from_secs(2);
+/// Time in which it reports the output that its socket has not taken, even if a slow command has the node.
+const REPORT_TIME: Duration = Duration::from_secs(30);
 /// Maximum covered output of a session in bytes, since a client may not read through any number of stalls.
 const MAX_OUTPUT: usize = 32 << 20;
 
@@ -45,7 +47,7 @@ impl Grace {
 
     /// Records output that a stall has held.
     pub(crate) fn note_released(&mut self, bytes: usize, now: Mono) {
-        self.released = Expiring { bytes: self.released.at(now) + bytes, until: now + PATIENCE };
+        self.released = Expiring { bytes: self.released.at(now) + bytes, until: now + REPORT_TIME };
     }
 
     /// Records that the connection has `unsent` bytes instead of `before`.

@@ -13,7 +13,7 @@ impl Clients {
     /// Closes the connection without a reply to the HTTP request; earlier commands still get theirs.
     #[cold]
     pub(crate) fn reject_http(&mut self, session: &mut Session, now: Mono, outs: &mut Outputs) {
-        session.close_after_reply = true;
+        session.close_after_reply();
         if self.last_http_warning.is_some_and(|at: Mono| now < at + WARNING_INTERVAL) {
             return;
         }

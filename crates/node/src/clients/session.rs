@@ -62,6 +62,15 @@ pub(crate) enum DebugMode {
     Blocking,
 }
 
+/// When the connection of a session is closed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Ending {
+    /// When the replies so far are sent, which a client can delay for any time.
+    AfterReplies,
+    /// At once, because it has exceeded a limit.
+    Now,
+}
+
 /// Why a session waits. The rest of its batch runs when it resumes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Waiting {
@@ -134,8 +143,7 @@ pub(crate) struct Session {
     pub(crate) uses_data: bool,
     /// Stayed connected through a change of the node's role because it seemed to be a sentinel.
     pub(crate) outlived_role: bool,
-    /// Close the connection after the replies written so far are sent.
-    pub(crate) close_after_reply: bool,
+    pub(crate) ending: Option<Ending>,
     pub(crate) last_command: Option<&'static Command>,
     pub(crate) commands: u64,
     pub(crate) bytes_in: u64,
@@ -199,7 +207,7 @@ impl Session {
             sentinel: false,
             uses_data: false,
             outlived_role: false,
-            close_after_reply: false,
+            ending: None,
             last_command: None,
             commands: 0,
             bytes_in: 0,
@@ -256,6 +264,10 @@ impl Session {
     /// Whether the client has named itself as sentinels do. An operator who has asked for the status has not.
     pub(crate) fn has_name_of_sentinel(&self) -> bool {
         self.name.starts_with(tanist_protocol::SENTINEL_PREFIX.as_bytes())
+    }
+
+    pub(crate) fn close_after_reply(&mut self) {
+        self.ending.get_or_insert(Ending::AfterReplies);
     }
 
     /// Whether its command is blocked or delayed.

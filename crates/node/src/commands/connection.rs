@@ -100,7 +100,7 @@ pub(crate) fn selected(args: Args<'_, '_>, databases: u16) -> Result<DbIndex, Er
 /// `QUIT`
 fn quit(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     ctx.reply().ok();
-    ctx.session.close_after_reply = true;
+    ctx.session.close_after_reply();
     Ok(())
 }
 

@@ -35,10 +35,14 @@ const CAPACITY: usize = 16 << 20;
 
 /// Whether the gate takes the output of further commands.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-enum Room {
+pub(crate) enum Room {
     #[default]
     Free,
+    /// Commands for data and messages wait until output has left.
     Full,
+    /// It is full, and the majority or the disk has failed, which may last. Only messages wait: commands for data then get
+    /// an error, or a reply that is not held.
+    Stuck,
 }
 
 /// Outputs that wait.
@@ -227,25 +231,24 @@ impl Commit {
         self.gate.held.release(at.rule.map(|r| r.up_to), at.rule.map(|r| r.received), sessions, now, outs);
     }
 
-    /// Whether commands for data, and messages, must wait until output has left.
     #[inline]
-    pub(crate) fn is_full(&self) -> bool {
-        self.gate.room == Room::Full
+    pub(crate) fn room(&self) -> Room {
+        self.gate.room
     }
 
-    /// Decides that at the end of a step. Returns whether the delayed commands may now continue. They do when the majority or
-    /// the disk has failed, which may last: then they get an error, or a reply that does not wait.
+    /// Decides that at the end of a step. Returns whether delayed commands may now continue.
     #[inline]
     pub(crate) fn update_room(&mut self) -> bool {
-        let was_full = self.is_full();
-        let limit = if was_full { CAPACITY / 2 } else { CAPACITY };
+        let before = self.gate.room;
+        let limit = if before == Room::Free { CAPACITY } else { CAPACITY / 2 };
         let may_continue = |rule: Rule| match rule.guarantee {
             Guarantee::Majority => self.quorum.is_reached(),
             _ => !is_failing(rule),
         };
-        let is_full = self.gate.held.memory >= limit && self.gate.rule.is_some_and(may_continue);
-        self.gate.room = if is_full { Room::Full } else { Room::Free };
-        was_full && !is_full
+        let full = self.gate.rule.filter(|_| self.gate.held.memory >= limit);
+        self.gate.room =
+            full.map_or(Room::Free, |rule| if may_continue(rule) { Room::Full } else { Room::Stuck });
+        before != Room::Free && before != self.gate.room
     }
 
     /// Passes on an output that reveals no data, after the session's earlier output.

@@ -68,6 +68,9 @@ impl Queue {
 
     /// Removes the outputs whose condition is met; all, if `up_to` is `None`.
     fn release(&mut self, up_to: Option<LogPos>) -> impl Iterator<Item = Held> {
+        if self.0.capacity() > Outputs::USUAL.max(4 * self.0.len()) {
+            self.0.shrink_to_fit();
+        }
         let is_met = |held: &Held| up_to.is_none_or(|up_to| held.needs.is_some_and(|needs| needs <= up_to));
         let ready = self.0.partition_point(is_met);
         self.0.drain(..ready)
@@ -139,7 +142,7 @@ impl Queues {
 
     /// Lets the outputs that waited for the end of a script wait for the commit of its entry.
     pub(super) fn unpark(&mut self, needs: Option<LogPos>, sessions: &mut Sessions) {
-        while let Some(held) = self.parked.0.pop_front() {
+        for held in std::mem::take(&mut self.parked.0) {
             if let Some(session) = sessions.get_mut(held.session) {
                 session.held.state = HeldState::Open;
             }
@@ -156,6 +159,9 @@ impl Queues {
         now: Mono,
         outs: &mut Outputs,
     ) {
+        if self.resized.is_empty() {
+            self.resized.shrink_to(Outputs::USUAL);
+        }
         // A session's replies in the first queue are older than those in the second one.
         for held in self.confirmations.release(received).chain(self.commits.release(committed)) {
             self.len -= 1;

@@ -18,7 +18,7 @@ mod recent_changes;
 mod tests;
 mod witnesses;
 
-pub(crate) use gate::BatchReply;
+pub(crate) use gate::{BatchReply, Room};
 pub(crate) use positions::{Copies, Positions, counted};
 pub(crate) use quorum::SILENCE;
 pub(crate) use witnesses::Witnesses;

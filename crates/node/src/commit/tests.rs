@@ -1,7 +1,7 @@
 //! The gate alone: positions go in, and outputs come out.
 
 use super::positions::{Guarantee, Rule};
-use super::{BatchReply, Commit, Positions};
+use super::{BatchReply, Commit, Positions, Room};
 use crate::clients::Clients;
 use crate::clients::session::{Session, SessionId};
 use crate::input::Stopped;
@@ -112,17 +112,17 @@ fn new_primary_requests_confirmations_although_its_former_log_was_longer() {
 fn full_gate_delays_commands_until_half_has_left_or_the_disk_fails() {
     let mut failing = at(Guarantee::Durable, 16, 1);
     failing.rule.iter_mut().for_each(|rule| rule.is_stalled = true);
-    for relief in [at(Guarantee::Durable, 16, 9), failing] {
+    for (relief, room) in [(at(Guarantee::Durable, 16, 9), Room::Free), (failing, Room::Stuck)] {
         let mut b = Bench::new();
         for end in 1..=16 {
             b.reply(at(Guarantee::Durable, end, 0), &"x".repeat(1 << 20));
             b.step(at(Guarantee::Durable, end, 0));
-            assert_eq!((b.commit.update_room(), b.commit.is_full()), (false, end == 16));
+            assert_eq!((b.commit.update_room(), b.commit.room() == Room::Full), (false, end == 16));
         }
         b.step(at(Guarantee::Durable, 16, 1));
-        assert!(!b.commit.update_room() && b.commit.is_full());
+        assert!(!b.commit.update_room() && b.commit.room() == Room::Full);
         b.step(relief);
-        assert!(b.commit.update_room() && !b.commit.is_full());
+        assert!(b.commit.update_room() && b.commit.room() == room);
     }
 }
 
@@ -133,7 +133,7 @@ fn shared_message_fills_the_gate_once() {
         .for_each(|bytes| outs.send(b.session, bytes));
     b.commit.gate_outputs(at(Guarantee::Durable, 1, 0), &mut b.clients.sessions, 0, Mono::ZERO, &mut outs);
     b.commit.update_room();
-    assert_eq!((outs.len(), b.commit.is_full()), (0, false));
+    assert_eq!((outs.len(), b.commit.room() == Room::Full), (0, false));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use super::{CallTraits, Run};
 use crate::clients::session::Session;
 use crate::command::{Command, Family, Flags};
+use crate::commit::Room;
 use crate::error::Error;
 use crate::keys;
 use crate::node::Node;
@@ -200,7 +201,10 @@ impl Node {
         if self.must_wait(session, command, traits) || reveals_log && self.holds_reads() {
             return Verdict::Hold;
         }
-        if self.commit.is_full() && !run.is_retry && needs_room(session, command, traits) {
+        if lacks_room(self.commit.room(), traits)
+            && !run.is_retry
+            && may_be_throttled(session, command, traits)
+        {
             return Verdict::Hold;
         }
         // A blocked client has had its turn.
@@ -510,7 +514,7 @@ impl Node {
             || self.log.holds_writes()
             || self.repl.awaits_copies()
             || self.is_log_frozen()
-            || self.commit.is_full()
+            || self.commit.room() != Room::Free
             || self.repl.replicas.throttle.is_closed()
             || self.migration.running.is_some()
             || self.saving.reloading.is_some()
@@ -534,10 +538,13 @@ fn may_be_throttled(session: &Session, command: &Command, traits: CallTraits) ->
     runs_now && !is_exempt
 }
 
-/// Whether a command waits while the reply gate is full.
-#[cold]
-fn needs_room(session: &Session, command: &Command, traits: CallTraits) -> bool {
-    (traits.uses_data() || traits.logs()) && may_be_throttled(session, command, traits)
+/// Whether a command waits for room in the reply gate.
+fn lacks_room(room: Room, traits: CallTraits) -> bool {
+    match room {
+        Room::Free => false,
+        Room::Full => traits.logs() || traits.uses_data(),
+        Room::Stuck => traits.logs() && !traits.uses_data(),
+    }
 }
 
 fn allowed_while_subscribed(command: &Command) -> bool {

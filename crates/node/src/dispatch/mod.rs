@@ -166,7 +166,7 @@ impl Node {
         if !self.commit.is_open(at) {
             self.commit.close_void(&mut self.clients.sessions, sent, outs);
             let reply = BatchReply { session: id, out, begin, next: result.next, has_written };
-            result.next = self.commit.hold_reply(at, reply, &mut self.clients, now.mono, watch);
+            result.next = self.commit.hold_reply(at, reply, &mut self.clients, end, watch);
         }
         self.end_step(now, sent, outs);
         if waits_for_replies {
@@ -245,7 +245,7 @@ impl Node {
                     kind = session.kind;
                     self.clients.batch_reply_limit = reply_limit(&self.config, session);
                 }
-                if session.close_after_reply {
+                if session.ending.is_some() {
                     return BatchResult { done, next: Next::Close };
                 }
                 if self.has_ready_clients() {
@@ -283,7 +283,7 @@ impl Node {
                     let error = self.abort_exec(session, command, error);
                     self.refuse(run.out, session, &error);
                 }
-                Verdict::Close => session.close_after_reply = true,
+                Verdict::Close => session.close_after_reply(),
                 Verdict::Pass if session.multi.is_some() && is_queued(command) => {
                     self.queue(run, session, index, command, args);
                 }

@@ -36,7 +36,7 @@ impl Node {
             return None;
         }
         self.stats.rejected_connections += 1;
-        session.close_after_reply = true;
+        session.close_after_reply();
         Some(Error::fixed("ERR max number of clients reached"))
     }
 

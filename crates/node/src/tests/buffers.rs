@@ -295,3 +295,15 @@ fn batch_keeps_old_collections_for_the_background_but_does_not_pile_up_new_ones(
     deferred(|number| format!("COPY list {number}\r\n"));
     assert_eq!(deferred(|number| format!("DEL {number}\r\n")), 60);
 }
+
+#[test]
+fn replies_before_quit_count_for_the_limits() {
+    for w in
+        [with_output_limit(&["normal", "1mb", "0", "0"]), World::configured(&[("maxmemory-clients", "1mb")])]
+    {
+        let (mut w, c) = w.with_client();
+        assert_eq!(w.raw(c, b"QUIT\r\n").1, Next::Close);
+        w.set_unsent(c, 2 << 20);
+        assert_eq!(w.closed(), [c]);
+    }
+}

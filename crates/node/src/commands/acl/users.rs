@@ -130,7 +130,7 @@ impl Ctx<'_> {
         if !adopt(self.session, self.node.clients.users.get(&self.session.user.name)) {
             let default = self.node.clients.users.default().clone();
             self.session.set_user(default, false);
-            self.session.close_after_reply = true;
+            self.session.close_after_reply();
         }
     }
 }

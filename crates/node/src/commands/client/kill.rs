@@ -107,7 +107,7 @@ fn kill_address(ctx: &mut Ctx<'_>, addr: &[u8]) -> Outcome {
 /// Closes a session: the running one after its reply, others at once. The link to the primary is reconnected.
 fn close(ctx: &mut Ctx<'_>, id: SessionId) {
     if id == ctx.session.id {
-        ctx.session.close_after_reply = true;
+        ctx.session.close_after_reply();
         return;
     }
     if ctx.node.primary_session().is_some_and(|s| s.id == id) {

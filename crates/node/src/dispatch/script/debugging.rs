@@ -38,7 +38,7 @@ pub(crate) fn debug<'a>(
             Ok(Forked::Child) => {}
             Ok(Forked::Parent) => {
                 // The forked process sends the reply and closes the connection.
-                ctx.session.close_after_reply = true;
+                ctx.session.close_after_reply();
                 return Ok(());
             }
             Err(why) => {
@@ -60,7 +60,7 @@ pub(crate) fn debug<'a>(
         link.exit(ctx.out);
     }
     log(ctx, "Synchronous debugging session ended");
-    ctx.session.close_after_reply = true;
+    ctx.session.close_after_reply();
     outcome
 }
 
