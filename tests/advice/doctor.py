@@ -594,6 +594,11 @@ def file_of_a_replica_names_the_former_server(site):
     node.file.write_text(f"{node.file.read_text()}replicaof {site.host(8)} 6379\n")
 
 
+@case("unpredictable-setting")
+def resync_skips_the_snapshot(site):
+    site.nodes[2].restart("appendonly no", "save 60 1", "repl-diskless-load swapdb")
+
+
 @case("node-down")
 def replica_has_keys_that_its_primary_lacks(site):
     site.nodes[0].call("EVAL", "for i = 1, 200 do redis.call('SET', i, i) end redis.set_repl(redis.REPL_NONE) redis.call('FLUSHALL')", "0")

@@ -534,6 +534,7 @@ ELSEWHERE = [
     ("redis-cli --cluster add-node", "tests/compat/cluster_operators.py", 'cli("add-node"'),
     ("CONFIG SET appendonly yes", "tests/advice/doctor.py", 'setting("snapshots-only"'),
     ("CONFIG SET maxmemory-policy", "tests/advice/doctor.py", "def keys_without_expiry"),
+    ("CONFIG SET repl-diskless-load", "tests/advice/doctor.py", "def resync_skips_the_snapshot"),
     ("CONFIG SET masterauth", "tests/advice/doctor.py", "def no_password"),
     ("CLUSTER SAVECONFIG", "tests/advice/doctor.py", "CLUSTER SAVECONFIG"),
     ("CLIENT LIST", "tests/advice/doctor.py", "def forgotten_monitor"),

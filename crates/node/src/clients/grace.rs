@@ -6,7 +6,7 @@ use tanist_types::Mono;
 
 /// Time in which a connection that continues runs its next batch.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// Time in which it reports the output that its socket has not taken, even if a slow command has the node.
+/// Time in which it reports the output that its socket has or has not taken, even if the node or the client is slow.
 const REPORT_TIME: Duration = Duration::from_secs(30);
 /// Maximum covered output of a session in bytes, since a client may not read through any number of stalls.
 const MAX_OUTPUT: usize = 32 << 20;
@@ -19,7 +19,7 @@ pub(crate) struct Grace {
     /// Output that was released after a stall. The socket has taken it, unless the connection reports it.
     released: Expiring,
     /// The reported bytes of that which are still unsent.
-    output: usize,
+    output: Expiring,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -54,15 +54,18 @@ impl Grace {
     pub(crate) fn note_unsent(&mut self, before: usize, unsent: usize, now: Mono) {
         let arrived = unsent.saturating_sub(before).min(self.released.at(now));
         self.released.bytes -= arrived;
-        self.output = (self.output + arrived).min(unsent).min(MAX_OUTPUT);
+        if arrived > 0 || unsent < before {
+            let bytes = (self.output.bytes + arrived).min(unsent).min(MAX_OUTPUT);
+            self.output = Expiring { bytes, until: now + REPORT_TIME };
+        }
     }
 
     pub(crate) fn covers_input(&self, now: Mono) -> bool {
         now < self.input.until
     }
 
-    pub(crate) fn covered_output(&self) -> usize {
-        self.output
+    pub(crate) fn covered_output(&self, now: Mono) -> usize {
+        self.output.at(now)
     }
 }
 
@@ -81,7 +84,8 @@ mod tests {
             (100, 90, 90),
             (0, 80, 80),
             (50, 130, 130),
-            (0, 500, 130),
+            (0, 500, 0),
+            (0, 400, 130),
             (0, 0, 0),
             (0, 9, 0),
             (1 << 30, 1 << 30, MAX_OUTPUT),
@@ -89,7 +93,7 @@ mod tests {
         for (minute, (released, unsent, covered)) in (0..).zip(steps) {
             grace.note_released(released, at(60 * minute));
             grace.note_unsent(std::mem::replace(&mut before, unsent), unsent, at(60 * minute));
-            assert_eq!(grace.covered_output(), covered, "{minute}");
+            assert_eq!(grace.covered_output(at(60 * minute)), covered, "{minute}");
         }
     }
 

@@ -318,7 +318,7 @@ impl Session {
     /// The part of [`Session::memory`] that it has because the node made it wait.
     pub(crate) fn delayed_memory(&self, now: Mono) -> usize {
         let input = self.query_buffer + self.spare + self.queued_memory();
-        let output = self.held.bytes + self.grace.covered_output();
+        let output = self.held.bytes + self.grace.covered_output(now);
         output + if self.grace.covers_input(now) { input } else { 0 }
     }
 
