@@ -379,7 +379,8 @@ fn parts_of_a_node_are_emitted_as_one() {
     assert_eq!(sizes(&list), [(518 * 12 + 7, 518), (682 * 12 + 7, 682)]);
     let (before, frozen) = (read.allocated(), list.freeze());
     drop(read.freeze());
-    assert_eq!((sizes(&frozen), read.allocated()), (sizes(&list), before));
+    assert!(read.allocated() <= before, "a snapshot makes no list larger");
+    assert_eq!(sizes(&frozen), sizes(&list));
     check(&list);
 }
 

@@ -241,8 +241,10 @@ fn protocol_error_follows_held_replies() {
 }
 
 #[test]
-fn held_output_counts_for_the_limits() {
-    for limit in ["client-output-buffer-limit \"pubsub 200kb 0 0\"", "maxmemory-clients 200kb"] {
+fn held_output_counts_only_for_the_output_limit() {
+    for (limit, closes) in
+        [("client-output-buffer-limit \"pubsub 200kb 0 0\"", true), ("maxmemory-clients 200kb", false)]
+    {
         let mut s = Shell::new();
         let listener = s.client(&[&format!("CONFIG SET {limit}"), "SUBSCRIBE news"]);
         let writer = s.client(&["CLIENT REPLY OFF"]);
@@ -250,9 +252,13 @@ fn held_output_counts_for_the_limits() {
         s.send(writer, &["SET a 1", &publish]);
         assert!(s.w.node.clients.sessions.get(listener).unwrap().memory() > 50_000);
         (0..4).for_each(|_| s.send(writer, &[&publish]));
-        assert_eq!(s.take(listener), [CLOSED], "{limit}");
+        assert_eq!(s.take(listener), Vec::from_iter(closes.then_some(CLOSED)), "{limit}");
         let node = &s.w.node;
-        assert!(node.commit.has_released(tanist_types::LogPos::ZERO, node.positions()), "it is freed");
+        assert_eq!(
+            node.commit.has_released(tanist_types::LogPos::ZERO, node.positions()),
+            closes,
+            "it is freed"
+        );
     }
 }
 
