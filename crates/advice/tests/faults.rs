@@ -1034,3 +1034,13 @@ fn snapshots_limit_no_loss_during_a_backup() {
     group.nodes[0].state = Some(NodeState { info, ..NodeState::default() });
     assert!(outcome(&group, Fault::Process).starts_with("writes without limit"));
 }
+
+#[test]
+fn nodes_must_be_able_to_tell_their_places_apart() {
+    let is_doubted = |cluster: &Deployment| report(cluster).doubts.contains("unprotected-shard");
+    assert!(is_doubted(&topology("shards 1; node a 1; node b 2; +cluster-announce-ip 10.0.0.1")));
+    let mut cluster = topology("shards 1; abc; +availability-zone east");
+    assert!(!is_doubted(&cluster));
+    cluster.spare_nodes.push(tanist_advice::deployment::Member::default());
+    assert!(is_doubted(&cluster));
+}

@@ -1,5 +1,6 @@
 //! The rules about clusters.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Severity::{Critical, Note, Warning};
@@ -64,10 +65,35 @@ pub(super) const RULES: &[Rule] = &[
     ),
 ];
 
+/// Reports the Tanist nodes whose place the others misjudge, so that a shard can get most of its voters in one.
+fn misleading_places(case: &Case<'_>, found: &mut Found) {
+    let fix = || {
+        Fix::text(
+            "Give every node the `availability-zone` in which it runs, or the name of its machine as that.",
+        )
+    };
+    let has_zones = case.configured().any(|node| !node.config.availability_zone.is_empty());
+    let spare = case.deployment.spare_nodes.iter().filter(|spare| spare.is_up() && spare.is_tanist());
+    for member in spare.filter(|spare| has_zones && spare.zone.is_empty()) {
+        found.at(member, Critical, "it has no availability-zone, so it votes as a zone of its own", fix());
+    }
+    let mut hosts = BTreeMap::new();
+    for Node { member, config, .. } in case.configured().filter(|node| node.member.is_tanist() && !has_zones)
+    {
+        let ip = &config.cluster_announce_ip;
+        if !ip.is_empty() && *hosts.entry(ip).or_insert(&member.host) != &member.host {
+            let evidence =
+                format!("nodes on several hosts announce {ip}, so they do not spread their witnesses");
+            found.at(member, Critical, evidence, fix());
+        }
+    }
+}
+
 fn unprotected(case: &Case<'_>, found: &mut Found) {
     if !case.deployment.is_cluster {
         return;
     }
+    misleading_places(case, found);
     // With requirements, the rules for loss and downtime decide whether it matters.
     let matters = !case.needs.checks(Input::Survive) || case.needs.faults.contains(&Fault::Host);
     for shard in &case.shards {
@@ -165,7 +191,10 @@ fn bus(case: &Case<'_>, found: &mut Found) {
             found.at(&node.member, Critical, evidence, Fix::text("Use the same on all nodes."));
         }
     }
-    let replies = |name: &&String| case.running().any(|(node, _)| node.member.name == **name);
+    let replies = |name: &&String| {
+        case.running().any(|(node, _)| node.member.name == **name)
+            || case.deployment.spare_nodes.iter().any(|spare| spare.is_up() && spare.name == **name)
+    };
     for (node, state) in case.running() {
         if let Some(other) = state.broken_links.iter().find(replies) {
             found.at(

@@ -85,7 +85,7 @@ pub(super) const RULES: &[Rule] = &[
     ]).spoiling_replicas(),
     Rule::new("failover-command-missing", command_missing, [
         "Sentinels and replicas cannot do their work without these commands.",
-        "Remove `rename-command` from the nodes, and `sentinel rename-command` from the sentinels with it. Deny the commands to applications with ACL rules instead. Allow them to the user of the sentinels.",
+        "Remove the `rename-command` lines for these commands from the nodes, and `sentinel rename-command` from the sentinels with them. Deny the commands to applications with ACL rules instead. Allow them to the user of the sentinels.",
         "operate/security.md#limit-what-clients-can-do",
     ]).spoiling_replicas(),
     Rule::new("min-replicas-outage", min_replicas_outage, [
