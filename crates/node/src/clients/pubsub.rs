@@ -119,8 +119,8 @@ impl Clients {
         receivers
     }
 
-    /// Sends a message to these sessions, except the running one. It is encoded once for each protocol. Returns the
-    /// number of receivers.
+    /// Sends a message to these sessions, except the running one and those that are ending. It is encoded once for each
+    /// protocol. Returns the number of receivers.
     pub(crate) fn send_to_all(
         &self,
         ids: &[SessionId],
@@ -128,7 +128,7 @@ impl Clients {
         outs: &mut Outputs,
     ) -> usize {
         let (mut encoded, before) = ([None, None], outs.len());
-        for s in ids.iter().filter_map(|&id| self.sessions.get(id)) {
+        for s in ids.iter().filter_map(|&id| self.sessions.get(id)).filter(|s| s.ending.is_none()) {
             let bytes = &mut encoded[usize::from(s.proto == Proto::Resp3)];
             outs.send(s.id, bytes.get_or_insert_with(|| Bytes::from(encode(s.proto))).clone());
         }

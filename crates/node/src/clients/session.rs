@@ -270,6 +270,11 @@ impl Session {
         self.ending.get_or_insert(Ending::AfterReplies);
     }
 
+    /// Whether its connection may last, so that operators must be able to see and end it.
+    pub(crate) fn is_open(&self) -> bool {
+        self.ending.is_none_or(|ending| ending == Ending::AfterReplies && self.pending_output() > 0)
+    }
+
     /// Whether its command is blocked or delayed.
     pub(crate) fn is_blocked(&self) -> bool {
         matches!(self.waiting, Some(Waiting::Blocked { .. } | Waiting::Busy | Waiting::Paused))

@@ -44,7 +44,7 @@ impl Node {
         for &id in &self.clients.monitors {
             if id == session.id && !in_transaction && !session.in_script {
                 out.extend_from_slice(&line);
-            } else {
+            } else if self.clients.sessions.get(id).is_none_or(|s| s.ending.is_none()) {
                 outs.send(id, line.clone());
             }
         }

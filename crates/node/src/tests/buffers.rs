@@ -307,3 +307,17 @@ fn replies_before_quit_count_for_the_limits() {
         assert_eq!(w.closed(), [c]);
     }
 }
+
+#[test]
+fn listener_gets_nothing_after_quit_and_can_be_killed_while_it_lags() {
+    for command in ["SUBSCRIBE news", "MONITOR"] {
+        let (mut w, [c, listener]) = World::new().with_clients();
+        w.run(listener, command);
+        w.raw(listener, b"QUIT\r\n");
+        w.set_unsent(listener, 100);
+        w.outs.drain();
+        assert_eq!(w.run(c, "PUBLISH news x"), ":0");
+        assert!(w.outs.is_empty(), "{command}");
+        assert_eq!(w.run(c, &format!("CLIENT KILL ID {}", listener.0)), ":1");
+    }
+}

@@ -72,7 +72,7 @@ fn info(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 /// The connections that match the filters, oldest first. Closing ones are left out.
 pub(super) fn matching(ctx: &Ctx<'_>, filters: &Filters) -> Vec<SessionId> {
     let own = ctx.session.id;
-    let is_open = |s: &&Session| s.id == own || s.ending.is_none();
+    let is_open = |s: &&Session| s.id == own || s.is_open();
     let matches = |&id: &SessionId| {
         session(ctx, id).filter(is_open).is_some_and(|s| filters.matches(s, id == own, ctx.now.mono))
     };
