@@ -405,8 +405,11 @@ fn unreachable(case: &Case<'_>, found: &mut Found) {
         for twice in listed.filter(|listed| !listed.is_sentinel && !seen.insert(&listed.name)) {
             let evidence =
                 format!("it lists {} under two addresses, and can make it its own replica", twice.name);
-            let fix = "Give that node `replica-announce-ip`. Then send `SENTINEL RESET *` to one sentinel every 30 seconds.";
-            found.at(&sentinel.member, Critical, evidence, Fix::text(fix));
+            let fix = format!(
+                "Give that node `replica-announce-ip`. Then send `SENTINEL RESET {}` to one sentinel every 30 seconds.",
+                quoted(&case.deployment.name)
+            );
+            found.at(&sentinel.member, Critical, evidence, Fix::Text(fix));
         }
     }
     for (member, why) in &case.deployment.contradictions {
