@@ -75,6 +75,7 @@ impl Deployment {
                 ..Node::default()
             });
         }
+        let has_password = all.nodes.iter().all(|node| !node.config.requirepass.is_empty());
         for (index, at) in topology.sentinels.iter().enumerate() {
             let (name, first) = (&topology.name, &topology.nodes[0]);
             let monitor = format!(
@@ -98,7 +99,6 @@ impl Deployment {
             let why = contradiction(&loaded, at, topology);
             all.contradictions.extend(why.map(|why| (sentinel.member.clone(), why)));
             // Passwords may come from the environment.
-            let has_password = all.nodes.iter().all(|node| !node.config.requirepass.is_empty());
             let node_login =
                 sentinel.node_login.take().filter(|(_, password)| has_password && !password.is_empty());
             all.sentinels.push(Sentinel { is_open: false, node_login, ..sentinel });

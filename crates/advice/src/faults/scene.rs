@@ -151,7 +151,7 @@ impl<'a> Scene<'_, 'a> {
     /// Returns the time in which the leader of a failover redirects so many replicas.
     fn redirections(&self, replicas: u32) -> Duration {
         let classic = || self.case.sentinels().filter(|sentinel| !sentinel.member.is_tanist());
-        // No other sentinel acts while the leader waits for resyncs; or the leader redirects nobody until it gives up.
+        // A single sentinel waits for each resync. With `parallel-syncs 0`, replicas are reconfigured only at the timeout.
         let is_slow =
             self.case.sentinels().count() == 1 || classic().any(|sentinel| sentinel.watch.parallel_syncs < 1);
         let timeouts =
