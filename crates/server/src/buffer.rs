@@ -21,6 +21,8 @@ const FIRST_GROWTH: usize = 2 << 20;
 const MIN_READ_SPACE: usize = 16 * 1024;
 /// Space for the options that follow a large argument, in bytes.
 const OPTIONS: usize = 256;
+/// Executed commands of a halted batch are freed from this size on, if they are also an eighth of it.
+const MIN_FREED: usize = 4096;
 
 /// A read buffer and its parser.
 #[derive(Debug)]
@@ -228,6 +230,23 @@ impl Buffer {
         self.batch.clear();
     }
 
+    /// Frees the executed commands of a batch that is halted before the command `from`, and returns the new index of that.
+    /// The last one stays, since the node takes index 0 for a new batch.
+    pub(crate) fn drop_executed(&mut self, preparer: &Preparer, from: usize) -> usize {
+        let freed = if from > 1 { self.batch.byte_range(from - 1).start } else { 0 };
+        if freed < MIN_FREED.max(self.parsed / 8) {
+            return from;
+        }
+        // The commands were accepted before, under limits that one of them may have lowered.
+        let limits = Limits { max_bulk: self.parsed, ..Limits::default() };
+        let (mut rest, bytes) = (Batch::new(), &self.bytes[self.start + freed..self.start + self.parsed]);
+        let Ok(progress) = rest.parse(bytes, &limits, usize::MAX) else { return from };
+        preparer.prepare(&rest, bytes, &mut self.preparation);
+        (self.batch, self.parsed) = (rest, progress.consumed);
+        self.start += freed;
+        1
+    }
+
     /// Resets the buffer for another connection.
     pub(crate) fn clear(&mut self) {
         (self.start, self.parsed) = (0, 0);
@@ -290,6 +309,22 @@ mod tests {
         }
         assert_eq!((fed, seen), (command.len() * 500, 500));
         assert!(buffer.is_empty() && buffer.is_poolable());
+    }
+
+    #[test]
+    fn halted_batch_keeps_only_the_commands_that_have_not_ended() {
+        let mut buffer = Buffer::new();
+        feed(&mut buffer, format!("SET k {}\r\n", "x".repeat(5000)).repeat(3).as_bytes());
+        let rest = b"BLPOP jobs 0\r\nGET k\r\n\r\n*2\r\n$4\r\nECHO\r\n$2\r\na";
+        feed(&mut buffer, rest);
+        parse(&mut buffer);
+        let from = buffer.drop_executed(&PREPARER, 4);
+        assert_eq!((buffer.waiting(), buffer.batch.len() - from), (&rest[..], 1));
+        assert_eq!(buffer.batch.args(from, buffer.waiting()).at(0), b"GET");
+        buffer.drop_parsed();
+        feed(&mut buffer, b"b\r\n");
+        parse(&mut buffer);
+        assert_eq!(buffer.batch.args(0, buffer.waiting()).at(1), b"ab");
     }
 
     #[test]

@@ -124,6 +124,10 @@ impl Node {
                 session.query_buffer = buf.len().saturating_sub(batch.consumed() + batch.bytes_parsed());
                 // That included the commands, whose data the keys may have now.
                 session.spare = 0;
+            } else if result.done > 1 {
+                // The shell frees the commands before the one that waits, and then reports its buffer.
+                session.query_buffer = buf.len() - batch.byte_range(result.done - 1).start;
+                session.spare = 0;
             }
             if !self.has_ready_clients() {
                 break result;

@@ -37,7 +37,11 @@ pub(crate) fn run_in_node(
     let (result, inserts) = node.share_strings(session, allocation, |node| {
         node.run_prepared(now, session, (batch, preparation), bytes, from, out, outs, watch)
     });
-    let done = if result.next == Next::Continue { batch.consumed() } else { 0 };
+    let done = match result.next {
+        Next::Continue => batch.consumed(),
+        _ if result.done > 1 => batch.byte_range(result.done - 1).start,
+        _ => 0,
+    };
     let remaining = (bytes.len() - done).saturating_sub(batch.bytes_parsed());
     (Outcome { result, unread: if remaining > MAX_STASHED { remaining } else { 0 } }, inserts)
 }

@@ -216,6 +216,7 @@ impl Connection {
             if halted.is_some() && self.handle.resumed.take() {
                 halted = self.run_commands(cx, &mut buffer, halted)?;
             }
+            halted = halted.map(|from| buffer.drop_executed(&self.io.shared.preparer, from));
             if halted.is_some()
                 && buffer.beyond_batch() >= READ_AHEAD
                 && !matches!(self.input, Input::Ended)
@@ -313,7 +314,7 @@ impl Connection {
     /// Returns the position of a suspended command.
     fn follow(&mut self, Outcome { result, unread }: Outcome) -> Option<usize> {
         self.reported.unread = unread;
-        if result.next == Next::Continue {
+        if result.next == Next::Continue || result.done > 1 {
             self.reported.spare = 0;
         }
         if result.next == Next::Close {

@@ -313,7 +313,7 @@ impl Clients {
 
 fn send(session: &Session, invalid: &InvalidKeys, redirected: bool, outs: &mut Outputs) {
     let bytes = invalid.message(session.proto, redirected, session.is_subscribed());
-    if !bytes.is_empty() {
+    if !bytes.is_empty() && session.ending.is_none() {
         outs.send(session.id, bytes);
     }
 }
