@@ -1,7 +1,9 @@
 //! The predictions agree with the guarantees in the manual, and files are read as their servers read them.
 
 use proptest::prelude::*;
-use tanist_advice::deployment::{Fields, Lapse, MemberFile, NodeHost, NodeState, Program, read_node_file};
+use tanist_advice::deployment::{
+    Fields, Lapse, Member, MemberFile, NodeHost, NodeState, Program, read_node_file,
+};
 use tanist_advice::rules::Severity;
 use tanist_advice::{Capacity, Deployment, Fault, Input, Report, Requirements, examine};
 use tanist_topology::Topology;
@@ -1041,6 +1043,26 @@ fn nodes_must_be_able_to_tell_their_places_apart() {
     assert!(is_doubted(&topology("shards 1; node a 1; node b 2; +cluster-announce-ip 10.0.0.1")));
     let mut cluster = topology("shards 1; abc; +availability-zone east");
     assert!(!is_doubted(&cluster));
-    cluster.spare_nodes.push(tanist_advice::deployment::Member::default());
+    cluster.spare_nodes.push(Member::default());
     assert!(is_doubted(&cluster));
+}
+
+#[test]
+fn reported_witnesses_replace_the_best_ones() {
+    let mut cluster = topology("shards 3; abc; node b 1; node c 1; node a 1");
+    assert!(outcome(&cluster, Fault::Host).ends_with("550 ms"));
+    for name in ["d:1", "d:2", "d:3"] {
+        cluster.spare_nodes.push(Member { name: name.into(), host: "d".into(), ..Member::default() });
+        cluster.witnesses.entry(0).or_default().push(name.into());
+    }
+    let seen = report(&cluster).faults.into_iter().find(|seen| seen.fault == Fault::Host).unwrap();
+    assert_eq!(seen.downtime_story, "host d fails; 3 of 5 voters of its shard are there; no majority");
+}
+
+#[test]
+fn successor_in_redis_waits_for_the_resync_of_its_only_replica() {
+    let mut group = topology("node a; node b; sentinel a; sentinel b; sentinel c; +min-replicas-to-write 1");
+    assert!(outcome(&group, Fault::Process).ends_with(", 3.01 s"));
+    group.nodes.iter_mut().for_each(|node| node.member.program = Program::Redis);
+    assert!(outcome(&group, Fault::Process).ends_with(", 19.3 s"));
 }

@@ -338,6 +338,13 @@ fn assemble(
                 None => all.spare_nodes.push(node.member),
             }
         }
+        let names: BTreeMap<&str, String> =
+            map.nodes().iter().map(|listed| (listed.id.as_str(), main(&listed.address))).collect();
+        let witnesses = |primary: &Node| {
+            let ids = primary.state.as_ref()?.info.0.get("cluster_witnesses")?.split_terminator(',');
+            Some((primary.shard, ids.filter_map(|id| names.get(id).cloned()).collect()))
+        };
+        all.witnesses = all.nodes.iter().filter(|node| node.is_primary).filter_map(witnesses).collect();
     }
     if all
         .nodes

@@ -146,6 +146,8 @@ pub struct Deployment {
     pub nodes: Vec<Node>,
     /// The nodes of a cluster whose shards have no slots. They can be witnesses.
     pub spare_nodes: Vec<Member>,
+    /// The names of the witnesses of each shard whose primary reports them.
+    pub witnesses: BTreeMap<usize, Vec<String>>,
     #[allow(missing_docs)]
     pub sentinels: Vec<Sentinel>,
     /// The number of sentinels that are connected to its nodes, whether or not they were found.

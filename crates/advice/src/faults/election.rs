@@ -36,6 +36,13 @@ impl<'a> Voters<'a> {
     pub(super) fn of(case: &Case<'a>) -> Voters<'a> {
         let nodes = case.deployment.nodes.iter().map(|node| (Some(node.shard), &node.member));
         let nodes = nodes.chain(case.deployment.spare_nodes.iter().map(|member| (None, member)));
+        let named: BTreeMap<&String, &Member> =
+            nodes.clone().map(|(_, member)| (&member.name, member)).collect();
+        let reported = |nodes: &Vec<&Node>| match case.deployment.witnesses.get(&nodes[0].shard) {
+            Some(names) => Vec::from_iter(names.iter().filter_map(|name| named.get(name).copied())).into(),
+            None => OnceCell::new(),
+        };
+        let witnesses = case.shards.iter().map(reported).collect();
         let mut zones: BTreeMap<&str, BTreeMap<&str, Vec<_>>> = BTreeMap::new();
         for (shard, member) in nodes.filter(|(_, member)| member.is_up()) {
             zones.entry(&member.zone).or_default().entry(&member.host).or_default().push((shard, member));
@@ -56,10 +63,19 @@ impl<'a> Voters<'a> {
             .configured()
             .all(|node| node.config.cluster_announce_hostname.eq_ignore_ascii_case(&node.member.host));
         let splits_hosts = has_several && !names_hosts && (lacks_labels || zone_count < 3);
-        Voters { pool, witnesses: vec![OnceCell::new(); case.shards.len()], lacks_labels, splits_hosts }
+        Voters { pool, witnesses, lacks_labels, splits_hosts }
     }
 
-    /// Returns the witnesses that the primary of a shard would choose: in other zones, and on other hosts, where it can.
+    /// Returns the witnesses that a shard certainly has. One of more than two nodes appoints only those that help.
+    pub(super) fn appointed(&self, case: &Case<'a>, shard: usize) -> &[&'a Member] {
+        let nodes = &case.shards[shard];
+        let is_pair = case.deployment.is_cluster && nodes.len() == 2 && nodes[0].member.is_tanist();
+        let is_reported = case.deployment.witnesses.contains_key(&nodes[0].shard);
+        if is_pair || is_reported { self.witnesses(shard, nodes) } else { &[] }
+    }
+
+    /// Returns the witnesses that the primary of a shard reports, or else those that it would choose: in other zones, and on
+    /// other hosts, where it can.
     fn witnesses(&self, shard: usize, nodes: &[&'a Node]) -> &[&'a Member] {
         self.witnesses[shard].get_or_init(|| {
             let others = self.pool.iter().filter(|(other, _)| *other != Some(nodes[0].shard));
@@ -280,6 +296,15 @@ impl<'a> Scene<'_, 'a> {
         Ok(left().map(time).max().unwrap_or_default())
     }
 
+    /// Fails if the shard has witnesses, and the fault leaves no majority of them and its nodes.
+    pub(super) fn keeps_voters(&self) -> Result<(), String> {
+        let witnesses = self.voters.appointed(self.case, self.shard);
+        let voters =
+            Vec::from_iter(self.nodes.iter().map(|node| &node.member).chain(witnesses.iter().copied()));
+        let needed = if witnesses.is_empty() { 0 } else { majority(voters.len()) };
+        self.count_votes(&voters, needed, "voters of its shard")
+    }
+
     fn by_shard(&self) -> Result<Duration, String> {
         let mut voters: Vec<&Member> = self.nodes.iter().map(|node| &node.member).collect();
         if self.count_votes(&voters, majority(voters.len()), "").is_err() {
@@ -298,6 +323,7 @@ impl<'a> Scene<'_, 'a> {
                     .to_owned());
             }
         }
+        self.keeps_voters()?;
         // Each voter judges by its own timeouts, and any node can become a witness.
         let of_node = |node: &Node| {
             let timeouts = [node.config.cluster_silent_after.into(), node.config.cluster_node_timeout];

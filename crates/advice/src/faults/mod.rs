@@ -104,6 +104,7 @@ fn worst<'a>(case: &Case<'a>, voters: &Voters<'a>, fault: Fault) -> Prediction {
         let victims = nodes.iter().filter(|node| node.member.is_up() || node.is_primary);
         let victims =
             victims.map(|node| &node.member).chain(case.sentinels().map(|sentinel| &sentinel.member));
+        let victims = victims.chain(voters.appointed(case, index).iter().copied());
         for victim in victims.take(if fault == Fault::Power { 1 } else { usize::MAX }) {
             for primary in nodes.iter().filter(may_lead) {
                 let Effect { loss, downtime } =

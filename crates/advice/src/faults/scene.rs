@@ -44,6 +44,7 @@ impl<'a> Scene<'_, 'a> {
             self.power_failure()
         } else if !self.hits(&self.primary.member) {
             let obstacle = self.obstacle().or_else(|| self.obstacle_to_discovery());
+            let obstacle = obstacle.or_else(|| self.keeps_voters().err());
             let downtime = obstacle.map_or_else(|| self.pause(), |why| self.until_return(why));
             let harmless = Effect::harmless("the primary continues");
             Effect { downtime, loss: self.rival_election().unwrap_or(harmless.loss) }
@@ -303,11 +304,22 @@ impl<'a> Scene<'_, 'a> {
         }
     }
 
+    /// Returns the downtime if a successor that is elected after `pause` needs the former primary as its replica.
+    fn until_rejoined(&self, pause: Duration, why: &str) -> (Downtime, String) {
+        match self.until_return(format!("a replica takes over; {why}")) {
+            (Downtime::Time(restart), steps) if !self.case.is_only_tanist() => {
+                let delays = self.survivors().map(|node| node.config.repl_diskless_sync_delay);
+                let delay = Duration::from_secs(delays.max().unwrap_or(0).into());
+                let wait = [restart, DEMOTION, delay].into_iter().fold(pause, Duration::saturating_add);
+                (Downtime::Time(wait), format!("{steps}; it is demoted, and has a full resync"))
+            }
+            downtime => downtime,
+        }
+    }
+
     fn with_failover(&self, pause: Duration) -> Effect {
         let promoted = || (Downtime::Time(pause), format!("a replica takes over after {}", time(pause)));
-        let downtime = self
-            .obstacle()
-            .map_or_else(promoted, |why| self.until_return(format!("a replica takes over; {why}")));
+        let downtime = self.obstacle().map_or_else(promoted, |why| self.until_rejoined(pause, &why));
         let waits_for_loading = self.case.sentinels().any(|sentinel| !sentinel.member.is_tanist());
         let loading =
             self.until_return("the sentinels of Redis and Valkey keep a primary that is loading".to_owned());
