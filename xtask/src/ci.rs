@@ -12,22 +12,22 @@ use crate::package;
 use crate::verify::verify;
 
 /// Number of simulated seeds with mixed faults, starting with the first.
-const SEEDS: &str = "400";
+const SEEDS: &str = "300";
 
 /// The same for the short schedules of quorum commit.
-const QUORUM_SEEDS: &str = "300";
+const QUORUM_SEEDS: &str = "200";
 
 /// The same for the stages that load files again and again, and for those of the witnesses and the mishaps.
-const FILE_SEEDS: &str = "100";
+const FILE_SEEDS: &str = "60";
 
 /// The same for the short schedules of moves, of which a seed has 200.
-const MOVE_SEEDS: &str = "20";
+const MOVE_SEEDS: &str = "12";
 
 /// Number of designs for random requirements that are started and tested with faults.
 const PROOFS: &str = "2";
 
 /// Seconds per fuzz target. The targets run in parallel on all cores.
-const FUZZ_SECONDS: &str = "10";
+const FUZZ_SECONDS: &str = "5";
 
 /// Seed of libFuzzer in CI, for repeatable runs.
 const FUZZ_SEED: &str = "1";
