@@ -533,6 +533,7 @@ ELSEWHERE = [
     ("SENTINEL REMOVE", "tests/advice/doctor.py", "SENTINEL REMOVE g"),
     ("redis-cli --cluster add-node", "tests/compat/cluster_operators.py", 'cli("add-node"'),
     ("CONFIG SET appendonly yes", "tests/advice/doctor.py", 'setting("snapshots-only"'),
+    ("CONFIG SET appendonly", "crates/tanist/tests/local_group.rs", "fn change_of_appendonly"),
     ("CONFIG SET maxmemory-policy", "tests/advice/doctor.py", "def keys_without_expiry"),
     ("CONFIG SET repl-diskless-load", "tests/advice/doctor.py", "def resync_skips_the_snapshot"),
     ("CONFIG SET masterauth", "tests/advice/doctor.py", "def no_password"),

@@ -872,3 +872,22 @@ fn killed_and_manually_started_members_are_found() {
     other_process.wait().unwrap();
     assert!(ports::require_free((port..=dir.sentinel_port).map(ports::local)).is_ok());
 }
+
+#[test]
+fn change_of_appendonly_that_would_load_outdated_files_is_refused() {
+    let dir = GroupDir::started("outdated", &["--directive", "save ''"]);
+    let up = |value| dir.run(&["up", "--detach", "--directive", &format!("appendonly {value}")]);
+    assert_eq!(connect_to_primary(&dir).call_line("SET k v").unwrap(), "OK");
+    dir.down();
+    fails(up("no"), "would start without its latest data");
+    succeeds(up("yes"), "ready");
+    for port in dir.port..dir.port + 3 {
+        for line in ["CONFIG SET appendonly no", "SAVE", "CONFIG REWRITE"] {
+            wait_until(line, || call(port, line) == "OK");
+        }
+    }
+    dir.down();
+    fails(up("yes"), "would start without its latest data");
+    succeeds(up("no"), "ready");
+    assert_eq!(connect_to_primary(&dir).call_line("GET k").unwrap(), "v");
+}

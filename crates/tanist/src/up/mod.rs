@@ -1,6 +1,7 @@
 //! `tanist up` and `tanist down`: start and stop a local group.
 
 mod connect_help;
+mod data_files;
 mod live;
 mod relocate;
 pub(crate) mod restart;

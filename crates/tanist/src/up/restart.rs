@@ -12,6 +12,7 @@ use tanist_text::lossless;
 use tanist_text::words::quote;
 use tanist_topology::{Configuration, Directives, Kind, Network};
 
+use super::data_files::require_current_files;
 use super::relocate::relative;
 use crate::configuration::{directives, require_usable};
 
@@ -52,6 +53,9 @@ pub(super) fn prepare(group: &mut LocalGroup, directives: &Directives) -> Result
     // Check all files before the first one is changed.
     let next = |member: &&Member| next(layout, member, &addition(member));
     let texts = down.iter().map(next).collect::<Result<Vec<_>>>()?;
+    for (member, text) in down.iter().zip(&texts).filter(|(member, _)| member.kind == Kind::Node) {
+        require_current_files(layout, member, text)?;
+    }
     for (member, text) in down.iter().zip(&texts) {
         config::write(layout, member, text)?;
     }

@@ -1,0 +1,48 @@
+//! Refuses directives with which a stopped node would load other files than those that have its data.
+
+use std::fs;
+use std::path::Path;
+use std::time::{Duration, SystemTime};
+
+use anyhow::{Result, ensure};
+use tanist_config::ServerConfig;
+use tanist_lab::group::{Layout, Member, config};
+use tanist_runtime::durable;
+
+/// A node that stops writes its last snapshot and closes its append-only file within this time.
+const STOP_TIME: Duration = Duration::from_secs(1);
+
+/// Fails if the configuration `next` changes `appendonly`, and the files that the node would then load are outdated.
+pub(super) fn require_current_files(layout: &Layout, node: &Member, next: &[u8]) -> Result<()> {
+    let read = |text: &[u8]| config::read_node(layout, node, text).ok().map(|loaded| loaded.config);
+    // Another server may have directives that are not known here.
+    let Some((before, after)) = read(&durable::read_text(&layout.conf(node))?).zip(read(next)) else {
+        return Ok(());
+    };
+    let (value, step) =
+        if after.appendonly { ("yes", "wait for the rewrite") } else { ("no", "send `SAVE`") };
+    ensure!(
+        before.appendonly == after.appendonly || !has_outdated_files(&layout.member_dir(node), &before),
+        "with appendonly {value}, {} would start without its latest data. Start the group without that change, send each \
+         node `CONFIG SET appendonly {value}`, {step}, and send `CONFIG REWRITE`. For a new group, choose another --dir",
+        node.label()
+    );
+    Ok(())
+}
+
+/// Whether the kind of files that a node does not load with this configuration lacks data of the other kind.
+fn has_outdated_files(home: &Path, config: &ServerConfig) -> bool {
+    let dir = home.join(&config.dir);
+    let snapshot = changed_at(&dir.join(&config.dbfilename));
+    let files = fs::read_dir(dir.join(&config.appenddirname)).into_iter().flatten().flatten();
+    files.filter_map(|file| changed_at(&file.path())).max().is_some_and(|log| match snapshot {
+        Some(snapshot) if !config.appendonly => snapshot > log,
+        Some(snapshot) if config.save.is_empty() => snapshot < log,
+        Some(snapshot) => snapshot + STOP_TIME < log,
+        None => config.appendonly,
+    })
+}
+
+fn changed_at(path: &Path) -> Option<SystemTime> {
+    fs::metadata(path).ok()?.modified().ok()
+}
