@@ -53,6 +53,13 @@ impl<'a> Case<'a> {
         self.deployment.nodes.iter().filter(|node| node.member.is_up() && !node.is_config_hidden)
     }
 
+    /// Returns the same of the Tanist nodes without slots, which can be witnesses.
+    pub(crate) fn spare(&self) -> impl Iterator<Item = &'a Node> + use<'a> {
+        let is_known =
+            |node: &&Node| node.member.is_up() && node.member.is_tanist() && !node.is_config_hidden;
+        self.deployment.spare_nodes.iter().filter(is_known)
+    }
+
     /// Returns the nodes whose directives are known, and that have other nodes in their group or shard.
     pub(crate) fn replicated(&self) -> impl Iterator<Item = &'a Node> {
         let nodes = self.shards.iter().filter(|shard| shard.len() > 1).flatten().copied();

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use tanist_advice::deployment::{
-    Fields, Lapse, Member, MemberFile, NodeHost, NodeState, Program, read_node_file,
+    Fields, Lapse, Member, MemberFile, Node, NodeHost, NodeState, Program, read_node_file,
 };
 use tanist_advice::rules::Severity;
 use tanist_advice::{Capacity, Deployment, Fault, Input, Report, Requirements, examine};
@@ -1043,7 +1043,7 @@ fn nodes_must_be_able_to_tell_their_places_apart() {
     assert!(is_doubted(&topology("shards 1; node a 1; node b 2; +cluster-announce-ip 10.0.0.1")));
     let mut cluster = topology("shards 1; abc; +availability-zone east");
     assert!(!is_doubted(&cluster));
-    cluster.spare_nodes.push(Member::default());
+    cluster.spare_nodes.push(Node::default());
     assert!(is_doubted(&cluster));
 }
 
@@ -1052,7 +1052,8 @@ fn reported_witnesses_replace_the_best_ones() {
     let mut cluster = topology("shards 3; abc; node b 1; node c 1; node a 1");
     assert!(outcome(&cluster, Fault::Host).ends_with("550 ms"));
     for name in ["d:1", "d:2", "d:3"] {
-        cluster.spare_nodes.push(Member { name: name.into(), host: "d".into(), ..Member::default() });
+        let member = Member { name: name.into(), host: "d".into(), ..Member::default() };
+        cluster.spare_nodes.push(Node { member, ..Node::default() });
         cluster.witnesses.entry(0).or_default().push(name.into());
     }
     let seen = report(&cluster).faults.into_iter().find(|seen| seen.fault == Fault::Host).unwrap();
@@ -1065,4 +1066,25 @@ fn successor_in_redis_waits_for_the_resync_of_its_only_replica() {
     assert!(outcome(&group, Fault::Process).ends_with(", 3.01 s"));
     group.nodes.iter_mut().for_each(|node| node.member.program = Program::Redis);
     assert!(outcome(&group, Fault::Process).ends_with(", 19.3 s"));
+}
+
+fn reporting(field: &str, value: &str) -> Option<NodeState> {
+    Some(NodeState { info: Fields([(field.to_owned(), value.to_owned())].into()), ..NodeState::default() })
+}
+
+#[test]
+fn timeouts_and_disks_of_nodes_without_slots_count() {
+    let mut cluster = topology("shards 1; abc");
+    cluster.spare_nodes.push(Node { state: reporting("tanist_disk_free", "0"), ..Node::default() });
+    assert_eq!(outcome(&cluster, Fault::Host), "1 s of writes, 16.3 s");
+    assert!(report(&cluster).doubts.contains("saving-fails"));
+}
+
+#[test]
+fn predictions_for_redis_before_7_are_in_doubt() {
+    for (version, is_doubted) in [("6.2.6", true), ("7.0.0", false), ("10.0.0", false)] {
+        let mut group = files(&["appendonly yes"]).unwrap();
+        group.nodes[0].state = reporting("redis_version", version);
+        assert_eq!(report(&group).doubts.contains("unsaved-settings"), is_doubted, "{version}");
+    }
 }

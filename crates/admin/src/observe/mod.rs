@@ -335,7 +335,7 @@ fn assemble(
                     (node.shard, node.is_primary) = *place;
                     all.nodes.push(node);
                 }
-                None => all.spare_nodes.push(node.member),
+                None => all.spare_nodes.push(node),
             }
         }
         let names: BTreeMap<&str, String> =

@@ -145,7 +145,7 @@ pub struct Deployment {
     /// The nodes of a group, or of the shards that have slots.
     pub nodes: Vec<Node>,
     /// The nodes of a cluster whose shards have no slots. They can be witnesses.
-    pub spare_nodes: Vec<Member>,
+    pub spare_nodes: Vec<Node>,
     /// The names of the witnesses of each shard whose primary reports them.
     pub witnesses: BTreeMap<usize, Vec<String>>,
     #[allow(missing_docs)]

@@ -210,9 +210,16 @@ impl NodeState {
     /// Whether this process may have received `CONFIG SET`, so that it may start with other settings.
     #[must_use]
     pub fn was_reconfigured(&self) -> bool {
-        ["cmdstat_config|set", "cmdstat_config|resetstat"]
-            .iter()
-            .any(|field| !self.info.text(field).is_empty())
+        self.is_before_redis_7()
+            || ["cmdstat_config|set", "cmdstat_config|resetstat"]
+                .iter()
+                .any(|field| !self.info.text(field).is_empty())
+    }
+
+    /// Whether its server has neither statistics of subcommands nor a manifest.
+    pub(crate) fn is_before_redis_7(&self) -> bool {
+        let major = self.info.text("redis_version").split('.').next();
+        major.and_then(|major| major.parse::<u32>().ok()).is_some_and(|major| major < 7)
     }
 
     /// Whether a backup or a full resync is reading its data.

@@ -45,7 +45,10 @@ impl Design {
         let given = Input::all().filter(|input| {
             self.needs.is_given(*input) && (*input != Input::Hosts || self.needs.hosts.names.is_empty())
         });
-        format!("# Written by: tanist design{}\n", given.map(option).collect::<String>())
+        format!(
+            "# Written by: tanist design{}\n# Only for a new deployment. In place of the file of another one, it can delete the data.\n",
+            given.map(option).collect::<String>()
+        )
     }
 
     fn values(&self) -> String {
@@ -146,6 +149,9 @@ impl Design {
         format!(
             "# How to run this design\n\n\
              It is {}. All members have the password in the `requirepass` line of `topology.conf`.\n\n\
+             **These files are only for a new deployment, in directories without data.** Never copy them over an existing one: \
+             its nodes can replace their data with that of an empty node, or stop loading their files. Change its hosts and \
+             directives while it runs, as `operate/maintenance.md` in the manual describes.\n\n\
              ## On this machine, or in containers\n\n\
              Run `tanist up --topology topology.conf`, or give that file to each container as `TANIST_TOPOLOGY`. Run the \
              containers of a cluster on the network of their hosts, and give each its `--port`. Nodes take each address for a \
@@ -157,7 +163,8 @@ impl Design {
              Copy each directory in `hosts` to its host. Let a supervisor run `tanist-server` with each `tanist.conf`, and \
              `tanist-sentinel` with each `sentinel.conf`. A member keeps its data beside its file. When all of them run for the \
              first time, set `REDISCLI_AUTH` to the password, and run this once:\n\n```sh\n{last_step}\n```\n\n\
-             To replace a host, copy its directory again, and start its members. Never repeat the step above, which can found a \
+             To replace a host by one with the same address, wait until the others have a primary, copy its directory again, and \
+             start its members. Never repeat the step above, which can found a \
              second, empty deployment. In a cluster, first remove the former nodes with `tanist cluster remove`. Then add the new \
              ones with `tanist cluster add --replicas {}`; without that option they could form new shards.\n",
             self.report.summary, self.choices.replicas

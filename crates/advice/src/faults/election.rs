@@ -35,7 +35,7 @@ pub(super) struct Voters<'a> {
 impl<'a> Voters<'a> {
     pub(super) fn of(case: &Case<'a>) -> Voters<'a> {
         let nodes = case.deployment.nodes.iter().map(|node| (Some(node.shard), &node.member));
-        let nodes = nodes.chain(case.deployment.spare_nodes.iter().map(|member| (None, member)));
+        let nodes = nodes.chain(case.deployment.spare_nodes.iter().map(|spare| (None, &spare.member)));
         let named: BTreeMap<&String, &Member> =
             nodes.clone().map(|(_, member)| (&member.name, member)).collect();
         let reported = |nodes: &Vec<&Node>| match case.deployment.witnesses.get(&nodes[0].shard) {
@@ -330,7 +330,12 @@ impl<'a> Scene<'_, 'a> {
             let [silent_after, timeout] = timeouts.map(Duration::from_millis);
             detection(silent_after, timeout)
         };
-        let slowest = self.case.configured().map(of_node).fold(of_node(self.primary), Duration::max);
+        let slowest = self
+            .case
+            .configured()
+            .chain(self.case.spare())
+            .map(of_node)
+            .fold(of_node(self.primary), Duration::max);
         Ok(if self.fault == Fault::Process { FAILOVER } else { slowest })
     }
 

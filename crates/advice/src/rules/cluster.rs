@@ -73,8 +73,10 @@ fn misleading_places(case: &Case<'_>, found: &mut Found) {
         )
     };
     let has_zones = case.configured().any(|node| !node.config.availability_zone.is_empty());
-    let spare = case.deployment.spare_nodes.iter().filter(|spare| spare.is_up() && spare.is_tanist());
-    for member in spare.filter(|spare| has_zones && spare.zone.is_empty()) {
+    let spare = case.deployment.spare_nodes.iter().map(|spare| &spare.member);
+    for member in
+        spare.filter(|spare| has_zones && spare.is_up() && spare.is_tanist() && spare.zone.is_empty())
+    {
         found.at(member, Critical, "it has no availability-zone, so it votes as a zone of its own", fix());
     }
     let mut hosts = BTreeMap::new();
@@ -186,14 +188,19 @@ fn mismatch(one: &Node, other: &Node) -> Option<&'static str> {
 
 fn bus(case: &Case<'_>, found: &mut Found) {
     if let Some(first) = case.configured().next().filter(|_| case.deployment.is_cluster) {
-        for (node, why) in case.configured().filter_map(|node| Some((node, mismatch(first, node)?))) {
+        let nodes = case.configured().chain(case.spare());
+        for (node, why) in nodes.filter_map(|node| Some((node, mismatch(first, node)?))) {
             let evidence = format!("it has {why} than {}, so they refuse new links", first.member.name);
             found.at(&node.member, Critical, evidence, Fix::text("Use the same on all nodes."));
         }
     }
     let replies = |name: &&String| {
         case.running().any(|(node, _)| node.member.name == **name)
-            || case.deployment.spare_nodes.iter().any(|spare| spare.is_up() && spare.name == **name)
+            || case
+                .deployment
+                .spare_nodes
+                .iter()
+                .any(|spare| spare.member.is_up() && spare.member.name == **name)
     };
     for (node, state) in case.running() {
         if let Some(other) = state.broken_links.iter().find(replies) {

@@ -223,7 +223,9 @@ fn append_only_not_active(case: &Case<'_>, found: &mut Found) {
 }
 
 fn saving_fails(case: &Case<'_>, found: &mut Found) {
-    for (node, NodeState { info, .. }) in case.running() {
+    // A witness must store its vote.
+    let spare = case.spare().filter_map(|node| Some((node, node.state.as_ref()?)));
+    for (node, NodeState { info, .. }) in case.running().chain(spare) {
         let fields = ["rdb_last_bgsave_status", "aof_last_write_status", "aof_last_bgrewrite_status"];
         let is_used = |field: &&str| field.starts_with("rdb") || info.text("aof_enabled") == "1";
         for field in fields.into_iter().filter(is_used).filter(|field| info.text(field) == "err") {

@@ -19,6 +19,11 @@ const APART: [&str; 4] = ["dir", "masterauth", "replicaof", "requirepass"];
 const OF_ONE_HOST: [&str; 5] = ["bind", "port", "protected-mode", "tls-port", "unixsocket"];
 
 pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
+    for (node, _) in case.running().filter(|(_, state)| state.is_before_redis_7()) {
+        let evidence = "it is older than Redis 7, so what it would load at its next start cannot be checked";
+        let fix = Fix::at_restart("Upgrade it. The commands of the other fixes may need Redis 7 too.");
+        found.at(&node.member, Warning, evidence, fix);
+    }
     for (node, state) in case.running().filter(|(node, _)| !node.is_config_hidden) {
         if state.info.text("config_file").is_empty() {
             found.at(
@@ -126,6 +131,7 @@ fn differences(node: &Node, state: &NodeState, file: &Loaded, found: &mut Found)
             "appendonly" => saved == "yes",
             // Redis has another default.
             "repl-backlog-size" => value == "1048576" && !is_in_file,
+            "acl-pubsub-default" => state.is_before_redis_7() && !is_in_file,
             // Redis 8 ignores it in a cluster.
             "databases" => node.config.cluster_enabled && value == "1",
             // A server lowers it to its limit of open files.
