@@ -38,7 +38,7 @@ pub struct Batch {
 struct Command {
     first: usize,
     count: usize,
-    /// Position in the read buffer, or in `words` for `Source::Words`.
+    /// Position in the read buffer.
     start: usize,
     end: usize,
     source: Source,
@@ -48,7 +48,8 @@ struct Command {
 enum Source {
     Multibulk,
     Inline,
-    Words,
+    /// Its arguments begin at this position in `words`.
+    Words(usize),
 }
 
 /// State of an incomplete command. Byte counts are relative to its beginning.
@@ -184,11 +185,11 @@ impl Batch {
                 Args::from_spans(spans, raw, Some(raw))
             }
             Source::Inline => Args::from_spans(spans, &buf[c.start..c.end], None),
-            Source::Words => Args::from_spans(spans, &self.words[c.start..c.end], None),
+            Source::Words(from) => Args::from_spans(spans, &self.words[from..], None),
         }
     }
 
-    /// Returns the range of command `i` in the buffer. Valid only if it was received as a multibulk.
+    /// Returns the range of command `i` in the buffer. That of an inline command lacks its line feed.
     ///
     /// # Panics
     /// If there is no command `i`.
@@ -234,6 +235,20 @@ impl Batch {
         self.commands.capacity() * size_of::<Command>()
             + self.spans.capacity() * size_of::<Span>()
             + self.words.capacity()
+    }
+
+    /// Drops the commands before command `i`, with which the buffer must begin from now on.
+    ///
+    /// # Panics
+    /// If there is no command `i`.
+    pub fn drop_before(&mut self, i: usize) {
+        let dropped = self.commands[i].start;
+        self.commands.drain(..i);
+        for command in &mut self.commands {
+            command.start -= dropped;
+            command.end -= dropped;
+        }
+        self.consumed -= dropped;
     }
 
     /// Drops the complete commands; keeps the state of an incomplete one.
@@ -344,23 +359,22 @@ impl Batch {
         self.partial.scanned = 0;
         let line = &buf[start..end];
         let first = self.spans.len();
-        let (source, from, to);
-        if inline::has_quotes(line) {
-            from = self.words.len();
+        let source = if inline::has_quotes(line) {
+            let from = self.words.len();
             if let Err(error) = inline::split_quoted(line, &mut self.words, from, &mut self.spans) {
                 self.spans.truncate(first);
                 return Err(error);
             }
-            (source, to) = (Source::Words, self.words.len());
+            Source::Words(from)
         } else {
             inline::split_plain(line, 0, &mut self.spans);
-            (source, from, to) = (Source::Inline, start, end);
-        }
+            Source::Inline
+        };
         let count = self.spans.len() - first;
         if count == 0 {
             return Ok(Step::Nothing(end + 1));
         }
-        self.commands.push(Command { first, count, start: from, end: to, source });
+        self.commands.push(Command { first, count, start, end, source });
         Ok(Step::Command(end + 1))
     }
 }

@@ -21,7 +21,7 @@ const FIRST_GROWTH: usize = 2 << 20;
 const MIN_READ_SPACE: usize = 16 * 1024;
 /// Space for the options that follow a large argument, in bytes.
 const OPTIONS: usize = 256;
-/// Executed commands of a halted batch are freed from this size on, if they are also an eighth of it.
+/// Executed commands of a halted batch are freed from this size on.
 const MIN_FREED: usize = 4096;
 
 /// A read buffer and its parser.
@@ -234,16 +234,13 @@ impl Buffer {
     /// The last one stays, since the node takes index 0 for a new batch.
     pub(crate) fn drop_executed(&mut self, preparer: &Preparer, from: usize) -> usize {
         let freed = if from > 1 { self.batch.byte_range(from - 1).start } else { 0 };
-        if freed < MIN_FREED.max(self.parsed / 8) {
+        if freed < MIN_FREED {
             return from;
         }
-        // The commands were accepted before, under limits that one of them may have lowered.
-        let limits = Limits { max_bulk: self.parsed, ..Limits::default() };
-        let (mut rest, bytes) = (Batch::new(), &self.bytes[self.start + freed..self.start + self.parsed]);
-        let Ok(progress) = rest.parse(bytes, &limits, usize::MAX) else { return from };
-        preparer.prepare(&rest, bytes, &mut self.preparation);
-        (self.batch, self.parsed) = (rest, progress.consumed);
+        self.batch.drop_before(from - 1);
         self.start += freed;
+        self.parsed -= freed;
+        preparer.prepare(&self.batch, &self.bytes[self.start..], &mut self.preparation);
         1
     }
 
@@ -325,6 +322,36 @@ mod tests {
         feed(&mut buffer, b"b\r\n");
         parse(&mut buffer);
         assert_eq!(buffer.batch.args(0, buffer.waiting()).at(1), b"ab");
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn each_command_runs_once_wherever_its_batch_halts(
+            commands in proptest::collection::vec((0..3, 1..3000usize, proptest::bool::ANY), 1..60),
+            read_size in 100..50_000usize,
+        ) {
+            let texts = Vec::from_iter(commands.iter().enumerate().map(|(i, (_, len, _))| format!("{i:0len$}")));
+            let encode = |((form, ..), text): ((i32, usize, bool), &String)| match form {
+                0 => format!("ECHO {text}\n\r\n"),
+                1 => format!("ECHO \"{text}\"\r\n"),
+                _ => format!("*2\r\n$4\r\nECHO\r\n${}\r\n{text}\r\n", text.len()),
+            };
+            let input: String = commands.iter().copied().zip(&texts).map(encode).collect();
+            let (mut buffer, mut ran) = (Buffer::new(), 0);
+            for piece in input.as_bytes().chunks(read_size) {
+                feed(&mut buffer, piece);
+                parse(&mut buffer);
+                let mut next = 0;
+                while next < buffer.batch.len() {
+                    assert_eq!(buffer.batch.args(next, buffer.waiting()).at(1), texts[ran].as_bytes());
+                    let (.., halts) = commands[ran];
+                    next = if halts { buffer.drop_executed(&PREPARER, next + 1) } else { next + 1 };
+                    ran += 1;
+                }
+                buffer.drop_parsed();
+            }
+            assert_eq!((ran, buffer.len()), (commands.len(), 0));
+        }
     }
 
     #[test]
