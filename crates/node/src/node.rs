@@ -353,7 +353,8 @@ impl Node {
     fn malformed(&mut self, id: SessionId, error: ProtocolError, now: Now, outs: &mut Outputs) {
         let Some(session) = self.clients.sessions.get_mut(id) else { return };
         let first = outs.len();
-        session.close_after_reply();
+        session.end_input();
+        self.clients.memory.note_shrunk(session, now.mono);
         self.stats.count_error("ERR");
         // A replica would read the error as part of the log.
         if session.kind != SessionKind::Replica {
@@ -368,11 +369,11 @@ impl Node {
 
     fn input_ended(&mut self, id: SessionId, now: Now, outs: &mut Outputs) {
         if let Some(session) = self.clients.sessions.get_mut(id) {
-            session.close_after_reply();
-            // Subscribers that have left would take the connections with which the majority returns.
-            if session.is_subscribed() && !session.held.is_empty() && !self.commit.quorum.is_reached() {
-                return outs.push(Output::Close { session: id, flush: false });
-            }
+            session.end_input();
+            self.clients.memory.note_shrunk(session, now.mono);
+        }
+        if self.awaits_lost_majority(id) {
+            return outs.push(Output::Close { session: id, flush: false });
         }
         let first = outs.len();
         outs.push(Output::Close { session: id, flush: true });

@@ -62,12 +62,19 @@ impl Node {
                 || self.migration.running.is_some()
                 || self.saving.reloading.is_some());
         match session.waiting {
+            None if self.awaits_lost_majority(id) => false,
             None | Some(Waiting::Suspended) => true,
             // A sentinel repeats its request on a new connection for as long as the disk hangs.
             Some(Waiting::Busy) => !session.has_name_of_sentinel(),
             Some(Waiting::Paused) if self.has_suspended_work() || is_own_hold => true,
             Some(Waiting::Paused | Waiting::Blocked { .. }) => self.repl.replicas.throttle.is_queued(id),
         }
+    }
+
+    /// Whether the output of a session waits for a majority that is gone. If its client has left, it must not keep one of the
+    /// connections with which the members return.
+    pub(crate) fn awaits_lost_majority(&self, id: SessionId) -> bool {
+        self.commit.has_lost_majority() && self.clients.sessions.get(id).is_some_and(|s| !s.held.is_empty())
     }
 
     /// Whether the shell should read more input of a halted session, which has this many bytes behind its batch. Only that shows

@@ -73,7 +73,7 @@ impl ClientMemory {
         self.limited() > before
     }
 
-    /// Measures the running session if its batch has freed memory, as `EXEC` does.
+    /// Measures a session if it has freed memory, as `EXEC` does.
     pub(crate) fn note_shrunk(&mut self, running: &mut Session, now: Mono) {
         if self.enabled && (running.memory() as u64) < running.counted.size_in(self.round) {
             self.measure(running, now);

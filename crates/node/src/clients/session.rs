@@ -270,6 +270,12 @@ impl Session {
         self.ending.get_or_insert(Ending::AfterReplies);
     }
 
+    /// The same for a session that runs no further command, so that its unfinished ones are dropped.
+    pub(crate) fn end_input(&mut self) {
+        self.close_after_reply();
+        (self.query_buffer, self.spare, self.multi) = (0, 0, None);
+    }
+
     /// Whether its connection may last, so that operators must be able to see and end it.
     pub(crate) fn is_open(&self) -> bool {
         self.ending.is_none_or(|ending| ending == Ending::AfterReplies && self.pending_output() > 0)

@@ -231,6 +231,11 @@ impl Commit {
         self.gate.held.release(at.rule.map(|r| r.up_to), at.rule.map(|r| r.received), sessions, now, outs);
     }
 
+    /// Whether output needs a majority, and that is not connected.
+    pub(crate) fn has_lost_majority(&self) -> bool {
+        self.gate.rule.is_some_and(|rule| rule.guarantee == Guarantee::Majority) && !self.quorum.is_reached()
+    }
+
     #[inline]
     pub(crate) fn room(&self) -> Room {
         self.gate.room

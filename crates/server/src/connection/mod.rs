@@ -359,6 +359,7 @@ impl Connection {
     /// Stops reading, and reports why to the node.
     fn end_input(&mut self, cause: tanist_node::Input) {
         self.input = Input::Ended;
+        (self.reported.unread, self.reported.spare) = (0, 0);
         self.io.shared.with_node(|node, now, outs| node.step(now, cause, outs));
         self.io.deliver();
     }

@@ -94,6 +94,20 @@ fn held_replies_and_messages_evict_nothing() {
 }
 
 #[test]
+fn transactions_of_clients_that_have_left_evict_nothing() {
+    let group = without_majority("left", "maxmemory 30mb\nmaxmemory-policy allkeys-lru", |_| {});
+    let text = "x".repeat(2_000_000);
+    for calls in 1..=16 {
+        let mut client = group.connect(0);
+        for command in [&["INCR", "n"][..], &["MULTI"], &["SET", "large", &text]] {
+            send(&mut client, command);
+        }
+        await_calls(&group, "multi", calls);
+    }
+    assert_eq!(group.connect(0).info("stats").unwrap()["evicted_keys"], "0");
+}
+
+#[test]
 fn end_of_quorum_commit_does_not_acknowledge_a_held_write() {
     let group = without_majority("weaker", "", |_| {});
     let mut writer = group.connect(0);
