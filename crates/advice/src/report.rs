@@ -105,6 +105,7 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
             .chain(unseen_cleaning(&case))
             .chain(moved_keys(&case))
             .chain(assumed_times(&case))
+            .chain(assumed_replay(&case))
             .chain(keyless_writes(&case))
             .collect(),
         precautions: PRECAUTIONS
@@ -181,6 +182,12 @@ fn moved_keys(case: &Case<'_>) -> Option<String> {
 fn assumed_times(case: &Case<'_>) -> Option<String> {
     let text = "How soon these members replace and demote a primary. The table assumes usual times, which Redis and Valkey do not guarantee.";
     (!case.is_only_tanist() && case.replicated().next().is_some()).then(|| text.to_owned())
+}
+
+/// The rules know only some of the defects of other servers.
+fn assumed_replay(case: &Case<'_>) -> Option<String> {
+    let text = "Whether Redis and Valkey replicate and reload each command correctly, as the table assumes. With an append-only file, Redis loses hash fields whose expiry was extended or removed.";
+    case.configured().any(|node| !node.member.is_tanist()).then(|| text.to_owned())
 }
 
 /// A cluster that is down refuses only commands with keys.

@@ -1088,3 +1088,26 @@ fn predictions_for_redis_before_7_are_in_doubt() {
         assert_eq!(report(&group).doubts.contains("unsaved-settings"), is_doubted, "{version}");
     }
 }
+
+#[test]
+fn redis_does_not_reload_all_that_it_has_logged() {
+    for (command, program, loses) in [
+        ("set", Program::Redis, false),
+        ("sort", Program::Redis, true),
+        ("hpersist", Program::Redis, true),
+        ("hpersist", Program::Valkey, false),
+    ] {
+        let mut group = files(&["appendonly yes; appendfsync always"]).unwrap();
+        let mut state = reporting(&format!("cmdstat_{command}"), "calls=1").unwrap();
+        state.info.0.insert("redis_version".into(), "8.8.0".into());
+        state.users = Some(vec!["user default off -@all".into()]);
+        (group.nodes[0].state, group.nodes[0].member.program) = (Some(state), program);
+        assert_eq!(outcome(&group, Fault::Process).starts_with("writes without limit"), loses, "{command}");
+    }
+}
+
+#[test]
+fn replicas_cannot_log_in_with_a_renamed_auth() {
+    let group = topology("abc; +requirepass x; +rename-command AUTH login");
+    assert_eq!(outcome(&group, Fault::Host), "all data, until repaired");
+}

@@ -72,6 +72,9 @@ impl Node {
         if is_default && self.admits_anybody() || self.setting("tls-auth-clients-user") != "off" {
             return false;
         }
+        if self.renames().into_iter().flatten().any(|rename| rename.old.eq_ignore_ascii_case("auth")) {
+            return true;
+        }
         let required = &self.config.requirepass;
         let rules = match self.rules_of(if is_default { "default" } else { user }) {
             Some(rules) if !rules.is_empty() || !is_default => rules,

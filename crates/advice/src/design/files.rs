@@ -189,6 +189,10 @@ fn configuration(topology: &Topology, kind: Kind, index: usize, password: &str) 
     config.line(RELATIVE_PATHS).line("dir .").port(at.port);
     if at.host.parse::<IpAddr>().is_ok() {
         config.set("bind", &at.host);
+        if topology.shards > 0 {
+            // Its connections may come from another address of the host.
+            config.announce(&at.host, None);
+        }
     }
     match kind {
         Kind::Node if topology.shards > 0 => config.cluster_mode(&at.host, false),

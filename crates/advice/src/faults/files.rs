@@ -6,7 +6,7 @@ use tanist_config::choice::AppendFsync;
 
 use super::start::doubt_about_start;
 use crate::case::Case;
-use crate::deployment::{Node, NodeState};
+use crate::deployment::{Node, NodeState, Program};
 use crate::outcome::Loss;
 
 /// The writes that `appendfsync everysec` has not synced, while syncs are slow.
@@ -39,6 +39,9 @@ const LOGGED_WRITES: [&str; 19] = [
 /// The other commands that a server may log although no client has sent them.
 const LOGGED_OTHERS: [&str; 9] =
     ["select", "multi", "exec", "hpexpireat", "hpersist", "hsetex", "xgroup", "xadd", "xsetid"];
+/// The commands that can change the expiry of hash fields.
+const FIELD_EXPIRY: [&str; 7] =
+    ["hexpire", "hexpireat", "hgetex", "hpersist", "hpexpire", "hpexpireat", "hsetex"];
 
 /// Returns what the files of a node lack after a crash of its process, or after a power failure, with the reason.
 pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, &'static str) {
@@ -127,12 +130,18 @@ pub(crate) fn obstacle_to_replay(node: &Node) -> Option<(&'static str, &'static 
     if node.member.is_tanist() || !node.config.appendonly {
         return None;
     }
-    // Files do not show the version. Only these are known to ignore the user while they load.
     let is_since = |field, first: [u32; 2]| {
         let version = node.state.as_ref().map_or("", |state| state.info.text(field));
         version.split('.').map_while(|part| part.parse::<u32>().ok()).ge(first)
     };
-    let ignores_user = is_since("redis_version", [8, 8]) || is_since("valkey_version", [9, 1]);
+    let has_run = |command: &str| {
+        node.state.as_ref().is_some_and(|state| !state.info.text(&format!("cmdstat_{command}")).is_empty())
+    };
+    let expires_fields = FIELD_EXPIRY.into_iter().any(has_run)
+        || node.state.as_ref().is_some_and(|state| state.info.total("subexpiry") > 0);
+    // Files do not show the version. Only these are known to ignore the user while they load.
+    let ignores_user =
+        is_since("redis_version", [8, 8]) && !has_run("sort") || is_since("valkey_version", [9, 1]);
     if renamed_logged_command(node).is_some() {
         Some((
             "it writes a renamed command to its append-only file, and then does not start",
@@ -140,8 +149,13 @@ pub(crate) fn obstacle_to_replay(node: &Node) -> Option<(&'static str, &'static 
         ))
     } else if !ignores_user && node.restricts_default_user() {
         Some((
-            "Redis before 8.8 and Valkey before 9.1 can skip the transactions and scripts in its append-only file that the user default may not run",
+            "Redis before 8.8 and Valkey before 9.1 can skip the transactions and scripts in its append-only file that the user default may not run, and Redis 8.8 a SORT",
             "Turn the user off or give it a password, so that it admits no strangers. Then send `ACL SETUSER default allcommands allkeys`, and save it before the next restart.",
+        ))
+    } else if node.member.program == Program::Redis && expires_fields {
+        Some((
+            "it has had hash fields that expire, and when Redis loads its append-only file, it deletes those whose former expiry has passed",
+            "Send `BGREWRITEAOF`, which protects the writes so far. If clients extend or remove the expiry of fields, move the data to Valkey 9.1 or Tanist, or store those fields as keys.",
         ))
     } else {
         None

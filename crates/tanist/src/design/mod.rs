@@ -75,10 +75,12 @@ impl Designer {
         if let Some(deployment) = self.files.deployment()? {
             let needs = needs.checking([Input::MaxLoss, Input::MaxDowntime, Input::Survive, Input::Use]);
             let report = examine(&deployment, &needs, &capacity);
-            let verdict = if report.meets_requirements {
-                "All requirements are met."
-            } else {
-                "Requirements are missed."
+            let verdict = match (report.meets_requirements, report.doubts.is_empty()) {
+                (true, true) => "All requirements are met.",
+                (true, false) => {
+                    "All requirements are met. The warnings above can still make a fault worse than predicted."
+                }
+                (false, _) => "Requirements are missed.",
             };
             let text = format!("{}{}\n{verdict}", text::requirements(&needs), report.text());
             return Ok(self.finish(&report, text, || Ok(deployment.clone()), &needs, can_cut_links)?
