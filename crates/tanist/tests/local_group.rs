@@ -891,3 +891,26 @@ fn change_of_appendonly_that_would_load_outdated_files_is_refused() {
     succeeds(up("no"), "ready");
     assert_eq!(connect_to_primary(&dir).call_line("GET k").unwrap(), "v");
 }
+
+#[test]
+fn unchanged_lines_of_a_topology_file_keep_what_was_set_since() {
+    let dir = GroupDir::started("applied", &["--nodes", "1", "--sentinels", "1"]);
+    let (file, port) = (dir.path.join("topology.conf"), dir.port);
+    let restart = |lines: &str, options: &[&str]| {
+        dir.down();
+        let members =
+            format!("group tanist\nnode 127.0.0.1 {port}\nsentinel 127.0.0.1 {}", dir.sentinel_port);
+        std::fs::write(&file, format!("{members}\n{}\n", lines.replace('+', "\nnode-directive "))).unwrap();
+        succeeds(
+            dir.run(&[&["up", "--detach", "--topology", file.to_str().unwrap()], options].concat()),
+            "ready",
+        );
+        connect(port).info("clients").unwrap()["maxclients"].clone()
+    };
+    assert_eq!(restart("+maxclients 100", &[]), "100");
+    assert_eq!([call(port, "CONFIG SET maxclients 200"), call(port, "CONFIG REWRITE")], ["OK", "OK"]);
+    assert_eq!(restart("+maxclients 100+timeout 60", &[]), "200");
+    assert_eq!(restart("+maxclients 300", &[]), "300");
+    assert_eq!(restart("+maxclients 300", &["--directive", "maxclients 400"]), "400");
+    assert_eq!(restart("+maxclients 300", &[]), "300");
+}

@@ -1,5 +1,6 @@
 //! `tanist up` and `tanist down`: start and stop a local group.
 
+mod applied;
 mod connect_help;
 mod data_files;
 mod live;
@@ -22,6 +23,7 @@ use tanist_lab::process::{Identity, Program, Signal};
 use tanist_topology::hosts::loopback_addresses;
 use tanist_topology::{Directives, Network, Topology};
 
+use self::applied::Applied;
 use crate::configuration;
 
 /// Start a group or a cluster on this host and show its state; Ctrl-C stops it.
@@ -132,8 +134,16 @@ impl Up {
         if let Some(topology) = &topology {
             explain_hosts(topology)?;
         }
+        let given = match &topology {
+            Some(topology) => Applied::of(&topology.directives),
+            None if Layout::exists(&self.dir) => Applied::read(&self.dir),
+            None => Applied::default(),
+        };
+        let given = given.without(&self.directives());
         if !Layout::exists(&self.dir) {
-            return Ok((LocalGroup::create(&self.spec(topology)?)?, None));
+            let group = LocalGroup::create(&self.spec(topology)?)?;
+            given.save(&self.dir)?;
+            return Ok((group, None));
         }
         let mut group = LocalGroup::open(&self.dir)?;
         let mut directives = Directives::default();
@@ -141,6 +151,7 @@ impl Up {
             Some(topology) => {
                 self.check_same_members(&group.layout, &topology)?;
                 directives = topology.directives;
+                Applied::read(&self.dir).without(&self.directives()).remove_from(&mut directives);
             }
             None => self.check_same_spec(&group.layout)?,
         }
@@ -154,6 +165,7 @@ impl Up {
         }
         let quorum_commit = restart::take_quorum_commit(&mut directives);
         restart::prepare(&mut group, &directives)?;
+        given.save(&self.dir)?;
         Ok((group, quorum_commit))
     }
 
