@@ -106,6 +106,7 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
             .chain(moved_keys(&case))
             .chain(assumed_times(&case))
             .chain(assumed_replay(&case))
+            .chain(unseen_contents(&case))
             .chain(keyless_writes(&case))
             .collect(),
         precautions: PRECAUTIONS
@@ -188,6 +189,14 @@ fn assumed_times(case: &Case<'_>) -> Option<String> {
 fn assumed_replay(case: &Case<'_>) -> Option<String> {
     let text = "Whether Redis and Valkey replicate and reload each command correctly, as the table assumes. With an append-only file, Redis loses hash fields whose expiry was extended or removed.";
     case.configured().any(|node| !node.member.is_tanist()).then(|| text.to_owned())
+}
+
+/// Only a replica of Tanist reports changes of its own.
+fn unseen_contents(case: &Case<'_>) -> Option<String> {
+    let text = "The contents of the replicas; only their numbers of keys are compared. One that has evicted keys, accepted writes or skipped commands keeps that difference after a fix of its settings, until it has had a full resync.";
+    case.pairs()
+        .any(|(_, replica)| replica.state.is_some() && !replica.member.is_tanist())
+        .then(|| text.to_owned())
 }
 
 /// A cluster that is down refuses only commands with keys.

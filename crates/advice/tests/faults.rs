@@ -1111,3 +1111,25 @@ fn replicas_cannot_log_in_with_a_renamed_auth() {
     let group = topology("abc; +requirepass x; +rename-command AUTH login");
     assert_eq!(outcome(&group, Fault::Host), "all data, until repaired");
 }
+
+#[test]
+fn replica_at_the_position_of_its_primary_must_have_all_keys() {
+    for (offset, db, keys, lapse) in [
+        ("9", "db1", "keys=1000", None),
+        ("8", "db1", "keys=999", None),
+        ("9", "db1", "keys=999", Some(Lapse::Altered)),
+        ("9", "db0", "keys=1000", Some(Lapse::Altered)),
+    ] {
+        let mut group = files(&["port 1", "port 2; replicaof 127.0.0.1 1"]).unwrap();
+        let reports = [
+            [("master_repl_offset", "9"), ("db1", "keys=1000"), ("slave0", "ip=b,port=2")],
+            [("master_repl_offset", offset), (db, keys), ("master_link_status", "up")],
+        ];
+        for (node, fields) in group.nodes.iter_mut().zip(reports) {
+            let info = Fields(fields.map(|(name, value)| (name.into(), value.into())).into());
+            node.state = Some(NodeState { info, ..NodeState::default() });
+        }
+        group.compare_members();
+        assert_eq!(group.nodes[1].lapse, lapse, "{offset} {db} {keys}");
+    }
+}

@@ -340,6 +340,9 @@ pub(super) fn of_node(node: &Node, state: &NodeState) -> Option<NodeHost> {
         missing_file,
         file,
         has_left_dir: named_dir.is_some_and(|dir| identity(&dir) != identity(".")),
+        has_moved_dir: node.member.program == Program::Tanist
+            && config.dir.starts_with('/')
+            && identity(&config.dir) != identity("."),
         dir_id: identity("."),
         has_read_only_dir: process.obstacle_to_writing(&process.path(".")).is_some(),
         lacks_state_file,

@@ -58,6 +58,8 @@ pub struct NodeHost {
     pub file_id: Option<(u64, u64)>,
     /// Whether that file names another `dir` than the one that it uses.
     pub has_left_dir: bool,
+    /// Whether it is a node of Tanist whose `dir` no longer leads to its working directory.
+    pub has_moved_dir: bool,
     /// Whether its file says where `dir` is, wherever the process is started.
     pub names_its_dir: bool,
     /// The device and the inode of its `dir`.
@@ -126,10 +128,15 @@ impl Fields {
     /// Returns the sum of a part, such as `keys`, over all databases.
     #[must_use]
     pub fn total(&self, part: &str) -> u64 {
+        self.by_database(part).map(|(_, count)| count).fold(0, u64::saturating_add)
+    }
+
+    /// Returns that part of each database, with the name of its field.
+    pub(super) fn by_database(&self, part: &str) -> impl Iterator<Item = (&String, u64)> {
         let is_database =
             |name: &str| name.strip_prefix("db").is_some_and(|rest| rest.parse::<u32>().is_ok());
-        let lines = self.0.iter().filter(|(name, _)| is_database(name));
-        lines.filter_map(|(_, line)| info::part(line, part)?.parse().ok()).fold(0, u64::saturating_add)
+        let lines = self.0.iter().filter(move |(name, _)| is_database(name));
+        lines.filter_map(|(name, line)| Some((name, info::part(line, part)?.parse().ok()?)))
     }
 
     /// Returns the directives on the command line of a Tanist node that still have their values, or the others.

@@ -51,7 +51,7 @@ impl Lapse {
             }
             Lapse::Chained => "follows another replica",
             Lapse::Foreign => "follows a server with other data",
-            Lapse::Altered => "has changed its own data, or lacks many keys of its primary",
+            Lapse::Altered => "has changed its own data, or lacks keys of its primary",
             Lapse::Fuller => "has many more keys than its primary",
             Lapse::Outsider => "is no member of quorum commit",
             Lapse::Dropped => "is not in sync for quorum commit",
@@ -147,7 +147,9 @@ fn lapse(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<Lapse
     }
     let theirs = theirs?;
     let (here, there) = (node.state.as_ref()?, primary.state.as_ref()?);
-    if here.has_reached(there) && here.lacks_keys_of(there) || own.text("tanist_own_changes") == "1" {
+    let has_diverged =
+        own.text("tanist_own_changes") == "1" || !node.member.is_tanist() && here.lacks_any_key_of(there);
+    if here.has_reached(there) && here.lacks_keys_of(there) || has_diverged {
         return Some(Lapse::Altered);
     } else if here.has_reached(there) && there.lacks_keys_of(here) && node.config.replica_read_only {
         return Some(Lapse::Fuller);
@@ -199,6 +201,20 @@ impl NodeState {
         reached + IDLE_BYTES >= primary.info.number("master_repl_offset")
     }
 
+    /// Whether one of its databases has had fewer keys than that of its primary at the same position of the log.
+    fn lacks_any_key_of(&self, primary: &NodeState) -> bool {
+        self.readings().any(|own| {
+            let (offset, keys) =
+                (own.number("master_repl_offset"), BTreeMap::from_iter(own.by_database("keys")));
+            let level = primary
+                .readings()
+                .filter(|theirs| offset > 0 && theirs.number("master_repl_offset") == offset);
+            level
+                .flat_map(|theirs| theirs.by_database("keys"))
+                .any(|(db, count)| *keys.get(db).unwrap_or(&0) < count)
+        })
+    }
+
     /// Whether it has had clearly fewer keys than another node all the time.
     fn lacks_keys_of(&self, other: &NodeState) -> bool {
         let own = self.readings().map(|own| own.total("keys")).max().unwrap_or(0);
@@ -222,6 +238,12 @@ impl NodeState {
         major.and_then(|major| major.parse::<u32>().ok()).is_some_and(|major| major < 7)
     }
 
+    /// Whether a rewrite of its append-only file runs, is scheduled, or has failed.
+    pub(crate) fn awaits_rewrite(&self) -> bool {
+        self.info.number("aof_rewrite_in_progress") + self.info.number("aof_rewrite_scheduled") > 0
+            || self.info.text("aof_last_bgrewrite_status") == "err"
+    }
+
     /// Whether a backup or a full resync is reading its data.
     pub(crate) fn sends_snapshot(&self) -> bool {
         self.info
@@ -238,9 +260,12 @@ impl NodeState {
             .any(|field| !self.info.text(field).is_empty())
     }
 
-    /// Whether it is a Tanist node whose disk is slow or hangs.
+    /// Whether it reports a disk that is slow or hangs, or has a sync pending after a late one.
     pub(crate) fn has_slow_disk(&self) -> bool {
         DiskCondition::parse(self.info.text("tanist_disk_state")) == Some(DiskCondition::Slow)
+            || self.info.text("tanist_version").is_empty()
+                && self.info.number("aof_delayed_fsync") > 0
+                && self.info.number("aof_pending_bio_fsync") > 0
     }
 
     /// Like [`NodeState::was_reconfigured`], for the directives of its files. Only Tanist shows that.

@@ -45,8 +45,13 @@ impl Design {
         let given = Input::all().filter(|input| {
             self.needs.is_given(*input) && (*input != Input::Hosts || self.needs.hosts.names.is_empty())
         });
+        let miss = if self.report.meets_requirements {
+            ""
+        } else {
+            "# With your own choices, it misses these requirements.\n"
+        };
         format!(
-            "# Written by: tanist design{}\n# Only for a new deployment. In place of the file of another one, it can delete the data.\n",
+            "# Written by: tanist design{}\n# Only for a new deployment. In place of the file of another one, it can delete the data.\n{miss}",
             given.map(option).collect::<String>()
         )
     }

@@ -229,7 +229,13 @@ fn saving_fails(case: &Case<'_>, found: &mut Found) {
         let fields = ["rdb_last_bgsave_status", "aof_last_write_status", "aof_last_bgrewrite_status"];
         let is_used = |field: &&str| field.starts_with("rdb") || info.text("aof_enabled") == "1";
         for field in fields.into_iter().filter(is_used).filter(|field| info.text(field) == "err") {
-            found.at(&node.member, Critical, format!("{field} is err"), Fix::Remedy);
+            let fix = match field {
+                "aof_last_bgrewrite_status" => {
+                    Fix::text("Remove the cause that its log names, and send `BGREWRITEAOF`.")
+                }
+                _ => Fix::Remedy,
+            };
+            found.at(&node.member, Critical, format!("{field} is err"), fix);
         }
         if info.text("tanist_disk_state") == "state-failed" || info.text("tanist_disk_free") == "0" {
             let fix = Fix::text("Free some space in its `dir`, or make that writable again.");

@@ -192,7 +192,7 @@ fn departed(case: &Case<'_>, found: &mut Found) {
                 true => {
                     let asked = views(case, member).next().map(|(sentinel, _)| &*sentinel.member.name);
                     format!(
-                        "Start it, or run `tanist leave {} --sentinel {}`.",
+                        "Start it, or run `tanist leave {} --sentinel {}`, with the options for the name, the users and TLS that this command has.",
                         member.name,
                         asked.unwrap_or_default()
                     )

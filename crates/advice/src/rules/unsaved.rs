@@ -51,7 +51,14 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
                 Fix::at_restart("Include that in its configuration file instead."),
             );
         }
-        if state.host.as_ref().is_some_and(|host| host.has_left_dir) {
+        if state.host.as_ref().is_some_and(|host| host.has_moved_dir) {
+            let fix = Fix::text(
+                "Move the directory back before any other fix, because a rewrite of its file would save the former path. If a volume was mounted on it instead, find out whether the node or the volume has the data, and unmount the volume if the node has it.",
+            );
+            found
+                .at(&node.member, Critical, "its dir was moved or replaced after its start", fix)
+                .guards_data = true;
+        } else if state.host.as_ref().is_some_and(|host| host.has_left_dir) {
             found.at(
                 &node.member,
                 Critical,
@@ -149,6 +156,9 @@ fn differences(node: &Node, state: &NodeState, file: &Loaded, found: &mut Found)
             ),
         };
         let fix = match name == "save" && !node.member.is_tanist() {
+            _ if node.config.appendonly && !file.config.appendonly && state.awaits_rewrite() => Fix::text(
+                "Wait until `INFO` shows that the rewrite of its append-only file has succeeded. Only then send `CONFIG REWRITE`; earlier, it can restart empty.",
+            ),
             true => Fix::text(
                 "Send `CONFIG REWRITE`, and keep the `save` lines above any `include`. Below one, only the last counts.",
             ),
