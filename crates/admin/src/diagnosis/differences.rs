@@ -7,7 +7,8 @@ use super::{Facts, Node};
 use crate::client::Lookup;
 
 /// Directives whose value matters after a failover, besides `appendonly`.
-const SETTINGS: [&str; 15] = [
+const SETTINGS: [&str; 16] = [
+    "list-compress-depth",
     "repl-redis-version",
     "stream-idmp-duration",
     "stream-idmp-maxsize",

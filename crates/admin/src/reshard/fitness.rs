@@ -8,7 +8,8 @@ use crate::client::{Client, Lookup, fields, flat, items, text};
 use crate::successors::used_and_limit;
 
 /// A new node gets a warning if it differs from the cluster in one of these.
-const COMPARED: [&str; 8] = [
+const COMPARED: [&str; 9] = [
+    "list-compress-depth",
     "appendonly",
     "appendfsync",
     "save",

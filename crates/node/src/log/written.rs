@@ -51,6 +51,13 @@ impl Writes {
         }
     }
 
+    /// Ends the wait for the entries so far, since the disk may hang.
+    pub(super) fn give_up(&mut self, now: Mono) {
+        if !matches!(self, Writes::Busy(_)) {
+            *self = Writes::Busy(now);
+        }
+    }
+
     /// Lets replies wait again when the disk is no longer busy.
     pub(super) fn tick(&mut self, now: Mono) {
         if matches!(self, Writes::Busy(until) if *until <= now) {

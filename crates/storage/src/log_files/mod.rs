@@ -109,14 +109,15 @@ impl<F: FileSystem> AppendOnlyFiles<F> {
     /// Appends the entries that wait, unless another thread has the file. A write of that thread that takes too long is
     /// reported, so that replies no longer wait for it.
     pub async fn write_entries(&self, host: &impl Host<Fs = F>) -> Turn {
-        let writer = self.queue().take_writer(host.now());
+        let now = host.now();
+        let writer = self.queue().take_writer(now);
         let took = match writer {
             Ok(mut writer) => {
                 self.append(host, &mut writer).await;
                 self.queue().writer = Holder::Free(writer);
                 return Turn::Done;
             }
-            Err(Some(since)) => host.now().since(since),
+            Err(Some(since)) => now.since(since),
             Err(None) => return Turn::Taken,
         };
         if took < SLOW_WRITE {
@@ -134,10 +135,14 @@ impl<F: FileSystem> AppendOnlyFiles<F> {
         if !run.entries.is_empty() {
             // Copying a large value takes time also if the disk is idle.
             let start = host.now() + Duration::from_nanos(NANOS_PER_BYTE * run.entries.len() as u64);
-            self.queue().writer = Holder::Appends(start);
-            match writer.append(host.fs(), &run.entries).await {
+            self.queue().writer = Holder::Appends(Some(start));
+            let result = writer.append(host.fs(), &run.entries).await;
+            let took = host.now().since(start);
+            // The report waits for the node, which says nothing about the disk.
+            self.queue().writer = Holder::Appends(None);
+            match result {
                 Ok(()) if run.awaited.is_none() => {}
-                Ok(()) => host.report(Input::FileWritten { end: run.awaited, took: host.now().since(start) }),
+                Ok(()) => host.report(Input::FileWritten { end: run.awaited, took }),
                 Err(error) => self.fail(host, &error),
             }
         }

@@ -34,8 +34,8 @@ pub(super) struct Queue<F: FileSystem> {
 /// Who has the writer.
 pub(super) enum Holder<F: FileSystem> {
     Free(Writer<F>),
-    /// A thread that has been appending entries since then.
-    Appends(Mono),
+    /// A thread that appends entries, with the start of its call of the file system while that runs.
+    Appends(Option<Mono>),
     /// The thread for the disk, which changes the current file.
     Changes,
 }
@@ -104,12 +104,13 @@ impl<F: FileSystem> Queue<F> {
         }
     }
 
-    /// Takes the writer to append entries. If another thread has it, the error is since when that one is appending.
+    /// Takes the writer to append entries. If another thread has it, the error is since when that one has been
+    /// waiting for its write.
     pub(super) fn take_writer(&mut self, now: Mono) -> Result<Writer<F>, Option<Mono>> {
-        match std::mem::replace(&mut self.writer, Holder::Appends(now)) {
+        match std::mem::replace(&mut self.writer, Holder::Appends(None)) {
             Holder::Free(writer) => Ok(writer),
             other => {
-                let since = if let Holder::Appends(since) = other { Some(since) } else { None };
+                let since = if let Holder::Appends(since) = other { since.or(Some(now)) } else { None };
                 self.writer = other;
                 Err(since)
             }

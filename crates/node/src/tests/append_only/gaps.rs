@@ -21,6 +21,37 @@ fn everysec_reply_waits_until_its_entry_is_written() {
 }
 
 #[test]
+fn everysec_reply_keeps_waiting_when_a_rewrite_switches_files() {
+    let (mut w, mut files, c) = start(AppendFsync::EverySec);
+    w.run(c, "BGREWRITEAOF");
+    w.advance_ms(0);
+    files.take_tasks(&mut w);
+    let prepared =
+        Vec::from_iter(std::mem::take(&mut files.tasks).into_iter().filter_map(|task| files.do_task(task)));
+    assert_eq!(w.raw(c, b"SET a 1\r\n"), (Vec::new(), Next::Continue));
+    prepared.into_iter().for_each(|input| w.step(input));
+    files.is_stuck = true;
+    files.run_for(&mut w, 100);
+    assert!(w.node.log.rewrites.is_switching());
+    assert_eq!(files.take_sent(c), "");
+    let append = files.tasks.pop_front().unwrap();
+    w.step(files.do_task(append).unwrap());
+    files.settle(&mut w);
+    assert_eq!(files.take_sent(c), "+OK\r\n", "it does not wait for the sync");
+}
+
+#[test]
+fn everysec_reply_does_not_wait_for_a_disk_that_hangs() {
+    let (mut w, mut files, c) = start(AppendFsync::EverySec);
+    files.is_stuck = true;
+    w.raw(c, b"SET a 1\r\n");
+    for reply in ["", "+OK\r\n"] {
+        files.run_for(&mut w, 1900);
+        assert_eq!(files.take_sent(c), reply);
+    }
+}
+
+#[test]
 fn always_holds_writes_but_not_reads_until_replaced_data_has_a_base() {
     let (mut w, mut files, c) = start(AppendFsync::Always);
     w.run_settled(&mut files, c, "SET a 1");
