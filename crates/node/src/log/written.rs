@@ -15,6 +15,10 @@ pub const SLOW_WRITE: Duration = Duration::from_millis(5);
 /// Replies then do not wait for this many times its duration, up to a maximum.
 const BUSY_FACTOR: u32 = 10;
 const MAX_BUSY: Duration = Duration::from_secs(2);
+/// Without a write for this long, the disk may hang, and replies leave.
+const MAX_WAIT: Duration = Duration::from_secs(2);
+/// At most this much of the time between two ticks counts for that. A long command delays the write and its report too.
+const MAX_TICK: Duration = Duration::from_millis(200);
 
 /// Whether replies wait for writes, and for which.
 #[derive(Clone, Debug, Default)]
@@ -22,8 +26,8 @@ pub(super) enum Writes {
     /// All entries are written that were passed to the shell for replies.
     #[default]
     Done,
-    /// Replies wait for these entries.
-    Awaited(Range<LogPos>),
+    /// Replies wait for these entries. Until the time `at`, none was written for the time `waited`.
+    Awaited { entries: Range<LogPos>, waited: Duration, at: Mono },
     /// The disk is busy until then.
     Busy(Mono),
 }
@@ -31,11 +35,13 @@ pub(super) enum Writes {
 impl Writes {
     /// Records that entries are passed to the shell. Returns who is to write them.
     pub(super) fn begin(&mut self, entries: Range<LogPos>, now: Mono) -> Appender {
-        *self = match self {
+        match self {
             Writes::Busy(until) if now < *until => return Appender::Background,
-            Writes::Awaited(earlier) => Writes::Awaited(earlier.start..entries.end),
-            Writes::Done | Writes::Busy(_) => Writes::Awaited(entries),
-        };
+            Writes::Awaited { entries: earlier, .. } => earlier.end = entries.end,
+            Writes::Done | Writes::Busy(_) => {
+                *self = Writes::Awaited { entries, waited: Duration::ZERO, at: now }
+            }
+        }
         Appender::Caller
     }
 
@@ -43,7 +49,8 @@ impl Writes {
     pub(super) fn end(&mut self, end: Option<LogPos>, took: Duration, now: Mono) {
         if took >= SLOW_WRITE {
             *self = Writes::Busy(now + (took * BUSY_FACTOR).min(MAX_BUSY));
-        } else if let (Writes::Awaited(entries), Some(end)) = (&mut *self, end) {
+        } else if let (Writes::Awaited { entries, waited, at }, Some(end)) = (&mut *self, end) {
+            (*waited, *at) = (Duration::ZERO, now);
             entries.start = entries.start.max(end);
             if entries.is_empty() {
                 *self = Writes::Done;
@@ -51,17 +58,17 @@ impl Writes {
         }
     }
 
-    /// Ends the wait for the entries so far, since the disk may hang.
-    pub(super) fn give_up(&mut self, now: Mono) {
-        if !matches!(self, Writes::Busy(_)) {
-            *self = Writes::Busy(now);
-        }
-    }
-
-    /// Lets replies wait again when the disk is no longer busy.
+    /// Lets replies wait again when the disk is no longer busy, and ends a wait that has lasted too long.
     pub(super) fn tick(&mut self, now: Mono) {
-        if matches!(self, Writes::Busy(until) if *until <= now) {
-            *self = Writes::Done;
+        match self {
+            Writes::Busy(until) if *until <= now => *self = Writes::Done,
+            Writes::Awaited { waited, at, .. } => {
+                *waited += now.since(std::mem::replace(at, now)).min(MAX_TICK);
+                if *waited >= MAX_WAIT {
+                    *self = Writes::Busy(now);
+                }
+            }
+            Writes::Done | Writes::Busy(_) => {}
         }
     }
 
@@ -69,7 +76,7 @@ impl Writes {
     pub(super) fn limit(&self, sent: LogPos) -> Option<LogPos> {
         match self {
             Writes::Done => Some(sent),
-            Writes::Awaited(entries) => Some(entries.start),
+            Writes::Awaited { entries, .. } => Some(entries.start),
             Writes::Busy(_) => None,
         }
     }
@@ -91,6 +98,14 @@ mod tests {
         assert_eq!(writes.limit(LogPos(30)), Some(LogPos(20)));
         writes.end(Some(LogPos(30)), FAST, now);
         assert_eq!(writes.limit(LogPos(30)), Some(LogPos(30)));
+    }
+
+    #[test]
+    fn long_command_is_no_busy_disk() {
+        let (mut writes, at) = (Writes::default(), Mono::from_millis);
+        writes.begin(LogPos(0)..LogPos(10), at(0));
+        writes.tick(at(60_000));
+        assert_eq!(writes.limit(LogPos(10)), Some(LogPos(0)));
     }
 
     #[test]

@@ -41,6 +41,27 @@ fn everysec_reply_keeps_waiting_when_a_rewrite_switches_files() {
 }
 
 #[test]
+fn everysec_change_of_a_user_waits_for_the_next_file() {
+    let (mut w, mut files, c) = start(AppendFsync::EverySec);
+    w.run_settled(&mut files, c, "CONFIG SET replicate-users yes");
+    w.run(c, "BGREWRITEAOF");
+    w.advance_ms(0);
+    files.take_tasks(&mut w);
+    std::mem::take(&mut files.tasks)
+        .into_iter()
+        .filter_map(|task| files.do_task(task))
+        .for_each(|input| w.step(input));
+    files.is_stuck = true;
+    files.run_for(&mut w, 100);
+    assert!(w.node.log.rewrites.is_switching());
+    let admin = w.connect();
+    assert_eq!(w.raw(admin, b"ACL SETUSER app on\r\n").0, b"");
+    files.is_stuck = false;
+    files.settle(&mut w);
+    assert_eq!(files.take_sent(admin), "+OK\r\n");
+}
+
+#[test]
 fn everysec_reply_does_not_wait_for_a_disk_that_hangs() {
     let (mut w, mut files, c) = start(AppendFsync::EverySec);
     files.is_stuck = true;
