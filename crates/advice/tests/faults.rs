@@ -1133,3 +1133,14 @@ fn replica_at_the_position_of_its_primary_must_have_all_keys() {
         assert_eq!(group.nodes[1].lapse, lapse, "{offset} {db} {keys}");
     }
 }
+
+#[test]
+fn measured_lag_adds_to_the_loss_of_a_cut_and_of_a_power_failure() {
+    let mut group = topology("abc; +min-replicas-to-write 1; +appendonly yes");
+    let mut state = reporting("slave0", "ip=b,port=6379,state=online,offset=0,lag=0").unwrap();
+    state.info.0.insert("master_repl_offset".into(), "8000".into());
+    state.log_rate.0 = 1000;
+    group.nodes[0].state = Some(state);
+    assert!(outcome(&group, Fault::HostCutOff).starts_with("20 s of writes"));
+    assert!(outcome(&group, Fault::Power).starts_with("12 s of writes"));
+}

@@ -880,6 +880,7 @@ fn change_of_appendonly_that_would_load_outdated_files_is_refused() {
     assert_eq!(connect_to_primary(&dir).call_line("SET k v").unwrap(), "OK");
     dir.down();
     fails(up("no"), "would start without its latest data");
+    fails(dir.run(&["up", "--detach", "--directive", "appendfilename shop.aof"]), "Keep the names");
     succeeds(up("yes"), "ready");
     for port in dir.port..dir.port + 3 {
         for line in ["CONFIG SET appendonly no", "SAVE", "CONFIG REWRITE"] {
@@ -913,4 +914,12 @@ fn unchanged_lines_of_a_topology_file_keep_what_was_set_since() {
     assert_eq!(restart("+maxclients 300", &[]), "300");
     assert_eq!(restart("+maxclients 300", &["--directive", "maxclients 400"]), "400");
     assert_eq!(restart("+maxclients 300", &[]), "300");
+}
+
+#[test]
+fn topology_with_a_relative_include_is_not_verified() {
+    let dir = directory("relative-include");
+    let file = dir.join("topology.conf");
+    std::fs::write(&file, "node a\nnode-directive include conf.d/*.conf\n").unwrap();
+    fails(tanist(&["design", "--verify", file.to_str().unwrap()]), "Use an absolute path");
 }

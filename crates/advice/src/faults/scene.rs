@@ -107,7 +107,10 @@ impl<'a> Scene<'_, 'a> {
         let limits =
             [self.obstacle().map(|_| limit), notices.then(|| self.cluster_suspicion().saturating_add(LAG))];
         let loss = limits.into_iter().flatten().min().map_or(Loss::Unlimited, Loss::Writes);
-        Some((loss, format!("{how} {}, which lacks the later writes of the primary", rival.member.name)))
+        Some(self.with_lag((
+            loss,
+            format!("{how} {}, which lacks the later writes of the primary", rival.member.name),
+        )))
     }
 
     /// Returns the loss if a primary returns during its failover in a group with Redis or Valkey. The sentinels do not
@@ -254,6 +257,12 @@ impl<'a> Scene<'_, 'a> {
         (lag, "the replica lacks the writes that it had not received".to_owned())
     }
 
+    /// Adds a measured lag to a loss that includes only the usual one.
+    fn with_lag(&self, loss: (Loss, String)) -> (Loss, String) {
+        let lag = self.lag();
+        if self.has_quorum_commit() || lag.0 <= Loss::Writes(LAG) { loss } else { both(lag, loss) }
+    }
+
     /// Returns the number of nodes that count for a majority, and how many of those the fault leaves at least. Files do not
     /// show which five of more nodes become the members of quorum commit.
     pub(super) fn members(&self) -> (usize, usize) {
@@ -335,7 +344,10 @@ impl<'a> Scene<'_, 'a> {
         };
         // The successor may have copied the files of a restarted primary. The limit of its return includes the usual lag.
         let join = if self.fault == Fault::Process && loss.0 > Loss::Writes(LAG) { both } else { worse };
-        Effect { loss: self.return_during_failover().into_iter().fold(loss, join), downtime }
+        let returned = self
+            .return_during_failover()
+            .map(|loss| if self.fault.is_partition() { self.with_lag(loss) } else { loss });
+        Effect { loss: returned.into_iter().fold(loss, join), downtime }
     }
 
     /// Returns what a primary accepts while it is cut off. It discards that when it returns.
@@ -347,10 +359,10 @@ impl<'a> Scene<'_, 'a> {
         let notices = self.case.deployment.is_cluster && self.is_minority();
         let by_cluster = notices.then(|| self.cluster_suspicion());
         match by_replicas.into_iter().chain(by_cluster).min().map(|limit| limit.saturating_add(LAG)) {
-            Some(limit) => (
+            Some(limit) => self.with_lag((
                 Loss::Writes(limit),
                 format!("the primary there accepts writes for {}; its successor lacks them", time(limit)),
-            ),
+            )),
             None => (
                 Loss::Unlimited,
                 "the primary there keeps accepting writes; its successor lacks them".to_owned(),
@@ -435,8 +447,10 @@ impl<'a> Scene<'_, 'a> {
         };
         let mut loss = running().map(of_files).reduce(worse).unwrap_or_else(|| self.lag());
         if is_replicated && !self.has_quorum_commit() {
-            loss =
-                worse(loss, (self.lag().0, "a replica returns first, and lacks the last writes".to_owned()));
+            loss = worse(
+                self.with_lag(loss),
+                (self.lag().0, "a replica returns first, and lacks the last writes".to_owned()),
+            );
         }
         let is_stale = |node: &&&Node| {
             let lacks_writes = !node.member.is_up()

@@ -63,6 +63,7 @@ impl Files {
                     file.path
                 );
                 crate::check::topology::check(path).map_err(|error| without_line(&error))?;
+                require_absolute_includes(&topology.directives)?;
                 let dir = ConfigDir::at(path.parent().unwrap_or(Path::new("")).to_owned());
                 Deployment::of_topology_with(&topology, &mut |pattern| dir.include(pattern))
             }
@@ -123,6 +124,19 @@ fn read(argument: &str) -> Result<MemberFile> {
     }
     (file.zone, file.host) = (zone.to_owned(), host.to_owned());
     Ok(file)
+}
+
+/// The members of a topology resolve a relative path in their own directories, which are not known here.
+fn require_absolute_includes(directives: &tanist_topology::Directives) -> Result<()> {
+    let own = directives.member.iter().map(|(.., line)| line);
+    for line in directives.node.iter().chain(&directives.sentinel).chain(own) {
+        let words = tanist_text::words::split(line.as_bytes()).unwrap_or_default();
+        ensure!(
+            !matches!(&words[..], [name, path] if name.eq_ignore_ascii_case(b"include") && !path.starts_with(b"/")),
+            "'{line}': each member would look for that in its own directory. Use an absolute path"
+        );
+    }
+    Ok(())
 }
 
 /// Fails if a sentinel would not start because of one of its own lines. The line is not quoted, since it may have a password.

@@ -1,6 +1,7 @@
 //! Remembers the directives that the nodes of a group were given, so that an unchanged line of a topology file does not undo
 //! what an operator has set since.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context, Result};
@@ -45,6 +46,12 @@ impl Applied {
         };
         directives.node.retain(|line| is_needed(line));
         directives.member.retain(|(kind, _, line)| *kind != Kind::Node || is_needed(line));
+    }
+
+    /// Returns the names of its directives that these lack.
+    pub(super) fn deleted_in(&self, directives: &Directives) -> BTreeSet<String> {
+        let next = Applied::of(directives);
+        self.0.iter().map(|(_, line)| name(line)).filter(|name| next.lines(name).next().is_none()).collect()
     }
 
     fn lines(&self, directive: &str) -> impl Iterator<Item = &(Option<usize>, String)> {

@@ -1,7 +1,7 @@
 //! Refuses directives with which a stopped node would load other files than those that have its data.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Result, ensure};
@@ -12,17 +12,29 @@ use tanist_runtime::durable;
 /// A node that stops writes its last snapshot and closes its append-only file within this time.
 const STOP_TIME: Duration = Duration::from_secs(1);
 
-/// Fails if the configuration `next` changes `appendonly`, and the files that the node would then load are outdated.
+/// Fails if the configuration `next` names files that the node lacks, or turns to a kind of files that is outdated.
 pub(super) fn require_current_files(layout: &Layout, node: &Member, next: &[u8]) -> Result<()> {
     let read = |text: &[u8]| config::read_node(layout, node, text).ok().map(|loaded| loaded.config);
     // Another server may have directives that are not known here.
     let Some((before, after)) = read(&durable::read_text(&layout.conf(node))?).zip(read(next)) else {
         return Ok(());
     };
+    let home = layout.member_dir(node);
+    let [old, new] = [&before, &after].map(|config| loaded_file(&home, config));
+    // Without an append-only file, a node loads its snapshot.
+    let has_snapshot = after.appendonly
+        && home.join(&after.dir).join(&after.dbfilename).exists()
+        && !has_outdated_files(&home, &before);
+    ensure!(
+        before.appendonly != after.appendonly || new.exists() || !old.exists() || has_snapshot,
+        "{} has its data in {}, and would start without it. Keep the names of its files, or choose another --dir",
+        node.label(),
+        old.display()
+    );
     let (value, step) =
         if after.appendonly { ("yes", "wait for the rewrite") } else { ("no", "send `SAVE`") };
     ensure!(
-        before.appendonly == after.appendonly || !has_outdated_files(&layout.member_dir(node), &before),
+        before.appendonly == after.appendonly || !has_outdated_files(&home, &before),
         "with appendonly {value}, {} would start without its latest data. Start the group without that change, send each \
          node `CONFIG SET appendonly {value}`, {step}, and send `CONFIG REWRITE`. For a new group, choose another --dir",
         node.label()
@@ -41,6 +53,15 @@ fn has_outdated_files(home: &Path, config: &ServerConfig) -> bool {
         Some(snapshot) => snapshot + STOP_TIME < log,
         None => config.appendonly,
     })
+}
+
+/// Returns the manifest or the snapshot with which a start begins.
+fn loaded_file(home: &Path, config: &ServerConfig) -> PathBuf {
+    let dir = home.join(&config.dir);
+    match config.appendonly {
+        true => dir.join(&config.appenddirname).join(tanist_aof::manifest_name(&config.appendfilename)),
+        false => dir.join(&config.dbfilename),
+    }
 }
 
 fn changed_at(path: &Path) -> Option<SystemTime> {

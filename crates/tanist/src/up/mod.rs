@@ -151,7 +151,13 @@ impl Up {
             Some(topology) => {
                 self.check_same_members(&group.layout, &topology)?;
                 directives = topology.directives;
-                Applied::read(&self.dir).without(&self.directives()).remove_from(&mut directives);
+                let applied = Applied::read(&self.dir).without(&self.directives());
+                for name in applied.deleted_in(&directives) {
+                    print_stderr(format_args!(
+                        "warning: the file no longer has {name}, but the nodes keep its value. To change it, set another one"
+                    ));
+                }
+                applied.remove_from(&mut directives);
             }
             None => self.check_same_spec(&group.layout)?,
         }
