@@ -109,6 +109,10 @@ impl Node {
         if self.is_snapshot_in_use() || self.receives_data() || !self.log.effects.is_empty() {
             return;
         }
+        // Its reply would not wait for a deletion that is logged during the switch of files.
+        if self.migration.running.is_some() {
+            return;
+        }
         if let Some(base) = self.log.rewrite_if_due(&self.config, &self.saving, now, outs) {
             self.save_as(now, SaveKind::Rewrite, Some(base), outs);
         }

@@ -434,6 +434,9 @@ impl Node {
         if (self.log.holds_writes() || is_held) && traits.may_write() {
             return true;
         }
+        if self.log.rewrites.is_switching() && self.config.replicate_users && traits.changes_users() {
+            return true;
+        }
         // Keys that are being migrated, and data that is being reloaded, must not change.
         (self.migration.running.is_some() || self.saving.reloading.is_some()) && traits.may_write()
     }

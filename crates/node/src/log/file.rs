@@ -76,8 +76,8 @@ pub(crate) struct AppendOnlyFile {
     pub(super) is_new: bool,
     /// End of the entries passed to the shell.
     sent: Point,
-    /// End of the entries for which replies wait even while the node switches files.
-    pub(super) promised: LogPos,
+    /// End of those that were passed before the node began to switch files.
+    before_switch: LogPos,
     writes: Writes,
     confirmed: Point,
     /// End of the entries that are surely durable in files of this process: confirmed after a sync.
@@ -267,7 +267,7 @@ impl AppendOnlyFile {
         self.failure = None;
         self.requests.clear();
         self.is_slow = false;
-        (self.synced, self.promised) = (LogPos::ZERO, LogPos::ZERO);
+        (self.synced, self.before_switch) = (LogPos::ZERO, LogPos::ZERO);
         self.writes = Writes::Done;
     }
 
@@ -315,8 +315,8 @@ impl Log {
         let waits = file.stage == Stage::Complete
             && config.appendfsync != AppendFsync::Always
             && file.failure.is_none();
-        // Entries for the next file wait for a sync. Replies do not wait for those that only the node has caused.
-        let is_prompt = |limit: &LogPos| !self.rewrites.is_switching() || *limit < file.promised;
+        // Entries for the next file wait for a sync. No reply waits for them: changes by clients are delayed instead.
+        let is_prompt = |limit: &LogPos| !self.rewrites.is_switching() || *limit < file.before_switch;
         file.writes.limit(file.sent.position).filter(|limit| waits && is_prompt(limit))
     }
 
@@ -378,7 +378,7 @@ impl Log {
         };
         file.sent = Point { position: end, db: self.selected };
         if !self.rewrites.is_switching() {
-            file.promised = end;
+            file.before_switch = end;
         }
         file.size += bytes.len() as u64;
         file.bytes.all += bytes.len() as u64;

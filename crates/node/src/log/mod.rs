@@ -226,15 +226,6 @@ impl Log {
     /// Appends the collected effects as one entry.
     #[inline]
     pub(crate) fn commit_effects(&mut self) {
-        if !self.effects.is_empty() {
-            self.commit_removals();
-            self.file.promised = self.end();
-        }
-    }
-
-    /// The same for those of expiry and eviction, which no client has asked for.
-    #[inline]
-    pub(crate) fn commit_removals(&mut self) {
         if self.effects.is_empty() {
             return;
         }

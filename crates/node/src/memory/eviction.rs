@@ -293,7 +293,7 @@ impl Remover<'_> {
         let verb: &[u8] = if self.config.lazyfree_lazy_eviction { b"UNLINK" } else { b"DEL" };
         self.log.add_removal(db, &[verb, key]);
         // Each eviction is a separate log entry, not part of a transaction.
-        self.log.commit_removals();
+        self.log.commit_effects();
         self.clients.invalidate(key, ChangedBy::NoClient, self.outs);
         self.clients.mark_watchers(db, key);
         if let Some(running) = running

@@ -133,7 +133,7 @@ impl ExpireCycle {
             remover.expire(db, key, hash);
             remover.stats.activity.expired_keys += 1;
             // Each removal is a separate log entry, not part of a transaction.
-            remover.log.commit_removals();
+            remover.log.commit_effects();
         }
         (seen.examined, seen.expired)
     }

@@ -105,7 +105,7 @@ impl FieldCycle {
             let effect = fields_effect(&hash.key, &self.expired);
             remover.clients.fields_expired(hash.db, &hash.key, &effect[2..], is_emptied, remover.outs);
             remover.log.add_removal(hash.db, &effect);
-            remover.log.commit_removals();
+            remover.log.commit_effects();
         }
         (examined, self.expired.len())
     }

@@ -55,10 +55,12 @@ fn everysec_change_of_a_user_waits_for_the_next_file() {
     files.run_for(&mut w, 100);
     assert!(w.node.log.rewrites.is_switching());
     let admin = w.connect();
-    assert_eq!(w.raw(admin, b"ACL SETUSER app on\r\n").0, b"");
+    assert_eq!(w.raw(admin, b"ACL SETUSER app on\r\n"), (Vec::new(), Next::Wait));
+    let other = w.connect();
+    assert_eq!(w.raw(other, b"PUBLISH news 1\r\nPING\r\n").0, b":0\r\n+PONG\r\n");
     files.is_stuck = false;
     files.settle(&mut w);
-    assert_eq!(files.take_sent(admin), "+OK\r\n");
+    assert_eq!(w.run(admin, "ACL SETUSER app on"), "OK");
 }
 
 #[test]
