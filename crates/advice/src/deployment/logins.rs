@@ -72,7 +72,7 @@ impl Node {
         if is_default && self.admits_anybody() || self.setting("tls-auth-clients-user") != "off" {
             return false;
         }
-        if self.renames().into_iter().flatten().any(|rename| rename.old.eq_ignore_ascii_case("auth")) {
+        if self.has_renamed("auth") {
             return true;
         }
         let required = &self.config.requirepass;

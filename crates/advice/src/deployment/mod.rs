@@ -271,6 +271,11 @@ impl Node {
         Some(&config.lists.renames)
     }
 
+    /// Whether one of those lines is known to rename this command.
+    pub(crate) fn has_renamed(&self, command: &str) -> bool {
+        self.renames().into_iter().flatten().any(|rename| rename.old.eq_ignore_ascii_case(command))
+    }
+
     /// Returns the node with the directives of its file, if that or the node has changed since the start. Options of its
     /// command line may still override them, so a step after a restart must work with both.
     pub(crate) fn restarted(&self) -> Option<Node> {

@@ -226,10 +226,12 @@ impl NodeState {
     /// Whether this process may have received `CONFIG SET`, so that it may start with other settings.
     #[must_use]
     pub fn was_reconfigured(&self) -> bool {
-        self.is_before_redis_7()
-            || ["cmdstat_config|set", "cmdstat_config|resetstat"]
-                .iter()
-                .any(|field| !self.info.text(field).is_empty())
+        self.is_before_redis_7() || self.has_run(&["config|set", "config|resetstat"])
+    }
+
+    /// Whether its statistics have one of these commands.
+    pub(crate) fn has_run(&self, commands: &[&str]) -> bool {
+        commands.iter().any(|command| !self.info.text(&format!("cmdstat_{command}")).is_empty())
     }
 
     /// Whether its server has neither statistics of subcommands nor a manifest.
@@ -238,10 +240,14 @@ impl NodeState {
         major.and_then(|major| major.parse::<u32>().ok()).is_some_and(|major| major < 7)
     }
 
-    /// Whether a rewrite of its append-only file runs, is scheduled, or has failed.
-    pub(crate) fn awaits_rewrite(&self) -> bool {
+    /// Whether a rewrite of its append-only file runs or is scheduled.
+    pub(crate) fn is_rewriting(&self) -> bool {
         self.info.number("aof_rewrite_in_progress") + self.info.number("aof_rewrite_scheduled") > 0
-            || self.info.text("aof_last_bgrewrite_status") == "err"
+    }
+
+    /// The same, or whether the last one has failed.
+    pub(crate) fn awaits_rewrite(&self) -> bool {
+        self.is_rewriting() || self.info.text("aof_last_bgrewrite_status") == "err"
     }
 
     /// Whether a backup or a full resync is reading its data.
@@ -255,9 +261,7 @@ impl NodeState {
     /// Whether a command may have changed the role of this process.
     #[must_use]
     pub fn was_repointed(&self) -> bool {
-        ["cmdstat_replicaof", "cmdstat_slaveof", "cmdstat_failover", "cmdstat_config|resetstat"]
-            .iter()
-            .any(|field| !self.info.text(field).is_empty())
+        self.has_run(&["replicaof", "slaveof", "failover", "config|resetstat"])
     }
 
     /// Whether it reports a disk that is slow or hangs, or has a sync pending after a late one.

@@ -51,11 +51,11 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
     let was_changed = node.state.as_ref().is_some_and(NodeState::was_reconfigured);
     // Redis and Valkey do not show whether a rewrite is the first one after `CONFIG SET appendonly yes` or a full resync.
     let is_first_rewrite =
-        node.state.as_ref().is_some_and(|NodeState { info, .. }| match node.member.is_tanist() {
+        node.state.as_ref().is_some_and(|state @ NodeState { info, .. }| match node.member.is_tanist() {
             true => info.number("tanist_aof_incomplete") > 0,
             false => {
                 (was_changed || !node.is_primary || info.number("second_repl_offset") > 0)
-                    && info.number("aof_rewrite_in_progress") + info.number("aof_rewrite_scheduled") > 0
+                    && state.is_rewriting()
             }
         });
     // Without `CONFIG SET`, the setting has come from the command line.
@@ -114,9 +114,7 @@ fn is_volatile(dir: &str) -> bool {
 
 /// Returns a renamed command that Redis or Valkey logs by its original name, and then cannot apply.
 pub(crate) fn renamed_logged_command(node: &Node) -> Option<&'static str> {
-    let is_renamed = |name: &&str| {
-        node.renames().into_iter().flatten().any(|rename| rename.old.eq_ignore_ascii_case(name))
-    };
+    let is_renamed = |name: &&str| node.has_renamed(name);
     let known = node.state.as_ref().and_then(|state| state.write_commands.as_ref());
     let missing = LOGGED_WRITES.into_iter().find(|name| known.is_some_and(|known| !known.contains(*name)));
     missing
@@ -134,14 +132,12 @@ pub(crate) fn obstacle_to_replay(node: &Node) -> Option<(&'static str, &'static 
         let version = node.state.as_ref().map_or("", |state| state.info.text(field));
         version.split('.').map_while(|part| part.parse::<u32>().ok()).ge(first)
     };
-    let has_run = |command: &str| {
-        node.state.as_ref().is_some_and(|state| !state.info.text(&format!("cmdstat_{command}")).is_empty())
-    };
-    let expires_fields = FIELD_EXPIRY.into_iter().any(has_run)
-        || node.state.as_ref().is_some_and(|state| state.info.total("subexpiry") > 0);
+    let state = node.state.as_ref();
+    let has_sorted = state.is_some_and(|state| state.has_run(&["sort"]));
+    let expires_fields =
+        state.is_some_and(|state| state.has_run(&FIELD_EXPIRY) || state.info.total("subexpiry") > 0);
     // Files do not show the version. Only these are known to ignore the user while they load.
-    let ignores_user =
-        is_since("redis_version", [8, 8]) && !has_run("sort") || is_since("valkey_version", [9, 1]);
+    let ignores_user = is_since("redis_version", [8, 8]) && !has_sorted || is_since("valkey_version", [9, 1]);
     if renamed_logged_command(node).is_some() {
         Some((
             "it writes a renamed command to its append-only file, and then does not start",
