@@ -255,7 +255,11 @@ impl Node {
             {
                 false
             }
-            _ => follows_data && self.commit.has_open_promises(self.positions()),
+            _ => {
+                let at = self.positions();
+                let is_unwritten = at.rule.is_some_and(|rule| rule.up_to < session.last_write.min(at.end));
+                follows_data && (is_unwritten || self.commit.has_open_promises(at))
+            }
         }
     }
 

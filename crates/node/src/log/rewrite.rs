@@ -145,7 +145,7 @@ impl Rewrites {
 
     /// Whether the last rewrite has failed and none is running.
     pub(crate) fn is_failing(&self) -> bool {
-        self.running.is_none() && self.failures > 0
+        self.running_since().is_none() && self.failures > 0
     }
 }
 

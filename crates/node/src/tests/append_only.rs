@@ -1,6 +1,7 @@
 //! The append-only file, with a shell that keeps the files in memory.
 
 mod gaps;
+mod written;
 
 use super::*;
 use crate::{Entries, FileTask, FoundFiles, Manifest};

@@ -166,6 +166,13 @@ impl Node {
             return Err("The users cannot be replicated during a script, switchover or shutdown. Try again"
                 .to_owned());
         }
+        // A9: the switch has begun while the file was read, and no reply waits for it.
+        if self.log.rewrites.is_switching() {
+            return Err(
+                "The users cannot be stored while a rewrite of the append-only file begins. Try again"
+                    .to_owned(),
+            );
+        }
         let changes = UserChange::between(&self.clients.users, &users);
         self.clients.users = users;
         self.log_users(changes, self.log.selected_db(), outs);

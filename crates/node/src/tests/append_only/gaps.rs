@@ -7,71 +7,8 @@ fn wait(w: &mut World, files: &mut Files) {
     files.run_for(w, 1200);
 }
 
-fn loaded(files: &Files, line: &str) -> String {
+pub(super) fn loaded(files: &Files, line: &str) -> String {
     files.load(config(AppendFsync::Always)).ask(line)
-}
-
-#[test]
-fn everysec_reply_waits_until_its_entry_is_written() {
-    let (mut w, mut files, c) = start(AppendFsync::EverySec);
-    assert_eq!(w.raw(c, b"SET a 1\r\n").0, b"");
-    files.settle(&mut w);
-    assert_eq!(files.take_sent(c), "+OK\r\n");
-    assert_eq!(loaded(&files, "GET a"), "1");
-}
-
-#[test]
-fn everysec_reply_keeps_waiting_when_a_rewrite_switches_files() {
-    let (mut w, mut files, c) = start(AppendFsync::EverySec);
-    w.run(c, "BGREWRITEAOF");
-    w.advance_ms(0);
-    files.take_tasks(&mut w);
-    let prepared =
-        Vec::from_iter(std::mem::take(&mut files.tasks).into_iter().filter_map(|task| files.do_task(task)));
-    assert_eq!(w.raw(c, b"SET a 1\r\n"), (Vec::new(), Next::Continue));
-    prepared.into_iter().for_each(|input| w.step(input));
-    files.is_stuck = true;
-    files.run_for(&mut w, 100);
-    assert!(w.node.log.rewrites.is_switching());
-    assert_eq!(files.take_sent(c), "");
-    let append = files.tasks.pop_front().unwrap();
-    w.step(files.do_task(append).unwrap());
-    files.settle(&mut w);
-    assert_eq!(files.take_sent(c), "+OK\r\n", "it does not wait for the sync");
-}
-
-#[test]
-fn everysec_change_of_a_user_waits_for_the_next_file() {
-    let (mut w, mut files, c) = start(AppendFsync::EverySec);
-    w.run_settled(&mut files, c, "CONFIG SET replicate-users yes");
-    w.run(c, "BGREWRITEAOF");
-    w.advance_ms(0);
-    files.take_tasks(&mut w);
-    std::mem::take(&mut files.tasks)
-        .into_iter()
-        .filter_map(|task| files.do_task(task))
-        .for_each(|input| w.step(input));
-    files.is_stuck = true;
-    files.run_for(&mut w, 100);
-    assert!(w.node.log.rewrites.is_switching());
-    let admin = w.connect();
-    assert_eq!(w.raw(admin, b"ACL SETUSER app on\r\n"), (Vec::new(), Next::Wait));
-    let other = w.connect();
-    assert_eq!(w.raw(other, b"PUBLISH news 1\r\nPING\r\n").0, b":0\r\n+PONG\r\n");
-    files.is_stuck = false;
-    files.settle(&mut w);
-    assert_eq!(w.run(admin, "ACL SETUSER app on"), "OK");
-}
-
-#[test]
-fn everysec_reply_does_not_wait_for_a_disk_that_hangs() {
-    let (mut w, mut files, c) = start(AppendFsync::EverySec);
-    files.is_stuck = true;
-    w.raw(c, b"SET a 1\r\n");
-    for reply in ["", "+OK\r\n"] {
-        files.run_for(&mut w, 1900);
-        assert_eq!(files.take_sent(c), reply);
-    }
 }
 
 #[test]
@@ -191,6 +128,11 @@ fn shutdown_waits_for_the_rewrite_after_a_failed_sync() {
         w.advance_ms(100);
         files.settle(&mut w);
     }
+    assert_eq!(w.node.log.is_complete_at_exit(false), Ok(false));
+    // An earlier attempt has failed, and the next one is being prepared.
+    w.node.log.rewrites.failures = 1;
+    w.advance_ms(100);
+    assert!(w.node.log.rewrites.is_preparing());
     assert_eq!(w.node.log.is_complete_at_exit(false), Ok(false));
     wait(&mut w, &mut files);
     assert_eq!(w.node.log.is_complete_at_exit(false), Ok(true));
