@@ -161,3 +161,16 @@ fn own_choice_that_misses_a_requirement_is_shown_with_its_objection() {
     assert!(!design.report.meets_requirements && design.report.findings[0].rule == "too-much-loss");
     assert_eq!((design.choices.hosts, design.choices.replicas > 0), (3, true));
 }
+
+#[test]
+fn files_name_the_choices_of_the_user() {
+    let (needs, mut pins) = (Requirements::default(), Pins::default());
+    for (name, value) in [("persistence", "None"), ("replicas", "2"), ("silent-after", "1s")] {
+        pins.set(name, value).unwrap();
+    }
+    let file = topology_file(&design(&needs, &Capacity::estimate(&needs), &pins).unwrap());
+    assert!(
+        file.contains(" --choose replicas=2 --choose persistence=none --choose silent-after=1000ms\n"),
+        "{file}"
+    );
+}

@@ -1144,3 +1144,13 @@ fn measured_lag_adds_to_the_loss_of_a_cut_and_of_a_power_failure() {
     assert!(outcome(&group, Fault::HostCutOff).starts_with("20 s of writes"));
     assert!(outcome(&group, Fault::Power).starts_with("12 s of writes"));
 }
+
+#[test]
+fn eviction_in_a_store_is_critical() {
+    let needs = Requirements::default().checking([Input::Use]);
+    let group = topology("abc; +maxmemory 1gb; +maxmemory-policy allkeys-lru");
+    let findings = examine(&group, &needs, &Capacity::estimate(&needs)).findings;
+    assert!(
+        findings.iter().any(|found| found.rule == "store-evicts" && found.severity == Severity::Critical)
+    );
+}

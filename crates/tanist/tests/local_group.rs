@@ -881,6 +881,12 @@ fn change_of_appendonly_that_would_load_outdated_files_is_refused() {
     dir.down();
     fails(up("no"), "would start without its latest data");
     fails(dir.run(&["up", "--detach", "--directive", "appendfilename shop.aof"]), "Keep the names");
+    let included = dir.path.join("more.conf");
+    std::fs::write(&included, "quorum-commit yes\n").unwrap();
+    fails(
+        dir.run(&["up", "--detach", "--directive", &format!("include {}", included.display())]),
+        "to the whole group",
+    );
     succeeds(up("yes"), "ready");
     for port in dir.port..dir.port + 3 {
         for line in ["CONFIG SET appendonly no", "SAVE", "CONFIG REWRITE"] {
@@ -891,6 +897,18 @@ fn change_of_appendonly_that_would_load_outdated_files_is_refused() {
     fails(up("yes"), "would start without its latest data");
     succeeds(up("no"), "ready");
     assert_eq!(connect_to_primary(&dir).call_line("GET k").unwrap(), "v");
+}
+
+#[test]
+fn change_of_appendonly_does_not_hide_that_of_a_file_name() {
+    let dir =
+        GroupDir::started("renamed", &["--nodes", "1", "--sentinels", "1", "--directive", "appendonly no"]);
+    assert_eq!(call(dir.port, "SET k v"), "OK");
+    dir.down();
+    let up = ["up", "--detach", "--directive", "appendonly yes", "--directive", "dbfilename shop.rdb"];
+    fails(dir.run(&up), "Keep the names");
+    succeeds(dir.run(&up[..4]), "ready");
+    assert_eq!(call(dir.port, "GET k"), "v");
 }
 
 #[test]

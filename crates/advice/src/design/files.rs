@@ -52,7 +52,7 @@ impl Design {
         };
         format!(
             "# Written by: tanist design{}\n# Only for a new deployment. In place of the file of another one, it can delete the data.\n{miss}",
-            given.map(option).collect::<String>()
+            given.map(option).collect::<String>() + &self.pins.options()
         )
     }
 

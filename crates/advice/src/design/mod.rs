@@ -36,6 +36,8 @@ pub struct Design {
     pub report: Report,
     #[serde(skip)]
     needs: Requirements,
+    #[serde(skip)]
+    pins: Pins,
 }
 
 /// A host of a design.
@@ -110,6 +112,7 @@ pub fn design(needs: &Requirements, capacity: &Capacity, pins: &Pins) -> Result<
         report: Report { unchecked: Vec::new(), ..examine(&deployment, &needs, capacity) },
         choices,
         needs,
+        pins: pins.clone(),
     })
 }
 

@@ -58,6 +58,22 @@ impl Pins {
         ]
     }
 
+    /// Returns the options of the command line that make these choices, each after a space.
+    pub(super) fn options(&self) -> String {
+        fn word<T: Copy + PartialEq>(words: &[(&str, T)], chosen: Option<T>) -> Option<String> {
+            words.iter().find(|(_, choice)| Some(*choice) == chosen).map(|(word, _)| (*word).to_owned())
+        }
+        let values = [
+            self.shards.map(|count| count.to_string()),
+            self.replicas.map(|count| count.to_string()),
+            word(&REPLICATIONS, self.replication),
+            word(&PERSISTENCES, self.persistence),
+            self.silent_after.map(|time| format!("{}ms", time.as_millis())),
+        ];
+        let named = Pins::names().into_iter().zip(values);
+        named.filter_map(|((name, _), value)| Some(format!(" --choose {name}={}", value?))).collect()
+    }
+
     /// Fixes a choice.
     ///
     /// # Errors

@@ -426,7 +426,8 @@ fn store_evicts(case: &Case<'_>, found: &mut Found) {
             None => continue,
         };
         let evidence = format!("maxmemory-policy is {}, and {content}", node.setting("maxmemory-policy"));
-        let finding = found.at(&node.member, Warning, evidence, Fix::set("maxmemory-policy", "noeviction"));
+        let severity = if case.needs.is_store() { Critical } else { Warning };
+        let finding = found.at(&node.member, severity, evidence, Fix::set("maxmemory-policy", "noeviction"));
         finding.requirement = case.needs.is_store().then(|| case.needs.option(Input::Use));
     }
 }

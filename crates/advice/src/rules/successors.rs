@@ -13,7 +13,7 @@ use crate::requirements::Usage;
 use crate::units::counted;
 
 /// The directives whose change in a failover applications would notice. None of them is secret.
-const SHARED: [&str; 11] = [
+const SHARED: [&str; 12] = [
     "maxmemory",
     "maxmemory-policy",
     "appendonly",
@@ -25,6 +25,7 @@ const SHARED: [&str; 11] = [
     "min-replicas-to-write",
     "min-replicas-max-lag",
     "proto-max-bulk-len",
+    "list-compress-depth",
 ];
 
 /// Commands that are often renamed, and are not sent to replicas.

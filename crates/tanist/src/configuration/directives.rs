@@ -55,6 +55,11 @@ fn check_line(layout: &Layout, line: Line<'_>, later: &[String]) -> Result<Vec<S
         && name.eq_ignore_ascii_case("include")
     {
         Includes { layout, kind: line.kind, dir: &dir, later }.check(pattern, &mut BTreeSet::new())?;
+        if dir.include(pattern).is_ok_and(|files| files.is_empty()) {
+            return Ok(vec![
+                "no file matches; a relative path starts in the directory of each member".to_owned(),
+            ]);
+        }
     }
     match layout.program(line.kind) {
         Program::Own => line.check(&mut |pattern| dir.include(pattern)),

@@ -1,4 +1,4 @@
-//! Refuses directives with which a stopped node would load other files than those that have its data.
+//! Refuses directives with which a stopped node would not continue with its data.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,7 +12,8 @@ use tanist_runtime::durable;
 /// A node that stops writes its last snapshot and closes its append-only file within this time.
 const STOP_TIME: Duration = Duration::from_secs(1);
 
-/// Fails if the configuration `next` names files that the node lacks, or turns to a kind of files that is outdated.
+/// Fails if the configuration `next` names files that the node lacks, turns to a kind of files that is outdated, or needs
+/// members of quorum commit that its files do not list.
 pub(super) fn require_current_files(layout: &Layout, node: &Member, next: &[u8]) -> Result<()> {
     let read = |text: &[u8]| config::read_node(layout, node, text).ok().map(|loaded| loaded.config);
     // Another server may have directives that are not known here.
@@ -20,16 +21,11 @@ pub(super) fn require_current_files(layout: &Layout, node: &Member, next: &[u8])
         return Ok(());
     };
     let home = layout.member_dir(node);
-    let [old, new] = [&before, &after].map(|config| loaded_file(&home, config));
-    // Without an append-only file, a node loads its snapshot.
-    let has_snapshot = after.appendonly
-        && home.join(&after.dir).join(&after.dbfilename).exists()
-        && !has_outdated_files(&home, &before);
     ensure!(
-        before.appendonly != after.appendonly || new.exists() || !old.exists() || has_snapshot,
-        "{} has its data in {}, and would start without it. Keep the names of its files, or choose another --dir",
-        node.label(),
-        old.display()
+        before.quorum_commit || !after.quorum_commit,
+        "{} would wait for members that it never had. Give quorum-commit to the whole group, and not to one member or in an \
+         included file",
+        node.label()
     );
     let (value, step) =
         if after.appendonly { ("yes", "wait for the rewrite") } else { ("no", "send `SAVE`") };
@@ -38,6 +34,17 @@ pub(super) fn require_current_files(layout: &Layout, node: &Member, next: &[u8])
         "with appendonly {value}, {} would start without its latest data. Start the group without that change, send each \
          node `CONFIG SET appendonly {value}`, {step}, and send `CONFIG REWRITE`. For a new group, choose another --dir",
         node.label()
+    );
+    let [old, new] = [&before, &after].map(|config| loaded_file(&home, config));
+    // Without an append-only file, a node loads its snapshot.
+    let has_snapshot = after.appendonly
+        && home.join(&after.dir).join(&after.dbfilename).exists()
+        && !has_outdated_files(&home, &before);
+    ensure!(
+        new.exists() || !old.exists() || has_snapshot,
+        "{} has its data in {}, and would start without it. Keep the names of its files, or choose another --dir",
+        node.label(),
+        old.display()
     );
     Ok(())
 }
