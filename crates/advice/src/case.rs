@@ -20,8 +20,12 @@ pub(crate) struct Case<'a> {
     predictions: OnceCell<Vec<Prediction>>,
     /// [`Case::is_spread_evenly`] for hosts and for zones.
     is_even: [bool; 2],
-    /// The number of nodes with each [`Node::data_path`].
+    /// The number of nodes that write each of their [`Node::data_files`].
     data_paths: BTreeMap<String, usize>,
+}
+
+fn has_replicas(shards: &[Vec<&Node>]) -> bool {
+    shards.iter().any(|shard| shard.len() > 1)
 }
 
 impl<'a> Case<'a> {
@@ -32,7 +36,7 @@ impl<'a> Case<'a> {
     ) -> Case<'a> {
         let mut nodes: Vec<&Node> = deployment.nodes.iter().collect();
         nodes.sort_by_key(|node| (node.shard, !node.is_primary));
-        let shards = nodes.chunk_by(|a, b| a.shard == b.shard).map(<[_]>::to_vec).collect();
+        let shards: Vec<_> = nodes.chunk_by(|a, b| a.shard == b.shard).map(<[_]>::to_vec).collect();
         let is_even = |place: fn(&Node) -> &str| {
             let counts = tally(nodes.iter().map(|node| place(node)));
             counts.len() >= 3
@@ -40,7 +44,9 @@ impl<'a> Case<'a> {
                 && counts.values().max() <= counts.values().min().map(|min| min + 1).as_ref()
         };
         let is_even = [is_even(|node| &node.member.host), is_even(|node| &node.member.zone)];
-        let data_paths = tally(nodes.iter().flat_map(|node| [node.data_path(), node.spare_path()]).flatten());
+        let all = deployment.nodes.iter().chain(&deployment.spare_nodes);
+        let files = all.flat_map(|node| node.data_files(has_replicas(&shards)));
+        let data_paths = tally(files.filter(|file| file.is_written).map(|file| file.path));
         Case { deployment, needs, capacity, shards, predictions: OnceCell::new(), is_even, data_paths }
     }
 
@@ -138,9 +144,13 @@ impl<'a> Case<'a> {
 
     /// Whether another node on its host writes the files that it loads.
     pub(crate) fn shares_files(&self, node: &Node) -> bool {
-        let writers =
-            |path: Option<String>| path.and_then(|path| self.data_paths.get(&path).copied()).unwrap_or(0);
-        writers(node.data_path()) > 1 || writers(node.unwritten_path()) > 0
+        node.data_files(has_replicas(&self.shards)).any(|file| {
+            file.is_loaded
+                && self
+                    .data_paths
+                    .get(&file.path)
+                    .is_some_and(|writers| *writers > usize::from(file.is_written))
+        })
     }
 
     /// Whether it is a group with replicas, which sentinels should fail over.

@@ -102,6 +102,8 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
             .chain(unseen(&case))
             .chain(unseen_logins(&case))
             .chain(unseen_trust(&case))
+            .chain(unseen_certificate_users(&case))
+            .chain(unseen_way_back(&case))
             .chain(unseen_cleaning(&case))
             .chain(moved_keys(&case))
             .chain(assumed_times(&case))
@@ -164,6 +166,19 @@ fn unseen_logins(case: &Case<'_>) -> Option<String> {
 fn unseen_trust(case: &Case<'_>) -> Option<String> {
     let text = "Whether each node trusts the certificates of all others. Otherwise a restarted primary cannot get its data back.";
     case.replicated().any(|node| node.config.tls_replication).then(|| text.to_owned())
+}
+
+fn unseen_certificate_users(case: &Case<'_>) -> Option<String> {
+    let text = "The users that the certificates name. With tls-auth-clients-user, the table assumes that replicas and sentinels without a password can log in.";
+    case.replicated().any(|node| node.leaves_login_to_certificate("")).then(|| text.to_owned())
+}
+
+/// Without an election, the data of a crashed primary depends on a connection that is not in use before.
+fn unseen_way_back(case: &Case<'_>) -> Option<String> {
+    let text = "Whether the primary can connect and log in to its replicas; only their settings are compared. If it cannot after a crash, it continues with its own files, and all nodes lose what those lack.";
+    let copies_back = case.replicated().any(|node| node.member.is_tanist() && !node.config.quorum_commit);
+    (copies_back && case.is_replicated_group() && case.deployment.sentinels.is_empty())
+        .then(|| text.to_owned())
 }
 
 /// A file system on a disk does not show whether something empties it.

@@ -1154,3 +1154,35 @@ fn eviction_in_a_store_is_critical() {
         findings.iter().any(|found| found.rule == "store-evicts" && found.severity == Severity::Critical)
     );
 }
+
+#[test]
+fn snapshot_file_is_shared_through_resyncs_and_by_nodes_without_slots() {
+    let is_shared =
+        |group: &Deployment| report(group).findings.iter().any(|found| found.rule == "shared-files");
+    let common = "bind 10.0.0.1; dir /data; save ''; appendonly yes";
+    let replica = format!("{common}; port 2; appendfilename b; replicaof 10.0.0.1 6379");
+    assert!(is_shared(&files(&[common, &replica]).unwrap()));
+    assert!(!is_shared(&files(&[common, &format!("{replica}; dbfilename b")]).unwrap()));
+    let mut single = files(&["dir /data"]).unwrap();
+    assert!(!is_shared(&single));
+    single.spare_nodes = single.nodes.clone();
+    assert!(is_shared(&single));
+}
+
+#[test]
+fn logins_by_certificate_do_not_excuse_a_wrong_or_missing_password() {
+    let tls = "port 0; tls-port 6379; tls-replication yes; tls-auth-clients-user CN; \
+               tls-cert-file c; tls-key-file k; tls-ca-cert-file a";
+    for (password, keeps_data) in [("p", true), ("wrong", false), ("''", false)] {
+        let group = pair(&format!("{tls}; masterauth {password}"), tls);
+        assert_eq!(outcome(&group, Fault::Process).starts_with("1 s"), keeps_data, "{password}");
+    }
+}
+
+#[test]
+fn password_in_a_user_line_ends_protected_mode() {
+    let mut group = pair("", "requirepass ''");
+    let users = Some(["user default on >p ~* +@all".to_owned()].into());
+    group.nodes[1].state = reporting("master_link_status", "up").map(|state| NodeState { users, ..state });
+    assert!(outcome(&group, Fault::Process).starts_with("1 s"));
+}

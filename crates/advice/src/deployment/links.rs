@@ -194,8 +194,7 @@ impl Node {
 
     /// Whether its `bind` and `protected-mode` let this member connect.
     fn listens_to(&self, member: &Member) -> bool {
-        let is_local =
-            !listens_widely(&self.config) || self.config.protected_mode && lacks_password(&self.config);
+        let is_local = !listens_widely(&self.config) || self.config.protected_mode && self.admits_anybody();
         !is_local || self.member.host == member.host || is_loopback(&member.host)
     }
 
@@ -219,6 +218,7 @@ impl Node {
         self.listens_to(&primary.member)
             && (self.is_config_hidden || primary.is_config_hidden || self.announces_port_for(&primary.config))
             && !self.announces_host_of(primary)
+            && !self.leaves_login_to_certificate(masterauth)
             && (!is_loopback(&self.config.replica_announce_ip) || self.member.host == primary.member.host)
             && !self.denies_replication(if masteruser.is_empty() { "default" } else { masteruser })
             && (primary.has_own_disk && masterauth.is_empty() || !self.refuses_replica(primary))

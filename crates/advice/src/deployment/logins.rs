@@ -66,10 +66,18 @@ impl Node {
         user != "default" && self.rules_of(user).is_some_and(|rules| rules.is_empty())
     }
 
+    /// Whether the certificate of a member with this password decides about its login. The certificates are not known.
+    pub(crate) fn leaves_login_to_certificate(&self, password: &str) -> bool {
+        password.is_empty()
+            && self.setting("tls-auth-clients-user") != "off"
+            // A container can get TLS from its environment.
+            && (self.config.tls_port != 0 && self.config.tls_replication || self.has_own_disk)
+    }
+
     /// Whether it is known to refuse a login. The user is empty for `default`, and the password for none.
     pub(crate) fn refuses(&self, user: &str, password: &str) -> bool {
         let is_default = ["", "default"].contains(&user);
-        if is_default && self.admits_anybody() || self.setting("tls-auth-clients-user") != "off" {
+        if is_default && self.admits_anybody() || self.leaves_login_to_certificate(password) {
             return false;
         }
         if self.has_renamed("auth") {

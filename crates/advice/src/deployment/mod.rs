@@ -233,6 +233,14 @@ impl Member {
     }
 }
 
+/// The snapshot or the append-only file of a node.
+pub(crate) struct DataFile {
+    /// Its host and its place there.
+    pub(crate) path: String,
+    pub(crate) is_written: bool,
+    pub(crate) is_loaded: bool,
+}
+
 impl Node {
     /// Whether it runs, and is the primary or receives the primary's log.
     pub(crate) fn is_in_sync(&self) -> bool {
@@ -390,26 +398,19 @@ impl Node {
         self.has_left_snapshot() || names.iter().any(differs)
     }
 
-    /// Returns its host and the place from which it loads its data, if it stores any and that is known.
-    pub(crate) fn data_path(&self) -> Option<String> {
+    /// Returns the files for its data whose place is known. Redis and Valkey pass a full resync through their snapshot file.
+    pub(crate) fn data_files(&self, is_replicated: bool) -> impl Iterator<Item = DataFile> {
         let config = &self.config;
-        let name = match config.appendonly {
-            true => format!("{}/{}", config.appenddirname, config.appendfilename),
-            false => Some(config.dbfilename.clone()).filter(|_| !config.save.is_empty())?,
-        };
-        self.path_of(&name)
-    }
-
-    /// The same for the snapshots that it writes beside its append-only file.
-    pub(crate) fn spare_path(&self) -> Option<String> {
-        self.path_of(&self.config.dbfilename)
-            .filter(|_| self.config.appendonly && !self.config.save.is_empty())
-    }
-
-    /// The same for the snapshot that it loads at a start although it stores nothing.
-    pub(crate) fn unwritten_path(&self) -> Option<String> {
-        self.path_of(&self.config.dbfilename)
-            .filter(|_| !self.config.appendonly && self.config.save.is_empty())
+        let resyncs = is_replicated && !self.member.is_tanist();
+        let snapshot = self.path_of(&config.dbfilename).map(|path| DataFile {
+            path,
+            is_written: resyncs || !config.save.is_empty(),
+            is_loaded: resyncs || !config.appendonly,
+        });
+        let log = self.path_of(&format!("{}/{}", config.appenddirname, config.appendfilename));
+        let log =
+            log.map(|path| DataFile { path, is_written: config.appendonly, is_loaded: config.appendonly });
+        snapshot.into_iter().chain(log)
     }
 
     fn path_of(&self, name: &str) -> Option<String> {
