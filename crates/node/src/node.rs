@@ -208,9 +208,9 @@ impl Node {
             Input::ExchangeRefused { number } if is_question(number) => {
                 self.repl.question_refused(number, now)
             }
-            Input::ExchangeRefused { number } => self.exchange_ended(number, false, outs),
-            Input::Exchanged { number, bytes } => self.exchanged(number, &bytes, outs),
-            Input::ExchangeEnded { number, sent } => self.exchange_ended(number, sent, outs),
+            Input::ExchangeRefused { number } => self.exchange_ended(number, false, now, outs),
+            Input::Exchanged { number, bytes } => self.exchanged(number, &bytes, now, outs),
+            Input::ExchangeEnded { number, sent } => self.exchange_ended(number, sent, now, outs),
             Input::ExchangesKept(count) => self.migration.kept_connections = count,
             Input::Spilled { file, result } => self.spilled(file, result, now, outs),
             Input::Persisted { id, result } => self.persisted(id, result, now, outs),

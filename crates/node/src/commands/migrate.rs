@@ -231,7 +231,7 @@ impl Node {
     }
 
     /// Handles bytes from the target.
-    pub(crate) fn exchanged(&mut self, number: u64, bytes: &[u8], outs: &mut Outputs) {
+    pub(crate) fn exchanged(&mut self, number: u64, bytes: &[u8], now: Now, outs: &mut Outputs) {
         let Some(migration) = self.migration.running.as_mut().filter(|m| m.number == number) else { return };
         migration.replies.feed(bytes);
         let mut valid = true;
@@ -251,13 +251,13 @@ impl Node {
             Some(text) => format!("-ERR Target instance replied with error: {text}\r\n"),
             None => "+OK\r\n".to_owned(),
         };
-        self.end_migration(&reply, outs);
+        self.finish_migration(&reply, now, outs);
     }
 
     /// The connection failed or was closed; `sent`: whether everything had been sent.
-    pub(crate) fn exchange_ended(&mut self, number: u64, sent: bool, outs: &mut Outputs) {
+    pub(crate) fn exchange_ended(&mut self, number: u64, sent: bool, now: Now, outs: &mut Outputs) {
         if self.migration.running.as_ref().is_some_and(|m| m.number == number) {
-            self.end_migration(if sent { IO_READING } else { IO_WRITING }, outs);
+            self.finish_migration(if sent { IO_READING } else { IO_WRITING }, now, outs);
         }
     }
 
@@ -267,7 +267,7 @@ impl Node {
             outs.push(Output::ExchangeEnd { number: migration.number, keep: false });
             // How much was sent is unknown, but a reply shows that all of it was.
             let got_reply = migration.replied > 0;
-            self.end_migration(if got_reply { IO_READING } else { IO_WRITING }, outs);
+            self.finish_migration(if got_reply { IO_READING } else { IO_WRITING }, now, outs);
         }
     }
 
@@ -282,6 +282,15 @@ impl Node {
             outs.push(Output::ExchangeEnd { number: migration.number, keep: false });
             migration.accepted.clear();
             self.end_migration(IO_READING, outs);
+        }
+    }
+
+    /// Ends a migration, and begins a rewrite that has waited for it. If migrations follow each other, no other moment
+    /// allows that.
+    fn finish_migration(&mut self, reply: &str, now: Now, outs: &mut Outputs) {
+        self.end_migration(reply, outs);
+        if !self.debug.cron_paused {
+            self.rewrite_if_due(now, outs);
         }
     }
 

@@ -242,7 +242,13 @@ impl Node {
     /// Whether a command must wait until the session's earlier replies have left. An administrative command may end the
     /// rule that they wait for, and the log that follows `PSYNC` does not wait at all.
     #[cold]
-    pub(super) fn waits_for_replies(&self, run: &Run<'_>, session: &Session, command: &Command) -> bool {
+    pub(super) fn waits_for_replies(
+        &self,
+        run: &Run<'_>,
+        session: &Session,
+        command: &Command,
+        args: Args<'_, '_>,
+    ) -> bool {
         let is_admin = |command: &Command| command.flags.has(Flags::ADMIN);
         let is_behind = !session.held.is_empty();
         let follows_data = session.uses_data && run.has_output();
@@ -255,10 +261,13 @@ impl Node {
             {
                 false
             }
-            _ => {
+            multi => {
                 let at = self.positions();
                 let is_unwritten = at.rule.is_some_and(|rule| rule.up_to < session.last_write.min(at.end));
-                follows_data && (is_unwritten || self.commit.has_open_promises(at))
+                let mut queued = multi.iter().flat_map(|multi| &multi.queue);
+                let leaves_file = may_leave_file(command, args)
+                    || queued.any(|q| may_leave_file(q.command, q.args.as_args()));
+                follows_data && (is_unwritten && leaves_file || self.commit.has_open_promises(at))
             }
         }
     }
@@ -535,6 +544,15 @@ impl Node {
             (false, false) if !self.config.quorum_commit => Conditions::None,
             _ => Conditions::Any,
         }
+    }
+}
+
+/// A9: whether replies may no longer wait for the append-only file after this command.
+fn may_leave_file(command: &Command, args: Args<'_, '_>) -> bool {
+    let names = |name: &str| (2..args.len()).any(|at| args.at(at).eq_ignore_ascii_case(name.as_bytes()));
+    match command.full_name {
+        "config|set" => names("appendonly") || names("dir"),
+        name => matches!(name, "replicaof" | "slaveof" | "failover"),
     }
 }
 

@@ -293,7 +293,7 @@ impl Node {
                 }
                 Verdict::Pass
                     if (command.flags.has(Flags::ADMIN) || session.multi.is_some())
-                        && self.waits_for_replies(run, session, command) =>
+                        && self.waits_for_replies(run, session, command, args) =>
                 {
                     run.waits_for_replies = true;
                     return false;

@@ -86,7 +86,7 @@ fn users_that_arrive_from_their_file_during_a_switch_are_not_acknowledged() {
 }
 
 #[test]
-fn administrative_command_waits_for_the_write_before_it() {
+fn only_a_command_that_leaves_the_file_waits_for_the_write_before_it() {
     for command in ["REPLICAOF 127.0.0.1 7000", "CONFIG SET appendonly no"] {
         let (mut w, mut files, c) = start(AppendFsync::EverySec);
         assert_eq!(w.raw(c, &encode(&["SET a 1", command])), (Vec::new(), Next::Wait), "{command}");
@@ -94,6 +94,32 @@ fn administrative_command_waits_for_the_write_before_it() {
         assert_eq!((files.take_sent(c), loaded(&files, "GET a")), ("+OK\r\n".into(), "1".into()));
         assert_eq!(w.run(c, command), "OK");
     }
+    let (mut w, _, c) = start(AppendFsync::EverySec);
+    assert_eq!(w.raw(c, &encode(&["SET a 1", "CONFIG SET timeout 0"])), (Vec::new(), Next::Continue));
+}
+
+#[test]
+fn rewrite_begins_between_two_migrations_and_the_reply_waits_for_the_deletion() {
+    let (mut w, mut files, c) = start(AppendFsync::EverySec);
+    w.run_settled(&mut files, c, "SET a 1");
+    w.run(c, "BGREWRITEAOF");
+    w.advance_ms(0);
+    files.take_tasks(&mut w);
+    w.raw(c, b"MIGRATE 127.0.0.1 7000 a 0 1000\r\n");
+    let number = w.outs.drain().find_map(|output| match output {
+        Output::Exchange { number, .. } => Some(number),
+        _ => None,
+    });
+    files.settle(&mut w);
+    assert!(w.node.log.rewrites.is_preparing());
+    files.is_stuck = true;
+    w.step(Input::Exchanged { number: number.unwrap(), bytes: b"+OK\r\n".repeat(3) });
+    assert!(w.node.log.rewrites.is_switching());
+    files.settle(&mut w);
+    assert_eq!(files.take_sent(c), "");
+    files.is_stuck = false;
+    files.run_for(&mut w, 100);
+    assert_eq!((files.take_sent(c), loaded(&files, "EXISTS a")), ("+OK\r\n".into(), ":0".into()));
 }
 
 /// What clients send. Only a value of the counter is an integer above zero among the replies.
