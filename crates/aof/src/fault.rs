@@ -44,6 +44,8 @@ pub enum Fault {
     IncompleteWrite,
     /// Bytes have changed since they were written.
     BadChecksum,
+    /// A base file of commands lacks the header with which Tanist ends it.
+    ShortenedBase,
 }
 
 impl ScanError {
@@ -72,6 +74,10 @@ impl fmt::Display for Fault {
             Fault::EndsInNote => f.write_str("the file ends within an annotation"),
             Fault::EndsWithZeros => f.write_str("the file ends with zero bytes"),
             Fault::IncompleteWrite => f.write_str("the last writes are incomplete"),
+            Fault::ShortenedBase => f.write_str(
+                "the base file has lost its end, so keys are missing. Restore it, or move its directory away if another \
+                 node has the data",
+            ),
             Fault::BadChecksum => f.write_str("wrong checksum: the data after this line has changed"),
         }
     }

@@ -67,6 +67,12 @@ pub fn last_used(sizes: &[u64]) -> usize {
 }
 
 impl Manifest {
+    /// Like [`last_used`] for its files. A base file was complete before an incremental one was listed after it.
+    #[must_use]
+    pub fn last_appended(&self, sizes: &[u64]) -> usize {
+        last_used(sizes).max(usize::from(self.base.is_some() && !self.incremental.is_empty()))
+    }
+
     /// Parses a manifest. Skips comments and empty lines, and ignores additional pairs of key and value.
     ///
     /// # Errors
@@ -209,6 +215,8 @@ mod tests {
         ] {
             assert_eq!(last_used(&sizes), last, "{sizes:?}");
         }
+        let manifest = Manifest::parse(b"file b seq 1 type b\nfile i seq 1 type i\n").unwrap();
+        assert_eq!(manifest.last_appended(&[100, empty]), 1);
     }
 
     const USUAL: &str = "file a.aof.2.base.rdb seq 2 type b\n\

@@ -4,6 +4,7 @@
 //! do not depend on how it is split into pieces. Nothing of a damaged block is returned. Memory is bounded by the largest
 //! command or block.
 
+use crate::annotation::Header;
 use crate::block::{BLOCK, Block, FIRST_LINE};
 use crate::fault::{self, Fault, ScanError};
 use damage::Damage;
@@ -65,20 +66,33 @@ pub struct Scanner {
     damage: Option<Damage>,
     /// The lines before blocks are annotations like any other.
     ignores_checksums: bool,
+    frame: Frame,
+}
+
+/// A base file of commands has no blocks. Tanist writes a [`Header`] before and after them, which shows that it is whole.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+enum Frame {
+    /// No command or header has been read.
+    #[default]
+    Unknown,
+    Open,
+    /// The second header has been read, or this is no such file.
+    Closed,
 }
 
 impl Scanner {
     /// Makes a scanner for the part of a file that begins at offset `at`: after a snapshot, or zero.
     #[must_use]
     pub fn new(at: u64) -> Scanner {
-        Scanner { at, whole: at, ..Scanner::default() }
+        let frame = if at == 0 { Frame::Unknown } else { Frame::Closed };
+        Scanner { at, whole: at, frame, ..Scanner::default() }
     }
 
     /// Like [`Scanner::new`], for a file that was edited: blocks are not checked, and a blank line is an empty
     /// annotation.
     #[must_use]
     pub fn without_checksums(at: u64) -> Scanner {
-        Scanner { ignores_checksums: true, ..Scanner::new(at) }
+        Scanner { ignores_checksums: true, frame: Frame::Closed, ..Scanner::new(at) }
     }
 
     /// Adds the next bytes of the file.
@@ -118,6 +132,12 @@ impl Scanner {
         if bytes == FIRST_LINE && !self.ignores_checksums {
             self.checked = Some(self.at);
         }
+        self.frame = match self.frame {
+            Frame::Unknown if !is_note || self.checked.is_some() => Frame::Closed,
+            Frame::Unknown if Header::parse(bytes).is_some() => Frame::Open,
+            Frame::Open if Header::parse(bytes).is_some() => Frame::Closed,
+            frame => frame,
+        };
         Ok(Some(if is_note {
             let line = &bytes[..length - 1];
             Item::Note { line: line.strip_suffix(b"\r").unwrap_or(line), at }
@@ -164,6 +184,15 @@ impl Scanner {
     /// If the file is damaged, or ends within a command, a transaction, an annotation or a block, or with zero bytes. The
     /// offset of an incomplete end is [`Scanner::whole_up_to`].
     pub fn end(&mut self) -> Result<(), ScanError> {
+        let result = self.check_last_item();
+        // No crash shortens a base file, because it is listed only when it is durable.
+        if self.frame == Frame::Open && result.err().is_none_or(|error| error.is_incomplete_end()) {
+            return Err(ScanError { at: self.whole, fault: Fault::ShortenedBase });
+        }
+        result
+    }
+
+    fn check_last_item(&mut self) -> Result<(), ScanError> {
         if self.damage.is_none() && !self.ignores_checksums && self.buf[self.used..].starts_with(BLOCK) {
             // The length may be wrong: blocks may follow.
             self.begin_search(ScanError { at: self.at, fault: Fault::IncompleteWrite })?;

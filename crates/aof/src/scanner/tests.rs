@@ -391,3 +391,17 @@ fn deleted_command_is_no_incomplete_end_even_if_nothing_was_synced() {
         assert_eq!((scanner.end(), scanner.whole_up_to()), (Ok(()), edited.len() as u64));
     }
 }
+
+#[test]
+fn base_of_commands_is_whole_only_with_its_second_header() {
+    let header = "#TANIST-LOG:7:-:x\r\n";
+    let head = format!("#TS:1\r\n{header}");
+    let file = format!("{head}{}{header}", "*1\r\n$4\r\nPING\r\n".repeat(2));
+    for length in head.len()..=file.len() {
+        let mut scanner = Scanner::new(0);
+        scanner.feed(&file.as_bytes()[..length]);
+        while scanner.next().unwrap().is_some() {}
+        let fault = scanner.end().err().map(|error| error.fault);
+        assert_eq!(fault, (length < file.len()).then_some(Fault::ShortenedBase), "{length}");
+    }
+}

@@ -552,7 +552,10 @@ fn may_leave_file(command: &Command, args: Args<'_, '_>) -> bool {
     let names = |name: &str| (2..args.len()).any(|at| args.at(at).eq_ignore_ascii_case(name.as_bytes()));
     match command.full_name {
         "config|set" => names("appendonly") || names("dir"),
-        name => matches!(name, "replicaof" | "slaveof" | "failover"),
+        name => matches!(
+            name.split('|').next(),
+            Some("replicaof" | "slaveof" | "failover" | "tanist" | "cluster")
+        ),
     }
 }
 

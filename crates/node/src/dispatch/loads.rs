@@ -176,8 +176,7 @@ impl Node {
                         .map_err(|error| FileError::of_commands(at, error))?;
                 }
                 Entry::Note(Some(header)) => {
-                    let is_promised = load.note_position();
-                    if let Some(missing) = self.log.gap_before(&header).filter(|_| is_promised) {
+                    if let Some(missing) = load.note_position(&header, &self.log) {
                         if !matches!(Tolerance::of_file(&self.config), Tolerance::Salvage) {
                             return Err(FileError::Gap(missing));
                         }

@@ -83,6 +83,9 @@ pub(crate) struct FileLoad {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Position {
     Unknown,
+    /// The first file was empty, and nothing has been loaded since. Another server writes such a base, and Tanist then begins
+    /// its log at zero.
+    AfterEmptyFile,
     /// The base file has named a position, and no file of Tanist has followed yet. The commands of another server do not
     /// continue it: its files lack parts of the log, such as `PING`, and its base may be a snapshot that Tanist has sent.
     OfBase,
@@ -90,6 +93,8 @@ enum Position {
     Known,
     /// The next header must name that end.
     Promised,
+    /// The same after [`Position::AfterEmptyFile`].
+    PromisedZero,
 }
 
 impl FileLoad {
@@ -113,9 +118,13 @@ impl FileLoad {
         self.is_start
     }
 
-    /// Records that the files name a position. Returns whether it must be the end of the loaded log.
-    pub(crate) fn note_position(&mut self) -> bool {
-        std::mem::replace(&mut self.position, Position::Known) == Position::Promised
+    /// Records that the files name a position. Returns the number of bytes that are missing before it, if there are any.
+    pub(crate) fn note_position(&mut self, header: &Header, log: &Log) -> Option<u64> {
+        match std::mem::replace(&mut self.position, Position::Known) {
+            Position::Promised => log.gap_before(header),
+            Position::PromisedZero => Some(header.position.0).filter(|missing| *missing > 0),
+            _ => None,
+        }
     }
 
     /// Records that the base file names a position.
@@ -196,7 +205,12 @@ impl FileLoad {
                 let ends_history = match self.position {
                     Position::OfBase => true,
                     Position::Known | Position::Promised => is_foreign && !owns_log,
-                    Position::Unknown => false,
+                    // The `SELECT` before the first header.
+                    Position::AfterEmptyFile if self.has_blocks && !is_foreign => false,
+                    Position::Unknown | Position::AfterEmptyFile | Position::PromisedZero => {
+                        self.position = Position::Unknown;
+                        false
+                    }
                 };
                 if ends_history {
                     self.position = Position::Unknown;
@@ -207,10 +221,12 @@ impl FileLoad {
                 if self.position == Position::OfBase && line.trim_ascii_end() == FIRST_LINE.trim_ascii_end() {
                     self.position = Position::Known;
                 }
-                if matches!(self.position, Position::Known | Position::OfBase)
-                    && line.trim_ascii_end() == NO_GAP.trim_ascii_end()
-                {
-                    self.position = Position::Promised;
+                if line.trim_ascii_end() == NO_GAP.trim_ascii_end() {
+                    self.position = match self.position {
+                        Position::Known | Position::OfBase => Position::Promised,
+                        Position::AfterEmptyFile => Position::PromisedZero,
+                        other => other,
+                    };
                 }
                 Some(Entry::Note(Header::parse(line).filter(|_| self.is_start)))
             }
@@ -234,6 +250,9 @@ impl FileLoad {
         may_cut: bool,
     ) -> Result<FileEnd, FileError> {
         self.applier.begin_file();
+        if self.progress.bytes == 0 {
+            self.position = Position::AfterEmptyFile;
+        }
         let part = std::mem::replace(&mut self.part, Part::Head(Vec::new()));
         let mut end = FileEnd::default();
         let result = result.and_then(|()| match part {
@@ -300,7 +319,7 @@ impl Log {
     }
 
     /// Returns the number of bytes between the loaded log and a header that continues it, if there are any.
-    pub(crate) fn gap_before(&self, header: &Header) -> Option<u64> {
+    fn gap_before(&self, header: &Header) -> Option<u64> {
         let lineage = header.lineage.parse::<Lineage>().ok()?;
         let continues = lineage.segments().iter().any(|segment| segment.id == self.lineage.current().id);
         header.position.0.checked_sub(self.end().0).filter(|missing| continues && *missing > 0)

@@ -32,7 +32,7 @@ pub(super) async fn load(
     found.size = sizes.iter().sum();
     found.base_size = if found.manifest.base.is_some() { sizes[0] } else { 0 };
     host.with_node(|node, now, outs| node.load_files_begin(found.size, now, outs));
-    let last = tanist_aof::last_used(&sizes);
+    let last = found.manifest.last_appended(&sizes);
     for (index, entry) in found.manifest.files().enumerate() {
         let is_last = index >= last;
         let loaded = match tanist_aof::is_emptied(&entry.name, sizes[index]) {
@@ -168,6 +168,9 @@ fn explain(failure: &Failure, name: &str, is_last: bool) -> String {
             "Bad file format reading the append only file {name} ({error}). If you have edited it, run \
              `tanist check --accept-edit <filename.manifest>`. Otherwise {fix}"
         ),
+        Failure::File(FileError::Format(error)) if error.fault == tanist_aof::Fault::ShortenedBase => {
+            format!("Can't load the append-only file {name}: {error}")
+        }
         Failure::File(FileError::Format(error)) => {
             format!("Bad file format reading the append only file {name}: {fix} ({error})")
         }

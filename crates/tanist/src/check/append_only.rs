@@ -44,7 +44,7 @@ pub(super) fn check(path: &Path, repair: Repair, config: &ServerConfig) -> Resul
     // A missing file is reported when it is checked.
     let sizes: Vec<_> =
         files.iter().map(|file| fs::metadata(file).map_or(u64::MAX, |file| file.len())).collect();
-    let last = tanist_aof::last_used(&sizes);
+    let last = manifest.last_appended(&sizes);
     let mut bad = 0;
     for (i, file) in files.iter().enumerate() {
         bad += usize::from(!print(file, check_file(file, i >= last, repair, config))?);
@@ -101,6 +101,11 @@ pub(super) fn check_file(
         _ => check.finish()?,
     }
     let Some(fault) = scanned.fault else { return Ok(out) };
+    if fault.fault == Fault::ShortenedBase {
+        bail!(
+            "{fault}\nIf this is the last copy, cut the file at that offset, and keep the rest with --accept-edit"
+        );
+    }
     let (good, rest) = (scanned.whole, size.saturating_sub(scanned.whole));
     let is_incomplete = fault.is_incomplete_end();
     let examined = Rest::read(&mut file, good, fault)?;

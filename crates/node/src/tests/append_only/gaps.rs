@@ -179,3 +179,21 @@ fn base_file_of_commands_loads_with_an_expiry_time_of_zero() {
     wait(&mut w, &mut files);
     assert_eq!(loaded(&files, "GET b"), "2");
 }
+
+#[test]
+fn empty_base_is_refused_unless_the_log_begins_after_it() {
+    for is_rewritten in [false, true] {
+        let (mut w, mut files, c) = start(AppendFsync::Always);
+        w.run_settled(&mut files, c, "SET a 1");
+        if is_rewritten {
+            w.run(c, "BGREWRITEAOF");
+            wait(&mut w, &mut files);
+        }
+        w.run_settled(&mut files, c, "SET b 1");
+        let mut w = World::with(config(AppendFsync::Always));
+        w.node.load_files_begin(0, w.now, &mut w.outs);
+        w.node.load_file_end(w.now, false, &mut w.outs).unwrap();
+        let result = w.node.load_file_bytes(w.now, &files.files[&files.current], &mut w.outs);
+        assert_eq!(matches!(result, Err(crate::FileError::Gap(_))), is_rewritten, "{result:?}");
+    }
+}

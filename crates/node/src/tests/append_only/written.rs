@@ -96,6 +96,7 @@ fn only_a_command_that_leaves_the_file_waits_for_the_write_before_it() {
     }
     let (mut w, _, c) = start(AppendFsync::EverySec);
     assert_eq!(w.raw(c, &encode(&["SET a 1", "CONFIG SET timeout 0"])), (Vec::new(), Next::Continue));
+    assert_eq!(w.raw(c, &encode(&["SET a 2", "TANIST RESTORE"])), (Vec::new(), Next::Wait));
 }
 
 #[test]
