@@ -74,24 +74,24 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Com
         // must not resume as a second primary.
         defaults.set("primary-resume-timeout", "0");
     }
-    let mut companion = None;
+    let (all, mut companion) = (with_group_directives(group, args, &own, port), None);
     if let Some(host) = group.host.as_ref().filter(|_| group.is_cluster()) {
-        cluster::configure(group, host, &with_group_directives(group, args, &own, port), &mut defaults);
+        cluster::configure(group, host, &all, &mut defaults);
         let (this, account) = (Endpoint::new(host, port), node_account(group, &own.config.requirepass));
         if !group.topology.quorum_commit && !set.contains("quorum-commit") {
-            warn_if_member(read_state(&state_file(&own, &this)));
+            warn_if_member(read_state(&state_file(&all, &this)));
         }
         companion = Some(Companion::OfCluster(Keeper { this, account, group: group.clone() }));
     } else if let Some(host) = &group.host {
         let this = Endpoint::new(host, port);
         defaults.announce(host, None);
-        let primary = first_primary(group, &own, &this);
+        let primary = first_primary(group, &all, &this);
         if let Some(primary) = &primary {
             defaults.follow(primary);
-            former_data::keep(&with_group_directives(group, args, &own, port), primary);
+            former_data::keep(&all, primary);
         }
         let is_replica = primary.is_some() || set.contains("replicaof");
-        let file = state_file(&own, &this);
+        let file = state_file(&all, &this);
         let state = read_state(&file);
         let is_first = group.topology.nodes.first().is_some_and(|first| first.is(&this));
         let has_waited = is_first && state.as_ref().is_some_and(PersistentState::is_blank);
@@ -143,7 +143,7 @@ pub(super) fn require_same_kind(group: &Group, args: &[String]) -> Result<()> {
     // A node that has been in a group since then knows its sentinels.
     let is_of_cluster =
         |state: PersistentState| Path::new(&votes).exists() && state.peers.sentinels().is_empty();
-    let file = host.map(|host| state_file(&own, &Endpoint::new(host, port)));
+    let file = host.map(|host| state_file(&config, &Endpoint::new(host, port)));
     if file.is_some_and(|file| !file.exists() || read_state(&file).is_some_and(is_of_cluster)) {
         bail!(
             "{} shows that this node has been in a cluster, but the description has no shards. Add their number, or \
@@ -160,11 +160,11 @@ pub(super) fn require_steward_access(group: &Group, args: &[String]) -> Result<(
     let Some(host) = group.host.as_ref().filter(|_| group.topology.quorum_commit) else { return Ok(()) };
     let Ok(own) = load(args) else { return Ok(()) };
     let port = node_port(group, &own);
-    let state = read_state(&state_file(&own, &Endpoint::new(host, port)));
+    let config = with_group_directives(group, args, &own, port);
+    let state = read_state(&state_file(&config, &Endpoint::new(host, port)));
     if state.is_some_and(|state| state.members().is_some()) {
         return Ok(());
     }
-    let config = with_group_directives(group, args, &own, port);
     let is_off = |user: &UserLine| {
         user.args.first().is_some_and(|name| name == b"default") && user.args.contains(&b"off".to_vec())
     };
@@ -222,8 +222,8 @@ fn read_state(file: &Path) -> Option<PersistentState> {
     decode_state(&std::fs::read(file).ok()?).ok()
 }
 
-fn state_file(own: &Loaded, this: &Endpoint) -> PathBuf {
-    lossless::path(&own.config.dir).join(format!("tanist-{}.state", this.port))
+fn state_file(config: &ServerConfig, this: &Endpoint) -> PathBuf {
+    lossless::path(&config.dir).join(format!("tanist-{}.state", this.port))
 }
 
 /// Returns the directives in the description of the group for its member at this port of this host.
@@ -245,8 +245,8 @@ fn load(args: &[String]) -> Result<Loaded> {
 
 /// Returns the primary for the first start of the node at `this` address; `None` if it is the primary itself. Later
 /// the node and the sentinels know the roles.
-fn first_primary(group: &Group, own: &Loaded, this: &Endpoint) -> Option<Endpoint> {
-    if group.topology.nodes.is_empty() || state_file(own, this).exists() {
+fn first_primary(group: &Group, config: &ServerConfig, this: &Endpoint) -> Option<Endpoint> {
+    if group.topology.nodes.is_empty() || state_file(config, this).exists() {
         return None;
     }
     // The node may replace one that has lost its disk, while another is the primary.
@@ -387,6 +387,9 @@ mod tests {
         assert!(!options.iter().any(|option| option.starts_with("--replicaof")), "{options:?}");
         let first = self::options("a", &["--dir", dir.to_str().unwrap()]);
         assert!(!first.iter().any(|option| option.starts_with("--replicate-users")), "{first:?}");
+        let mut group = group("b");
+        group.topology.directives.node.push(format!("dir {}", dir.display()));
+        assert!(!server(&group, &[]).0.iter().any(|option| option.starts_with("--replicaof")));
     }
 
     #[test]
