@@ -6,7 +6,7 @@ use anyhow::{Result, bail, ensure};
 use tanist_types::{HashSlot, SlotSet};
 
 use super::fitness::is_empty;
-use super::placement::{Shard, Site, place};
+use super::placement::{Shard, Site, place, spread_better};
 use super::plan::{Named, Plan, Planner, meeting};
 use super::steps::Step;
 
@@ -41,8 +41,12 @@ impl Planner<'_> {
         }
         let is_placed = |site: &Site| shards.iter().flat_map(|shard| &shard.nodes).any(|n| n.id == site.id);
         let free: Vec<Site> = sites.iter().filter(|site| !is_placed(site)).cloned().collect();
+        let begun = shards.clone();
         place(&mut shards, free.clone(), sites.len() / layout.len(), layout.len());
         ensure!(shards.len() == layout.len(), "the replicas leave too few nodes for {} shards", layout.len());
+        let is_reachable =
+            |better: &Vec<Shard>| begun.iter().all(|part| better.iter().any(|shard| shard.completes(part)));
+        shards = spread_better(&shards, &sites).filter(is_reachable).unwrap_or(shards);
         plan.add_replicas(&shards, &free);
         plan.steps.extend(assignment(&mut shards, layout));
         if !plan.steps.is_empty() {

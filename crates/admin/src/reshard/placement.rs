@@ -38,6 +38,12 @@ impl Shard {
     pub(super) fn primary(&self) -> &Site {
         &self.nodes[0]
     }
+
+    /// Whether another shard becomes this one by getting more replicas.
+    pub(super) fn completes(&self, begun: &Shard) -> bool {
+        let has = |node: &Site| self.nodes.iter().any(|own| own.id == node.id);
+        self.primary().id == begun.primary().id && self.slots == begun.slots && begun.nodes.iter().all(has)
+    }
 }
 
 /// Counts the nodes in the zone of a site, and those on its host.
@@ -66,6 +72,29 @@ pub(super) fn place(shards: &mut Vec<Shard>, mut free: Vec<Site>, size: usize, l
     }
 }
 
+/// Returns other shards of the same nodes, if these have more nodes in one zone or on one host than they must. The first
+/// shards can use up the small zones. `sites` has all nodes, in an order that each attempt repeats.
+pub(super) fn spread_better(shards: &[Shard], sites: &[Site]) -> Option<Vec<Shard>> {
+    // Dealt out in this order, the nodes of each zone and of each host are divided as evenly as possible.
+    let mut sorted = sites.to_vec();
+    sorted.sort_by(|a, b| (&a.zone, &a.host).cmp(&(&b.zone, &b.host)));
+    let deal = |number: usize| {
+        let mut nodes: Vec<Site> = sorted.iter().skip(number).step_by(shards.len()).cloned().collect();
+        // The primaries are not all in the first zone.
+        let primary = number % nodes.len();
+        nodes.swap(0, primary);
+        Shard { nodes, slots: SlotSet::new() }
+    };
+    let dealt: Vec<Shard> = (0..shards.len()).map(deal).collect();
+    (worst_overlap(&dealt) < worst_overlap(shards)).then_some(dealt)
+}
+
+/// Returns the most nodes that a shard has in one zone, and the most on one host.
+fn worst_overlap(shards: &[Shard]) -> (usize, usize) {
+    let all = shards.iter().flat_map(|shard| shard.nodes.iter().map(|node| overlap(&shard.nodes, node)));
+    all.fold((0, 0), |worst, (zone, host)| (worst.0.max(zone), worst.1.max(host)))
+}
+
 /// Returns the positions of one of the smallest shards, and of the free node that suits it best.
 pub(super) fn best_replica(shards: &[Shard], free: &[Site]) -> Option<(usize, usize)> {
     let smallest = shards.iter().map(|shard| shard.nodes.len()).min()?;
@@ -79,8 +108,8 @@ mod tests {
     use super::*;
 
     /// A node is named by its zone and its host.
-    fn placed(shards: &[&str], free: &str, size: usize) -> Vec<String> {
-        let site = |name: &str| Site {
+    fn site(name: &str) -> Site {
+        Site {
             id: name.to_owned(),
             address: name.to_owned(),
             host: name.to_owned(),
@@ -88,7 +117,10 @@ mod tests {
             stays_replica: false,
             is_failing: false,
             is_learner: false,
-        };
+        }
+    }
+
+    fn placed(shards: &[&str], free: &str, size: usize) -> Vec<String> {
         let sites = |names: &str| names.split(' ').map(site).collect::<Vec<_>>();
         let mut shards =
             shards.iter().map(|names| Shard { nodes: sites(names), slots: SlotSet::new() }).collect();
@@ -103,6 +135,23 @@ mod tests {
     fn new_shards_span_zones_or_else_hosts() {
         assert_eq!(placed(&["a1 b1"], "b2 c2 a2 a3", 2), ["a1 b1", "a2 b2", "c2 a3"]);
         assert_eq!(placed(&["1 2"], "3 3 4 4", 2), ["1 2", "3 4", "3 4"]);
+    }
+
+    #[test]
+    fn no_pairing_is_spread_better_than_that_of_a_new_cluster() {
+        const HOSTS: [&str; 6] = ["a1", "a2", "a3", "b1", "b2", "c1"];
+        let (mut rng, mut improved) = (tanist_types::Rng::from_seed(1), 0);
+        for _ in 0..500 {
+            let [count, size] = [5, 3].map(|choices| 2 + rng.below(choices) as usize);
+            let sites: Vec<Site> = (0..count * size).map(|_| site(HOSTS[rng.below(6) as usize])).collect();
+            let mut shards = Vec::new();
+            place(&mut shards, sites.clone(), size, count);
+            let shards = spread_better(&shards, &sites).inspect(|_| improved += 1).unwrap_or(shards);
+            let (zone, host) = worst_overlap(&[Shard { nodes: sites, slots: SlotSet::new() }]);
+            assert_eq!(worst_overlap(&shards), (zone.div_ceil(count), host.div_ceil(count)));
+            assert!(shards.iter().all(|shard| shard.nodes.len() == size));
+        }
+        assert!(improved > 0);
     }
 
     #[test]

@@ -108,7 +108,13 @@ impl Deployment {
             all.sentinels[index].obstacle = sentinel.obstacle.or_else(|| all.wrong_announcement(sentinel));
         }
         all.gaps.extend(gaps);
+        if shards == 0 && !topology.quorum_commit && all.nodes.iter().any(|node| node.config.quorum_commit) {
+            all.gaps.push("Who starts quorum commit. Containers do so only if `quorum-commit yes` is a line of its own; with the directive alone, they serve no data until an operator founds the group.".to_owned());
+        }
         all.gaps.push("Passwords and TLS, which containers can get from their environment.".to_owned());
+        if shards > 1 && topology.nodes.len() > shards {
+            all.gaps.push("Which nodes form a shard. The table deals them out in turn, as `tanist up` does. Containers choose by hosts and zones alone, which can be worse if the shards differ in size, the nodes in their directives, or nodes were added later. Run `tanist doctor` before the first write.".to_owned());
+        }
         all.check_users();
         all.share_zones();
         Ok(all)
@@ -124,6 +130,11 @@ fn contradiction(
     let mapped = [config.tls_port, config.replica_announce_port, config.cluster_announce_port];
     if seen.contains_key("port") && ![0, at.port].contains(&config.port) && !mapped.contains(&at.port) {
         return Some("its port directive is not the port in its own line");
+    }
+    if topology.quorum_commit
+        && config.lists.renames.iter().any(|rename| rename.old.eq_ignore_ascii_case("config"))
+    {
+        return Some("its rename-command of CONFIG keeps a container from starting quorum commit");
     }
     (seen.contains_key("cluster-enabled") && config.cluster_enabled != (topology.shards > 0))
         .then_some("its cluster-enabled contradicts the topology, which is a cluster only with 'shards'")
