@@ -95,33 +95,53 @@ fn test_sources() -> Result<()> {
 fn test_real_processes(tanist: &Path) -> Result<()> {
     let package = package::build(tanist, &target_dir().join("dist"))?;
     let script = |name: &str| Command::new(root().join("tests/deploy").join(name));
-    std::thread::scope(|scope| {
-        let alerts = scope.spawn(|| step("alerts under faults", script("alerts.py").arg(tanist)));
+    let packages = || {
+        step("alerts under faults", script("alerts.py").arg(tanist))?;
         step("package", script("package.sh").arg(&package))?;
         step("units", script("units.py").arg(&package).arg(RELEASED))?;
-        alerts.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-    })?;
-    step("dashboard", Command::new(root().join("tests/deploy/dashboard.py")).arg(tanist))?;
-    let mut maintenance = Command::new(root().join("tests/deploy/operations.py"));
-    maintenance.arg(&package).arg("--old").arg(released_binary()?);
+        step("dashboard", script("dashboard.py").arg(tanist))
+    };
+    let released = side_by_side(released_binary, packages)?;
+    let maintenance =
+        || step("maintenance", script("operations.py").arg(&package).arg("--old").arg(&released));
     // Each has a network of its own.
-    std::thread::scope(|scope| {
-        let clusters = scope.spawn(|| {
-            step("pods of the chart", script("chart_pods.py").arg(tanist))?;
-            let compat = |name: &str| Command::new(root().join("tests/compat").join(name));
-            step("operators", compat("cluster_operators.py").arg(tanist))?;
-            step("moves with hanging disks", compat("cluster_disks.py").arg(tanist))?;
-            step("migration", compat("cluster_migration.py").arg(tanist))
-        });
-        step("maintenance", &mut maintenance)?;
-        clusters.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    side_by_side(maintenance, || {
+        step("pods of the chart", script("chart_pods.py").arg(tanist))?;
+        let compat = |name: &str| Command::new(root().join("tests/compat").join(name));
+        step("operators", compat("cluster_operators.py").arg(tanist))?;
+        step("moves with hanging disks", compat("cluster_disks.py").arg(tanist))?;
+        step("migration", compat("cluster_migration.py").arg(tanist))
     })?;
     let advice = |name: &str| Command::new(root().join("tests/advice").join(name));
-    step("rules of the doctor", advice("doctor.py").arg(tanist))?;
-    step("written designs", advice("designs.py").arg(tanist))?;
     step("proofs", advice("designs.py").arg(tanist).args(["--proofs", PROOFS, "--untimed"]))?;
     step("page of the designer", advice("page.py").arg(tanist))?;
     drills(tanist)?;
+    // These two have networks of their own as well.
+    side_by_side(test_under_faults, || {
+        step("rules of the doctor", advice("doctor.py").arg(tanist))?;
+        step("written designs", advice("designs.py").arg(tanist))
+    })?;
+    // After the tests under faults, because it also checks the options of their program.
+    step("commands of the manual", Command::new(root().join("tests/manual/run.py")).arg(tanist))?;
+    crate::robustness(tanist, ROBUSTNESS.0, ROBUSTNESS.1)?;
+    side_by_side(|| crate::interop(tanist, &[]), || test_beside_redis_8(tanist))?;
+    crate::tcl_suite(tanist, &["--jobs".into(), "4".into(), "--retry".into()])
+}
+
+/// Runs two series of steps at the same time. Returns the result of the first, unless the second fails.
+fn side_by_side<T>(
+    first: impl FnOnce() -> Result<T>,
+    second: impl FnOnce() -> Result<()> + Send,
+) -> Result<T> {
+    std::thread::scope(|scope| {
+        let second = scope.spawn(second);
+        let result = first()?;
+        second.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)).map(|()| result)
+    })
+}
+
+/// Runs the workloads of `jepsen-like`.
+fn test_under_faults() -> Result<()> {
     for (name, args) in [
         ("registers under faults", &["--seconds", "20"][..]),
         (
@@ -137,15 +157,7 @@ fn test_real_processes(tanist: &Path) -> Result<()> {
     ] {
         step(name, crate::test_program("jepsen-like")?.args(args))?;
     }
-    // After the tests under faults, because it also checks the options of their program.
-    step("commands of the manual", Command::new(root().join("tests/manual/run.py")).arg(tanist))?;
-    crate::robustness(tanist, ROBUSTNESS.0, ROBUSTNESS.1)?;
-    std::thread::scope(|scope| {
-        let redis_8 = scope.spawn(|| test_beside_redis_8(tanist));
-        crate::interop(tanist, &[])?;
-        redis_8.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-    })?;
-    crate::tcl_suite(tanist, &["--jobs".into(), "4".into(), "--retry".into()])
+    Ok(())
 }
 
 /// Runs the tests with the server of Redis 8.8 that `REDIS_8` names.
