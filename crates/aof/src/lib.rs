@@ -18,7 +18,7 @@ mod scanner;
 pub use annotation::{Header, NO_GAP, put_timestamp, timestamp};
 pub use block::{FIRST_LINE, begin_block, block_length, seal_block};
 pub use fault::{Fault, ScanError};
-pub use manifest::{BaseFormat, FileEntry, Manifest, ManifestError, last_used, manifest_name};
+pub use manifest::{BaseFormat, FileEntry, Manifest, ManifestError, ShortBase, last_used, manifest_name};
 pub use names::{FileNames, is_emptied};
 pub use scanner::{Item, Scanner};
 

@@ -14,11 +14,16 @@ const MAX_LINE: usize = 1024;
 /// Maximum length of a line without the file's name.
 const MAX_OTHER: usize = "file  seq 9223372036854775807 type i\n".len();
 
+/// The key for [`Manifest::base_size`]. Redis, Valkey and earlier versions skip it.
+const SIZE: &str = "tanist-size";
+
 /// The files of an append-only file.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Manifest {
     /// The data at the time of the last rewrite; absent if there was none.
     pub base: Option<FileEntry>,
+    /// The bytes that Tanist has written to a base file of commands. Unlike a snapshot, a part of it looks complete.
+    pub base_size: Option<u64>,
     /// Commands after the base file, in this order.
     pub incremental: Vec<FileEntry>,
     /// Replaced files that are to be deleted.
@@ -53,6 +58,17 @@ pub struct ManifestError {
     pub reason: String,
 }
 
+/// A base file that is smaller than its manifest says.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
+#[error(
+    "the base file has {size} of {expected} bytes, so keys are missing. Restore it, or move its directory away if another \
+     node has the data. If you have edited it, or this is the last copy, run `tanist check --accept-edit <filename.manifest>`"
+)]
+pub struct ShortBase {
+    size: u64,
+    expected: u64,
+}
+
 /// Returns the name of the manifest for an `appendfilename`.
 #[must_use]
 pub fn manifest_name(appendfilename: &str) -> String {
@@ -67,6 +83,16 @@ pub fn last_used(sizes: &[u64]) -> usize {
 }
 
 impl Manifest {
+    /// Checks the size of its first file.
+    ///
+    /// # Errors
+    /// If that is a base file that has lost bytes.
+    pub fn check_base(&self, size: u64) -> Result<(), ShortBase> {
+        self.base_size
+            .filter(|expected| size < *expected)
+            .map_or(Ok(()), |expected| Err(ShortBase { size, expected }))
+    }
+
     /// Like [`last_used`] for its files. A base file was complete before an incremental one was listed after it.
     #[must_use]
     pub fn last_appended(&self, sizes: &[u64]) -> usize {
@@ -88,7 +114,10 @@ impl Manifest {
             if line.starts_with(b"#") || line.trim_ascii().is_empty() {
                 continue;
             }
-            let (file, kind) = parse_line(line).map_err(|reason| error(number, reason))?;
+            let (file, kind, size) = parse_line(line).map_err(|reason| error(number, reason))?;
+            if kind == b'b' && has_room_for_size(&file) {
+                manifest.base_size = size;
+            }
             if !names.insert(file.name.clone()) {
                 let name = lossless::shown(&file.name);
                 return Err(error(number, invalid(format_args!("'{name}' is listed twice"))));
@@ -128,7 +157,9 @@ impl Manifest {
         let incremental = self.incremental.iter().map(|file| (file, 'i'));
         let line = |(file, kind): (&FileEntry, char)| {
             let name = words::quote_if_needed(&lossless::bytes(&file.name));
-            format!("file {name} seq {} type {kind}\n", file.seq)
+            let size = self.base_size.filter(|_| kind == 'b' && has_room_for_size(file));
+            let size = size.map_or(String::new(), |size| format!(" {SIZE} {size}"));
+            format!("file {name} seq {} type {kind}{size}\n", file.seq)
         };
         base.chain(history).chain(incremental).map(line).collect::<String>().into_bytes()
     }
@@ -144,7 +175,18 @@ impl Manifest {
         let kept = self.incremental.partition_point(|file| file.seq < first);
         let replaced = self.incremental.drain(..kept).chain(self.base.replace(base));
         self.history.splice(..0, replaced);
+        self.base_size = None;
     }
+
+    /// Records the size of the base file, unless that is a snapshot.
+    pub fn note_base_size(&mut self, size: u64) {
+        self.base_size = self.base.as_ref().filter(|base| !base.name.ends_with(".rdb")).map(|_| size);
+    }
+}
+
+fn has_room_for_size(file: &FileEntry) -> bool {
+    let name = words::quote_if_needed(&lossless::bytes(&file.name));
+    format!("{name} {SIZE} {}", u64::MAX).len() + MAX_OTHER <= MAX_LINE
 }
 
 fn error(line: usize, reason: impl Into<String>) -> ManifestError {
@@ -155,8 +197,8 @@ fn invalid(reason: impl fmt::Display) -> String {
     format!("Invalid AOF manifest file format: {reason}")
 }
 
-/// Returns the file and the letter of its type.
-fn parse_line(line: &[u8]) -> Result<(FileEntry, u8), String> {
+/// Returns the file, the letter of its type, and its size if the line has one.
+fn parse_line(line: &[u8]) -> Result<(FileEntry, u8, Option<u64>), String> {
     if line.len() >= MAX_LINE {
         return Err(format!("The AOF manifest file contains too long line: more than {MAX_LINE} bytes"));
     }
@@ -187,7 +229,8 @@ fn parse_line(line: &[u8]) -> Result<(FileEntry, u8), String> {
     let Some(seq) = seq.filter(|seq| (1..i64::MAX as u64).contains(seq)) else {
         return Err(invalid("'seq' is not a positive number"));
     };
-    Ok((FileEntry { name: lossless::text(name), seq }, kind.first().copied().unwrap_or(b' ')))
+    let size = value(SIZE).ok().and_then(tanist_resp::number::parse_u64);
+    Ok((FileEntry { name: lossless::text(name), seq }, kind.first().copied().unwrap_or(b' '), size))
 }
 
 #[cfg(test)]

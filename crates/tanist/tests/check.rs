@@ -389,3 +389,28 @@ fn redis_check_rdb_prints_statistics() {
     run("d.rdb --stats --output none/out", 1, &["Cannot write none/out"]);
     run("d.rdb --stats --output ./d.rdb", 1, &["would overwrite the snapshot"]);
 }
+
+#[test]
+fn base_of_commands_that_has_lost_bytes_is_refused_until_that_is_accepted() {
+    let options = ["--nodes", "1", "--sentinels", "1", "--directive", "aof-use-rdb-preamble no"];
+    let group = GroupDir::started("check-base", &options);
+    let mut client = connect(group.port);
+    for line in ["SET k v", "BGREWRITEAOF"] {
+        client.call_line(line).unwrap();
+    }
+    let log = group.path.join("node-1/appendonlydir");
+    let has_size =
+        || std::fs::read_to_string(log.join("appendonly.aof.manifest")).unwrap().contains("tanist-size");
+    tanist_lab::wait_until("the rewrite", has_size);
+    group.down();
+    let path = log.to_str().unwrap();
+    for _ in 0..2 {
+        succeeds(tanist(&["check", path]), "good");
+        std::fs::write(log.join("appendonly.aof.2.base.aof"), "").unwrap();
+        support::fails(tanist(&["check", path]), "keys are missing");
+        support::fails(group.run(&["up", "--detach"]), "keys are missing");
+        let manifest = format!("{path}/appendonly.aof.manifest");
+        assert_eq!(run_as("redis-check-aof", &group.path, &[&manifest], "").0, Some(1));
+        succeeds(tanist(&["check", "--accept-edit", path]), "accepted");
+    }
+}

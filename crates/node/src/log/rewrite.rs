@@ -407,6 +407,7 @@ impl Log {
         let file = &mut self.file;
         (file.base_size, file.size) = (size, size + (file.size - rewrite.size_before.min(file.size)));
         file.manifest.replace_base(rewrite.base.clone(), rewrite.follower.unwrap_or(u64::MAX));
+        file.manifest.note_base_size(size);
         outs.push(Output::File(FileTask::Manifest(file.manifest.encode())));
         // A11: a node that is stopping waits for the confirmation below, and does not look again.
         file.find_listed(config, outs);

@@ -31,6 +31,10 @@ pub(super) async fn load(
     }
     found.size = sizes.iter().sum();
     found.base_size = if found.manifest.base.is_some() { sizes[0] } else { 0 };
+    if let Err(short) = found.manifest.check_base(found.base_size) {
+        give_up_vote(host).await;
+        return Err(format!("Can't load the append-only file: {short}"));
+    }
     host.with_node(|node, now, outs| node.load_files_begin(found.size, now, outs));
     let last = found.manifest.last_appended(&sizes);
     for (index, entry) in found.manifest.files().enumerate() {

@@ -52,6 +52,7 @@ pub(super) fn check(path: &Path, repair: Repair, config: &ServerConfig) -> Resul
     if bad > 0 {
         bail!("{bad} of its files {} bad", if bad == 1 { "is" } else { "are" });
     }
+    manifest.check_base(sizes.first().copied().unwrap_or(0))?;
     Ok(vec![format!("manifest, {} files, good", files.len())])
 }
 

@@ -11,7 +11,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use anyhow::{Context, Error, Result, bail};
-use tanist_aof::{FIRST_LINE, Header, Item, begin_block, seal_block};
+use tanist_aof::{FIRST_LINE, Header, Item, Manifest, begin_block, seal_block};
 use tanist_config::ServerConfig;
 use tanist_replication::Lineage;
 use tanist_runtime::durable::{Access, AtomicFile, Os, run_blocking, temporary_beside};
@@ -31,7 +31,12 @@ pub(super) const NEXT_STEP: &str = "A standalone node can start now. In a group,
 /// # Errors
 /// If a file of the same manifest is in use, or its commands cannot be read; nothing is changed then.
 pub(super) fn accept(path: &Path, config: &ServerConfig) -> Result<Vec<String>> {
-    let files = repair::find_manifest(path)?.map_or_else(|| vec![path.to_owned()], |(_, files)| files);
+    let (manifest_path, files) = repair::find_manifest(path)?.unzip();
+    let files = files.unwrap_or_else(|| vec![path.to_owned()]);
+    let mut manifest = match &manifest_path {
+        Some(path) => Manifest::parse(&fs::read(path)?)?,
+        None => Manifest::default(),
+    };
     let sizes: Vec<u64> = files.iter().map(|file| Ok(fs::metadata(file)?.len())).collect::<Result<_>>()?;
     let (mut parts, mut last_header) = (Vec::new(), None);
     for (i, path) in files.iter().enumerate() {
@@ -39,7 +44,7 @@ pub(super) fn accept(path: &Path, config: &ServerConfig) -> Result<Vec<String>> 
         let part = Part::read(path, is_last, config, &mut last_header);
         parts.push(part.with_context(|| format!("nothing was changed because of {}", path.display()))?);
     }
-    if !parts.iter().any(|part| part.needs_rewrite) {
+    if !parts.iter().any(|part| part.needs_rewrite) && manifest.check_base(sizes[0]).is_ok() {
         return Ok(vec!["Tanist has not written these commands, so an edit needs no acceptance".to_owned()]);
     }
     let mut rng = Rng::from_seed(tanist_runtime::seed::seed()?);
@@ -57,8 +62,21 @@ pub(super) fn accept(path: &Path, config: &ServerConfig) -> Result<Vec<String>> 
                 .push(format!("removed the last {} bytes, which are no complete command", size - part.end));
         }
     }
+    manifest.note_base_size(fs::metadata(&files[0])?.len());
+    if let Some(path) = manifest_path.filter(|_| manifest.base_size.is_some()) {
+        replace(&path, |mut file| file.write_all(&manifest.encode()))
+            .with_context(|| format!("cannot write {}", path.display()))?;
+    }
     findings.push(NEXT_STEP.to_owned());
     Ok(findings)
+}
+
+/// Replaces a file durably by one that `write` fills.
+fn replace(path: &Path, write: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
+    let new =
+        run_blocking(AtomicFile::create(&Os, path, |path| temporary_beside(&Os, path), Access::Public))?;
+    let written = write(new.file());
+    run_blocking(new.commit(&Os, written))
 }
 
 /// The commands of one file.
@@ -112,11 +130,9 @@ impl Part<'_> {
 
     /// Replaces the file by one with new blocks.
     fn rewrite(&self, header: &Header) -> io::Result<()> {
-        let new = AtomicFile::create(&Os, self.path, |path| temporary_beside(&Os, path), Access::Public);
-        let new = run_blocking(new)?;
-        let written =
-            self.copy(Blocks { file: new.file(), header, entries: Vec::new(), is_in_transaction: false });
-        run_blocking(new.commit(&Os, written))
+        replace(self.path, |file| {
+            self.copy(Blocks { file, header, entries: Vec::new(), is_in_transaction: false })
+        })
     }
 
     fn copy(&self, mut blocks: Blocks<'_>) -> io::Result<()> {

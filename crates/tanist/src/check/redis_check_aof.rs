@@ -102,6 +102,9 @@ impl Check {
                 .and_then(|mut file| scan::begins_with_snapshot(&mut file));
             let format = if is_snapshot.unwrap_or(false) { "RDB" } else { "RESP" };
             print(format_args!("Start to check BASE AOF ({format} format)."));
+            if let Ok(file) = fs::metadata(path.with_file_name(lossless::path(&base.name))) {
+                manifest.check_base(file.len()).map_err(|short| format!("BASE AOF is not valid: {short}"))?;
+            }
             check(base, "BASE AOF")?;
         }
         if !manifest.incremental.is_empty() {
@@ -138,6 +141,9 @@ impl Check {
         }
         if let Some(error) = scanned.fault {
             print(describe_fault(error.at, error.fault, name));
+            if error.fault == Fault::ShortenedBase {
+                return Err(format!("AOF {name} is not valid: {error}"));
+            }
         }
         let (good, rest) = (scanned.whole, size.saturating_sub(scanned.whole));
         if let (Some(until), 0) = (self.until, rest) {
