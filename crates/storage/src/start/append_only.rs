@@ -31,17 +31,14 @@ pub(super) async fn load(
     }
     found.size = sizes.iter().sum();
     found.base_size = if found.manifest.base.is_some() { sizes[0] } else { 0 };
-    if let Err(short) = found.manifest.check_base(found.base_size) {
-        give_up_vote(host).await;
-        return Err(format!("Can't load the append-only file: {short}"));
-    }
     host.with_node(|node, now, outs| node.load_files_begin(found.size, now, outs));
     let last = found.manifest.last_appended(&sizes);
     for (index, entry) in found.manifest.files().enumerate() {
         let is_last = index >= last;
-        let loaded = match tanist_aof::is_emptied(&entry.name, sizes[index]) {
-            true => Err(Failure::Emptied),
-            false => load_file(host, &location.path(&entry.name), is_last, start).await,
+        let loaded = match found.manifest.check_base(found.base_size) {
+            Err(short) => Err(Failure::Short(short)),
+            Ok(()) if tanist_aof::is_emptied(&entry.name, sizes[index]) => Err(Failure::Emptied),
+            Ok(()) => load_file(host, &location.path(&entry.name), is_last, start).await,
         };
         if loaded.as_ref().is_err_and(|failure| failure.is_damage(is_last)) {
             give_up_vote(host).await;
@@ -84,6 +81,7 @@ enum Failure {
     Io(io::Error),
     File(FileError),
     Emptied,
+    Short(tanist_aof::ShortBase),
 }
 
 impl Failure {
@@ -91,7 +89,9 @@ impl Failure {
     fn is_damage(&self, is_last: bool) -> bool {
         match self {
             Failure::File(FileError::Format(error)) => !(is_last && error.is_incomplete_end()),
-            Failure::File(FileError::Snapshot(_) | FileError::Gap(_)) | Failure::Emptied => true,
+            Failure::File(FileError::Snapshot(_) | FileError::Gap(_))
+            | Failure::Emptied
+            | Failure::Short(_) => true,
             Failure::File(FileError::Command { .. }) | Failure::Io(_) => false,
         }
     }
@@ -158,6 +158,7 @@ fn explain(failure: &Failure, name: &str, is_last: bool) -> String {
             "The AOF file {name} is empty, so the data from before the last rewrite is missing. Restore that file, or \
              move its directory away if another node has the data"
         ),
+        Failure::Short(short) => format!("Can't load the append-only file {name}: {short}"),
         Failure::Io(error) => format!("Can't read the AOF file {name}: {}", describe(error)),
         Failure::File(FileError::Format(error)) if error.is_incomplete_end() && !is_last => {
             format!(
