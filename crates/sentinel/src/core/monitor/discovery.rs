@@ -1,6 +1,6 @@
 //! Adds the nodes that the primary, the members of quorum commit and other sentinels list, and removes replicas.
 
-use super::is_foreign_member;
+use super::{is_foreign_member, takes_part};
 use crate::core::group::{Group, NodeIx, PeerIx, Role};
 use crate::core::links::{Addr, Awaiting};
 use crate::core::peers::usable;
@@ -38,6 +38,11 @@ impl Sentinel {
         if !n.info.members.iter().any(|(id, _)| n.node_id() == Some(*id)) {
             return;
         }
+        // A replica that an operator has given to another group lists the members of that one, which would win our election.
+        let lists_primary = n.info.members.iter().any(|(id, _)| g.primary().node_id() == Some(*id));
+        if !lists_primary && !takes_part(g, n, self.me) {
+            return;
+        }
         let members = n.info.members.clone();
         if is_current {
             self.remove_former_members(g);
@@ -48,6 +53,23 @@ impl Sentinel {
             {
                 n.listed_as = (!is_current).then_some(id);
             }
+        }
+    }
+
+    /// Removes a replica that has the data of another group of this sentinel, and follows its primary. Otherwise each group
+    /// would take it from the other one, for which it may be the last copy.
+    pub(super) fn release_moved_replica(&mut self, g: &mut Group, ix: NodeIx) {
+        let Some(n) = g.nodes.get(&ix).filter(|n| n.ix != g.primary && n.info.link_up) else { return };
+        let has_joined =
+            |other: &Group| n.follows(other.primary()) && g.node_at(&other.primary().addr).is_none();
+        let is_member = g.primary().info.members.iter().any(|(_, addr)| n.is_at(addr));
+        if g.history.rules_out(n.info.log_id)
+            && !is_member
+            && !g.is_busy()
+            && self.embedded.is_none()
+            && self.groups.values().any(|other| has_joined(other))
+        {
+            self.remove_replica(g, ix);
         }
     }
 

@@ -244,6 +244,7 @@ impl Sentinel {
         self.check_returned_primary(g);
         self.failover_observed(g, ix);
         self.find_primary(g);
+        self.release_moved_replica(g, ix);
         self.maintain(g, ix);
     }
 
