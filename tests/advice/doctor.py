@@ -557,6 +557,12 @@ def user_may_not_ask_for_votes(site):
         sentinel.restart("sentinel sentinel-user peer", f"sentinel sentinel-pass {PASSWORD}", user)
 
 
+@case("foreign-sentinel", is_fixed=False)
+def replica_that_another_group_lists(site):
+    site.sentinels[0].order(f"SENTINEL MONITOR other {site.host(1)} 6379 2")
+    site.arguments.extend(["--name", "g"])
+
+
 @case("foreign-sentinel")
 def group_with_two_names(site):
     site.sentinels[0].order(f"SENTINEL MONITOR former {site.host(0)} 6379 2")

@@ -951,6 +951,11 @@ fn files_of_redis_show_stale_snapshots_denied_promotions_and_second_names() {
         ("appendonly no; repl-diskless-load swapdb", "", "unpredictable-setting"),
         ("user default on nopass ~* &* +@all -config", "", "failover-command-missing"),
         ("", "sentinel monitor twin 10.0.0.1 6379 2", "foreign-sentinel"),
+        (
+            "bind 10.0.0.2",
+            "sentinel monitor old 10.0.0.9 6379 2; sentinel known-replica old 10.0.0.2 6379",
+            "foreign-sentinel",
+        ),
     ] {
         let parse = |text: String| member_file("f", &text).unwrap();
         let texts = [

@@ -64,6 +64,7 @@ pub(super) fn read(
         member,
         watch,
         other_names,
+        other_nodes: nodes_of(client, &others),
         id,
         is_open,
         node_login,
@@ -74,6 +75,18 @@ pub(super) fn read(
         ..Sentinel::default()
     };
     Ok((sentinel, name))
+}
+
+/// Returns the name of the group and the address for each node of these groups.
+fn nodes_of(client: &mut Client, groups: &[client::Fields]) -> Vec<(String, String)> {
+    let mut nodes = Vec::new();
+    for group in groups {
+        let name = group.text("name");
+        // It may have been removed since.
+        let replicas = sentinels::members(client, "REPLICAS", name).unwrap_or_default();
+        nodes.extend([group].into_iter().chain(&replicas).map(|node| (name.to_owned(), address(node))));
+    }
+    nodes
 }
 
 /// Returns the users of the sentinels in a reply to `CLIENT LIST`.

@@ -225,6 +225,9 @@ impl MemberFile {
                     sentinel.watch.primary = format!("{host}:{port}");
                     sentinel.watch.set("quorum", quorum);
                 }
+                ["monitor" | "known-replica" | "known-slave", name, host, port, ..] if name != group => {
+                    sentinel.other_nodes.push((name.to_owned(), format!("{host}:{port}")));
+                }
                 ["auth-pass", name, password] if name == group => password.clone_into(&mut login.1),
                 ["auth-user", name, user] if name == group => user.clone_into(&mut login.0),
                 ["rename-command", name, old, new] if name == group => {

@@ -84,6 +84,8 @@ pub struct Sentinel {
     pub watch: Watch,
     /// Further names under which it monitors the same primary.
     pub other_names: Vec<String>,
+    /// The nodes that it lists under any other name than that of this group, each as that name and an address.
+    pub other_nodes: Vec<(String, String)>,
     /// Empty if it has none yet.
     pub id: String,
     /// Whether other hosts can direct it without a password.

@@ -224,6 +224,27 @@ fn foreign(case: &Case<'_>, found: &mut Found) {
             );
         }
     }
+    // A sentinel never forgets a replica, and takes it back after it has been given to another group.
+    let is_own = |address: &String| {
+        let mut nodes = case.deployment.nodes.iter();
+        nodes.any(|node| {
+            node.member.name == *address
+                || node.state.is_none()
+                    && format!("{}:{}", node.member.host, node.config.main_port()) == *address
+                    && node.member.is_up()
+        })
+    };
+    for sentinel in case.sentinels() {
+        let others = sentinel.other_nodes.iter().filter(|(name, _)| !sentinel.other_names.contains(name));
+        for (name, address) in others.filter(|(_, address)| is_own(address)) {
+            let evidence = format!(
+                "it also lists {address} in the group {}, and can give it that group's data",
+                quoted(name)
+            );
+            let fix = "Find out which group that node belongs to. While the primaries of both groups run, send one sentinel after the other SENTINEL RESET for the other group, or `SENTINEL REMOVE` if that is no longer used.";
+            found.at(&sentinel.member, Critical, evidence, Fix::text(fix));
+        }
+    }
     for (address, name) in &case.deployment.foreign_sentinels {
         let evidence = format!("the sentinel {address} monitors these nodes as {}", quoted(name));
         found.add(Critical, evidence, Fix::Remedy);
