@@ -545,6 +545,12 @@ def user_of_the_sentinels_may_not_name_its_connection(site):
         sentinel.order("SENTINEL SET g auth-user watch")
 
 
+@case("unreachable-address", is_fixed=False)
+def sentinels_without_their_channel(site):
+    site.everywhere("ACL SETUSER default resetchannels")
+    site.entry = ["--node", site.nodes[0]]
+
+
 @case("paused-node", tanist=True, classic=False)
 def forgotten_pause(site):
     site.nodes[1].order("CLIENT PAUSE 600000 WRITE")

@@ -43,6 +43,10 @@ const OVERLAY: FsWord = 0x794c_7630;
 struct Process(PathBuf);
 
 impl Process {
+    fn is_in_memory(&self, path: &str) -> bool {
+        statfs(self.path(path)).is_ok_and(|disk| IN_MEMORY.contains(&disk.f_type))
+    }
+
     /// Returns the process of a member if it runs on this host, and this user may see its files. A member in a container
     /// reports an id that another process has here, so the age must match too.
     fn of(member: &Member, info: &Fields) -> Option<Process> {
@@ -304,8 +308,6 @@ pub(super) fn of_node(node: &Node, state: &NodeState) -> Option<NodeHost> {
     // A file that a package or `cp -p` has put there can have an old time of modification.
     let changed = sources.iter().flat_map(|path| process.change_times(path)).max();
     let age = changed.and_then(|seconds| (UNIX_EPOCH + Duration::from_secs(seconds)).elapsed().ok());
-    let is_in_memory =
-        |path: &str| statfs(process.path(path)).is_ok_and(|disk| IN_MEMORY.contains(&disk.f_type));
     let (mut file, has_unknown) = read.and_then(Result::ok).unzip();
     if let Some(file) = &mut file {
         info.start_options(true).for_each(|name| apply_option(file, name, config));
@@ -351,9 +353,9 @@ pub(super) fn of_node(node: &Node, state: &NodeState) -> Option<NodeHost> {
         has_invalid_line: is_refused || has_unknown == Some(true) && member.program == Program::Tanist,
         has_newer_file,
         has_dir_in_overlay: statfs(process.path(".")).is_ok_and(|disk| disk.f_type == OVERLAY),
-        has_volatile_dir: is_in_memory(".")
-            || config.appendonly && is_in_memory(&config.appenddirname)
-            || config.cluster_enabled && is_in_memory(&config.cluster_config_file),
+        has_volatile_dir: process.is_in_memory(".")
+            || config.appendonly && process.is_in_memory(&config.appenddirname)
+            || config.cluster_enabled && process.is_in_memory(&config.cluster_config_file),
         limits_commit: matches!(setting("/proc/sys/vm/overcommit_memory").trim(), "0" | "2"),
         has_huge_pages: setting("/sys/kernel/mm/transparent_hugepage/enabled").contains("[always]"),
         memory_limit: process.memory_limit(),
@@ -370,6 +372,13 @@ pub(super) fn file_problem(member: &Member, info: &Fields) -> Option<String> {
     let problem = problem.or(is_missing.then_some("is missing, so it would not start again"));
     let problem = problem.or(is_mounted.then_some("is mounted by itself, so it cannot be replaced"))?;
     Some(format!("{name} {problem}"))
+}
+
+/// Returns a sentence if the file of a sentinel on this host does not outlast a restart of the host.
+pub(super) fn volatile_file(member: &Member, info: &Fields) -> Option<String> {
+    let name = info.text("config_file");
+    let is_volatile = Process::of(member, info)?.is_in_memory(name);
+    is_volatile.then(|| format!("{name} is in memory, so a restart of its host loses it"))
 }
 
 /// Returns what the file of a sentinel on this host says about a group.

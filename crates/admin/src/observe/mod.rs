@@ -115,7 +115,11 @@ impl Observer {
                 let (sentinel, group) = sentinel::read(&mut client, member, &info, self.name.as_deref())?;
                 return Ok(Visit::Sentinel(Box::new(sentinel), group, run_id));
             }
-            Ok(Visit::Node(Box::new(NodeVisit::read(client, member, info))))
+            let node = NodeVisit::read(client, member, info);
+            if node.map.is_none() && node.state.info.number("cluster_enabled") > 0 {
+                bail!("it is in a cluster, but has refused CLUSTER NODES or not replied to it");
+            }
+            Ok(Visit::Node(Box::new(node)))
         };
         attempt().unwrap_or_else(|error: anyhow::Error| Visit::Failed(kind, explained(&error).to_string()))
     }
@@ -125,8 +129,8 @@ impl Observer {
     fn listen(&mut self, visits: &BTreeMap<String, Visit>) -> Result<Vec<(String, String)>> {
         let known = visits.values().filter(|visit| matches!(visit, Visit::Sentinel(..))).count();
         let nodes = visits.iter().filter_map(|(address, visit)| match visit {
-            Visit::Node(node) if node.subscribed_sentinels > known => {
-                Some((node.subscribed_sentinels, address))
+            Visit::Node(node) if node.connected_sentinels > known => {
+                Some((node.connected_sentinels, address))
             }
             _ => None,
         });
@@ -259,11 +263,8 @@ fn assemble(
         .max_by_key(|map| map.nodes().len());
     let mut all = Deployment { name, is_cluster: map.is_some(), is_running: true, ..Deployment::default() };
     let mut followed = BTreeMap::new();
-    let subscribed = visits
-        .values_mut()
-        .filter_map(|visit| Some(visit.as_node()?.subscribed_sentinels))
-        .max()
-        .unwrap_or(0);
+    let subscribed =
+        visits.values_mut().filter_map(|visit| Some(visit.as_node()?.connected_sentinels)).max().unwrap_or(0);
     for (address, visit) in visits {
         match visit {
             Visit::Node(node) => {

@@ -43,8 +43,8 @@ pub(super) struct NodeVisit {
     read_at: Instant,
     /// The map of its cluster.
     pub(super) map: Option<Map>,
-    /// The number of subscribers of the sentinels' channel.
-    pub(super) subscribed_sentinels: usize,
+    /// The number of sentinels, by the subscribers of their channel or by the names of their connections.
+    pub(super) connected_sentinels: usize,
     /// The commands that it has refused, or has not replied to.
     refused: Vec<String>,
     /// After a timeout, a late reply would be taken for that of the next command.
@@ -57,7 +57,13 @@ pub(super) fn set_as_shown(config: &mut ServerConfig, name: &str, value: &str) -
 }
 
 impl NodeVisit {
-    pub(super) fn read(client: Client, member: Member, info: Fields) -> NodeVisit {
+    pub(super) fn read(client: Client, member: Member, mut info: Fields) -> NodeVisit {
+        // A URL in the place of a host can have a password.
+        if let Some(host) = info.0.get_mut("master_host")
+            && let Some(at) = host.rfind('@')
+        {
+            host.replace_range(..at, "...");
+        }
         let (node, state) = (Node { member, ..Node::default() }, NodeState { info, ..NodeState::default() });
         let mut visit = NodeVisit {
             client,
@@ -65,7 +71,7 @@ impl NodeVisit {
             state,
             read_at: Instant::now(),
             map: None,
-            subscribed_sentinels: 0,
+            connected_sentinels: 0,
             refused: Vec::new(),
             is_broken: false,
         };
@@ -129,7 +135,7 @@ impl NodeVisit {
     fn read_neighbours(&mut self) {
         if self.state.info.number("cluster_enabled") == 0 {
             let reply = self.ask("PUBSUB NUMSUB __sentinel__:hello");
-            self.subscribed_sentinels =
+            self.connected_sentinels =
                 reply.and_then(|reply| fields(&reply).into_values().next()?.parse().ok()).unwrap_or(0);
         } else if let Some(lines) = self.ask("CLUSTER NODES").as_ref().and_then(text) {
             let summary = self.ask("CLUSTER INFO").as_ref().and_then(text).unwrap_or_default();
@@ -184,6 +190,12 @@ impl NodeVisit {
                 self.state.largest_output =
                     self.state.largest_output.max(Bytes(field("omem").parse().unwrap_or(0)));
             }
+        }
+        if self.map.is_none() {
+            // Their user may lack the channel.
+            let names =
+                list.split(' ').filter(|pair| pair.starts_with("name=sentinel-") && pair.ends_with("-cmd"));
+            self.connected_sentinels = self.connected_sentinels.max(BTreeSet::from_iter(names).len());
         }
         super::sentinel::users_of_sentinels(&list).last().map(str::to_owned)
     }

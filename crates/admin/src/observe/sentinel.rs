@@ -57,6 +57,7 @@ pub(super) fn read(
     // Tanist can have a password that is not in this file.
     let node_login =
         saved.node_login.filter(|(_, password)| !password.is_empty() || member.program != Program::Tanist);
+    let file_problem = file_problem.or_else(|| host::volatile_file(&member, info));
     let state = SentinelState { listed: listed.collect(), replicas, file_problem };
     let (id, is_open) = (sentinels::id(client).unwrap_or_default(), is_open(client, &member, info));
     let (state, denies_votes_to) = (Some(state), user_without_votes(client));

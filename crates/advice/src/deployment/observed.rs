@@ -97,7 +97,7 @@ pub struct SentinelState {
     pub listed: Vec<Listed>,
     /// The number of replicas that it monitors, including those that it does not list.
     pub replicas: usize,
-    /// Why it cannot replace its file. Only its host shows that.
+    /// Why it cannot replace or keep its file. Only its host shows that.
     pub file_problem: Option<String>,
 }
 
