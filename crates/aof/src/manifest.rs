@@ -62,7 +62,7 @@ pub struct ManifestError {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
 #[error(
     "the base file has {size} of {expected} bytes, so keys are missing. Restore it, or move its directory away if another \
-     node has the data. If you have edited it, or this is the last copy, run `tanist check --accept-edit <filename.manifest>`"
+     node has the data. If you have edited it, or this is the last copy, name the base file itself to `tanist check --accept-edit`"
 )]
 pub struct ShortBase {
     size: u64,
@@ -115,7 +115,8 @@ impl Manifest {
                 continue;
             }
             let (file, kind, size) = parse_line(line).map_err(|reason| error(number, reason))?;
-            if kind == b'b' && has_room_for_size(&file) {
+            // An operator may have put a snapshot in the place of the commands.
+            if kind == b'b' && has_room_for_size(&file) && !file.name.ends_with(".rdb") {
                 manifest.base_size = size;
             }
             if !names.insert(file.name.clone()) {

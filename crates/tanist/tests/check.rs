@@ -411,6 +411,22 @@ fn base_of_commands_that_has_lost_bytes_is_refused_until_that_is_accepted() {
         support::fails(group.run(&["up", "--detach"]), "keys are missing");
         let manifest = format!("{path}/appendonly.aof.manifest");
         assert_eq!(run_as("redis-check-aof", &group.path, &[&manifest], "").0, Some(1));
-        succeeds(tanist(&["check", "--accept-edit", path]), "accepted");
+        support::fails(tanist(&["check", "--accept-edit", path]), "nothing was changed");
+        succeeds(
+            tanist(&["check", "--accept-edit", &format!("{path}/appendonly.aof.2.base.aof")]),
+            "accepted",
+        );
     }
+}
+
+#[test]
+fn incremental_file_that_the_manifest_has_lost_is_kept() {
+    let group = GroupDir::started("check-line", &["--nodes", "1", "--sentinels", "1"]);
+    connect(group.port).call_line("SET k v").unwrap();
+    group.down();
+    let file = |suffix| group.path.join(format!("node-1/appendonlydir/appendonly.aof.{suffix}"));
+    let entries = std::fs::read(file("1.incr.aof")).unwrap();
+    std::fs::write(file("manifest"), "file appendonly.aof.1.base.rdb seq 1 type b\n").unwrap();
+    succeeds(group.run(&["up", "--detach"]), "ready");
+    assert_eq!(std::fs::read(file("1.incr.aof.unlisted")).unwrap(), entries);
 }

@@ -52,11 +52,19 @@ pub async fn find(
                 location.manifest.display()
             ));
         }
-        set_aside_unlisted(fs, config, &location).await.map_err(failed)?;
+        let files = unlisted(fs, config, &location).await.map_err(failed)?;
+        set_aside(fs, files, &location, "is missing").await.map_err(failed)?;
         return Ok(Source::Snapshot);
     }
     let snapshot = lossless::path(&config.dbfilename);
     if !is_replaced(fs, &snapshot, saved, &location, &manifest).await.map_err(failed)? {
+        if manifest.incremental.is_empty() {
+            // The manifest may have lost its last line.
+            let mut names = files_beside(fs, config, manifest.clone()).await.map_err(failed)?.names;
+            let later = names.take_leftovers().into_iter().filter(|name| name.ends_with(".incr.aof"));
+            let files = later.map(|name| location.path(&name)).collect();
+            set_aside(fs, files, &location, "does not list it").await.map_err(failed)?;
+        }
         return Ok(Source::Files(manifest));
     }
     let mut kept = location.dir.with_extension("replaced");
@@ -142,14 +150,15 @@ async fn has_foreign_data(
     Ok(false)
 }
 
-/// Renames the files with data in a directory without a manifest, so that no rewrite deletes them. They may be from a
+/// Renames those of these unlisted files that have data, so that no rewrite deletes them. They may be from a
 /// first rewrite that did not end, but an operator may also have copied them without their manifest.
-async fn set_aside_unlisted(
+async fn set_aside(
     fs: &impl FileSystem,
-    config: &ServerConfig,
+    files: Vec<PathBuf>,
     location: &Location,
+    why: &str,
 ) -> io::Result<()> {
-    for path in unlisted(fs, config, location).await? {
+    for path in files {
         if fs.metadata(&path).await?.len > FIRST_LINE.len() as u64
             && Contents::read(fs, &path).await?.has_data
         {
@@ -159,7 +168,7 @@ async fn set_aside_unlisted(
             }
             fs.rename(&path, kept.as_ref()).await?;
             tracing::warn!(
-                "{} is not loaded, because the manifest {} is missing. It was renamed to {}. To load it, stop the \
+                "{} is not loaded, because the manifest {} {why}. It was renamed to {}. To load it, stop the \
                  server and restore the file's name and its manifest; otherwise delete it.",
                 path.display(),
                 location.manifest.display(),

@@ -104,7 +104,7 @@ pub(super) fn check_file(
     let Some(fault) = scanned.fault else { return Ok(out) };
     if fault.fault == Fault::ShortenedBase {
         bail!(
-            "{fault}\nIf this is the last copy, cut the file at that offset, and keep the rest with --accept-edit"
+            "{fault}\nIf this is the last copy, cut it at that offset, and name this file to --accept-edit"
         );
     }
     let (good, rest) = (scanned.whole, size.saturating_sub(scanned.whole));

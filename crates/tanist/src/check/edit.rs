@@ -10,7 +10,7 @@ use std::io::{self, Read as _, Write as _};
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use anyhow::{Context, Error, Result, bail};
+use anyhow::{Context, Error, Result, bail, ensure};
 use tanist_aof::{FIRST_LINE, Header, Item, Manifest, begin_block, seal_block};
 use tanist_config::ServerConfig;
 use tanist_replication::Lineage;
@@ -38,13 +38,22 @@ pub(super) fn accept(path: &Path, config: &ServerConfig) -> Result<Vec<String>> 
         None => Manifest::default(),
     };
     let sizes: Vec<u64> = files.iter().map(|file| Ok(fs::metadata(file)?.len())).collect::<Result<_>>()?;
+    ensure!(
+        !tanist_aof::is_emptied(&files[0].to_string_lossy(), sizes[0]),
+        "nothing was changed, because the base file is empty"
+    );
+    // The edit of another file must not hide that.
+    let short_base = manifest.check_base(sizes[0]).err();
+    if let Some(short) = short_base.filter(|_| path != files[0]) {
+        bail!("nothing was changed, because {short}");
+    }
     let (mut parts, mut last_header) = (Vec::new(), None);
     for (i, path) in files.iter().enumerate() {
-        let is_last = i >= tanist_aof::last_used(&sizes);
+        let is_last = i >= tanist_aof::last_used(&sizes) || i == 0 && short_base.is_some();
         let part = Part::read(path, is_last, config, &mut last_header);
         parts.push(part.with_context(|| format!("nothing was changed because of {}", path.display()))?);
     }
-    if !parts.iter().any(|part| part.needs_rewrite) && manifest.check_base(sizes[0]).is_ok() {
+    if !parts.iter().any(|part| part.needs_rewrite) && short_base.is_none() {
         return Ok(vec!["Tanist has not written these commands, so an edit needs no acceptance".to_owned()]);
     }
     let mut rng = Rng::from_seed(tanist_runtime::seed::seed()?);
@@ -62,8 +71,9 @@ pub(super) fn accept(path: &Path, config: &ServerConfig) -> Result<Vec<String>> 
                 .push(format!("removed the last {} bytes, which are no complete command", size - part.end));
         }
     }
+    let former_size = manifest.base_size;
     manifest.note_base_size(fs::metadata(&files[0])?.len());
-    if let Some(path) = manifest_path.filter(|_| manifest.base_size.is_some()) {
+    if let Some(path) = manifest_path.filter(|_| manifest.base_size != former_size) {
         replace(&path, |mut file| file.write_all(&manifest.encode()))
             .with_context(|| format!("cannot write {}", path.display()))?;
     }

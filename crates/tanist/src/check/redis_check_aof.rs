@@ -121,6 +121,11 @@ impl Check {
             |error| format!("Cannot open file {}: {}, aborting...", path.display(), describe(&error));
         let mut file = File::open(path).map_err(cannot)?;
         let size = file.metadata().map_err(cannot)?.len();
+        if tanist_aof::is_emptied(name, size) {
+            return Err(format!(
+                "{label} {name} is empty, so the data from before the last rewrite is missing"
+            ));
+        }
         if size == 0 {
             print(format_args!("{label} {name} is empty"));
             return Ok(());
