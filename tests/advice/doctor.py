@@ -569,6 +569,13 @@ def replica_that_another_group_lists(site):
     site.arguments.extend(["--name", "g"])
 
 
+@case("foreign-sentinel", is_fixed=False)
+def one_sentinel_with_another_name(site):
+    site.sentinels[2].order("SENTINEL REMOVE g")
+    site.sentinels[2].order(f"SENTINEL MONITOR orders {site.host(0)} 6379 2")
+    site.sentinels[2].order(f"SENTINEL SET orders auth-pass {PASSWORD}")
+
+
 @case("foreign-sentinel")
 def group_with_two_names(site):
     site.sentinels[0].order(f"SENTINEL MONITOR former {site.host(0)} 6379 2")

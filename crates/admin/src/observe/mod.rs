@@ -94,7 +94,7 @@ impl Observer {
             bail!("{address}: {why}");
         }
         // The group's own sentinels may know it under several names.
-        foreign_sentinels.retain(|(address, _)| !visits.contains_key(address));
+        foreign_sentinels.retain(|(address, _)| !matches!(visits.get(address), Some(Visit::Sentinel(..))));
         let aliases = remove_aliases(&mut visits, &listed);
         let mut nodes: Vec<&mut NodeVisit> = visits.values_mut().filter_map(Visit::as_node).collect();
         side_by_side(&mut nodes, |node| node.read_again());

@@ -224,30 +224,44 @@ fn foreign(case: &Case<'_>, found: &mut Found) {
             );
         }
     }
-    // A sentinel never forgets a replica, and takes it back after it has been given to another group.
-    let is_own = |address: &String| {
-        let mut nodes = case.deployment.nodes.iter();
-        nodes.any(|node| {
-            node.member.name == *address
-                || node.state.is_none()
-                    && format!("{}:{}", node.member.host, node.config.main_port()) == *address
-                    && node.member.is_up()
-        })
-    };
+    listed_in_other_groups(case, found);
+    for (address, name) in &case.deployment.foreign_sentinels {
+        let evidence = format!("the sentinel {address} monitors these nodes as {}", quoted(name));
+        found.add(Critical, evidence, Fix::Remedy);
+    }
+}
+
+/// A sentinel takes a replica back after it has been given to another group.
+fn listed_in_other_groups(case: &Case<'_>, found: &mut Found) {
+    const FIX: &str = "Find out which group the node has left. If that has quorum commit, first remove the node from its members, as the manual describes. While both primaries run, send one sentinel after the other SENTINEL RESET for that group, or `SENTINEL REMOVE` if it is no longer used.";
+    let deployment = case.deployment;
+    let mut own: BTreeSet<String> = deployment.nodes.iter().map(|node| node.member.name.clone()).collect();
+    // The name of such a node is that of its file.
+    for node in deployment.nodes.iter().filter(|node| !deployment.is_running && !node.has_own_disk) {
+        let bound = node.config.bind.iter().filter(|ip| !is_loopback(ip));
+        let hosts = bound.chain([&node.member.host, &node.config.replica_announce_ip]);
+        own.extend(hosts.map(|host| format!("{host}:{}", node.config.main_port())));
+    }
+    let mut is_explained = !deployment.foreign_sentinels.is_empty();
     for sentinel in case.sentinels() {
         let others = sentinel.other_nodes.iter().filter(|(name, _)| !sentinel.other_names.contains(name));
-        for (name, address) in others.filter(|(_, address)| is_own(address)) {
+        for (name, address) in others.filter(|(_, address)| own.contains(address)) {
             let evidence = format!(
                 "it also lists {address} in the group {}, and can give it that group's data",
                 quoted(name)
             );
-            let fix = "Find out which group that node belongs to. While the primaries of both groups run, send one sentinel after the other SENTINEL RESET for the other group, or `SENTINEL REMOVE` if that is no longer used.";
-            found.at(&sentinel.member, Critical, evidence, Fix::text(fix));
+            found.at(&sentinel.member, Critical, evidence, Fix::text(FIX));
+            is_explained = true;
         }
     }
-    for (address, name) in &case.deployment.foreign_sentinels {
-        let evidence = format!("the sentinel {address} monitors these nodes as {}", quoted(name));
-        found.add(Critical, evidence, Fix::Remedy);
+    // The other group may hide the node, or know it by another address. A sentinel subscribes once for each group.
+    let names = 1 + case.sentinels().map(|sentinel| sentinel.other_names.len()).max().unwrap_or(0);
+    let surplus = deployment.connected_sentinels.saturating_sub(names * deployment.sentinels.len());
+    if surplus > 1 && !is_explained && case.sentinels().any(|sentinel| !sentinel.other_nodes.is_empty()) {
+        let evidence = format!(
+            "a node has {surplus} more subscriptions of sentinels than this group explains, so another group may list it too"
+        );
+        found.add(Critical, evidence, Fix::text(FIX));
     }
 }
 
