@@ -19,7 +19,7 @@ pub use annotation::{Header, NO_GAP, put_timestamp, timestamp};
 pub use block::{FIRST_LINE, begin_block, block_length, seal_block};
 pub use fault::{Fault, ScanError};
 pub use manifest::{BaseFormat, FileEntry, Manifest, ManifestError, ShortBase, last_used, manifest_name};
-pub use names::{FileNames, is_emptied};
+pub use names::{FileNames, UNLISTED, is_emptied};
 pub use scanner::{Item, Scanner};
 
 /// Whether a file that begins with these bytes begins with a snapshot. Commands may follow it.

@@ -6,6 +6,8 @@
 use crate::manifest::{BaseFormat, FileEntry, Manifest};
 
 const INCREMENTAL: &str = "incr.aof";
+/// The suffix of a file that is kept although no manifest lists it.
+pub const UNLISTED: &str = ".unlisted";
 
 /// The numbers that files have had, and the files that are no longer needed.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -32,6 +34,8 @@ impl FileNames {
             manifest.files().chain(&manifest.history).map(|file| file.name.as_str()).collect();
         listed.iter().for_each(|name| _ = names.skip(name));
         for name in present {
+            // A file that was set aside stays, and an operator may give it its name back.
+            names.skip(name.trim_end_matches(UNLISTED));
             if names.skip(&name) && !listed.contains(name.as_str()) {
                 names.leftovers.push(name);
             }

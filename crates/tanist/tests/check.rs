@@ -429,4 +429,5 @@ fn incremental_file_that_the_manifest_has_lost_is_kept() {
     std::fs::write(file("manifest"), "file appendonly.aof.1.base.rdb seq 1 type b\n").unwrap();
     succeeds(group.run(&["up", "--detach"]), "ready");
     assert_eq!(std::fs::read(file("1.incr.aof.unlisted")).unwrap(), entries);
+    assert!(!file("1.incr.aof").exists(), "its name stays free");
 }

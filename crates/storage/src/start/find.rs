@@ -164,12 +164,13 @@ async fn set_aside(
         {
             let mut kept = path.clone().into_os_string();
             while if_found(fs.metadata(kept.as_ref()).await)?.is_some() {
-                kept.push(".unlisted");
+                kept.push(tanist_aof::UNLISTED);
             }
             fs.rename(&path, kept.as_ref()).await?;
             tracing::warn!(
                 "{} is not loaded, because the manifest {} {why}. It was renamed to {}. To load it, stop the \
-                 server and restore the file's name and its manifest; otherwise delete it.",
+                 server and restore the file's name and its manifest; otherwise delete it. That manifest lacks the writes \
+                 since this start, so copy the directory first.",
                 path.display(),
                 location.manifest.display(),
                 kept.display()
