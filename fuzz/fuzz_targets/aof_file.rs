@@ -1,9 +1,9 @@
 //! Damaged append-only files: the same bytes in one piece and in two must give the same commands and error, and what
-//! is left after the incomplete end is cut must be whole.
+//! is left after the incomplete end is cut must be whole. A base file that has lost its end stays an error.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use tanist_aof::{Item, ScanError, Scanner};
+use tanist_aof::{Fault, Item, ScanError, Scanner};
 
 #[derive(Debug, PartialEq)]
 struct Outcome {
@@ -40,5 +40,9 @@ fuzz_target!(|data: &[u8]| {
     let outcome = scan(&[bytes]);
     assert_eq!(scan(&[first, second]), outcome);
     let cut = scan(&[&bytes[..outcome.whole as usize]]);
-    assert_eq!((cut.whole, cut.error), (outcome.whole, None));
+    assert_eq!(cut.whole, outcome.whole);
+    if let Some(error) = cut.error {
+        assert_eq!(error.fault, Fault::ShortenedBase);
+        assert!(outcome.error.is_some(), "the cut has damaged a whole file");
+    }
 });
