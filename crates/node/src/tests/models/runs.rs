@@ -15,7 +15,7 @@ use tanist_types::DbIndex;
 /// An expiry after the end of every run, in milliseconds since 1970.
 const FAR: &str = "4000000000000";
 
-/// Number of runs for each model: enough to meet each kind of case several times.
+/// Number of runs for each model: enough to meet each kind of case several times. `MODEL_RUNS` overrides it.
 const RUNS: u64 = 1_000;
 
 /// The inputs of one step.
@@ -297,7 +297,8 @@ fn shrink<M: Model>(mut plans: Vec<Plan>) -> Outcome {
 /// Runs random commands: `steps` for each of [`RUNS`] seeds.
 pub(super) fn check_model<M: Model>(steps: usize) {
     let mut encodings = BTreeSet::new();
-    for seed in 0..RUNS {
+    let runs = option_env!("MODEL_RUNS").map_or(RUNS, |runs| runs.parse().expect("MODEL_RUNS is a number"));
+    for seed in 0..runs {
         let plans = plan(seed, steps);
         let outcome = attempt::<M>(&plans);
         if outcome.failure.is_some() {
