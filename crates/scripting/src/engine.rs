@@ -278,8 +278,10 @@ impl Engine {
                 }
                 let run_state = self.run_state_mut();
                 run_state.registering = false;
-                run_state.reply.shrink_to(KEPT_CAPACITY);
-                run_state.scratch.shrink_to(KEPT_CAPACITY);
+                for buffer in [&mut run_state.reply, &mut run_state.scratch] {
+                    buffer.clear();
+                    buffer.shrink_to(KEPT_CAPACITY);
+                }
                 Step::Done { failed: !ok }
             }
         }

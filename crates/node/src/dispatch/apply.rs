@@ -33,6 +33,8 @@ impl Node {
         let mut applied = 0..0;
         let result = self.apply_commands(applier, batch, buf, &mut run, &mut applied);
         applier.record(&mut self.log, &buf[applied]);
+        scratch.clear();
+        scratch.shrink_to(crate::log::effects::KEPT_CAPACITY);
         applier.scratch = scratch;
         result
     }

@@ -136,12 +136,16 @@ impl Effects {
     /// Discards the effects.
     pub(crate) fn clear(&mut self) {
         self.bytes.clear();
+        self.bytes.shrink_to(KEPT_CAPACITY);
         self.inserts.clear();
         self.count = 0;
         self.first_db = None;
         self.last_db = None;
     }
 }
+
+/// Buffers for one entry or its reply keep at most this many bytes, so that a large transaction does not occupy memory for good.
+pub(crate) const KEPT_CAPACITY: usize = 2 << 20;
 
 pub(crate) fn encode_select(out: &mut Vec<u8>, db: DbIndex) {
     let mut digits = itoa::Buffer::new();
@@ -188,6 +192,16 @@ mod tests {
         let (text, end) = entry(&mut e, Some(DbIndex(1)));
         assert_eq!(text, "MULTI DEL a SELECT 2 DEL b EXEC");
         assert_eq!(end, Some(DbIndex(2)));
+    }
+
+    #[test]
+    fn memory_of_a_large_entry_is_freed() {
+        let mut e = Effects::default();
+        for _ in 0..KEPT_CAPACITY / 500 {
+            e.add(DbIndex(0), &[b"SET", b"a", &[b'x'; 1000]], &SharedRequest::default());
+        }
+        assert!(entry(&mut e, None).0.len() > KEPT_CAPACITY);
+        assert!(e.bytes.capacity() <= KEPT_CAPACITY);
     }
 
     #[test]
