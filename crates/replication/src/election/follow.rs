@@ -11,10 +11,28 @@ impl ElectionState {
     /// # Errors
     /// If a higher epoch is promised, or this node was elected as the primary of that epoch. Nothing has changed then.
     pub fn follow(&mut self, request: &FollowRequest, id: RequestId) -> Result<(), Refusal> {
+        // Without an election, operators may have promoted more than one node in an epoch.
+        self.follow_unless_elected(request, id, self.durable.promised.leader.is_some())
+    }
+
+    /// [`ElectionState::follow`] for a node whose configuration declares it a primary. It may have resumed in an epoch in
+    /// which it was a replica.
+    ///
+    /// # Errors
+    /// As there.
+    pub fn follow_if_declared(&mut self, request: &FollowRequest, id: RequestId) -> Result<(), Refusal> {
+        if self.resumed { self.follow_unless_elected(request, id, false) } else { self.follow(request, id) }
+    }
+
+    fn follow_unless_elected(
+        &mut self,
+        request: &FollowRequest,
+        id: RequestId,
+        is_elected: bool,
+    ) -> Result<(), Refusal> {
         self.check_group(&request.group)?;
         let promised = self.durable.promised;
-        // Without an election, operators may have promoted more than one node in an epoch.
-        let is_its_primary = promised.leader.is_some() && self.role == Role::Primary(request.epoch);
+        let is_its_primary = is_elected && self.role == Role::Primary(request.epoch);
         if request.epoch < promised.epoch || is_its_primary {
             return Err(Refusal::Fenced(promised));
         }

@@ -686,6 +686,19 @@ fn follow_is_refused_below_the_promise_and_by_the_primary() {
     assert!(matches!(w.write()[..], [Granted::Follow(RequestId(1))]));
 }
 
+#[test]
+fn declared_primary_follows_unless_it_was_elected() {
+    let mut w = World::new();
+    w.elect(5);
+    let primary = Address { host: "h".into(), port: 1 };
+    let request = FollowRequest { group: GROUP.into(), epoch: Epoch(5), primary, node: None };
+    assert!(w.election.follow_if_declared(&request, RequestId(1)).is_err());
+    w.election.follow_manually(&request.primary);
+    w.election.forget_primary();
+    assert_eq!(w.election.resume(), Epoch(5));
+    assert_eq!(w.election.follow_if_declared(&request, RequestId(1)), Ok(()));
+}
+
 /// Otherwise two primaries of a group without any failover could not be joined.
 #[test]
 fn manual_primary_in_epoch_zero_can_follow_again() {

@@ -211,7 +211,11 @@ fn follow(ctx: &mut Ctx<'_>, request: FollowRequest) -> Outcome {
     if has_claim && ctx.node.repl.election.durable().promised.leader.is_none() {
         return Err(super::replicaof::RESTORED);
     }
-    ctx.node.repl.election.follow(&request, id).map_err(refused)?;
+    let is_declared = ctx.node.repl.settings.is_declared_primary && !ctx.node.log.has_members();
+    let election = &mut ctx.node.repl.election;
+    let result =
+        if is_declared { election.follow_if_declared(&request, id) } else { election.follow(&request, id) };
+    result.map_err(refused)?;
     ctx.node.follow_named(request.primary, ctx.session.id, ctx.now, ctx.outs);
     if has_claim {
         ctx.node.abandon_restore("the sentinels have elected another node since the restore", ctx.outs);
