@@ -26,6 +26,7 @@ impl Node {
         self.save_emptied(now, outs);
         self.clients.broadcast_changes(outs);
         self.note_logged_changes();
+        self.note_stranded();
         let is_frozen = self.is_log_frozen();
         self.commit.leases.renew(&mut self.log, is_frozen, now.mono);
         if self.commit.awaits_entry() {

@@ -47,8 +47,7 @@ pub(crate) fn plan(plan: &mut Plan) {
             kinds.extend(more);
         }
     }
-    // Without quorum commit, reads continue while the disk fails, and may return what it does not have.
-    plan.work.reads_all = plan.settings.commits;
+    plan.work.reads_all = true;
 }
 
 impl World {

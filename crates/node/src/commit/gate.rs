@@ -231,6 +231,11 @@ impl Commit {
         self.gate.held.release(at.rule.map(|r| r.up_to), at.rule.map(|r| r.received), sessions, now, outs);
     }
 
+    /// The end of the log that output could reveal in the last step, if it had to wait for anything.
+    pub(crate) fn revealed(&self) -> Option<LogPos> {
+        self.gate.rule.map(|rule| rule.up_to)
+    }
+
     /// Whether output needs a majority, and that is not connected.
     pub(crate) fn has_lost_majority(&self) -> bool {
         self.gate.rule.is_some_and(|rule| rule.guarantee == Guarantee::Majority) && !self.quorum.is_reached()
@@ -351,7 +356,7 @@ impl ReplyGate {
 }
 
 /// Whether new output must wait for the entries before `end`. While the disk of a node without quorum commit fails, reads
-/// continue: only the output that follows a write waits.
+/// continue: only the output that follows a write waits. Reads of the [keys that it has changed](super::Stranded) do not run.
 fn must_hold(rule: Rule, end: LogPos, follows_write: bool) -> bool {
     rule.up_to < end && (!is_failing(rule) || follows_write)
 }

@@ -4,6 +4,7 @@
 //! the replicas have ([`Copies`]). Nothing here depends on the role or the files of the node.
 //! - `positions`: how far the log is written, durable or committed.
 //! - `gate`: holds and releases output; `held`: its queues; `recent_changes`: which reads need not wait for writes.
+//! - `stranded`: which keys cannot be read while the disk fails.
 //! - `quorum`: whether the majority of the members is connected, and their next change; `leases`: reads without it.
 //! - `witnesses`: the sentinels that count beside two data nodes; `in_sync`: which of these nodes writes wait for.
 
@@ -14,6 +15,7 @@ mod leases;
 mod positions;
 mod quorum;
 mod recent_changes;
+mod stranded;
 #[cfg(test)]
 mod tests;
 mod witnesses;
@@ -21,6 +23,7 @@ mod witnesses;
 pub(crate) use gate::{BatchReply, Room};
 pub(crate) use positions::{Copies, Positions, counted};
 pub(crate) use quorum::SILENCE;
+pub(crate) use stranded::Stranded;
 pub(crate) use witnesses::Witnesses;
 
 /// The output that waits, and the state of a primary that decides about it.
@@ -28,6 +31,8 @@ pub(crate) use witnesses::Witnesses;
 pub(crate) struct Commit {
     gate: gate::ReplyGate,
     pub(crate) recent_changes: recent_changes::RecentChanges,
+    /// `None` while the disk works.
+    pub(crate) stranded: Option<Stranded>,
     pub(crate) quorum: quorum::Quorum,
     pub(crate) in_sync: in_sync::InSync,
     pub(crate) leases: leases::ReadLeases,

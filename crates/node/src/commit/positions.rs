@@ -46,6 +46,13 @@ pub(crate) struct Rule {
     pub(crate) has_unlogged: bool,
 }
 
+impl Rule {
+    /// Returns the position from which the entries of a node without quorum commit wait for a disk that has failed.
+    pub(crate) fn stranded_from(self) -> Option<LogPos> {
+        (self.is_stalled && self.guarantee == Guarantee::Durable).then_some(self.up_to)
+    }
+}
+
 /// What a reply says about the entries that it reveals, from weak to strong.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Guarantee {

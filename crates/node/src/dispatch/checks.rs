@@ -201,6 +201,10 @@ impl Node {
         if self.must_wait(session, command, traits) || reveals_log && self.holds_reads() {
             return Verdict::Hold;
         }
+        if let Some(error) = self.refusal_of_stranded(command, args) {
+            // Like a write, it waits for a rewrite that has not failed yet.
+            return self.log.write_failure(&self.config).map_or(Verdict::Hold, |_| Verdict::Refuse(error));
+        }
         if lacks_room(self.commit.room(), traits)
             && !run.is_retry
             && may_be_throttled(session, command, traits)
@@ -355,6 +359,7 @@ impl Node {
         self.redirection(session, traits)
             .or_else(|| self.refusal_of_write(session.last_exec.obstacle.clone()).filter(|_| traits.writes()))
             .or_else(|| self.refusal_of_state(command, traits))
+            .or_else(|| self.refusal_of_stranded(command, args))
             .or_else(|| traits.changes_users().then(|| self.refusal_of_user_change(session))?)
     }
 

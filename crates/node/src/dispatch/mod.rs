@@ -6,7 +6,8 @@
 //! removed and keys are evicted ([`memory`]), and blocked clients are served ([`blocked`]).
 //!
 //! Work on files that affects several components is directed here too: [`saves`], [`loads`] and [`file_check`] for snapshots,
-//! [`append_only`] for the append-only file, [`shutdown`] for the end of the process. [`apply`] runs the commands of a
+//! [`append_only`] for the append-only file, [`stranded`] for reads while that fails, [`shutdown`] for the end of the
+//! process. [`apply`] runs the commands of a
 //! log, [`script`] those of scripts, and [`suspended`] continues scripts after a pause. [`users`] replicates users.
 //! In a cluster, [`routing`] checks the slots of commands, [`cluster`] connects the map with the rest, and
 //! [`moves`] the hand-overs of slots. [`reserve`] admits its sentinels beyond `maxclients`.
@@ -36,6 +37,7 @@ mod saves;
 pub(crate) mod script;
 mod sharing;
 mod shutdown;
+mod stranded;
 mod suspended;
 mod users;
 mod window;

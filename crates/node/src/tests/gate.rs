@@ -193,7 +193,7 @@ fn late_replies_to_writes_wait_while_the_disk_fails() {
         s.fail_disk();
         finish(&mut s);
         assert!(s.halted.is_empty(), "{line} has ended");
-        s.send(reader, &["EXISTS k"]);
+        s.send(reader, &["DBSIZE"]);
         assert_eq!((s.take(reader), s.take(writer)), (vec![":0".to_owned()], Vec::new()), "{line}");
         s.repair_disk();
         assert_eq!(s.take(writer), ["OK"], "{line}");

@@ -87,7 +87,8 @@ impl Node {
         {
             return Err(error);
         }
-        Ok(())
+        // The reply of a script that has written waits for the disk.
+        self.refusal_of_stranded(command, args).filter(|_| !rules.wrote).map_or(Ok(()), Err)
     }
 
     /// Returns whether the script's user may run a command.

@@ -27,6 +27,19 @@ fn always_holds_writes_but_not_reads_until_replaced_data_has_a_base() {
 }
 
 #[test]
+fn read_of_a_waiting_write_waits_for_the_missing_base() {
+    let (mut w, mut files, c) = start(AppendFsync::Always);
+    let reader = w.connect();
+    assert!(w.replies(c, "SET a 1").is_empty());
+    w.node.restart_file(w.now, &mut w.outs);
+    w.advance_ms(0);
+    assert_eq!(w.raw(reader, b"GET a\r\n"), (Vec::new(), Next::Wait));
+    wait(&mut w, &mut files);
+    assert_eq!(w.node.clients.sessions.get_mut(reader).unwrap().waiting, None);
+    assert_eq!(w.run(reader, "GET a"), "1");
+}
+
+#[test]
 fn transaction_that_turns_on_always_waits_for_the_missing_base() {
     let (mut w, mut files, c) = start(AppendFsync::EverySec);
     w.node.restart_file(w.now, &mut w.outs);
