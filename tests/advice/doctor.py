@@ -576,6 +576,53 @@ def one_sentinel_with_another_name(site):
     site.sentinels[2].order(f"SENTINEL SET orders auth-pass {PASSWORD}")
 
 
+case("departed-sentinel", tanist=True)(lambda site: site.sentinels[2].order("SENTINEL REMOVE g"))
+
+
+@case("foreign-sentinel", is_fixed=False)
+def hidden_replica_from_another_group(site):
+    site.arguments.extend(["--name", "g"])
+    site.node(3)
+    site.node(4, f"replicaof {site.host(3)} 6379", "replica-announced no")
+    wait("the replica", lambda: site.nodes[4].info("master_link_status") == "up", TIMEOUT)
+    for sentinel in site.sentinels:
+        sentinel.order(f"SENTINEL MONITOR other {site.host(3)} 6379 2")
+        sentinel.order(f"SENTINEL SET other auth-pass {PASSWORD}")
+    wait("its sentinels", lambda: site.nodes[4].call("PUBSUB", "NUMSUB", "__sentinel__:hello")[1].lstrip(":") == "3", TIMEOUT)
+    # Other subscribers of the channel, such as further doctors, are no group.
+    for link in [site.nodes[0].connect() for _ in range(3)]:
+        link.ask("SUBSCRIBE", "__sentinel__:hello")
+        site.kept.append(link)
+    assert not site.findings("foreign-sentinel")
+    site.nodes[4].order(f"REPLICAOF {site.host(0)} 6379")
+
+
+@case("sentinel-cannot-save", tanist=True)
+def file_of_a_sentinel_in_memory(site):
+    sentinel = site.sentinels[1]
+    sentinel.stop()
+    (memory := sentinel.directory / "memory").mkdir()
+    prefix = in_own_mounts(f"mount -t tmpfs memory {memory} && cp {sentinel.file} {memory}")
+    sentinel.file = memory / sentinel.file.name
+    sentinel.start(*prefix)
+
+
+@case("users-differ", cluster=True)
+def user_without_the_map_of_the_cluster(site):
+    site.nodes[0].order("ACL SETUSER default -cluster|nodes")
+    result = subprocess.run([site.tanist, "doctor", "--node", str(site.nodes[0])], capture_output=True, text=True)
+    assert result.returncode == 2 and "CLUSTER NODES" in result.stderr, result
+    site.nodes[0].order("ACL SETUSER default +@all -get")
+
+
+@case("unsaved-settings", tanist=True, classic=False)
+def replica_that_its_file_declares_a_primary(site):
+    site.nodes[2].file.write_text(f"{site.nodes[2].file.read_text()}replicaof no one\n")
+
+
+setting("unsaved-settings", "rdb-version-check strict", tanist=True, classic=False)
+
+
 @case("foreign-sentinel")
 def group_with_two_names(site):
     site.sentinels[0].order(f"SENTINEL MONITOR former {site.host(0)} 6379 2")

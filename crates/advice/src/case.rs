@@ -22,10 +22,8 @@ pub(crate) struct Case<'a> {
     is_even: [bool; 2],
     /// The number of nodes that write each of their [`Node::data_files`].
     data_paths: BTreeMap<String, usize>,
-}
-
-fn has_replicas(shards: &[Vec<&Node>]) -> bool {
-    shards.iter().any(|shard| shard.len() > 1)
+    /// Whether any shard has more than one node.
+    pub(crate) has_replicas: bool,
 }
 
 impl<'a> Case<'a> {
@@ -45,9 +43,19 @@ impl<'a> Case<'a> {
         };
         let is_even = [is_even(|node| &node.member.host), is_even(|node| &node.member.zone)];
         let all = deployment.nodes.iter().chain(&deployment.spare_nodes);
-        let files = all.flat_map(|node| node.data_files(has_replicas(&shards)));
+        let has_replicas = shards.iter().any(|shard| shard.len() > 1);
+        let files = all.flat_map(|node| node.data_files(has_replicas));
         let data_paths = tally(files.filter(|file| file.is_written).map(|file| file.path));
-        Case { deployment, needs, capacity, shards, predictions: OnceCell::new(), is_even, data_paths }
+        Case {
+            deployment,
+            needs,
+            capacity,
+            shards,
+            predictions: OnceCell::new(),
+            is_even,
+            data_paths,
+            has_replicas,
+        }
     }
 
     pub(crate) fn predictions(&self) -> &[Prediction] {
@@ -144,7 +152,7 @@ impl<'a> Case<'a> {
 
     /// Whether another node on its host writes the files that it loads.
     pub(crate) fn shares_files(&self, node: &Node) -> bool {
-        node.data_files(has_replicas(&self.shards)).any(|file| {
+        node.data_files(self.has_replicas).any(|file| {
             file.is_loaded
                 && self
                     .data_paths

@@ -202,7 +202,7 @@ fn assumed_times(case: &Case<'_>) -> Option<String> {
 
 /// The rules know only some of the defects of other servers.
 fn assumed_replay(case: &Case<'_>) -> Option<String> {
-    let text = "Whether Redis and Valkey replicate and reload each command correctly, as the table assumes. With an append-only file, Redis loses hash fields whose expiry was extended or removed.";
+    let text = "Whether Redis and Valkey replicate and reload each command correctly, as the table assumes. With an append-only file, Redis loses hash fields whose expiry was extended or removed. Both skip a logged command that fails under the settings of their next start, and do not start without a module that their files need.";
     case.configured().any(|node| !node.member.is_tanist()).then(|| text.to_owned())
 }
 

@@ -1066,9 +1066,9 @@ fn reported_witnesses_replace_the_best_ones() {
 }
 
 #[test]
-fn successor_in_redis_waits_for_the_resync_of_its_only_replica() {
+fn successor_waits_for_the_resync_of_its_only_replica() {
     let mut group = topology("node a; node b; sentinel a; sentinel b; sentinel c; +min-replicas-to-write 1");
-    assert!(outcome(&group, Fault::Process).ends_with(", 3.01 s"));
+    assert!(outcome(&group, Fault::Process).ends_with(", 8.01 s"));
     group.nodes.iter_mut().for_each(|node| node.member.program = Program::Redis);
     assert!(outcome(&group, Fault::Process).ends_with(", 19.3 s"));
 }
@@ -1190,4 +1190,54 @@ fn password_in_a_user_line_ends_protected_mode() {
     let users = Some(["user default on >p ~* +@all".to_owned()].into());
     group.nodes[1].state = reporting("master_link_status", "up").map(|state| NodeState { users, ..state });
     assert!(outcome(&group, Fault::Process).starts_with("1 s"));
+}
+
+#[test]
+fn users_are_compared_by_their_effect() {
+    const HASH: &str = "#148de9c5a7a44d19e56cd9ae1a554bf67847afb0c58f6e12fa29ac7ddfca9940";
+    for (typed, rewritten, differ) in [
+        ("", "user default on nopass sanitize-payload ~* &* +@all", false),
+        ("requirepass p", "requirepass p; user default on HASH ~* &* alldbs +@all", false),
+        ("user a ON >p allkeys +GET", "user a on HASH ~* resetchannels -@all +get", false),
+        ("user a on >p (~b +get)", "user a on HASH resetchannels -@all (~b resetchannels -@all +get)", false),
+        ("user a on >p ~b +get", "user a on HASH (~b +get)", true),
+        ("user a on >q allkeys +get", "user a on HASH ~* -@all +get", true),
+        ("user a on >p +get -@all", "user a on HASH -@all +get", true),
+        ("requirepass p", "requirepass q", true),
+    ] {
+        let replica = format!("replicaof a 6379; {}", rewritten.replace("HASH", HASH));
+        let findings = report(&files(&[&format!("port 6379; {typed}"), &replica]).unwrap()).findings;
+        assert_eq!(findings.iter().any(|found| found.rule == "users-differ"), differ, "{typed}");
+    }
+}
+
+#[test]
+fn replica_needs_the_modules_and_the_save_points_of_its_primary() {
+    let fixes = |primary: &str, replica: &str| -> Vec<String> {
+        let group = files(&[primary, &format!("replicaof a 6379; {replica}")]).unwrap();
+        let findings = report(&group).findings.into_iter();
+        findings.filter(|found| found.rule == "settings-differ").map(|found| found.fix).collect()
+    };
+    assert!(fixes("loadmodule /a/json.so", "")[0].contains("loadmodule"));
+    assert!(fixes("loadmodule /a/json.so; save 9 1 5 10", "loadmodule /b/json.so; save 5 10 9 1").is_empty());
+    assert!(fixes("save 5 10", "save 900 1")[0].contains("900 1 5 10"));
+}
+
+#[test]
+fn valkey_checks_versions_strictly_unless_its_file_says_otherwise() {
+    for (text, expected) in [("port 1", "strict"), ("rdb-version-check relaxed", "relaxed")] {
+        let file = read_node_file("f", text.as_bytes(), Program::Valkey, &mut |_| Ok(Vec::new())).unwrap().0;
+        assert_eq!(file.config.get("rdb-version-check").unwrap(), expected);
+    }
+}
+
+#[test]
+fn restarted_member_needs_a_quorum_of_our_sentinels() {
+    let mut group = topology("abc; quorum-commit yes; +appendonly yes");
+    for (index, is_stuck) in [false, true].into_iter().enumerate() {
+        group.sentinels[index].member.program = Program::Redis;
+        for fault in [Fault::Process, Fault::Power] {
+            assert_eq!(outcome(&group, fault).ends_with("until repaired"), is_stuck, "{fault:?}");
+        }
+    }
 }

@@ -195,11 +195,11 @@ impl Process {
     }
 
     /// Returns the directive of a file that a start with this configuration file needs, and that does not exist.
-    fn missing_file(&self, file: &Loaded, running: &ServerConfig) -> Option<&'static str> {
+    fn missing_file(&self, file: &Loaded, running: &ServerConfig, has_map: bool) -> Option<&'static str> {
         let next = &file.config;
         let is_absent = |path: &str| self.path(path).try_exists().is_ok_and(|exists| !exists);
         let map = if file.seen.contains_key("cluster-config-file") { next } else { running };
-        if running.cluster_enabled && is_absent(&map.cluster_config_file) {
+        if has_map && is_absent(&map.cluster_config_file) {
             return Some("cluster-config-file");
         }
         let of_tls = [
@@ -329,7 +329,7 @@ pub(super) fn of_node(node: &Node, state: &NodeState) -> Option<NodeHost> {
         |file: &Loaded| member.program == Program::Tanist && process.has_unusable_tls(&file.config);
     let missing_file = file
         .as_ref()
-        .and_then(|file| process.missing_file(file, config))
+        .and_then(|file| process.missing_file(file, config, info.number("cluster_enabled") > 0))
         .or_else(|| file.iter().any(has_unusable_tls).then_some("TLS files in a usable state"))
         .or_else(|| {
             process

@@ -41,8 +41,8 @@ enum Visit {
     Node(Box<NodeVisit>),
     /// A sentinel, with the name of the group and its run id.
     Sentinel(Box<Sentinel>, String, String),
-    /// A member of this kind that did not reply, and why.
-    Failed(Kind, String),
+    /// A member of this kind that could not be examined, and why.
+    Failed(Kind, anyhow::Error),
 }
 
 impl Observer {
@@ -91,14 +91,23 @@ impl Observer {
             start.first().filter(|_| visits.values().all(|visit| matches!(visit, Visit::Failed(..))))
             && let Visit::Failed(_, why) = &visits[address]
         {
-            bail!("{address}: {why}");
+            bail!("{address}: {}", explained(why));
         }
         // The group's own sentinels may know it under several names.
-        foreign_sentinels.retain(|(address, _)| !matches!(visits.get(address), Some(Visit::Sentinel(..))));
+        let mut other_groups = BTreeSet::new();
+        foreign_sentinels.retain(|(address, group)| {
+            let Some(Visit::Sentinel(sentinel, ..)) = visits.get(address) else { return true };
+            other_groups.extend((!sentinel.other_names.contains(group)).then(|| group.clone()));
+            false
+        });
         let aliases = remove_aliases(&mut visits, &listed);
         let mut nodes: Vec<&mut NodeVisit> = visits.values_mut().filter_map(Visit::as_node).collect();
         side_by_side(&mut nodes, |node| node.read_again());
-        Ok(Deployment { foreign_sentinels, ..assemble(visits, &aliases, self.name.unwrap_or_default()) })
+        Ok(Deployment {
+            foreign_sentinels,
+            other_groups,
+            ..assemble(visits, &aliases, self.name.unwrap_or_default())
+        })
     }
 
     fn visit(&self, kind: Kind, address: &str) -> Visit {
@@ -121,7 +130,7 @@ impl Observer {
             }
             Ok(Visit::Node(Box::new(node)))
         };
-        attempt().unwrap_or_else(|error: anyhow::Error| Visit::Failed(kind, explained(&error).to_string()))
+        attempt().unwrap_or_else(|error| Visit::Failed(kind, error))
     }
 
     /// Returns the sentinels that announce themselves on the primary, with their names for the group, if more of them are
@@ -137,12 +146,13 @@ impl Observer {
         let Some((count, address)) = nodes.max() else { return Ok(Vec::new()) };
         let client: Result<Client> = self.node_account.connect(address);
         let hellos = client.map(|client| sentinel::hellos(client, count)).unwrap_or_default();
+        let groups = || hellos.iter().map(|(_, group)| group);
         self.name = self.name.take().or_else(|| {
-            let users = |name: &&String| hellos.values().filter(|other| other == name).count();
-            hellos.values().max_by_key(users).cloned()
+            let users = |name: &&String| groups().filter(|other| other == name).count();
+            groups().max_by_key(users).cloned()
         });
-        if let (0, Some(name), Some(other)) = (known, &self.name, hellos.values().next())
-            && hellos.values().all(|group| group != name)
+        if let (0, Some(name), Some(other)) = (known, &self.name, groups().next())
+            && groups().all(|group| group != name)
         {
             bail!("the sentinels of {address} call the group {other}, not {name}");
         }
@@ -281,7 +291,9 @@ fn assemble(
                     .for_each(|listed| listed.name = main(&listed.name));
                 all.sentinels.push(*sentinel);
             }
-            Visit::Failed(kind, why) => {
+            Visit::Failed(kind, error) => {
+                all.idle_sentinels.extend(error.is::<sentinel::LacksGroup>().then(|| address.clone()));
+                let why = explained(&error).to_string();
                 all.gaps.push(format!("{address}, which counts as down: {why}."));
                 let member = Member { failure: Some(why), ..member(&address, &Fields::default()) };
                 match kind {

@@ -1,6 +1,6 @@
 //! Reads the state of one sentinel, and finds sentinels by their announcements.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow};
@@ -17,6 +17,16 @@ use crate::sentinels;
 /// Every sentinel announces itself within this time.
 const HELLO_PERIOD: Duration = Duration::from_millis(2300);
 
+/// The context of the error for a sentinel that replies, but does not monitor the group.
+#[derive(Debug)]
+pub(super) struct LacksGroup;
+
+impl std::fmt::Display for LacksGroup {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("it lacks the group")
+    }
+}
+
 /// Returns a sentinel, and the name of the group: the given one, or its only one.
 pub(super) fn read(
     client: &mut Client,
@@ -25,7 +35,8 @@ pub(super) fn read(
     name: Option<&str>,
 ) -> Result<(Sentinel, String)> {
     let groups = sentinels::groups(client)?;
-    let name = sentinels::choose(&groups, name, |_| false).map_err(|why| anyhow!("the sentinel {why}"))?;
+    let name = sentinels::choose(&groups, name, |_| false)
+        .map_err(|why| anyhow!("the sentinel {why}").context(LacksGroup))?;
     let (own, others): (Vec<_>, Vec<_>) = groups.into_iter().partition(|group| group.text("name") == name);
     let primary = own.into_iter().next().unwrap_or_default();
     let twins = others.iter().filter(|other| address(other) == address(&primary));
@@ -129,14 +140,14 @@ fn is_open(client: &mut Client, member: &Member, info: &Fields) -> bool {
         && users.iter().flat_map(items).filter_map(text).any(admits_anybody)
 }
 
-/// Listens on a node until this many sentinels have announced themselves. Returns the group of each, by its address.
-pub(super) fn hellos(mut node: Client, count: usize) -> BTreeMap<String, String> {
-    let (deadline, mut found) = (Instant::now() + HELLO_PERIOD, BTreeMap::new());
+/// Listens on a node for this many different announcements. Returns the address of the sentinel and the group of each.
+pub(super) fn hellos(mut node: Client, count: usize) -> BTreeSet<(String, String)> {
+    let (deadline, mut found) = (Instant::now() + HELLO_PERIOD, BTreeSet::new());
     let mut reply = node.request(&["SUBSCRIBE", "__sentinel__:hello"]);
     while let Ok(message) = reply {
         let payload = items(&message).get(2).and_then(text).unwrap_or_default();
         if let [host, port, _id, _epoch, group, ..] = payload.split(',').collect::<Vec<_>>()[..] {
-            found.insert(format!("{host}:{port}"), group.to_owned());
+            found.insert((format!("{host}:{port}"), group.to_owned()));
         }
         let left = deadline.saturating_duration_since(Instant::now());
         if found.len() >= count || left.is_zero() {

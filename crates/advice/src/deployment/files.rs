@@ -140,7 +140,13 @@ impl MemberFile {
     /// Whether it has a line that Redis and Valkey would refuse.
     #[must_use]
     pub fn is_only_for_tanist(&self) -> bool {
-        const OWN: [&str; 9] = [
+        const OWN: [&str; 15] = [
+            "lua-memory-limit",
+            "metrics-port",
+            "metrics-tls",
+            "quorum-commit-forming",
+            "quorum-commit-lease",
+            "quorum-commit-witnesses",
             "repl-redis-version",
             "quorum-commit",
             "replicate-users",
@@ -195,6 +201,9 @@ impl MemberFile {
                 }
                 Err(error) => return Err(format!("{}: {error}", self.path)),
             }
+        }
+        if program == Program::Valkey && !loaded.seen.contains_key("rdb-version-check") {
+            loaded.config.rdb_version_check = tanist_config::choice::RdbVersionCheck::Strict;
         }
         Ok((loaded, unknown))
     }

@@ -9,7 +9,7 @@ use tanist_text::glob;
 use super::Node;
 
 /// Returns the name of a user and its rules. Keywords and commands are in lower case, and a `reset` has removed what precedes it.
-fn words(line: &UserLine) -> Vec<String> {
+pub(super) fn words(line: &UserLine) -> Vec<String> {
     let mut words = Vec::new();
     for word in line.args.iter().map(|arg| String::from_utf8_lossy(arg)) {
         let is_text = words.is_empty() || word.starts_with(['>', '<', '~', '%', '&', '(']);

@@ -6,8 +6,9 @@ mod logins;
 mod observed;
 mod standing;
 mod topology;
+mod users;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -156,6 +157,10 @@ pub struct Deployment {
     pub connected_sentinels: usize,
     /// The addresses of sentinels that monitor its nodes under another name, and that name.
     pub foreign_sentinels: Vec<(String, String)>,
+    /// The groups with another primary for which its own sentinels announce themselves on one of its nodes.
+    pub other_groups: BTreeSet<String>,
+    /// The addresses of those among `sentinels` that reply, but do not monitor the group.
+    pub idle_sentinels: Vec<String>,
     /// The members whose directives contradict their topology file, each with the reason.
     pub contradictions: Vec<(Member, &'static str)>,
     /// What could not be found out, each as a sentence with the reason.
@@ -468,8 +473,7 @@ impl Deployment {
 
     /// Gives all members on a host the first zone that one of them names.
     pub fn share_zones(&mut self) {
-        let (mut zones, mut ambiguous) =
-            (std::collections::BTreeMap::new(), std::collections::BTreeSet::new());
+        let (mut zones, mut ambiguous) = (BTreeMap::new(), BTreeSet::new());
         for Member { host, zone, .. } in self.members().filter(|member| !member.zone.is_empty()) {
             let first = zones.entry(host.clone()).or_insert_with(|| zone.clone());
             if first != zone {

@@ -278,6 +278,12 @@ impl<'a> Scene<'_, 'a> {
                 "the sentinels of Redis and Valkey cannot fail over a group with quorum commit".to_owned()
             );
         }
+        if self.fault == Fault::Process && self.lacks_electors() {
+            return Err(
+                "the sentinels of Redis and Valkey take a restarted member of quorum commit for healthy"
+                    .to_owned(),
+            );
+        }
         if left().any(|sentinel| {
             !sentinel.member.is_tanist() && sentinel.watch.failover_timeout < MIN_FAILOVER_TIMEOUT
         }) {

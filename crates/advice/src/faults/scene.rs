@@ -76,15 +76,17 @@ impl<'a> Scene<'_, 'a> {
         self.case.sentinels().any(|sentinel| !sentinel.member.is_tanist())
     }
 
-    /// Whether a restarted member of quorum commit finds no sentinel that could elect it.
-    fn lacks_electors(&self) -> bool {
+    /// Whether a restarted member of quorum commit finds too few sentinels that could elect it. Those of Redis and Valkey take
+    /// it for healthy, so they do not count for the quorum.
+    pub(super) fn lacks_electors(&self) -> bool {
+        let able = self.case.deployment.sentinels.iter().filter(|sentinel| {
+            !sentinel.member.is_up() || sentinel.member.is_tanist() && !sentinel.is_refused_by(self.primary)
+        });
+        let count = able.clone().count();
         self.has_quorum_commit()
             && self.members().0 > 1
             && !self.case.deployment.is_cluster
-            && self.case.deployment.sentinels.iter().all(|sentinel| {
-                sentinel.member.is_up()
-                    && (!sentinel.member.is_tanist() || sentinel.is_refused_by(self.primary))
-            })
+            && able.clone().all(|sentinel| sentinel.watch.quorum > count)
     }
 
     /// Returns the loss if the members that are cut off promote a replica beside them, while the primary continues.
@@ -316,10 +318,12 @@ impl<'a> Scene<'_, 'a> {
     /// Returns the downtime if a successor that is elected after `pause` needs the former primary as its replica.
     fn until_rejoined(&self, pause: Duration, why: &str) -> (Downtime, String) {
         match self.until_return(format!("a replica takes over; {why}")) {
-            (Downtime::Time(restart), steps) if !self.case.is_only_tanist() => {
+            (Downtime::Time(restart), steps) => {
                 let delays = self.survivors().map(|node| node.config.repl_diskless_sync_delay);
                 let delay = Duration::from_secs(delays.max().unwrap_or(0).into());
-                let wait = [restart, DEMOTION, delay].into_iter().fold(pause, Duration::saturating_add);
+                let demotion =
+                    if self.case.is_only_tanist() { Duration::ZERO } else { pause.saturating_add(DEMOTION) };
+                let wait = [demotion, delay].into_iter().fold(restart, Duration::saturating_add);
                 (Downtime::Time(wait), format!("{steps}; it is demoted, and has a full resync"))
             }
             downtime => downtime,
@@ -485,7 +489,7 @@ impl<'a> Scene<'_, 'a> {
                 .count()
                 > members / 2;
         let downtime = if self.lacks_electors() {
-            let why = "the members of quorum commit wait for a sentinel of Tanist that can log in to them";
+            let why = "the members of quorum commit wait for a quorum of sentinels of Tanist that can log in to them";
             (Downtime::UntilRepair, why.to_owned())
         } else if self.holds_elections() && self.needs_majority() && !has_votes {
             let why = "without quorum commit and appendfsync always, no node can prove that it has all writes; the group waits for an operator";

@@ -67,12 +67,11 @@ fn open(case: &Case<'_>, found: &mut Found) {
 }
 
 fn partial_tls(case: &Case<'_>, found: &mut Found) {
-    let has_replicas = case.shards.iter().any(|shard| shard.len() > 1);
     for node in case.configured().filter(|node| node.config.tls_port != 0) {
         if node.config.port != 0 {
             found.at(&node.member, Warning, "tls-port is set, but the plain port is open too", Fix::Remedy);
         }
-        if has_replicas && !node.config.tls_replication {
+        if case.has_replicas && !node.config.tls_replication {
             found.at(&node.member, Warning, "tls-port is set, but tls-replication is no", Fix::Remedy);
         }
         let field = |name| node.state.as_ref().map_or("", |state| state.info.text(name));

@@ -187,7 +187,11 @@ fn departed(case: &Case<'_>, found: &mut Found) {
     for member in
         case.deployment.sentinels.iter().map(|sentinel| &sentinel.member).filter(|member| !member.is_up())
     {
-        if views(case, member).any(|(_, is_unusable)| is_unusable) {
+        if case.deployment.idle_sentinels.contains(&member.name) {
+            let evidence = "it does not monitor this group, but the other sentinels still count it";
+            let fix = "Let it monitor the current primary, with the name and the settings that the others have, or remove it.";
+            found.at(member, Warning, evidence, Fix::text(fix));
+        } else if views(case, member).any(|(_, is_unusable)| is_unusable) {
             let fix = match case.sentinels().all(|sentinel| sentinel.member.is_tanist()) {
                 true => {
                     let asked = views(case, member).next().map(|(sentinel, _)| &*sentinel.member.name);
@@ -254,13 +258,9 @@ fn listed_in_other_groups(case: &Case<'_>, found: &mut Found) {
             is_explained = true;
         }
     }
-    // The other group may hide the node, or know it by another address. A sentinel subscribes once for each group.
-    let names = 1 + case.sentinels().map(|sentinel| sentinel.other_names.len()).max().unwrap_or(0);
-    let surplus = deployment.connected_sentinels.saturating_sub(names * deployment.sentinels.len());
-    if surplus > 1 && !is_explained && case.sentinels().any(|sentinel| !sentinel.other_nodes.is_empty()) {
-        let evidence = format!(
-            "a node has {surplus} more subscriptions of sentinels than this group explains, so another group may list it too"
-        );
+    // The other group may hide the node, or know it by another address.
+    for name in deployment.other_groups.iter().filter(|_| !is_explained) {
+        let evidence = format!("the sentinels also monitor one of these nodes in the group {}", quoted(name));
         found.add(Critical, evidence, Fix::text(FIX));
     }
 }

@@ -1,6 +1,6 @@
 //! The rules that compare the nodes: whether each replica would work as the primary, and the primary as a replica.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use tanist_config::Rename;
 
@@ -292,24 +292,9 @@ fn cannot_rejoin(case: &Case<'_>, found: &mut Found) {
     }
 }
 
-/// Returns the rules of each enabled user of a node, if they are known.
-fn users(node: &Node) -> Option<BTreeMap<String, BTreeSet<String>>> {
-    let of_file = || node.config.lists.users.iter().map(|user| user.text()).collect();
-    let lines: Vec<String> =
-        node.state.as_ref().map_or_else(|| Some(of_file()), |state| state.users.clone())?;
-    let user = |line: &String| {
-        let mut words = line.split(' ').skip(1).map(str::to_owned);
-        Some((
-            words.next()?,
-            words.filter(|rule| !rule.ends_with("sanitize-payload")).collect::<BTreeSet<_>>(),
-        ))
-    };
-    Some(lines.iter().filter_map(user).filter(|(_, rules)| rules.contains("on")).collect())
-}
-
 fn users_differ(case: &Case<'_>, found: &mut Found) {
     for (primary, replica) in case.pairs() {
-        let (Some(mut there), Some(mut here)) = (users(primary), users(replica)) else { continue };
+        let (Some(mut there), Some(mut here)) = (primary.users(), replica.users()) else { continue };
         let build = |node: &Node| {
             ["tanist_version", "valkey_version", "redis_version"]
                 .map(|field| Some(node.state.as_ref()?.info.text(field).to_owned()))
@@ -347,6 +332,7 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
             false => name.starts_with("maxmemory") && replica.why_not_promoted(case.deployment).is_none(),
         };
         renames_differ(primary, replica, found);
+        payloads_differ(primary, replica, found);
         if replica.is_overfull_replica() && !replica.is_too_small_for(primary) {
             let evidence =
                 "it needs more than its maxmemory, so as the primary it would evict keys or refuse writes";
@@ -363,7 +349,9 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
                 false => (replica, primary, "its primary"),
             };
             let (here, there) = (node.setting(name), model.setting(name));
-            if there != here {
+            let is_same =
+                if name == "save" { save_points(node) == save_points(model) } else { there == here };
+            if !is_same {
                 let evidence = format!("{name} is '{here}', but '{there}' on {role}");
                 let fix = match name {
                     "databases" | "cluster-databases" => {
@@ -372,6 +360,7 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
                     "min-replicas-to-write" if !replica.is_in_sync() => Fix::text(
                         "Restore the link of the replica first, without which the primary could refuse writes.",
                     ),
+                    "save" => Fix::Set(name, joined_save_points(node, model)),
                     _ => Fix::Set(name, there),
                 };
                 let is_short = name == "maxmemory" && replica.is_too_small_for(primary)
@@ -381,6 +370,32 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
                 found.at(&node.member, if is_short { Critical } else { Warning }, evidence, fix);
             }
         }
+    }
+}
+
+/// Reports a replica that would skip values of its primary: those of a module, or those from `RESTORE` in a foreign format.
+fn payloads_differ(primary: &Node, replica: &Node, found: &mut Found) {
+    // The commands of running nodes are compared instead.
+    let modules = |node: &Node| -> BTreeSet<String> {
+        let lines = node.config.lists.modules.iter().filter(|_| !node.member.is_tanist());
+        lines.filter_map(|line| Some(line.first()?.rsplit('/').next()?.to_owned())).collect()
+    };
+    for module in modules(primary).symmetric_difference(&modules(replica)) {
+        let evidence = format!("only one of it and its primary loads the module {module}");
+        found.at(
+            &replica.member,
+            Critical,
+            evidence,
+            Fix::text("Give all nodes the same `loadmodule` lines."),
+        );
+    }
+    let version = |node: &Node| Some(node.state.as_ref()?.info.text("valkey_version").to_owned());
+    let is_alike = primary.member.program == replica.member.program && version(primary) == version(replica);
+    let [there, here] = [primary, replica].map(|node| node.setting("rdb-version-check"));
+    if is_alike && there == "relaxed" && here != there {
+        let evidence =
+            "rdb-version-check is 'strict', but 'relaxed' on its primary, so it may lack restored keys";
+        found.at(&replica.member, Critical, evidence, Fix::set("rdb-version-check", there));
     }
 }
 
@@ -410,6 +425,17 @@ fn renames_differ(primary: &Node, replica: &Node, found: &mut Found) {
     }
 }
 
+/// Returns the seconds and the changes of each save point.
+fn save_points(node: &Node) -> BTreeSet<(u64, u64)> {
+    node.config.save.iter().map(|point| (point.seconds, point.changes)).collect()
+}
+
+/// Returns the value of `save` that saves whenever one of two nodes would.
+fn joined_save_points(one: &Node, other: &Node) -> String {
+    let points = &save_points(one) | &save_points(other);
+    Vec::from_iter(points.iter().rev().map(|(seconds, changes)| format!("{seconds} {changes}"))).join(" ")
+}
+
 /// Returns a number that is higher if a node's value of a directive keeps more data.
 fn safety(node: &Node, name: &str) -> u64 {
     let value = node.setting(name);
@@ -419,11 +445,7 @@ fn safety(node: &Node, name: &str) -> u64 {
         ("maxmemory-policy", policy) => u64::from(policy.starts_with("volatile")),
         ("min-replicas-max-lag", "0") => 0,
         ("min-replicas-max-lag", _) => u64::MAX - u64::from(node.config.min_replicas_max_lag),
-        ("save", _) => {
-            let pauses =
-                node.config.save.iter().filter(|point| point.changes <= 1).map(|point| point.seconds);
-            pauses.min().map_or(1, |seconds| u64::MAX - seconds)
-        }
+        ("save", _) => save_points(node).len() as u64,
         _ => value.parse().unwrap_or(1),
     }
 }

@@ -12,7 +12,7 @@ use crate::deployment::{Node, NodeState};
 const HARMLESS: &str = "acllog- active always-show-logo aof-timestamp- auto-aof- busy-reply- cluster-announce-human- \
     cluster-slot- commandlog- config-relative- daemonize enable- io-threads jemalloc- latency- lazyfree- lfu- log \
     maxmemory-eviction- maxmemory-samples metrics- oom-score- pidfile proc-title- quorum-commit-forming \
-    rdb-version-check rdbcompression set-proc-title slowlog- supervised syslog- tcp- tls-session- tracking-";
+    rdbcompression set-proc-title slowlog- supervised syslog- tcp- tls-session- tracking-";
 /// The directives that have checks of their own.
 const APART: [&str; 4] = ["dir", "masterauth", "replicaof", "requirepass"];
 /// The directives that a command line often overrides, so that one file serves several hosts.
@@ -97,10 +97,20 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
         // Tanist stores its primary in its state file.
         if state.was_repointed()
             && !node.member.is_tanist()
+            && !case.deployment.is_cluster
             && !node.is_primary
             && file.config.replicaof.is_none()
         {
             found.at(&node.member, Warning, "it is a replica, but its file lacks replicaof", Fix::Remedy);
+        }
+        if node.member.is_tanist()
+            && !node.is_primary
+            && file.seen.contains_key("replicaof")
+            && file.config.replicaof.is_none()
+        {
+            let evidence =
+                "it is a replica, but its file has replicaof no one, so it can restart as a second primary";
+            found.at(&node.member, Critical, evidence, Fix::Remedy);
         }
         if case.would_follow_again(node) && file.config.replicaof.is_some() {
             found.at(&node.member, Critical, "it is the primary, but its file has replicaof", Fix::Remedy);
@@ -139,6 +149,10 @@ fn differences(node: &Node, state: &NodeState, file: &Loaded, found: &mut Found)
             // Redis has another default.
             "repl-backlog-size" => value == "1048576" && !is_in_file,
             "acl-pubsub-default" => state.is_before_redis_7() && !is_in_file,
+            // Valkey has it since 8.1.
+            "rdb-version-check" => {
+                ["7.", "8.0."].iter().any(|old| state.info.text("valkey_version").starts_with(old))
+            }
             // Redis 8 ignores it in a cluster.
             "databases" => node.config.cluster_enabled && value == "1",
             // A server lowers it to its limit of open files.

@@ -22,7 +22,7 @@ const OVERTIME: Duration = Duration::from_secs(1);
 const OPEN_ENDED: Duration = Duration::from_secs(4);
 const MAX_DURATION: Duration = Duration::from_secs(90);
 /// The directives on which the predictions depend. The others could name files and addresses of the real hosts.
-const TESTED: [&str; 16] = [
+const TESTED: [&str; 17] = [
     "appendonly",
     "appendfsync",
     "no-appendfsync-on-rewrite",
@@ -30,6 +30,7 @@ const TESTED: [&str; 16] = [
     "min-replicas-to-write",
     "min-replicas-max-lag",
     "replica-priority",
+    "repl-diskless-sync-delay",
     "quorum-commit",
     "quorum-commit-lease",
     "quorum-commit-witnesses",
