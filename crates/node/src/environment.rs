@@ -54,6 +54,10 @@ impl Environment for NodeEnvironment<'_> {
         self.repl.needs_confirmation(self.log)
     }
 
+    fn is_disk_stalled(&self) -> bool {
+        self.log.file.is_stalled()
+    }
+
     fn skips_checksums(&self) -> bool {
         self.skips_checksums
     }

@@ -22,6 +22,9 @@ pub trait Environment {
     /// Whether other members must confirm that this node is still the primary before it replies to a read.
     fn needs_confirmation(&self) -> bool;
 
+    /// Whether the append-only file takes no entries, so that the reply to a change may wait for long.
+    fn is_disk_stalled(&self) -> bool;
+
     /// Whether `RESTORE` accepts any checksum (`DEBUG SET-SKIP-CHECKSUM-VALIDATION`).
     fn skips_checksums(&self) -> bool;
 

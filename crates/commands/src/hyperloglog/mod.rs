@@ -107,7 +107,7 @@ fn pfcount(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             let count = sketch.estimate()?;
             // A replica does not cache the estimate itself: its data must equal the primary's, which logs its
             // own.
-            if !ctx.env.is_replica() || ctx.caller.is_primary {
+            if !(ctx.env.is_replica() || ctx.env.is_disk_stalled()) || ctx.caller.is_primary {
                 sketch.cache(count);
                 store(ctx, key, hash, &sketch);
                 ctx.changed(key);

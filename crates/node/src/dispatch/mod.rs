@@ -332,9 +332,11 @@ impl Node {
             command.flags.has(Flags::WRITE)
                 || matches!(command.family, Family::Scripting | Family::Transactions)
         };
-        if !self.log.effects.is_empty() || may_have_written() && self.log.takes_effects {
+        if !self.log.effects.is_empty() {
             self.log.commit_effects();
             session.last_write = self.log.end();
+        } else if may_have_written() && self.log.takes_effects {
+            session.last_write = session.last_write.max(self.readable_end()).min(self.log.end());
         }
     }
 

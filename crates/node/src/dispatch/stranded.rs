@@ -4,7 +4,7 @@ use crate::command::{Command, Flags};
 use crate::commit::Stranded;
 use crate::error::Error;
 use crate::keys;
-use crate::log::apply::LIMITS;
+use crate::log::apply::{LIMITS, optional_effect};
 use crate::node::Node;
 use tanist_resp::{Args, Batch};
 use tanist_types::LogPos;
@@ -24,8 +24,9 @@ impl Node {
     #[cold]
     fn find_stranded(&mut self) -> Option<Stranded> {
         let durable = self.positions().rule?.stranded_from()?;
-        // Files that are gone take back no reply, and nothing was promised about the entries of an earlier primary.
-        let durable = durable.max(self.commit.revealed().unwrap_or(self.copies().lineage.current().start));
+        // What clients have seen stays readable. So does all data of a node that had no files when its replies began to wait.
+        let seen = self.commit.revealed().or(self.log.file.lacks_base().then(|| self.log.end()));
+        let durable = durable.max(seen.unwrap_or(durable));
         let mut stranded = self.commit.stranded.take().unwrap_or_default();
         // A suspended script has counted changes that are not in the log yet.
         let changes = (!self.scripting.is_suspended()).then_some(self.log.changes);
@@ -41,7 +42,9 @@ impl Node {
         let mut rest = &entries[..];
         while batch.parse(rest, &LIMITS, BATCH).is_ok() && !batch.is_empty() {
             for args in (0..batch.len()).map(|index| batch.args(index, rest)) {
-                let Ok((_, command)) = self.resolve(args, self.table.find_logged(args.at(0), true)) else {
+                let args = optional_effect(&self.table, args).unwrap_or(args);
+                let index = self.table.find(args.at(0)).or_else(|| self.table.find_logged(args.at(0), true));
+                let Ok((_, command)) = self.resolve(args, index) else {
                     continue;
                 };
                 if matches!(command.full_name, "flushall" | "flushdb" | "swapdb") {
@@ -53,6 +56,12 @@ impl Node {
             }
             rest = &rest[batch.consumed()..];
         }
+    }
+
+    /// Returns the end of the log that a command without effects may have seen.
+    pub(super) fn readable_end(&self) -> LogPos {
+        let is_limited = self.commit.stranded.is_some() && !self.log.file.lacks_base();
+        self.commit.revealed().filter(|_| is_limited).unwrap_or(self.log.end())
     }
 
     /// Returns the error for a read of a key with such a change.

@@ -192,6 +192,11 @@ impl AppendOnlyFile {
         self.failure.is_some() || self.gap.is_some()
     }
 
+    /// Whether the files cannot be continued, so that only a new base file makes the data durable.
+    pub(crate) fn lacks_base(&self) -> bool {
+        matches!(self.gap, Some(Gap::NoBase(_)))
+    }
+
     /// Whether a start with the current directives would miss data that one with the former directives finds.
     pub(crate) fn would_mislead_start(&self) -> bool {
         self.place.hides_data() && self.stage != Stage::Off

@@ -1,6 +1,7 @@
 //! The append-only file, with a shell that keeps the files in memory.
 
 mod gaps;
+mod stranded;
 mod written;
 
 use super::*;
@@ -194,7 +195,11 @@ fn config(appendfsync: AppendFsync) -> ServerConfig {
 
 /// A node with an empty append-only file.
 fn start(appendfsync: AppendFsync) -> (World, Files, SessionId) {
-    let (mut w, mut files) = (World::with(config(appendfsync)), Files::default());
+    start_with(config(appendfsync))
+}
+
+fn start_with(config: ServerConfig) -> (World, Files, SessionId) {
+    let (mut w, mut files) = (World::with(config), Files::default());
     let mut manifest = Manifest::default();
     let base = found(Manifest::default()).names.new_base(crate::BaseFormat::Snapshot);
     files.files.insert(base.name.clone(), w.node.empty_base(w.now));
@@ -761,28 +766,4 @@ fn starting_node_does_not_show_the_members_in_its_files() {
     assert!(!copy.ask("INFO replication").contains("tanist_member"));
     copy.node.start_replication(copy.now, &mut copy.outs);
     assert!(copy.ask("INFO replication").contains("tanist_member"));
-}
-
-#[test]
-fn write_that_waits_for_a_full_disk_cannot_be_read() {
-    const RETRY: &str = "EVAL return(redis.call('GET','job'))or(redis.call('SET','job',1)) 0";
-    for (write, others) in [("SET job 1", "1"), ("RENAME source job", "1"), ("FLUSHDB", "-MISCONF")] {
-        let (mut w, mut files, c) = start(AppendFsync::Always);
-        let (reader, queued) = (w.connect(), w.connect());
-        w.run_settled(&mut files, c, "MSET before 1 source 1");
-        w.run_settled(&mut files, c, "SET expiring 1 PX 1000");
-        w.run_all(queued, &["MULTI", "GET job"]);
-        files.is_full = true;
-        w.replies(c, write);
-        files.run_for(&mut w, 3000);
-        for read in ["GET job", "EXISTS before job", RETRY] {
-            assert!(w.run(reader, read).contains("is not on disk yet"), "{write}: {read}");
-        }
-        assert!(w.run(queued, "EXEC").contains("is not on disk yet"), "{write}");
-        assert!(w.run(reader, "GET before").starts_with(others), "{write}");
-        assert_eq!(w.run(reader, "EXISTS expiring") == ":0", others == "1", "{write}");
-        files.is_full = false;
-        files.run_for(&mut w, 1100);
-        assert!(w.run(reader, "EXISTS job").starts_with(':'), "{write}");
-    }
 }
