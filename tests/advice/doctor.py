@@ -620,6 +620,30 @@ def replica_that_its_file_declares_a_primary(site):
     site.nodes[2].file.write_text(f"{site.nodes[2].file.read_text()}replicaof no one\n")
 
 
+@case("unsaved-settings", tanist=True, classic=False, is_fixed=False)
+def replica_that_its_command_line_declares_a_primary(site):
+    node = site.nodes[0]
+    wait("a switchover", lambda: site.sentinels[0].call("SENTINEL", "FAILOVER", "g") == "OK", TIMEOUT)
+    wait("its end", lambda: node.info("master_link_status") == "up", TIMEOUT)
+    node.restart(prefix=["sh", "-c", 'exec "$@" --replicaof no one', "sh"])
+    wait("its link", lambda: node.info("master_link_status") == "up", TIMEOUT)
+
+
+@case("unsaved-settings", tanist=True)
+def deleted_line_of_the_password(site):
+    file = site.nodes[2].file
+    text = re.sub(r"(?m)^masterauth .*\n", "", file.read_text())
+    # A file counts as edited only if it is clearly younger than its process.
+    wait("the finding", lambda: file.write_text(text) and site.findings("unsaved-settings"), TIMEOUT)
+
+
+@case("settings-differ", tanist=True)
+def replica_with_too_few_connections(site):
+    site.kept.extend(site.nodes[0].connect() for _ in range(40))
+    site.nodes[2].order("CONFIG SET maxclients 32")
+
+
+case("settings-differ", tanist=True, classic=False)(lambda site: site.nodes[2].restart('rename-command EVAL ""'))
 setting("unsaved-settings", "rdb-version-check strict", tanist=True, classic=False)
 
 

@@ -1069,6 +1069,7 @@ fn reported_witnesses_replace_the_best_ones() {
 fn successor_waits_for_the_resync_of_its_only_replica() {
     let mut group = topology("node a; node b; sentinel a; sentinel b; sentinel c; +min-replicas-to-write 1");
     assert!(outcome(&group, Fault::Process).ends_with(", 8.01 s"));
+    assert!(outcome(&group, Fault::Power).ends_with(", 12 s"));
     group.nodes.iter_mut().for_each(|node| node.member.program = Program::Redis);
     assert!(outcome(&group, Fault::Process).ends_with(", 19.3 s"));
 }
@@ -1203,6 +1204,9 @@ fn users_are_compared_by_their_effect() {
         ("user a on >p ~b +get", "user a on HASH (~b +get)", true),
         ("user a on >q allkeys +get", "user a on HASH ~* -@all +get", true),
         ("user a on >p +get -@all", "user a on HASH -@all +get", true),
+        ("user a on +get +set", "user a on -@all +set +get", false),
+        ("user a on +@all -@dangerous +keys", "user a on +@all +keys -@dangerous", true),
+        ("user a on (~a +set) (~b +get)", "user a on (~a +get) (~b +set)", true),
         ("requirepass p", "requirepass q", true),
     ] {
         let replica = format!("replicaof a 6379; {}", rewritten.replace("HASH", HASH));
@@ -1220,6 +1224,8 @@ fn replica_needs_the_modules_and_the_save_points_of_its_primary() {
     };
     assert!(fixes("loadmodule /a/json.so", "")[0].contains("loadmodule"));
     assert!(fixes("loadmodule /a/json.so; save 9 1 5 10", "loadmodule /b/json.so; save 5 10 9 1").is_empty());
+    assert!(fixes("rdb-version-check relaxed", "")[0].contains("relaxed"));
+    assert!(fixes("port 6379", "rdb-version-check relaxed")[0].contains("relaxed"));
     assert!(fixes("save 5 10", "save 900 1")[0].contains("900 1 5 10"));
 }
 
@@ -1240,4 +1246,9 @@ fn restarted_member_needs_a_quorum_of_our_sentinels() {
             assert_eq!(outcome(&group, fault).ends_with("until repaired"), is_stuck, "{fault:?}");
         }
     }
+}
+
+#[test]
+fn topology_assigns_the_roles_itself() {
+    assert_eq!(topology("abc; +replicaof no one").contradictions.len(), 3);
 }

@@ -306,7 +306,7 @@ fn assemble(
     all.connected_sentinels = subscribed;
     if subscribed > all.sentinels.len() {
         let found = all.sentinels.len();
-        all.gaps.push(format!("{subscribed} sentinels are connected to the nodes, but only {found} were found. Name one with --sentinel."));
+        all.gaps.push(format!("{subscribed} sentinels are connected to the nodes, but only {found} were found. Name one with --sentinel. Another run of this command counts as one too."));
     }
     // A group has one primary: that which most members name, also through a chain of replicas.
     let root =

@@ -202,7 +202,7 @@ impl MemberFile {
                 Err(error) => return Err(format!("{}: {error}", self.path)),
             }
         }
-        if program == Program::Valkey && !loaded.seen.contains_key("rdb-version-check") {
+        if program != Program::Tanist && !loaded.seen.contains_key("rdb-version-check") {
             loaded.config.rdb_version_check = tanist_config::choice::RdbVersionCheck::Strict;
         }
         Ok((loaded, unknown))

@@ -131,6 +131,9 @@ fn contradiction(
     if seen.contains_key("port") && ![0, at.port].contains(&config.port) && !mapped.contains(&at.port) {
         return Some("its port directive is not the port in its own line");
     }
+    if seen.contains_key("replicaof") && config.replicaof.is_none() {
+        return Some("its replicaof no one contradicts the topology, which assigns the roles");
+    }
     if topology.quorum_commit
         && config.lists.renames.iter().any(|rename| rename.old.eq_ignore_ascii_case("config"))
     {

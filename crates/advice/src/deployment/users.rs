@@ -48,15 +48,17 @@ fn hashed(password: &str) -> String {
 
 /// Returns the rules that no later one has cancelled, without those that every new user has.
 fn in_effect<'a>(words: impl IntoIterator<Item = &'a str>) -> BTreeSet<String> {
-    let [mut state, mut logins, mut keys, mut channels, mut commands, mut selectors] =
-        [const { BTreeSet::<String>::new() }; 6];
+    let [mut state, mut logins, mut keys, mut channels, mut selectors] =
+        [const { BTreeSet::<String>::new() }; 5];
     let only = |rule: &str| BTreeSet::from([rule.to_owned()]);
-    let mut is_in_selector = false;
+    let (mut commands, mut selector) = (Vec::new(), Vec::new());
     for word in words {
-        if is_in_selector || word.starts_with('(') {
-            is_in_selector = !word.ends_with(')');
-            let inner = in_effect([word.trim_matches(['(', ')'])]);
-            selectors.extend(inner.iter().map(|rule| format!("({rule})")));
+        if !selector.is_empty() || word.starts_with('(') {
+            selector.push(word.trim_matches(['(', ')']));
+            if word.ends_with(')') {
+                let rules = Vec::from_iter(in_effect(std::mem::take(&mut selector)));
+                selectors.insert(format!("({})", rules.join(" ")));
+            }
             continue;
         }
         match (word, word.split_at_checked(1)) {
@@ -68,7 +70,7 @@ fn in_effect<'a>(words: impl IntoIterator<Item = &'a str>) -> BTreeSet<String> {
             ("resetkeys", _) => keys.clear(),
             ("allchannels" | "&*", _) => channels = only("&*"),
             ("resetchannels", _) => channels.clear(),
-            ("allcommands" | "+@all", _) => commands = only("+@all"),
+            ("allcommands" | "+@all", _) => commands = vec!["+@all"],
             ("nocommands" | "-@all", _) => commands.clear(),
             (_, Some((sign @ (">" | "#"), secret))) => {
                 logins.remove("nopass");
@@ -76,8 +78,11 @@ fn in_effect<'a>(words: impl IntoIterator<Item = &'a str>) -> BTreeSet<String> {
             }
             (_, Some(("~" | "%", _))) => _ = keys.insert(word.trim_start_matches("%RW").to_owned()),
             (_, Some(("&", _))) => _ = channels.insert(word.to_owned()),
-            _ => _ = commands.insert(word.to_owned()),
+            _ => commands.push(word),
         }
     }
+    // Their order matters only between those that allow and those that deny.
+    commands.chunk_by_mut(|a, b| a.starts_with('-') == b.starts_with('-')).for_each(<[_]>::sort_unstable);
+    let commands = only(&commands.join(" "));
     [state, logins, keys, channels, commands, selectors].into_iter().flatten().collect()
 }

@@ -496,7 +496,12 @@ impl<'a> Scene<'_, 'a> {
             (Downtime::UntilRepair, why.to_owned())
         } else {
             let load = running().map(|node| self.case.start_time(node)).max().unwrap_or_default();
-            let wait = (RESTART + FIRST_ELECTION).saturating_add(load);
+            // A primary that needs a replica may have to give it a full resync first.
+            let delays = running()
+                .filter(|node| node.min_replicas() > 0)
+                .map(|node| node.config.repl_diskless_sync_delay);
+            let delay = Duration::from_secs(delays.max().unwrap_or(0).into());
+            let wait = (RESTART + FIRST_ELECTION + delay).saturating_add(load);
             (Downtime::Time(wait), "the nodes restart and load their files".to_owned())
         };
         Effect { loss, downtime }

@@ -333,6 +333,9 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
         };
         renames_differ(primary, replica, found);
         payloads_differ(primary, replica, found);
+        if replica.config.replica_priority > 0 || case.deployment.is_cluster {
+            clients_differ(primary, replica, found);
+        }
         if replica.is_overfull_replica() && !replica.is_too_small_for(primary) {
             let evidence =
                 "it needs more than its maxmemory, so as the primary it would evict keys or refuse writes";
@@ -391,11 +394,34 @@ fn payloads_differ(primary: &Node, replica: &Node, found: &mut Found) {
     }
     let version = |node: &Node| Some(node.state.as_ref()?.info.text("valkey_version").to_owned());
     let is_alike = primary.member.program == replica.member.program && version(primary) == version(replica);
-    let [there, here] = [primary, replica].map(|node| node.setting("rdb-version-check"));
-    if is_alike && there == "relaxed" && here != there {
-        let evidence =
-            "rdb-version-check is 'strict', but 'relaxed' on its primary, so it may lack restored keys";
-        found.at(&replica.member, Critical, evidence, Fix::set("rdb-version-check", there));
+    let is_strict = |node: &&Node| node.setting("rdb-version-check") == "strict";
+    // Tanist applies all that its primary has accepted.
+    if is_alike && !replica.member.is_tanist() && is_strict(&primary) != is_strict(&replica) {
+        let node = if is_strict(&replica) { replica } else { primary };
+        let evidence = "rdb-version-check is 'strict' only here, so as a replica it skips restored keys";
+        found.at(&node.member, Critical, evidence, Fix::set("rdb-version-check", "relaxed"));
+    }
+}
+
+/// Reports a replica that would turn away the clients of its primary, or their commands.
+fn clients_differ(primary: &Node, replica: &Node, found: &mut Found) {
+    let clients = primary.state.as_ref().map_or(0, |state| state.info.number("connected_clients"));
+    let limit = replica.config.maxclients;
+    if limit < primary.config.maxclients && u64::from(limit) < clients {
+        let evidence = format!("maxclients is {limit}, which is less than the clients of its primary");
+        found.at(&replica.member, Warning, evidence, Fix::set("maxclients", primary.config.maxclients));
+    }
+    // With other servers, such a line breaks replication too, which has a finding of its own.
+    let renames = replica.renames().filter(|_| replica.member.is_tanist() && primary.renames().is_some());
+    for Rename { old, .. } in renames.into_iter().flatten().filter(|rename| !primary.has_renamed(&rename.old))
+    {
+        let evidence = format!("it has renamed {}, which clients can use on its primary", old.to_uppercase());
+        found.at(
+            &replica.member,
+            Warning,
+            evidence,
+            Fix::at_restart("Give all nodes the same `rename-command` lines."),
+        );
     }
 }
 

@@ -5,7 +5,7 @@ use tanist_config::{Directive, Loaded};
 use super::Severity::{Critical, Note, Warning};
 use super::{Fix, Found};
 use crate::case::Case;
-use crate::deployment::{Node, NodeState};
+use crate::deployment::{Node, NodeState, Program};
 
 /// The beginnings of the names of directives that change neither what a fault loses nor whether a node returns. All others
 /// are compared, including any that is added later.
@@ -34,7 +34,12 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
             );
         }
         for name in state.info.start_options(false).filter(|name| !is_harmless(name)).filter(|name| {
-            *name != "replicaof" || case.would_follow_again(node) || case.would_follow_stranger(node)
+            let declares_primary =
+                state.info.number("tanist_declared_primary") > 0 && !node.knows_quorum_commit();
+            *name != "replicaof"
+                || declares_primary
+                || case.would_follow_again(node)
+                || case.would_follow_stranger(node)
         }) {
             let severity = if name == "replicaof" { Critical } else { Warning };
             let fix = Fix::text(
@@ -86,16 +91,19 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
                 fix,
             );
         }
+        let has_newer_file = node.host().is_some_and(|host| host.has_newer_file);
+        let was_removed =
+            |name: &str| has_newer_file && !state.info.start_options(true).any(|kept| kept == name);
         for name in ["requirepass", "masterauth"]
             .into_iter()
-            .filter(|name| file.seen.contains_key(name) || state.was_reconfigured())
+            .filter(|name| file.seen.contains_key(name) || state.was_reconfigured() || was_removed(name))
         {
             if file.config.get(name) != node.config.get(name) {
                 found.at(&node.member, Warning, format!("{name} is not the one in its file"), Fix::Remedy);
             }
         }
         // Tanist stores its primary in its state file.
-        if state.was_repointed()
+        if (state.was_repointed() || has_newer_file)
             && !node.member.is_tanist()
             && !case.deployment.is_cluster
             && !node.is_primary
@@ -105,6 +113,7 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
         }
         if node.member.is_tanist()
             && !node.is_primary
+            && !node.knows_quorum_commit()
             && file.seen.contains_key("replicaof")
             && file.config.replicaof.is_none()
         {
@@ -149,7 +158,8 @@ fn differences(node: &Node, state: &NodeState, file: &Loaded, found: &mut Found)
             // Redis has another default.
             "repl-backlog-size" => value == "1048576" && !is_in_file,
             "acl-pubsub-default" => state.is_before_redis_7() && !is_in_file,
-            // Valkey has it since 8.1.
+            // Redis lacks it, and Valkey has it since 8.1.
+            "rdb-version-check" if node.member.program == Program::Redis => true,
             "rdb-version-check" => {
                 ["7.", "8.0."].iter().any(|old| state.info.text("valkey_version").starts_with(old))
             }

@@ -70,6 +70,9 @@ pub(super) fn persistence(from: &Source<'_>, f: &mut Fields) {
     }
     f.flag("tanist_files_reconfigured", node.at_start.has_other_files(&node.config));
     f.put("tanist_start_options", node.at_start.options(&node.config));
+    if node.repl.settings.is_declared_primary {
+        f.flag("tanist_declared_primary", true);
+    }
     if let Some(dir) = &node.config.lists.dir_option {
         f.put("tanist_start_dir", dir);
     }
