@@ -15,8 +15,8 @@ impl ElectionState {
         self.follow_unless_elected(request, id, self.durable.promised.leader.is_some())
     }
 
-    /// [`ElectionState::follow`] for a node whose configuration may have declared it a primary, so that it has resumed
-    /// in an epoch in which it was a replica.
+    /// [`ElectionState::follow`] for a node whose configuration declares it a primary. It may have resumed in an epoch in
+    /// which it was a replica.
     ///
     /// # Errors
     /// As there.

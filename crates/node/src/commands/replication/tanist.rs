@@ -211,12 +211,10 @@ fn follow(ctx: &mut Ctx<'_>, request: FollowRequest) -> Outcome {
     if has_claim && ctx.node.repl.election.durable().promised.leader.is_none() {
         return Err(super::replicaof::RESTORED);
     }
-    let repl = &mut ctx.node.repl;
-    let names_other = request.node.is_some_and(|elected| elected != repl.election.durable().node);
-    let result = match (repl.settings.is_declared_primary || names_other) && !ctx.node.log.has_members() {
-        true => repl.election.follow_if_declared(&request, id),
-        false => repl.election.follow(&request, id),
-    };
+    let is_declared = ctx.node.repl.settings.is_declared_primary && !ctx.node.log.has_members();
+    let election = &mut ctx.node.repl.election;
+    let result =
+        if is_declared { election.follow_if_declared(&request, id) } else { election.follow(&request, id) };
     result.map_err(refused)?;
     ctx.node.follow_named(request.primary, ctx.session.id, ctx.now, ctx.outs);
     if has_claim {
