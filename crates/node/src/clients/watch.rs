@@ -18,6 +18,8 @@ pub(crate) struct ExecStart {
     pub(crate) obstacle: Option<Error>,
     /// Memory was full, and nothing may be evicted.
     pub(crate) lacks_memory: bool,
+    /// Changes waited for a failed disk, so that their keys could not be read.
+    pub(crate) hides_stranded: bool,
 }
 
 /// A transaction after `MULTI`.

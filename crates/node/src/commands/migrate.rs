@@ -332,6 +332,7 @@ impl Node {
         }
         if words.len() > 1 {
             self.stats.dirty_since_save += words.len() as u64 - 1;
+            self.log.changes += words.len() as u64 - 1;
             if migration.in_transaction {
                 if self.log.records_changes() {
                     self.scripting.add_suspended_effect(&self.log, migration.db, &words);

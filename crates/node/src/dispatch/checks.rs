@@ -359,7 +359,7 @@ impl Node {
         self.redirection(session, traits)
             .or_else(|| self.refusal_of_write(session.last_exec.obstacle.clone()).filter(|_| traits.writes()))
             .or_else(|| self.refusal_of_state(command, traits))
-            .or_else(|| self.refusal_of_stranded(command, args))
+            .or_else(|| self.refusal_of_stranded(command, args).filter(|_| session.last_exec.hides_stranded))
             .or_else(|| traits.changes_users().then(|| self.refusal_of_user_change(session))?)
     }
 

@@ -73,7 +73,11 @@ impl Node {
         let cannot_evict =
             self.config.maxmemory_policy == MaxmemoryPolicy::NoEviction || self.memory.eviction.is_stuck;
         let lacks_memory = cannot_evict && self.is_short_of_memory();
-        ExecStart { obstacle: self.obstacle(true), lacks_memory }
+        ExecStart {
+            obstacle: self.obstacle(true),
+            lacks_memory,
+            hides_stranded: self.commit.stranded.is_some(),
+        }
     }
 
     /// Schedules a slice of eviction if memory is above the limit: it can grow without a command that adds

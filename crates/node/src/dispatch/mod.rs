@@ -332,11 +332,9 @@ impl Node {
             command.flags.has(Flags::WRITE)
                 || matches!(command.family, Family::Scripting | Family::Transactions)
         };
-        if !self.log.effects.is_empty() {
+        if !self.log.effects.is_empty() || may_have_written() && self.log.takes_effects {
             self.log.commit_effects();
             session.last_write = self.log.end();
-        } else if may_have_written() && self.log.takes_effects {
-            session.last_write = session.last_write.max(self.readable_end()).min(self.log.end());
         }
     }
 

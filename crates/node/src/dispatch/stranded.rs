@@ -58,12 +58,6 @@ impl Node {
         }
     }
 
-    /// Returns the end of the log that a command without effects may have seen.
-    pub(super) fn readable_end(&self) -> LogPos {
-        let is_limited = self.commit.stranded.is_some() && !self.log.file.lacks_base();
-        self.commit.revealed().filter(|_| is_limited).unwrap_or(self.log.end())
-    }
-
     /// Returns the error for a read of a key with such a change.
     pub(super) fn refusal_of_stranded(&self, command: &Command, args: Args<'_, '_>) -> Option<Error> {
         let stranded = self.commit.stranded.as_ref().filter(|_| command.flags.has(Flags::READONLY))?;

@@ -193,11 +193,27 @@ fn late_replies_to_writes_wait_while_the_disk_fails() {
         s.fail_disk();
         finish(&mut s);
         assert!(s.halted.is_empty(), "{line} has ended");
+        s.send(reader, &["EXISTS k"]);
+        assert!(s.take(reader)[0].starts_with("-MISCONF"), "{line}");
         s.send(reader, &["DBSIZE"]);
         assert_eq!((s.take(reader), s.take(writer)), (vec![":0".to_owned()], Vec::new()), "{line}");
         s.repair_disk();
         assert_eq!(s.take(writer), ["OK"], "{line}");
     }
+}
+
+#[test]
+fn transaction_from_before_a_disk_failure_reads_all_keys_and_waits() {
+    let script = "EVAL \"for i = 1, 5000 do redis.call('ping') end return redis.call('get', 'k')\" 0";
+    let mut s = Shell::new();
+    let (writer, other) = (s.client(&[]), s.client(&["MULTI", script, "GET k"]));
+    s.send(writer, &["SET k 1"]);
+    s.send(other, &["EXEC"]);
+    s.fail_disk();
+    s.finish_script();
+    assert!(s.take(other).is_empty());
+    s.repair_disk();
+    assert_eq!(s.take(other), ["[1 1]"]);
 }
 
 #[test]

@@ -87,8 +87,9 @@ impl Node {
         {
             return Err(error);
         }
-        // The reply of a script that has written waits for the disk.
-        self.refusal_of_stranded(command, args).filter(|_| !rules.wrote).map_or(Ok(()), Err)
+        // The reply of a script that has written waits for the disk, as does that of a transaction from before the failure.
+        let waits = rules.wrote || rules.in_transaction && !session.last_exec.hides_stranded;
+        self.refusal_of_stranded(command, args).filter(|_| !waits).map_or(Ok(()), Err)
     }
 
     /// Returns whether the script's user may run a command.

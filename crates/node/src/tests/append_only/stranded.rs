@@ -55,10 +55,8 @@ fn reads_of_other_keys_do_not_wait_for_a_full_disk() {
     files.settle(&mut w);
     let reader = w.connect();
     assert_eq!(w.run(reader, "PFCOUNT visitors"), ":1");
-    w.run_all(reader, &["MULTI", "GET other", "EXEC"]);
-    w.replies(reader, "XREAD BLOCK 100 STREAMS s $");
-    files.run_for(&mut w, 300);
-    assert_eq!(files.take_sent(reader), "*-1\r\n");
+    w.run_all(reader, &["MULTI", "KEYS *", "EXEC"]);
+    assert!(w.replies(reader, "WAITAOF 1 0 0").is_empty(), "it has seen the write");
 }
 
 #[test]
