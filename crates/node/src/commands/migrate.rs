@@ -341,6 +341,7 @@ impl Node {
             }
             self.log.add_effect(migration.db, &words);
             self.log.commit_effects();
+            self.commit.note_late_changes();
         }
     }
 }

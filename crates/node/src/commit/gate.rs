@@ -231,6 +231,14 @@ impl Commit {
         self.gate.held.release(at.rule.map(|r| r.up_to), at.rule.map(|r| r.received), sessions, now, outs);
     }
 
+    /// Records that a command of an earlier step has logged changes in this one. The output of this step may reveal them, so
+    /// it waits even if the disk has failed since.
+    pub(crate) fn note_late_changes(&mut self) {
+        if let Some(rule) = &mut self.gate.rule {
+            rule.has_unlogged = rule.guarantee > Guarantee::Written;
+        }
+    }
+
     /// The end of the log that output could reveal in the last step, if it had to wait for anything.
     pub(crate) fn revealed(&self) -> Option<LogPos> {
         self.gate.rule.map(|rule| rule.up_to)

@@ -113,6 +113,7 @@ impl Node {
         let has_changes = !self.log.effects.is_empty();
         if has_changes {
             self.log.commit_effects();
+            self.commit.note_late_changes();
             session.last_write = self.log.end();
         }
         // The clients that have waited come before the next command of this one.

@@ -217,6 +217,21 @@ fn transaction_from_before_a_disk_failure_reads_all_keys_and_waits() {
 }
 
 #[test]
+fn change_in_the_last_slice_is_not_revealed_while_the_disk_fails() {
+    let script = "EVAL \"for i = 1, 5000 do redis.call('ping') end\" 0";
+    let mut s = Shell::new();
+    let (reader, other) = (s.client(&["XREAD BLOCK 0 STREAMS s 0"]), s.client(&[]));
+    let writer = s.client(&["MULTI", script, "XADD s 1-1 a b"]);
+    s.send(other, &["SET k 1"]);
+    s.send(writer, &["EXEC"]);
+    s.fail_disk();
+    s.finish_script();
+    assert!(s.take(reader).is_empty());
+    s.repair_disk();
+    assert!(s.take(reader)[0].contains("1-1"));
+}
+
+#[test]
 fn name_of_a_sentinel_exempts_no_data() {
     for (line, expected) in [("BLPOP jobs 0", "[jobs 1]"), ("PSUBSCRIBE __keyevent*rpush", "rpush jobs]")] {
         let mut s = Shell::new();

@@ -10,6 +10,9 @@ pub(super) fn load_files(ctx: &mut Ctx<'_>) -> Outcome {
     if ctx.in_transaction {
         return Err(Error::fixed("ERR DEBUG LOADAOF is not allowed in a transaction"));
     }
+    if ctx.node.log.file.failure().is_some() {
+        return Err(Error::fixed("ERR DEBUG LOADAOF would drop the writes that wait for the disk"));
+    }
     ctx.session.waiting = Some(Waiting::Busy);
     let reload = Reload { session: ctx.session.id, keep: ReloadKeep::None };
     ctx.node.reload_files(reload, ctx.now, ctx.outs);
