@@ -1,8 +1,8 @@
 //! Makes the disk fail under a server with an append-only file, while clients write.
 //!
-//! Expected in each case: writes get `MISCONF` and are not executed, reads continue, `INFO` and the log name the cause,
-//! and writes are accepted again when the disk works again. Then the server is killed, and its data is checked after a
-//! restart.
+//! Expected in each case: writes get `MISCONF` and are not executed, reads continue but show no write that still waits,
+//! `INFO` and the log name the cause, and writes are accepted again when the disk works again. Then the server is killed,
+//! and its data is checked after a restart.
 
 mod session;
 mod small_disk;
@@ -64,6 +64,9 @@ enum Case {
 
 /// A key that no client of the load uses.
 const PROBE: &str = "probe";
+
+/// A key that is written once, before the fault.
+const STORED: &str = "stored";
 
 /// A read and a write.
 const COMMANDS: [(&str, &[&str]); 2] = [("read", &["EXISTS", PROBE]), ("write", &["SET", PROBE, "1"])];
@@ -145,6 +148,7 @@ impl DiskFaults {
             _ => None,
         };
         let mut session = Session::start(self, policy, port, dir, small_disk.as_ref())?;
+        session.connect()?.call(&["SET", STORED, "1"])?;
         session.write_for(Duration::from_millis(200));
         match case {
             Case::Fails(fault, cause) => {
@@ -180,13 +184,17 @@ impl DiskFaults {
 fn writes_are_refused(session: &mut Session, cause: &str, outcome: &mut Outcome) -> Result<()> {
     let start = Instant::now();
     let addr = session.addr();
+    let mut is_confirmed = false;
     let error = session.wait_until("writes are refused", || {
         // With `always`, the write that meets the fault gets no reply before the disk works again.
         let mut link = Client::connect(addr, Duration::from_millis(300))?;
         match link.call(&["SET", PROBE, "1"]) {
             Ok(Value::Error(error)) => Ok(Some(String::from_utf8_lossy(&error).into_owned())),
             Err(error) if error.kind() != ErrorKind::WouldBlock => Err(error.into()),
-            _ => Ok(None),
+            reply => {
+                is_confirmed |= reply.is_ok();
+                Ok(None)
+            }
         }
     })?;
     outcome.seen.push(format!("refused after {} ms", start.elapsed().as_millis()));
@@ -195,8 +203,10 @@ fn writes_are_refused(session: &mut Session, cause: &str, outcome: &mut Outcome)
     // The status may follow the first refusal.
     session.write_for(Duration::from_millis(300));
     let mut link = session.connect()?;
-    let read = link.call(&["EXISTS", PROBE])?;
-    outcome.expect(matches!(read, Value::Int(_)), format!("a read got {read:?}"));
+    let read = link.call(&["EXISTS", STORED])?;
+    outcome.expect(matches!(read, Value::Int(1)), format!("a read got {read:?}"));
+    let is_visible = matches!(link.call(&["EXISTS", PROBE])?, Value::Int(1));
+    outcome.expect(is_confirmed || !is_visible, "a read saw a write that waits for the disk");
     let status = link.info("persistence")?.remove("aof_last_write_status");
     outcome.expect(status.as_deref() == Some("err"), format!("aof_last_write_status is {status:?}"));
     outcome.expect(session.log_contains(cause), format!("the log does not contain \"{cause}\""));

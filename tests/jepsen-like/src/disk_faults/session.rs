@@ -15,7 +15,7 @@ use tanist_lab::process::Process;
 use tanist_types::Rng;
 
 use super::small_disk::SmallDisk;
-use super::{DiskFaults, Outcome, PROBE};
+use super::{DiskFaults, Outcome, PROBE, STORED};
 use crate::restarts::{History, Load, Policy, check, directives, read, start_load};
 use crate::server::{Setup, copy_dir};
 
@@ -174,7 +174,7 @@ impl Session {
         copy_dir(&self.data, &self.setup.dir.join("data-before-start")).context("cannot copy the data")?;
         self.server = self.setup.start(self.disk.as_ref())?;
         let mut link = self.server.wait_ready(self.setup.addr(), TIMEOUT)?;
-        link.call(&["DEL", PROBE])?;
+        link.call(&["DEL", PROBE, STORED])?;
         let data = read(&mut link, &self.histories)?;
         let findings = check(&self.histories, &data, ended);
         outcome.seen.push(format!("{} writes acknowledged, {} refused", findings.acked, self.refused));
