@@ -121,11 +121,15 @@ fn test_real_processes(tanist: &Path) -> Result<()> {
         step("rules of the doctor", advice("doctor.py").arg(tanist))?;
         step("written designs", advice("designs.py").arg(tanist))
     })?;
-    // After the tests under faults, because it also checks the options of their program.
-    step("commands of the manual", Command::new(root().join("tests/manual/run.py")).arg(tanist))?;
-    crate::robustness(tanist, ROBUSTNESS.0, ROBUSTNESS.1)?;
     side_by_side(|| crate::interop(tanist, &[]), || test_beside_redis_8(tanist))?;
-    crate::tcl_suite(tanist, &["--jobs".into(), "4".into(), "--retry".into()])
+    side_by_side(
+        || crate::tcl_suite(tanist, &["--jobs".into(), "4".into(), "--retry".into()]),
+        || {
+            // After the tests under faults, because it also checks the options of their program.
+            step("commands of the manual", Command::new(root().join("tests/manual/run.py")).arg(tanist))?;
+            crate::robustness(tanist, ROBUSTNESS.0, ROBUSTNESS.1)
+        },
+    )
 }
 
 /// Runs two series of steps at the same time. Returns the result of the first, unless the second fails.
