@@ -148,6 +148,12 @@ pub fn without_effect(name: &str) -> String {
 }
 
 impl Loaded {
+    /// Whether the last `replicaof` is `replicaof no one`.
+    #[must_use]
+    pub fn declares_primary(&self) -> bool {
+        self.seen.contains_key("replicaof") && self.config.replicaof.is_none()
+    }
+
     /// Loads a configuration text; see [`CommandLine::text`].
     ///
     /// # Errors

@@ -176,8 +176,7 @@ fn serve(
     supervisor: &Supervisor,
     startup: &Startup,
 ) -> Result<i32, String> {
-    let declares_primary =
-        options.loaded.seen.contains_key("replicaof") && options.loaded.config.replicaof.is_none();
+    let declares_primary = options.loaded.declares_primary();
     let mut config = options.loaded.config;
     let default_threads = default_io_threads();
     affinity::configure(&config);

@@ -122,16 +122,13 @@ impl Deployment {
 }
 
 /// Returns why a member with these directives would not be what its line in the topology says.
-fn contradiction(
-    Loaded { config, seen, .. }: &Loaded,
-    at: &Endpoint,
-    topology: &Topology,
-) -> Option<&'static str> {
+fn contradiction(loaded: &Loaded, at: &Endpoint, topology: &Topology) -> Option<&'static str> {
+    let Loaded { config, seen, .. } = loaded;
     let mapped = [config.tls_port, config.replica_announce_port, config.cluster_announce_port];
     if seen.contains_key("port") && ![0, at.port].contains(&config.port) && !mapped.contains(&at.port) {
         return Some("its port directive is not the port in its own line");
     }
-    if seen.contains_key("replicaof") && config.replicaof.is_none() {
+    if loaded.declares_primary() {
         return Some("its replicaof no one contradicts the topology, which assigns the roles");
     }
     if topology.quorum_commit

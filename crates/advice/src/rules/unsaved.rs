@@ -114,8 +114,7 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
         if node.member.is_tanist()
             && !node.is_primary
             && !node.knows_quorum_commit()
-            && file.seen.contains_key("replicaof")
-            && file.config.replicaof.is_none()
+            && file.declares_primary()
         {
             let evidence =
                 "it is a replica, but its file has replicaof no one, so it can restart as a second primary";
