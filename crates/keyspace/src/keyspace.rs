@@ -306,6 +306,16 @@ impl Keyspace {
         garbage
     }
 
+    /// Removes all data and returns it, so that [`Keyspace::replace`] can put it back. Panics if a snapshot is active.
+    #[must_use]
+    pub fn take_all(&mut self) -> Keyspace {
+        assert!(self.snapshot.is_none());
+        let mut taken = self.new_like();
+        std::mem::swap(&mut self.dbs, &mut taken.dbs);
+        std::mem::swap(&mut self.stream_extras, &mut taken.stream_extras);
+        taken
+    }
+
     /// Adds the data of `other`, made by [`Keyspace::new_like`]; its keys replace existing ones. Panics like
     /// [`Keyspace::replace`].
     pub fn absorb(&mut self, mut other: Keyspace) {

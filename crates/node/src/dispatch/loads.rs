@@ -4,7 +4,7 @@
 use crate::log::failure::Tolerance;
 use crate::log::load::{Entry, FileEnd, FileError, FileLoad};
 use crate::node::Node;
-use crate::output::{FileTask, LogLevel, Output, Outputs};
+use crate::output::{LogLevel, Output, Outputs};
 use crate::replication::{LoadedFile, SavedLog};
 use crate::snapshot::{LoadError, Loaded, Loader, Reload, ReloadKeep, SaveKind, key_delay};
 use std::time::Duration;
@@ -215,8 +215,7 @@ impl Node {
 
     /// Puts the loaded data in use after the last file. Returns the number of keys.
     pub fn load_files_end(&mut self, now: Now, outs: &mut Outputs) -> u64 {
-        let Some(load) = self.log.load.take() else { return 0 };
-        self.log.is_replaying = false;
+        let Some(load) = self.log.end_load() else { return 0 };
         let keys = self.data.total_keys() as u64;
         self.note_loaded(keys, now, outs);
         if load.is_start() {
@@ -229,33 +228,6 @@ impl Node {
         }
         outs.push_garbage(self.data.take_garbage());
         keys
-    }
-
-    /// `DEBUG LOADAOF`: writes what is not written yet, and loads the files.
-    pub(crate) fn reload_files(&mut self, reload: Reload, now: Now, outs: &mut Outputs) {
-        self.log.commit_effects();
-        self.log.write_file(&self.config, &self.saving, now, outs);
-        self.saving.reloading = Some(reload);
-        outs.push(Output::File(FileTask::Load));
-    }
-
-    /// Ends `DEBUG LOADAOF`.
-    pub(crate) fn files_reloaded(&mut self, result: Result<(), String>, now: Now, outs: &mut Outputs) {
-        self.load_files_end(now, outs);
-        let reply: &[u8] = match result {
-            Ok(()) => {
-                outs.log(
-                    LogLevel::Notice,
-                    "DEBUG LOADAOF has replaced the data by that of the append-only file",
-                );
-                b"+OK\r\n"
-            }
-            Err(why) => {
-                outs.log(LogLevel::Warning, format!("DEBUG LOADAOF failed: {why}"));
-                b"-ERR Error trying to load the AOF files, check server logs.\r\n"
-            }
-        };
-        self.saving.end_reload(&mut self.clients, reply, outs);
     }
 
     /// `DEBUG RELOAD`: saves if `save` is set, then replaces the data by the file's.

@@ -20,6 +20,7 @@ mod call_traits;
 mod checks;
 mod cluster;
 mod file_check;
+mod file_reload;
 mod loads;
 mod lookup;
 mod memory;

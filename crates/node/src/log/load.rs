@@ -309,6 +309,12 @@ impl Log {
         self.is_replaying = true;
     }
 
+    /// Ends the running load, and returns it.
+    pub(crate) fn end_load(&mut self) -> Option<FileLoad> {
+        self.is_replaying = false;
+        self.load.take()
+    }
+
     /// Continues at the position of a snapshot.
     pub(crate) fn continue_from(&mut self, id: ReplId, position: LogPos, lineage: Option<String>) {
         let saved = lineage.and_then(|text| text.parse::<Lineage>().ok());

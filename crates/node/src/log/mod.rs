@@ -5,7 +5,7 @@
 //!   `failure`: decides whether that log continues after an error; `request`: large strings that entries refer to.
 //! - `file`: writes the append-only file; `rewrite`: replaces its beginning by a snapshot; `load`: loads it;
 //!   `location`: where it is; `presence`: whether it is still there; `written`: which of its entries replies wait for,
-//!   if not for a sync.
+//!   if not for a sync; `reload`: what is kept while a running node loads it.
 
 pub(crate) mod apply;
 pub(crate) mod effects;
@@ -14,6 +14,7 @@ pub(crate) mod file;
 pub(crate) mod load;
 pub(crate) mod location;
 mod presence;
+pub(crate) mod reload;
 pub(crate) mod request;
 pub(crate) mod rewrite;
 pub(crate) mod written;
@@ -21,6 +22,7 @@ pub(crate) mod written;
 use effects::Effects;
 use file::AppendOnlyFile;
 use load::FileLoad;
+use reload::FileReload;
 use request::SharedRequest;
 use rewrite::Rewrites;
 use tanist_replication::{AckRequest, Backlog, Lineage, LogEnd, Marker, Members, Segment};
@@ -53,6 +55,7 @@ pub(crate) struct Log {
     pub(crate) load: Option<FileLoad>,
     /// The same; also while its commands run. Their effects are in the file already.
     pub(crate) is_replaying: bool,
+    pub(crate) reload: Option<FileReload>,
     /// From [`crate::Node::begin_start`] until the node has loaded its data, opened its files and taken its role.
     pub(crate) is_starting: bool,
     /// Entries come from this node's commands, because it is the primary. Otherwise they come from another log.
@@ -80,6 +83,7 @@ impl Log {
             rewrites: Rewrites::default(),
             load: None,
             is_replaying: false,
+            reload: None,
             is_starting: false,
             takes_effects,
             tap: None,

@@ -1,6 +1,7 @@
 //! The append-only file, with a shell that keeps the files in memory.
 
 mod gaps;
+mod reloads;
 mod stranded;
 mod written;
 

@@ -326,6 +326,9 @@ impl<F: FileSystem> AppendOnlyFiles<F> {
                 self.queue().closed();
                 self.queue().location = location;
             }
+            FileTask::Load if self.queue().has_failed => {
+                host.report(Input::FilesLoaded(Err("the last entries could not be written".into())));
+            }
             FileTask::Load => {
                 let location = self.queue().location.clone();
                 host.report(Input::FilesLoaded(crate::start::reload(host, &location).await));

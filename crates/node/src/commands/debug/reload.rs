@@ -10,8 +10,11 @@ pub(super) fn load_files(ctx: &mut Ctx<'_>) -> Outcome {
     if ctx.in_transaction {
         return Err(Error::fixed("ERR DEBUG LOADAOF is not allowed in a transaction"));
     }
-    if ctx.node.log.file.failure().is_some() {
-        return Err(Error::fixed("ERR DEBUG LOADAOF would drop the writes that wait for the disk"));
+    if ctx.node.saving.reloading.is_some() {
+        return Err(Error::fixed("ERR The data is already being reloaded"));
+    }
+    if let Some(why) = ctx.node.obstacle_to_reload() {
+        return Err(Error::new(format!("ERR DEBUG LOADAOF {why}")));
     }
     ctx.session.waiting = Some(Waiting::Busy);
     let reload = Reload { session: ctx.session.id, keep: ReloadKeep::None };
@@ -42,6 +45,9 @@ pub(super) fn reload(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     }
     if ctx.node.is_replica() {
         return Err(Error::fixed("ERR DEBUG RELOAD is not allowed on a replica"));
+    }
+    if !save && ctx.node.log.file.is_stalled() {
+        return Err(Error::fixed("ERR DEBUG RELOAD NOSAVE would drop the writes that wait for the disk"));
     }
     if ctx.node.snapshot_running()
         || ctx.node.saving.reloading.is_some()

@@ -90,14 +90,3 @@ fn earlier_writes_stay_readable_if_the_first_rewrite_fails() {
     assert!(w.run(c, "SET a 2").starts_with("-MISCONF"));
     assert_eq!(w.run(c, "GET a"), "1");
 }
-
-#[test]
-fn files_are_not_loaded_while_they_lack_a_waiting_write() {
-    let enable_debug_command = tanist_config::choice::ProtectedAction::Yes;
-    let (mut w, mut files, c) =
-        start_with(ServerConfig { enable_debug_command, ..config(AppendFsync::Always) });
-    files.is_full = true;
-    w.replies(c, "SET job 1");
-    files.settle(&mut w);
-    assert!(w.ask("DEBUG LOADAOF").contains("wait for the disk"));
-}

@@ -1,0 +1,20 @@
+//! The state of `DEBUG LOADAOF`.
+
+use tanist_keyspace::Keyspace;
+
+/// How far the command has got.
+#[derive(Debug)]
+pub(crate) enum FileReload {
+    /// A snapshot still reads the data, or a script is changing it.
+    Waiting,
+    /// The files are being read.
+    Loading(Box<FormerData>),
+}
+
+/// What the node returns to if it cannot load the files. It may be the only complete copy then.
+#[derive(Debug)]
+pub(crate) struct FormerData {
+    pub(crate) keys: Keyspace,
+    /// The code of the function libraries.
+    pub(crate) functions: Vec<Vec<u8>>,
+}
