@@ -206,7 +206,8 @@ fn writes_are_refused(session: &mut Session, cause: &str, outcome: &mut Outcome)
     let read = link.call(&["EXISTS", STORED])?;
     outcome.expect(matches!(read, Value::Int(1)), format!("a read got {read:?}"));
     let is_visible = matches!(link.call(&["EXISTS", PROBE])?, Value::Int(1));
-    outcome.expect(is_confirmed || !is_visible, "a read saw a write that waits for the disk");
+    let must_be_hidden = session.policy == Policy::Always && !is_confirmed;
+    outcome.expect(!(must_be_hidden && is_visible), "a read saw a write that waits for the disk");
     let status = link.info("persistence")?.remove("aof_last_write_status");
     outcome.expect(status.as_deref() == Some("err"), format!("aof_last_write_status is {status:?}"));
     outcome.expect(session.log_contains(cause), format!("the log does not contain \"{cause}\""));

@@ -27,7 +27,7 @@ const PATIENCE: Duration = Duration::from_secs(15);
 
 /// A running server and its clients.
 pub(crate) struct Session {
-    policy: Policy,
+    pub(crate) policy: Policy,
     setup: Setup,
     /// The server's data directory, as this process sees it.
     data: PathBuf,
