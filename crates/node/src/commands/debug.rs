@@ -232,6 +232,7 @@ fn populate(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             tanist_keyspace::Expiry::Clear,
         );
         ctx.with_data(|data| data.changed(&key));
+        ctx.node.repl.election.note_unlogged_change();
     }
     ctx.no_effect();
     ctx.reply().ok();

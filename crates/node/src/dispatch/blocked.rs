@@ -21,11 +21,11 @@ enum Retry {
 }
 
 impl Node {
-    /// Whether [`Node::serve_ready`] has anything to do. While a script or transaction is suspended, no other
-    /// client may change the data.
+    /// Whether [`Node::serve_ready`] has anything to do. While a script or transaction is suspended, or a file is
+    /// replayed, no other client may change the data.
     #[inline]
     pub(crate) fn has_ready_clients(&self) -> bool {
-        self.clients.blocking.has_ready() && !self.scripting.is_suspended()
+        self.clients.blocking.has_ready() && !self.scripting.is_suspended() && !self.log.is_replaying
     }
 
     /// Serves the clients blocked on changed keys. Called when a command has ended and is logged, and after every

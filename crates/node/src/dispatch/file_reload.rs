@@ -25,6 +25,8 @@ impl Node {
             Some("needs complete files. Repeat it after their rewrite")
         } else if self.receives_data() || self.repl.copy.is_broken() {
             Some("is not allowed while the data is being replaced")
+        } else if self.repl.shares_data(&self.log) {
+            Some("is not allowed on a member of quorum commit")
         } else {
             None
         }
@@ -44,6 +46,7 @@ impl Node {
         self.log.commit_effects();
         self.log.write_file(&self.config, &self.saving, now, outs);
         let former = FormerData { keys: self.data.take_all(), functions: self.library_codes() };
+        self.scripting.libraries.flush();
         self.log.reload = Some(FileReload::Loading(Box::new(former)));
         self.log.begin_load(0, false, now);
         // The entries of a primary would be applied to a part of the data.
@@ -57,6 +60,7 @@ impl Node {
             if result.is_ok() {
                 outs.push(Output::Discard(former.keys.flush_all()));
                 self.load_files_end(now, outs);
+                self.repl.election.note_unlogged_change();
             } else {
                 self.return_to(*former, outs);
             }

@@ -236,6 +236,7 @@ impl Node {
         if save {
             self.save_begin(now, SaveKind::Reload, outs);
         } else {
+            self.repl.election.note_unlogged_change();
             outs.push(Output::LoadSnapshot);
         }
     }
@@ -265,6 +266,9 @@ impl Node {
     /// Puts loaded data and functions in place, or adds them to those that are kept. Returns the numbers of loaded and
     /// expired keys. If a key that must be kept would be overwritten, it is an error. (Redis ends the process then.)
     fn merge(&mut self, loaded: Loaded, keep: ReloadKeep, outs: &mut Outputs) -> Result<(u64, u64), String> {
+        if self.is_replica() || self.repl.shares_data(&self.log) {
+            return Err("the node has become a replica or a member of quorum commit".into());
+        }
         if keep == ReloadKeep::All
             && let Some(key) = loaded.data.first_common_key(&self.data)
         {

@@ -10,7 +10,7 @@ impl Node {
     /// Tends the members of a primary: founds the group if an operator has asked for it, and adds its nodes one after the
     /// other.
     pub(crate) fn tend_members(&mut self, now: Now, outs: &mut Outputs) {
-        if self.is_replica() || self.is_log_frozen() || self.is_loading() {
+        if self.is_replica() || self.is_log_frozen() || self.is_loading() || self.saving.reloading.is_some() {
             return;
         }
         self.commit.excuse_own_stall(now.mono);

@@ -6,10 +6,35 @@ fn is_loading(w: &mut World) -> bool {
     w.ask("DBSIZE").starts_with("-LOADING")
 }
 
+fn load_library() -> Vec<u8> {
+    let code = "#!lua name=lib\nredis.register_function{function_name='f', callback=function() return 1 end, flags={'no-writes'}}";
+    request::<&[u8]>(&[b"FUNCTION", b"LOAD", code.as_bytes()])
+}
+
+#[test]
+fn load_replaces_the_functions_and_leaves_clients_blocked() {
+    let (mut w, mut files, c) = start(AppendFsync::Always);
+    w.raw(c, &load_library());
+    files.settle(&mut w);
+    let blocked = w.connect();
+    w.replies(blocked, "BLPOP jobs 0");
+    w.replies(c, "DEBUG LOADAOF");
+    for entry in [request(&["RPUSH", "jobs", "1"]), request(&["LPOP", "jobs"])] {
+        w.node.load_file_bytes(w.now, &entry, &mut w.outs).expect("a valid entry");
+        files.run_for(&mut w, 100);
+    }
+    w.step(Input::FilesLoaded(Ok(())));
+    files.settle(&mut w);
+    assert_eq!(files.take_sent(blocked), "");
+    assert_eq!(w.ask("FCALL_RO f 0"), "-ERR Function not found");
+}
+
 #[test]
 fn failed_load_leaves_the_data_unchanged() {
     let (mut w, mut files, c) = start(AppendFsync::Always);
     w.run_settled(&mut files, c, "MSET a 1 b 2");
+    w.raw(c, &load_library());
+    files.settle(&mut w);
     w.replies(c, "DEBUG LOADAOF");
     w.node.load_files_begin(0, w.now, &mut w.outs);
     let part = b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n0\r\n";
@@ -17,7 +42,7 @@ fn failed_load_leaves_the_data_unchanged() {
     w.step(Input::FilesLoaded(Err("Input/output error".into())));
     files.settle(&mut w);
     assert!(files.take_sent(c).contains("-ERR Error trying to load"));
-    assert_eq!([w.ask("GET a"), w.ask("GET b")], ["1", "2"]);
+    assert_eq!([w.ask("GET a"), w.ask("GET b"), w.ask("FCALL_RO f 0")], ["1", "2", ":1"]);
     w.run_settled(&mut files, c, "INCR b");
     assert_eq!(files.load(config(AppendFsync::Always)).ask("GET b"), "3");
 }

@@ -143,7 +143,13 @@ fn failing_disk_releases_nothing_without_the_majority() {
 fn members_refuse_changes_outside_of_the_log() {
     let mut c = group(3);
     c.members[0].world.node.config.enable_debug_command = tanist_config::choice::ProtectedAction::Yes;
-    for line in ["DEBUG RELOAD NOSAVE", "DEBUG LOADAOF", "DEBUG POPULATE 1", "DEBUG CHANGE-REPL-ID"] {
+    for line in [
+        "DEBUG RELOAD NOSAVE",
+        "DEBUG LOADAOF",
+        "DEBUG POPULATE 1",
+        "DEBUG REPLICATE DEL a",
+        "DEBUG CHANGE-REPL-ID",
+    ] {
         assert!(c.run(0, line).starts_with("-ERR This node is a member"), "{line}");
     }
     c.run(1, "CONFIG SET replica-read-only no");

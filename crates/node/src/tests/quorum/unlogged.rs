@@ -74,3 +74,38 @@ fn unreplicated_changes_of_the_founder_reach_all_members() {
     begin_quorum_commit(&mut c);
     assert_eq!(c.run(1, "GET k"), "local");
 }
+
+fn debug(c: &mut Group, node: usize, words: &str) {
+    c.members[node].world.node.config.enable_debug_command = tanist_config::choice::ProtectedAction::Yes;
+    let world = &mut c.members[node].world;
+    let session = world.connect();
+    world.replies(session, &format!("DEBUG {words}"));
+}
+
+#[test]
+fn members_have_the_same_data_after_changes_by_debug() {
+    for (node, words) in
+        [(0, "POPULATE 5"), (1, "POPULATE 5"), (0, "REPLICATE DEL k"), (0, "LOADAOF"), (1, "LOADAOF")]
+    {
+        let mut c = pair();
+        debug(&mut c, node, words);
+        if words == "LOADAOF" {
+            c.members[node].world.step(Input::FilesLoaded(Ok(())));
+        }
+        c.advance_times(3, 1_000);
+        assert_ne!(c.run(0, "DBSIZE"), c.run(1, "DBSIZE"), "{words} on {node}");
+        begin_quorum_commit(&mut c);
+        assert_eq!(c.run(0, "DBSIZE"), c.run(1, "DBSIZE"), "{words} on {node}");
+    }
+}
+
+#[test]
+fn load_that_waits_for_a_snapshot_ends_when_the_node_becomes_a_member() {
+    let mut c = pair();
+    c.run(1, "CONFIG SET rdb-key-save-delay 10000000");
+    c.run(1, "BGSAVE");
+    debug(&mut c, 1, "LOADAOF");
+    begin_quorum_commit(&mut c);
+    c.advance_times(20, 1_000);
+    assert_eq!(c.run(1, "GET k"), "shared");
+}
