@@ -37,8 +37,8 @@ mod wire;
 pub use backlog::{Backlog, BacklogConfig};
 pub use blocks::BLOCK;
 pub use election::{
-    AckFloor, Address, AttachKind, DurableRole, ElectionState, FenceAnswer, FenceGrant, Granted, Origin,
-    PersistId, PersistentState, Promise, Refusal, RequestId, Restoration, RestoreSource, Role,
+    AckFloor, Address, AttachKind, DurableRole, ElectionState, FenceAnswer, FenceGrant, Fidelity, Granted,
+    Origin, PersistId, PersistentState, Promise, Refusal, RequestId, Restoration, RestoreSource, Role,
     UnloggedChanges,
 };
 pub use lease::Leases;

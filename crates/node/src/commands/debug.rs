@@ -25,6 +25,9 @@ const WITHOUT_DATA: &[&str] = &[
     "replybuffer", "set-active-expire", "set-disable-deny-scripts", "set-skip-checksum-validation", "sleep",
 ];
 
+const MEMBER: Error =
+    Error::fixed("ERR This node is a member of a group with quorum commit: all changes must be replicated.");
+
 /// `DEBUG subcommand [argument ...]`
 fn debug(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let name = args.at(1).to_ascii_lowercase();
@@ -197,17 +200,17 @@ fn object(ctx: &mut Ctx<'_>, key: &[u8], fast: bool) -> Outcome {
 
 /// Refuses a change that is not logged on a member: any member can become the primary, so all need the same data.
 fn refuse_on_member(ctx: &Ctx<'_>) -> Outcome {
-    match ctx.node.repl.shares_data(&ctx.node.log) {
-        true => Err(Error::fixed(
-            "ERR This node is a member of a group with quorum commit: all changes must be replicated.",
-        )),
-        false => Ok(()),
-    }
+    if ctx.node.repl.shares_data(&ctx.node.log) { Err(MEMBER) } else { Ok(()) }
+}
+
+/// The same for the subcommands that make the data differ from the log, which a sole member must refuse too.
+fn refuse_unlogged_change(ctx: &Ctx<'_>) -> Outcome {
+    if ctx.node.repl.forbids_unlogged_changes(&ctx.node.log) { Err(MEMBER) } else { Ok(()) }
 }
 
 /// Creates keys on this node only; nothing is replicated.
 fn populate(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    refuse_on_member(ctx)?;
+    refuse_unlogged_change(ctx)?;
     let out_of_range = Error::fixed("ERR value is out of range, must be positive");
     let count = parse_int(args.at(2)).ok().and_then(|n| u64::try_from(n).ok()).ok_or(out_of_range.clone())?;
     let prefix = args.get(3).unwrap_or(b"key");
@@ -232,7 +235,7 @@ fn populate(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             tanist_keyspace::Expiry::Clear,
         );
         ctx.with_data(|data| data.changed(&key));
-        ctx.node.repl.election.note_unlogged_change();
+        ctx.node.repl.note_change_by_debug(&ctx.node.log);
     }
     ctx.no_effect();
     ctx.reply().ok();

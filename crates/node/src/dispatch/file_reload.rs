@@ -25,7 +25,7 @@ impl Node {
             Some("needs complete files. Repeat it after their rewrite")
         } else if self.receives_data() || self.repl.copy.is_broken() {
             Some("is not allowed while the data is being replaced")
-        } else if self.repl.shares_data(&self.log) {
+        } else if self.repl.forbids_unlogged_changes(&self.log) {
             Some("is not allowed on a member of quorum commit")
         } else {
             None
@@ -60,7 +60,7 @@ impl Node {
             if result.is_ok() {
                 outs.push(Output::Discard(former.keys.flush_all()));
                 self.load_files_end(now, outs);
-                self.repl.election.note_unlogged_change();
+                self.repl.note_change_by_debug(&self.log);
             } else {
                 self.return_to(*former, outs);
             }

@@ -66,6 +66,7 @@ impl Node {
         let Some(loader) = self.loading.take() else { return Ok(0) };
         let loaded = loader.finish()?;
         loaded.warn_of_version(outs);
+        self.repl.election.note_source(loaded.fidelity);
         let Loaded {
             data,
             log,
@@ -154,6 +155,7 @@ impl Node {
             self.load_snapshot_users(base.users.as_deref().filter(|_| load.is_start()), outs);
             if load.is_start() {
                 self.load_ledger(&base.slots, now, outs);
+                self.repl.election.note_source(base.fidelity);
             }
             if load.is_start()
                 && let Some((id, position)) = base.log
@@ -236,7 +238,7 @@ impl Node {
         if save {
             self.save_begin(now, SaveKind::Reload, outs);
         } else {
-            self.repl.election.note_unlogged_change();
+            self.repl.note_change_by_debug(&self.log);
             outs.push(Output::LoadSnapshot);
         }
     }

@@ -35,6 +35,7 @@ impl Node {
             users: self.snapshot_users(),
             ledger: self.snapshot_ledger(),
             covered: self.snapshot_coverage(),
+            fidelity: self.repl.election.fidelity(),
         }
     }
 

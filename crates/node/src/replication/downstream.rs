@@ -16,8 +16,8 @@ use tanist_keyspace::Keyspace;
 use tanist_keyspace::collections::StreamExtras;
 use tanist_rdb::RdbVersion;
 use tanist_replication::{
-    Ack, AckRequest, Dialect, Fault, LinkId, ReplicaAction, Replicas, ReplicasConfig, Served, SnapshotFilter,
-    SnapshotNeeds, Spill, WaitingLimit,
+    Ack, AckRequest, Dialect, Fault, Fidelity, LinkId, ReplicaAction, Replicas, ReplicasConfig, Served,
+    SnapshotFilter, SnapshotNeeds, Spill, WaitingLimit,
 };
 use tanist_types::{DbIndex, LogPos, Mono, Now, Rng};
 
@@ -70,6 +70,7 @@ pub(crate) struct SnapshotSource<'a> {
     pub(crate) ledger: Option<String>,
     /// The slots for which it has all keys.
     pub(crate) covered: Option<String>,
+    pub(crate) fidelity: Fidelity,
     pub(crate) stored_use: StoredUse,
     pub(crate) redis_version: RedisVersion,
     pub(crate) rng: &'a mut Rng,
@@ -250,7 +251,17 @@ impl Downstream {
         now: Now,
         outs: &mut Outputs,
     ) {
-        let SnapshotSource { data, functions, users, ledger, covered, stored_use, redis_version, rng } = from;
+        let SnapshotSource {
+            data,
+            functions,
+            users,
+            ledger,
+            covered,
+            fidelity,
+            stored_use,
+            redis_version,
+            rng,
+        } = from;
         let replicas = &self.links;
         let extras = data.stream_extras();
         let needs = SnapshotNeeds {
@@ -294,6 +305,7 @@ impl Downstream {
             users,
             ledger,
             covered,
+            fidelity,
         };
         if filter != SnapshotFilter::All {
             // Without the keys, it is the data of no position. A node that loads it must not continue the log.

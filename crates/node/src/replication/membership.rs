@@ -8,7 +8,7 @@ use crate::commit::Commit;
 use crate::error::Error;
 use crate::log::Log;
 use tanist_config::ServerConfig;
-use tanist_replication::{Members, Origin};
+use tanist_replication::{Fidelity, Members, Origin};
 use tanist_types::Rng;
 
 /// A node's part in quorum commit.
@@ -131,9 +131,21 @@ impl Repl {
         matches!(self.membership(log), Membership::Member | Membership::Learner)
     }
 
+    /// M3: like [`Repl::shares_data`], and also for a sole member, whose former replicas can join without a full resync.
+    pub(crate) fn forbids_unlogged_changes(&self, log: &Log) -> bool {
+        self.shares_data(log) || log.has_members()
+    }
+
+    /// M3: records that `DEBUG` has made the data differ from the log, unless nothing has read that log yet.
+    pub(crate) fn note_change_by_debug(&mut self, log: &Log) {
+        if log.backlog.active() {
+            self.election.note_unlogged_change();
+        }
+    }
+
     /// M3: whether this replica needs a full resync before it may acknowledge anything, and so become a member.
     pub(crate) fn must_replace_data(&self, log: &Log) -> bool {
-        self.election.has_unlogged_changes() && log.has_members()
+        self.election.fidelity() == Fidelity::Altered && log.has_members()
     }
 
     /// Whether the absence of members from the log does not show that the group has none.

@@ -10,6 +10,7 @@ use tanist_commands::usage::Usage;
 use tanist_config::ServerConfig;
 use tanist_keyspace::{Access, DuplicateKey, Keyspace, NewKeys, NewValue, Object, StrValue};
 use tanist_rdb::{Item, Limits, RdbError, RdbVersion, Reader, Str};
+use tanist_replication::Fidelity;
 use tanist_types::{DbIndex, LogPos, ReplId, UnixMs};
 
 /// Maximum number of keys for which a snapshot of unknown size reserves memory: 100 MiB at most, if all expire.
@@ -93,6 +94,7 @@ pub(crate) struct Loaded {
     /// The replicated users, as the argument of their entry in a log.
     pub(crate) users: Option<Vec<u8>>,
     pub(crate) slots: SlotFields,
+    pub(crate) fidelity: Fidelity,
     pub(crate) keys: u64,
     /// Number of expired keys.
     pub(crate) expired: u64,
@@ -277,6 +279,7 @@ impl Loader {
                 functions: Vec::new(),
                 users: None,
                 slots: SlotFields::default(),
+                fidelity: Fidelity::Exact,
                 keys: 0,
                 expired: 0,
                 empty: 0,
@@ -338,6 +341,7 @@ impl Loader {
                     b"repl-id" => self.repl_id = ReplId::parse(&value.to_vec()).ok(),
                     b"tanist-lineage" => self.loaded.lineage = String::from_utf8(value.to_vec()).ok(),
                     b"tanist-slots" => self.loaded.slots.ledger = Some(value.to_vec()),
+                    b"tanist-altered" => self.loaded.fidelity = Fidelity::Altered,
                     b"tanist-covered" => self.loaded.slots.covered = Some(value.to_vec()),
                     b"tanist-users" => self.loaded.users = Some(value.to_vec()),
                     b"repl-offset" => {

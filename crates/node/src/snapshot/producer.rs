@@ -7,6 +7,7 @@ use tanist_aof::{Header, put_timestamp};
 use tanist_cluster::COVERED_PREFIX;
 use tanist_keyspace::Keyspace;
 use tanist_rdb::RdbVersion;
+use tanist_replication::Fidelity;
 use tanist_resp::encode_command;
 use tanist_types::{DbIndex, LogPos, ReplId, UnixMs};
 
@@ -56,6 +57,7 @@ pub(crate) struct SnapshotInfo {
     pub(crate) ledger: Option<String>,
     /// In a cluster, the slots for which it has all keys, as text.
     pub(crate) covered: Option<String>,
+    pub(crate) fidelity: Fidelity,
 }
 
 /// A snapshot being produced. The keyspace keeps the matching state until [`Producer::slice`] returns true.

@@ -6,6 +6,7 @@ use crate::snapshot::usage::StoredUse;
 use crate::values::{self, pieces};
 use tanist_keyspace::{Entry, SnapshotPart, ValueRef};
 use tanist_rdb::{Attributes, Aux, RdbVersion, TypeCode, Writer};
+use tanist_replication::Fidelity;
 use tanist_types::{DbIndex, UnixMs};
 
 #[derive(Debug)]
@@ -54,6 +55,9 @@ impl RdbEncoder {
         }
         if let Some(covered) = &info.covered {
             writer.aux("tanist-covered", Aux::Text(covered.as_bytes()));
+        }
+        if info.log.is_some() && info.fidelity == Fidelity::Altered {
+            writer.aux("tanist-altered", Aux::Number(1));
         }
         writer.aux("aof-base", Aux::Number(info.is_base.into()));
         for code in &info.functions {

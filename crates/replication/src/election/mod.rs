@@ -27,7 +27,7 @@ pub use fence::{FenceAnswer, FenceGrant};
 pub use origin::Origin;
 pub use restore::{Restoration, RestoreSource};
 pub use tanist_protocol::{Address, Promise, Refusal};
-pub use unlogged::UnloggedChanges;
+pub use unlogged::{Fidelity, UnloggedChanges};
 
 use crate::lease::Grants;
 use crate::lineage::{Lineage, LogEnd};
@@ -194,6 +194,8 @@ pub struct ElectionState {
     ex_primary: Option<Epoch>,
     /// T5: it has resumed as the primary of the epoch that it had before a restart.
     resumed: bool,
+    /// M3: what the snapshot from which the data stems has said about itself.
+    source: Fidelity,
     origin: Origin,
     /// The newest state.
     pub(crate) newest: PersistId,

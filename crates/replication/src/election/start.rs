@@ -108,6 +108,7 @@ impl ElectionState {
             role,
             ex_primary: None,
             resumed: false,
+            source: super::Fidelity::Exact,
             newest: PersistId(1),
             handed_out: PersistId(0),
             written: PersistId(0),

@@ -1,6 +1,7 @@
 //! M3: records whether the data has changes that are not in the log, such as the writes of a writable replica's clients.
 //!
 //! The data files contain these changes under an ordinary log position, so the record is part of the state file.
+//! Snapshots carry their [`Fidelity`] too, because a copy of the data has the same changes.
 
 use super::ElectionState;
 use crate::lineage::LogEnd;
@@ -14,8 +15,29 @@ pub enum UnloggedChanges {
     Until(LogEnd),
 }
 
+/// How data relates to the position in the log that it claims.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Fidelity {
+    /// It is the result of the log, as far as anyone knows.
+    Exact,
+    /// It has changes that this node, or one that it has copied, made outside of the log.
+    Altered,
+}
+
 impl ElectionState {
-    /// Whether the data may differ from that of other nodes with the same log.
+    /// How the present data relates to the log.
+    #[must_use]
+    pub fn fidelity(&self) -> Fidelity {
+        if self.has_unlogged_changes() { Fidelity::Altered } else { self.source }
+    }
+
+    /// Records that the data was replaced by a snapshot. Its changes matter only for quorum commit: they may be those of
+    /// the primary, and then this replica is as good as any other.
+    pub fn note_source(&mut self, source: Fidelity) {
+        self.source = source;
+    }
+
+    /// Whether this node itself has made its data differ from that of other nodes with the same log.
     #[must_use]
     pub fn has_unlogged_changes(&self) -> bool {
         self.durable.unlogged == Some(UnloggedChanges::Present)
@@ -31,6 +53,7 @@ impl ElectionState {
 
     /// Records that the data is exactly that of the log which ends at `log_end`.
     pub fn end_unlogged_changes(&mut self, log_end: LogEnd) {
+        self.source = Fidelity::Exact;
         if self.durable.unlogged.is_some() {
             self.durable.unlogged = Some(UnloggedChanges::Until(log_end));
             self.changed();

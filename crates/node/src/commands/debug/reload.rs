@@ -6,7 +6,7 @@ use crate::snapshot::{Reload, ReloadKeep};
 
 /// `DEBUG LOADAOF`: replaces the data by that of the append-only file.
 pub(super) fn load_files(ctx: &mut Ctx<'_>) -> Outcome {
-    super::refuse_on_member(ctx)?;
+    super::refuse_unlogged_change(ctx)?;
     if ctx.in_transaction {
         return Err(Error::fixed("ERR DEBUG LOADAOF is not allowed in a transaction"));
     }
@@ -45,6 +45,9 @@ pub(super) fn reload(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     }
     if ctx.node.is_replica() {
         return Err(Error::fixed("ERR DEBUG RELOAD is not allowed on a replica"));
+    }
+    if !save {
+        super::refuse_unlogged_change(ctx)?;
     }
     if !save && ctx.node.log.file.is_stalled() {
         return Err(Error::fixed("ERR DEBUG RELOAD NOSAVE would drop the writes that wait for the disk"));

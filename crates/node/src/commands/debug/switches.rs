@@ -85,8 +85,8 @@ pub(super) fn replicate(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if !known {
         return Err(Error::fixed("ERR DEBUG REPLICATE needs an existing command"));
     }
-    super::refuse_on_member(ctx)?;
-    ctx.node.repl.election.note_unlogged_change();
+    super::refuse_unlogged_change(ctx)?;
+    ctx.node.repl.note_change_by_debug(&ctx.node.log);
     ctx.effect(&words);
     ctx.reply().ok();
     Ok(())

@@ -3,7 +3,7 @@
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::QuorumStatus;
-use tanist_replication::{Members, MembersEntry};
+use tanist_replication::{Fidelity, Members, MembersEntry};
 use tanist_types::{Epoch, Now, ReplId};
 
 impl Node {
@@ -96,7 +96,7 @@ impl Node {
 
     /// M3: if the data of this primary has changes that are not in its log, the replicas get them with a full resync.
     fn spread_unlogged_changes(&mut self, now: Now, outs: &mut Outputs) {
-        if self.repl.election.has_unlogged_changes() {
+        if self.repl.election.fidelity() == Fidelity::Altered {
             outs.log(LogLevel::Warning, super::UNLOGGED_CHANGES);
             let id = ReplId::random(&mut self.rng);
             self.repl.rename_history(id, &mut self.log, outs);

@@ -150,6 +150,7 @@ impl Node {
             let stored_use = StoredUse::new(&self.config);
             let source = SnapshotSource {
                 covered: self.snapshot_coverage(),
+                fidelity: self.repl.election.fidelity(),
                 data: &mut self.data,
                 functions,
                 users,

@@ -135,6 +135,10 @@ impl Node {
             self.adopt_group_setting();
         }
         self.repl.election.end_unlogged_changes(self.log.end_with_epoch());
+        // The data of a group is exact by definition, and asking for it again would never end.
+        if !self.log.has_members() {
+            self.repl.election.note_source(loaded.fidelity);
+        }
         self.sync_users(loaded.users.as_deref(), outs);
         self.memory.local_expiries = LocalExpiries::default();
         self.repl.copy.is_inherited = true;

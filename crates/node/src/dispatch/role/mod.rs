@@ -19,7 +19,7 @@ use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::{Primary, Recovering, Replica, Role, TakeOver, Upstream, Waiters};
 use std::time::Duration;
-use tanist_replication::Address;
+use tanist_replication::{Address, Fidelity};
 use tanist_types::{Epoch, Now, ReplId};
 
 /// Maximum time that clients wait for the address of the new primary.
@@ -133,7 +133,9 @@ impl Node {
         self.repl.replicas.close_all(outs);
         self.end_stall_as_primary(now, outs);
         // M4: new writes build on all of the data, so the files and the replicas need what the log lacks.
-        let has_unlogged = self.repl.election.has_unlogged_changes();
+        let leads_members = self.config.quorum_commit || self.repl.latest_members(&self.log).is_some();
+        let has_unlogged = self.repl.election.has_unlogged_changes()
+            || leads_members && self.repl.election.fidelity() == Fidelity::Altered;
         if has_unlogged {
             outs.log(LogLevel::Warning, super::replication::UNLOGGED_CHANGES);
             self.restart_file(now, outs);

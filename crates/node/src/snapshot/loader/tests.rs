@@ -35,6 +35,7 @@ fn head() -> SnapshotInfo {
         users: None,
         ledger: None,
         covered: None,
+        fidelity: Fidelity::Exact,
     }
 }
 

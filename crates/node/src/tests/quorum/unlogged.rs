@@ -109,3 +109,53 @@ fn load_that_waits_for_a_snapshot_ends_when_the_node_becomes_a_member() {
     c.advance_times(20, 1_000);
     assert_eq!(c.run(1, "GET k"), "shared");
 }
+
+#[test]
+fn sole_member_refuses_changes_by_debug() {
+    let mut c = Group::new(1);
+    c.run(0, "CONFIG SET quorum-commit yes");
+    c.advance_ms(1_000);
+    debug(&mut c, 0, "POPULATE 5");
+    assert_eq!((members(&mut c, 0), c.run(0, "DBSIZE")), (1, ":0".into()));
+}
+
+/// Returns three nodes, of which the last has copied the changes that this one has made outside of the log.
+fn with_altered_copy(source: usize) -> Group {
+    let mut c = Group::new(3);
+    c.follow(1, 0);
+    c.run(0, "SET k shared");
+    c.run(source, "CONFIG SET replica-read-only no");
+    c.run(source, if source == 0 { UNREPLICATED } else { "SET k local" });
+    c.follow(2, source);
+    assert_eq!(c.run(2, "GET k"), "local");
+    c
+}
+
+#[test]
+fn copy_of_a_writable_replica_becomes_a_member_by_a_full_resync() {
+    for restarts in [false, true] {
+        let mut c = with_altered_copy(1);
+        c.follow(2, 0);
+        if restarts {
+            c.run(2, "SAVE");
+            c.stop(2);
+            c.start(2, 2);
+            c.advance_times(2, 1_000);
+        }
+        assert_eq!(c.run(2, "GET k"), "local");
+        c.run(0, "CONFIG SET quorum-commit yes");
+        c.advance_times(5, 1_000);
+        assert_eq!((members(&mut c, 0), c.run(2, "GET k")), (3, "shared".into()), "{restarts}");
+    }
+}
+
+#[test]
+fn copied_changes_of_the_founder_reach_all_members() {
+    let mut c = with_altered_copy(0);
+    c.run(2, "REPLICAOF NO ONE");
+    (0..2).for_each(|i| c.follow(i, 2));
+    assert_eq!(c.run(1, "GET k"), "shared");
+    c.run(2, "CONFIG SET quorum-commit yes");
+    c.advance_times(5, 1_000);
+    assert_eq!((members(&mut c, 2), c.run(1, "GET k")), (3, "local".into()));
+}
