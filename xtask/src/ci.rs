@@ -206,7 +206,9 @@ fn released_binary() -> Result<PathBuf> {
     let mut build = cargo();
     build.current_dir(&dir).env("RUSTC_WORKSPACE_WRAPPER", "env");
     // It serves a few clients for a few minutes, which is not worth optimising its largest crates.
-    for name in ["tanist", "tanist-node", "tanist-sentinel", "tanist-config"] {
+    for name in
+        ["tanist", "tanist-node", "tanist-sentinel", "tanist-config", "tanist-server", "tanist-runtime"]
+    {
         build.args(["--config", &format!("profile.dev.package.{name}.opt-level=0")]);
     }
     build.args(["build", "--quiet", "--package", "tanist", "--target-dir"]);
