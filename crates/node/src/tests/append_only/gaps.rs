@@ -210,3 +210,14 @@ fn empty_base_is_refused_unless_the_log_begins_after_it() {
         assert_eq!(matches!(result, Err(crate::FileError::Gap(_))), is_rewritten, "{result:?}");
     }
 }
+
+#[test]
+fn file_continues_when_quorum_commit_begins_with_copied_changes() {
+    let (mut w, mut files, c) = start(AppendFsync::EverySec);
+    w.run_settled(&mut files, c, "MSET a 1 b 2");
+    w.node.repl.election.note_source(tanist_replication::Fidelity::Altered);
+    w.run_settled(&mut files, c, "CONFIG SET rdb-key-save-delay 10000000 quorum-commit yes");
+    files.run_for(&mut w, 500);
+    assert!(w.node.log.has_members() && w.node.saving.is_rewriting());
+    assert!(!w.node.log.file.is_stalled());
+}
