@@ -306,14 +306,25 @@ impl Keyspace {
         garbage
     }
 
-    /// Removes all data and returns it, so that [`Keyspace::replace`] can put it back. Panics if a snapshot is active.
+    /// Returns the data, so that [`Keyspace::replace`] can put it back; the caller flushes what is left. The entries are
+    /// moved, or copied if an active snapshot still reads them.
     #[must_use]
-    pub fn take_all(&mut self) -> Keyspace {
-        assert!(self.snapshot.is_none());
-        let mut taken = self.new_like();
-        std::mem::swap(&mut self.dbs, &mut taken.dbs);
-        std::mem::swap(&mut self.stream_extras, &mut taken.stream_extras);
-        taken
+    pub fn set_aside(&mut self) -> Keyspace {
+        let mut aside = self.new_like();
+        aside.stream_extras = self.stream_extras;
+        if self.snapshot.is_none() {
+            std::mem::swap(&mut self.dbs, &mut aside.dbs);
+            return aside;
+        }
+        for index in (0..self.databases()).map(DbIndex) {
+            for key in self.db(index).keys() {
+                let h = self.hash(&key);
+                if let Some(entry) = self.db(index).find(&key, h) {
+                    aside.db_mut(index).add(h, entry.copy(&key, entry.expiry()));
+                }
+            }
+        }
+        aside
     }
 
     /// Adds the data of `other`, made by [`Keyspace::new_like`]; its keys replace existing ones. Panics like

@@ -284,7 +284,6 @@ impl Node {
         }
         let was_suspended = self.scripting.is_suspended();
         self.suspended_slice(now, outs, watch);
-        self.reload_files_if_due(now, outs);
         // If scripts follow each other, no other moment allows a snapshot to begin.
         if was_suspended && !self.scripting.is_suspended() && !self.debug.cron_paused {
             self.save_if_due(now, outs);

@@ -1,53 +1,36 @@
 //! `DEBUG LOADAOF`: replaces the data by that of the append-only file, or leaves it unchanged.
 
 use crate::log::file::Stage;
-use crate::log::reload::{FileReload, FormerData};
+use crate::log::reload::FormerData;
 use crate::node::Node;
 use crate::output::{FileTask, LogLevel, Output, Outputs};
 use crate::snapshot::Reload;
 use tanist_types::Now;
 
 impl Node {
-    /// Holds writes, and loads the files as soon as nothing else uses the data.
-    pub(crate) fn reload_files(&mut self, reload: Reload, now: Now, outs: &mut Outputs) {
-        self.saving.reloading = Some(reload);
-        self.log.reload = Some(FileReload::Waiting);
-        self.reload_files_if_due(now, outs);
-    }
-
-    /// Returns why loading the files now would drop data, if it would.
+    /// Returns why the files must not be loaded now, if that is so.
     pub(crate) fn obstacle_to_reload(&self) -> Option<&'static str> {
-        let is_incomplete =
-            self.log.file.is_stalled() || matches!(self.log.file.stage, Stage::Planned | Stage::First);
         if self.log.file.failure().is_some() {
             Some("would drop the writes that wait for the disk")
-        } else if is_incomplete {
+        } else if self.log.file.is_stalled() || self.log.file.stage == Stage::First {
             Some("needs complete files. Repeat it after their rewrite")
-        } else if self.receives_data() || self.repl.copy.is_broken() {
-            Some("is not allowed while the data is being replaced")
-        } else if self.repl.forbids_unlogged_changes(&self.log) {
-            Some("is not allowed on a member of quorum commit")
+        } else if self.saving.reloading.is_some() || self.receives_data() || self.repl.copy.is_broken() {
+            Some("is not allowed while the data is already being replaced")
+        } else if self.migration.running.is_some() || self.scripting.is_suspended() {
+            Some("is not allowed while MIGRATE or a script is running")
         } else {
             None
         }
     }
 
-    /// Continues a command that [waits](FileReload::Waiting).
-    pub(crate) fn reload_files_if_due(&mut self, now: Now, outs: &mut Outputs) {
-        if !matches!(self.log.reload, Some(FileReload::Waiting)) {
-            return;
-        }
-        if let Some(why) = self.obstacle_to_reload() {
-            return self.files_reloaded(Err(format!("it {why}")), now, outs);
-        }
-        if self.snapshot_running() || self.migration.running.is_some() {
-            return;
-        }
+    /// Writes what is not written yet, sets the data aside, and has the files loaded.
+    pub(crate) fn reload_files(&mut self, reload: Reload, now: Now, outs: &mut Outputs) {
         self.log.commit_effects();
         self.log.write_file(&self.config, &self.saving, now, outs);
-        let former = FormerData { keys: self.data.take_all(), functions: self.library_codes() };
+        self.saving.reloading = Some(reload);
+        let former = FormerData { keys: self.data.set_aside(), functions: self.library_codes() };
+        self.log.former = Some(Box::new(former));
         self.scripting.libraries.flush();
-        self.log.reload = Some(FileReload::Loading(Box::new(former)));
         self.log.begin_load(0, false, now);
         // The entries of a primary would be applied to a part of the data.
         self.disconnect_from_primary("closed for DEBUG LOADAOF", now, outs);
@@ -56,7 +39,7 @@ impl Node {
 
     /// Ends the command.
     pub(crate) fn files_reloaded(&mut self, result: Result<(), String>, now: Now, outs: &mut Outputs) {
-        if let Some(FileReload::Loading(mut former)) = self.log.reload.take() {
+        if let Some(mut former) = self.log.former.take() {
             if result.is_ok() {
                 outs.push(Output::Discard(former.keys.flush_all()));
                 self.load_files_end(now, outs);

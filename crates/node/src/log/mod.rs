@@ -22,7 +22,7 @@ pub(crate) mod written;
 use effects::Effects;
 use file::AppendOnlyFile;
 use load::FileLoad;
-use reload::FileReload;
+use reload::FormerData;
 use request::SharedRequest;
 use rewrite::Rewrites;
 use tanist_replication::{AckRequest, Backlog, Lineage, LogEnd, Marker, Members, Segment};
@@ -55,7 +55,8 @@ pub(crate) struct Log {
     pub(crate) load: Option<FileLoad>,
     /// The same; also while its commands run. Their effects are in the file already.
     pub(crate) is_replaying: bool,
-    pub(crate) reload: Option<FileReload>,
+    /// Set during `DEBUG LOADAOF`.
+    pub(crate) former: Option<Box<FormerData>>,
     /// From [`crate::Node::begin_start`] until the node has loaded its data, opened its files and taken its role.
     pub(crate) is_starting: bool,
     /// Entries come from this node's commands, because it is the primary. Otherwise they come from another log.
@@ -83,7 +84,7 @@ impl Log {
             rewrites: Rewrites::default(),
             load: None,
             is_replaying: false,
-            reload: None,
+            former: None,
             is_starting: false,
             takes_effects,
             tap: None,

@@ -2,15 +2,6 @@
 
 use tanist_keyspace::Keyspace;
 
-/// How far the command has got.
-#[derive(Debug)]
-pub(crate) enum FileReload {
-    /// A snapshot still reads the data, or a script is changing it.
-    Waiting,
-    /// The files are being read.
-    Loading(Box<FormerData>),
-}
-
 /// What the node returns to if it cannot load the files. It may be the only complete copy then.
 #[derive(Debug)]
 pub(crate) struct FormerData {

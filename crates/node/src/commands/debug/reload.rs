@@ -10,9 +10,6 @@ pub(super) fn load_files(ctx: &mut Ctx<'_>) -> Outcome {
     if ctx.in_transaction {
         return Err(Error::fixed("ERR DEBUG LOADAOF is not allowed in a transaction"));
     }
-    if ctx.node.saving.reloading.is_some() {
-        return Err(Error::fixed("ERR The data is already being reloaded"));
-    }
     if let Some(why) = ctx.node.obstacle_to_reload() {
         return Err(Error::new(format!("ERR DEBUG LOADAOF {why}")));
     }

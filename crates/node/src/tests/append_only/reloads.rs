@@ -2,10 +2,6 @@
 
 use super::*;
 
-fn is_loading(w: &mut World) -> bool {
-    w.ask("DBSIZE").starts_with("-LOADING")
-}
-
 fn load_library() -> Vec<u8> {
     let code = "#!lua name=lib\nredis.register_function{function_name='f', callback=function() return 1 end, flags={'no-writes'}}";
     request::<&[u8]>(&[b"FUNCTION", b"LOAD", code.as_bytes()])
@@ -48,16 +44,17 @@ fn failed_load_leaves_the_data_unchanged() {
 }
 
 #[test]
-fn load_waits_for_a_rewrite_and_admits_no_second_one() {
+fn failed_load_during_a_snapshot_leaves_the_data_unchanged() {
     let (mut w, mut files, c) = start(AppendFsync::Always);
-    w.run_settled(&mut files, c, "SET a 1");
-    w.replies(c, "BGREWRITEAOF");
+    w.run_settled(&mut files, c, "MSET a 1 b 2 c 3");
+    w.ask("CONFIG SET rdb-key-save-delay 10000000");
+    w.ask("BGSAVE");
+    assert!(w.node.data.snapshot_active());
     w.replies(c, "DEBUG LOADAOF");
-    assert!(!is_loading(&mut w));
     assert!(w.ask("DEBUG LOADAOF").contains("already"));
-    files.run_for(&mut w, 500);
-    assert!(is_loading(&mut w));
-    assert_eq!(files.load(config(AppendFsync::Always)).ask("GET a"), "1");
+    w.node.load_files_begin(0, w.now, &mut w.outs);
+    w.step(Input::FilesLoaded(Err("Input/output error".into())));
+    assert_eq!([w.ask("DBSIZE"), w.ask("GET b")], [":3", "2"]);
 }
 
 #[test]
@@ -72,8 +69,9 @@ fn files_are_not_loaded_while_they_lack_a_waiting_write() {
 }
 
 #[test]
-fn files_are_not_loaded_before_their_first_rewrite() {
+fn files_are_not_loaded_during_their_first_rewrite() {
     let mut w = World::with(ServerConfig { appendonly: false, ..config(AppendFsync::EverySec) });
     assert_eq!(w.ask("CONFIG SET appendonly yes"), "OK");
+    assert_eq!(w.node.log.file.stage, crate::log::file::Stage::First);
     assert!(w.ask("DEBUG LOADAOF").contains("needs complete files"));
 }

@@ -100,17 +100,6 @@ fn members_have_the_same_data_after_changes_by_debug() {
 }
 
 #[test]
-fn load_that_waits_for_a_snapshot_ends_when_the_node_becomes_a_member() {
-    let mut c = pair();
-    c.run(1, "CONFIG SET rdb-key-save-delay 10000000");
-    c.run(1, "BGSAVE");
-    debug(&mut c, 1, "LOADAOF");
-    begin_quorum_commit(&mut c);
-    c.advance_times(20, 1_000);
-    assert_eq!(c.run(1, "GET k"), "shared");
-}
-
-#[test]
 fn sole_member_refuses_changes_by_debug() {
     let mut c = Group::new(1);
     c.run(0, "CONFIG SET quorum-commit yes");
