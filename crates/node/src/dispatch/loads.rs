@@ -8,7 +8,7 @@ use crate::output::{LogLevel, Output, Outputs};
 use crate::replication::{LoadedFile, SavedLog};
 use crate::snapshot::{LoadError, Loaded, Loader, Reload, ReloadKeep, SaveKind, key_delay};
 use std::time::Duration;
-use tanist_replication::DurableRole;
+use tanist_replication::{DurableRole, Fidelity};
 use tanist_types::{Now, ReplId, UnixMs};
 
 impl Node {
@@ -185,7 +185,12 @@ impl Node {
                         self.repl.election.note_unlogged_change();
                         self.repl.copy.needs_full_resync = true;
                     }
+                    let history = self.log.lineage.current().id;
                     self.log.continue_at(&header);
+                    // M3: this node has renamed its history here, so all replicas have had to copy its data.
+                    if self.log.lineage.segments().iter().all(|segment| segment.id != history) {
+                        self.repl.election.note_source(Fidelity::Exact);
+                    }
                 }
                 Entry::Note(None) => {}
             }

@@ -1,6 +1,5 @@
 //! Changes the members of a group with quorum commit. They are entries of the log.
 
-use crate::log::file::Stage;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::QuorumStatus;
@@ -101,11 +100,9 @@ impl Node {
             outs.log(LogLevel::Warning, super::UNLOGGED_CHANGES);
             let id = ReplId::random(&mut self.rng);
             self.repl.rename_history(id, &mut self.log, outs);
+            // The files have the changes that were only copied, and the new name ends the mark of their base.
             if self.repl.election.has_unlogged_changes() {
                 self.restart_file(now, outs);
-            } else if self.log.file.stage != Stage::Off {
-                // The files have the changes that were copied, so they continue. Only their base must lose its mark.
-                self.log.rewrites.scheduled = true;
             }
             self.repl.election.end_unlogged_changes(self.log.end_with_epoch());
         }
