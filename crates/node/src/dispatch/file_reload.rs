@@ -43,7 +43,10 @@ impl Node {
             if result.is_ok() {
                 outs.push(Output::Discard(former.keys.flush_all()));
                 self.load_files_end(now, outs);
-                self.repl.note_change_by_debug(&self.log);
+                // Files that are in use have the result of the log. Others can be of any age.
+                if self.log.file.stage != Stage::Complete {
+                    self.repl.note_change_by_debug(&self.log);
+                }
             } else {
                 self.return_to(*former, outs);
             }
