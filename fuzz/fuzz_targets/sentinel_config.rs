@@ -2,7 +2,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use tanist_sentinel::core::{Config, ProcessInfo, Input, Output, Sentinel};
+use tanist_sentinel_core::{Config, ProcessInfo, Input, Output, Sentinel};
 use tanist_types::{Mono, Now};
 
 fuzz_target!(|data: &str| {

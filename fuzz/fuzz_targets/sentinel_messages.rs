@@ -4,7 +4,7 @@
 
 use libfuzzer_sys::fuzz_target;
 use tanist_resp::Value;
-use tanist_sentinel::core::{Config, ProcessInfo, Input, Output, Sentinel, SessionId};
+use tanist_sentinel_core::{Config, ProcessInfo, Input, Output, Sentinel, SessionId};
 use tanist_types::{Mono, Now};
 
 fuzz_target!(|data: &[u8]| {

@@ -26,7 +26,7 @@ const CORES: [&str; 18] = [
     "scripting",
     "commands",
     "node",
-    "sentinel",
+    "sentinel-core",
 ];
 
 /// Crates for I/O, clocks and randomness. No core may depend on them, directly or indirectly.
@@ -92,9 +92,7 @@ fn tool(variable: &str, program: &str) -> Result<Command> {
 fn cores_are_pure() -> Result<()> {
     let lints = fs::read_to_string(root().join("xtask/core-clippy.toml"))?;
     for core in CORES {
-        // The core of the sentinel is the crate without its default features.
-        let flags: &[&str] = if core == "sentinel" { &["--no-default-features"] } else { &[] };
-        tree_is_pure(&format!("tanist-{core}"), flags)?;
+        tree_is_pure(&format!("tanist-{core}"))?;
         let path = root().join("crates").join(core).join("clippy.toml");
         let own = fs::read_to_string(&path).unwrap_or_default();
         if own != lints {
@@ -105,22 +103,18 @@ fn cores_are_pure() -> Result<()> {
     Ok(())
 }
 
-fn tree_is_pure(package: &str, flags: &[&str]) -> Result<()> {
-    let tree = output(
-        cargo()
-            .args([
-                "tree",
-                "--package",
-                package,
-                "--edges",
-                "normal",
-                "--prefix",
-                "none",
-                "--format",
-                "{lib}",
-            ])
-            .args(flags),
-    )?;
+fn tree_is_pure(package: &str) -> Result<()> {
+    let tree = output(cargo().args([
+        "tree",
+        "--package",
+        package,
+        "--edges",
+        "normal",
+        "--prefix",
+        "none",
+        "--format",
+        "{lib}",
+    ]))?;
     // A repeated crate is followed by a mark.
     let mut names = tree.lines().filter_map(|l| l.split_whitespace().next());
     match names.find(|dependency| IMPURE.contains(dependency)) {

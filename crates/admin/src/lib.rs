@@ -14,7 +14,6 @@ pub mod failover;
 pub mod founding;
 pub mod health;
 pub mod host;
-#[cfg(feature = "join")]
 pub mod join;
 pub mod leave;
 pub mod local_node;

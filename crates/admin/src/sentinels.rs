@@ -29,10 +29,7 @@ impl OwnSentinel {
     /// Returns the address of the one that runs. If none does, that is the address in the file.
     pub(crate) fn find(self) -> Endpoint {
         let default = Endpoint::new("127.0.0.1", Kind::Sentinel.default_port());
-        #[cfg(feature = "join")]
         let packaged = crate::join::configured_sentinel();
-        #[cfg(not(feature = "join"))]
-        let packaged = None;
         self.choose(default, packaged, |sentinel| sentinel.login(None).is_ok())
     }
 

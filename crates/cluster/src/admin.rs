@@ -7,7 +7,7 @@ use crate::map::MAX_NODES;
 use crate::record::{Record, Version};
 use crate::settings::MIN_LINK_TIMEOUT;
 use crate::shard::Lead;
-use tanist_sentinel::core::Urgency;
+use tanist_sentinel_core::Urgency;
 use tanist_types::{ConfigEpoch, HashSlot, Id, NodeId, Now};
 
 /// Why a change is refused. Tools compare some of these texts with those of Redis.

@@ -42,5 +42,5 @@ pub use nodes_file::{FileError, MAX_FILE_SIZE, count_nodes};
 pub use record::{Address, Record};
 pub use settings::Settings;
 pub use shard::{Ticket, group_name, shard_of_group};
-pub use tanist_sentinel::core::Urgency;
+pub use tanist_sentinel_core::Urgency;
 pub use tanist_types::SlotRange;

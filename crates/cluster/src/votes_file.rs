@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use tanist_sentinel::core::{PersistId, Promises};
+use tanist_sentinel_core::{PersistId, Promises};
 use tanist_types::{NodeId, ShardId};
 
 type Lines = BTreeMap<ShardId, Promises>;

@@ -9,7 +9,7 @@ use crate::world::{NODE_PORT, World};
 use std::collections::BTreeMap;
 use tanist_protocol::{Address, FenceRequest, FollowRequest, NodeStatus, PromoteRequest, Request};
 use tanist_resp::Decoder;
-use tanist_sentinel::core::pick_by_majority;
+use tanist_sentinel_core::pick_by_majority;
 use tanist_types::{Epoch, NodeId, RunId};
 
 /// All leaders, and their pending commands.

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use tanist_protocol::{DownReply, Vote, WitnessRecord};
 use tanist_resp::{Batch, Decoder, Limits, Value};
-use tanist_sentinel::core::{
+use tanist_sentinel_core::{
     Config, Input, Level, LinkId, LinkLoss, Output, PersistId, ProcessInfo, Sentinel, SessionId,
 };
 use tanist_types::{Mono, Now, Rng, RunId};

@@ -21,7 +21,6 @@ use crate::sentinels;
 use crate::suggest::Access;
 use logins::{Login, Rejection};
 pub(crate) use rules::has_disk_fault;
-#[cfg(feature = "join")]
 pub(crate) use rules::is_disk_full;
 
 /// The result of a diagnosis. Each sentence names a remedy.

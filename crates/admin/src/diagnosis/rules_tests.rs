@@ -412,7 +412,6 @@ fn each_lack_is_named_with_its_remedy() {
 /// The commands that findings suggest.
 #[derive(clap::Parser)]
 enum Suggested {
-    #[cfg(feature = "join")]
     Join(crate::join::Join),
     Leave(crate::leave::Leave),
     Failover(crate::failover::Failover),

@@ -8,7 +8,7 @@ use tanist_config::ServerConfig;
 use tanist_config::file::{ConfigFile, Statement};
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::durable;
-use tanist_sentinel::core::Config;
+use tanist_sentinel_core::Config;
 use tanist_text::lossless;
 use tanist_topology::Endpoint;
 

@@ -12,7 +12,6 @@ mod balance;
 mod checks;
 mod converge;
 mod create;
-#[cfg(feature = "join")]
 mod enrol;
 mod fitness;
 mod functions;
@@ -40,9 +39,7 @@ use crate::environment::Group;
 use crate::output::{confirm, print_progress, print_result, print_stderr};
 use crate::signals::stop_flag;
 pub use converge::Convergence;
-#[cfg(feature = "join")]
 pub(crate) use enrol::enrol;
-#[cfg(feature = "join")]
 pub(crate) use fitness::is_empty;
 use measure::Measure;
 use migrate::Migrate;

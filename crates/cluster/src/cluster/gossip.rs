@@ -13,7 +13,7 @@ use crate::record::Record;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
-use tanist_sentinel::core::LinkLoss;
+use tanist_sentinel_core::LinkLoss;
 use tanist_types::{Mono, NodeId, Now};
 
 /// A longer time between two ticks means that this process did not run.

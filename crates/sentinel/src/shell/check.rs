@@ -1,9 +1,9 @@
 //! The checks of a start, for the start and for `tanist check`.
 
 use super::start::fatal;
-use crate::core::{Config, unusable_script};
 use std::path::Path;
 use tanist_runtime::config_dir::ConfigDir;
+use tanist_sentinel_core::{Config, unusable_script};
 use tanist_text::lossless;
 
 /// Checks the configuration with this text as a sentinel does that is started with this file. Nothing is started.

@@ -1,11 +1,11 @@
 //! Writes the configuration file on a thread of its own, so that a slow disk does not block the sentinel. If
 //! several versions are queued, only the newest is written.
 
-use crate::core::{Input, PersistId};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use tanist_runtime::durable;
 use tanist_runtime::free_space::FreeSpace;
+use tanist_sentinel_core::{Input, PersistId};
 use tanist_text::lossless;
 use tokio::sync::mpsc::UnboundedSender;
 

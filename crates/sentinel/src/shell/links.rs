@@ -1,7 +1,6 @@
 //! Outgoing connections to nodes and other sentinels: one task each, which resolves the host name, connects
 //! and forwards bytes in both directions.
 
-use crate::core::{Input, LinkId, LinkLoss};
 use std::collections::HashMap;
 use std::io::{Error, ErrorKind};
 use std::net::IpAddr;
@@ -10,6 +9,7 @@ use std::time::Duration;
 use tanist_resp::Decoder;
 use tanist_runtime::stream::Connector;
 use tanist_runtime::tls;
+use tanist_sentinel_core::{Input, LinkId, LinkLoss};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::AbortHandle;

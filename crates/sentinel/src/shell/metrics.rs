@@ -1,12 +1,12 @@
 //! The port for metrics and the status page.
 
-use crate::core::Sentinel;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_metrics::status::PAGE;
 use tanist_runtime::http::{self, Page};
 use tanist_runtime::tls;
+use tanist_sentinel_core::Sentinel;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 /// How long a request waits for the event loop.

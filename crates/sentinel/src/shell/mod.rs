@@ -1,5 +1,5 @@
 //! The shell: sockets, files, name lookups, scripts and signals. It decides nothing: events become
-//! [`Input`](crate::core::Input)s of the core, and it executes the core's [`Output`](crate::core::Output)s.
+//! [`Input`](tanist_sentinel_core::Input)s of the core, and it executes the core's [`Output`](tanist_sentinel_core::Output)s.
 
 mod check;
 mod disk;

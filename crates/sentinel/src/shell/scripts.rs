@@ -1,10 +1,10 @@
 //! Runs notification and reconfiguration scripts as child processes.
 
-use crate::core::{Input, ScriptEnd, ScriptId, SessionId};
 use std::collections::HashMap;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::Stdio;
+use tanist_sentinel_core::{Input, ScriptEnd, ScriptId, SessionId};
 use tanist_text::lossless;
 use tokio::process::Command;
 use tokio::sync::mpsc::UnboundedSender;

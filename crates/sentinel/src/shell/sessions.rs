@@ -1,7 +1,6 @@
 //! Incoming connections: one task each, which parses commands and sends replies.
 
 use super::usage::RecentPeak;
-use crate::core::{Input, SessionId};
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -13,6 +12,7 @@ use tanist_config::choice::TlsAuthUser;
 use tanist_resp::{Batch, Limits};
 use tanist_runtime::stream::Stream;
 use tanist_runtime::{tcp, tls};
+use tanist_sentinel_core::{Input, SessionId};
 use tanist_types::Mono;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UnixStream};

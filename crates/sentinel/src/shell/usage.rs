@@ -2,9 +2,9 @@
 
 use super::disk::Disk;
 use super::sessions::Sessions;
-use crate::core::{Rate, Usage};
 use std::time::Duration;
 use tanist_runtime::cpu::CpuTime;
+use tanist_sentinel_core::{Rate, Usage};
 use tanist_types::Mono;
 
 /// Time spent in the event loop.

@@ -1,8 +1,8 @@
 //! Reads and writes the ACL file.
 
-use crate::core::{Input, SessionId};
 use std::path::Path;
 use tanist_runtime::durable;
+use tanist_sentinel_core::{Input, SessionId};
 use tanist_text::lossless;
 use tokio::sync::mpsc::UnboundedSender;
 

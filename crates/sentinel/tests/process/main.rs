@@ -1,7 +1,5 @@
 //! Tests the program as a child process.
 
-#![allow(clippy::disallowed_methods, reason = "it tests the shell")]
-
 mod files;
 mod open_files;
 mod script_output;

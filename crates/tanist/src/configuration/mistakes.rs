@@ -7,7 +7,7 @@ use std::path::Path;
 use anyhow::{Result, anyhow, bail};
 use tanist_admin::suggest::similar;
 use tanist_config::{Directive, IncludeReader, LoadError, Loaded};
-use tanist_sentinel::core::Config;
+use tanist_sentinel_core::Config;
 use tanist_topology::directives::{GROUP_SETTINGS, sentinel_line, words};
 use tanist_topology::{Directives, Kind};
 

@@ -10,7 +10,7 @@ use tanist_lab::group::config::{self, read_node};
 use tanist_lab::group::{GroupSpec, Layout, Member};
 use tanist_lab::process::Program;
 use tanist_runtime::config_dir::ConfigDir;
-use tanist_sentinel::core::{BadConfig, Config};
+use tanist_sentinel_core::{BadConfig, Config};
 use tanist_text::lossless;
 use tanist_topology::{Kind, Topology};
 

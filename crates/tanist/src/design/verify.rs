@@ -142,7 +142,7 @@ fn require_absolute_includes(directives: &tanist_topology::Directives) -> Result
 /// Fails if a sentinel would not start because of one of its own lines. The line is not quoted, since it may have a password.
 fn require_sentinel_lines(path: &str, text: &[u8], dir: &ConfigDir) -> Result<()> {
     let text = tanist_text::lossless::text(text);
-    let Err(bad) = tanist_sentinel::core::Config::parse_with(&text, "", &mut |pattern| dir.include(pattern))
+    let Err(bad) = tanist_sentinel_core::Config::parse_with(&text, "", &mut |pattern| dir.include(pattern))
     else {
         return Ok(());
     };

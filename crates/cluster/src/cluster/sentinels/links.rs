@@ -10,7 +10,7 @@ use crate::message::{Message, Purpose};
 use crate::shard::Ticket;
 use std::net::{IpAddr, Ipv4Addr};
 use tanist_resp::{Decoder, Value, encode_command};
-use tanist_sentinel::core::{self as sentinel, Input, LinkLoss, LinkTarget, SessionId};
+use tanist_sentinel_core::{self as sentinel, Input, LinkLoss, LinkTarget, SessionId};
 use tanist_types::{Mono, NodeId, Now, ShardId};
 
 /// An embedded sentinel uses neither address of a link.

@@ -14,7 +14,7 @@ use links::Connection;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
-use tanist_sentinel::core::{
+use tanist_sentinel_core::{
     self as sentinel, AssignedNode, Assignment, Input, Output, Promises, Sentinel, Urgency,
 };
 use tanist_types::{Epoch, Mono, Now, ShardId};

@@ -1,0 +1,307 @@
+//! Durable before visible: replies and events about a vote, an epoch or an operator's change wait until the
+//! configuration file with it is durable. So does the switch of a group with Redis or Valkey nodes, which
+//! have no epochs: a sentinel that lost it would reconfigure the new primary to follow the old one. Tanist
+//! nodes save the epoch of their primary themselves, and a sentinel that lost a switch gets it from them, so
+//! clients need not wait.
+//!
+//! A change marks the file as outdated; the end of the step emits one `Persist`. If others may rely on the
+//! change, replies and published events are queued until that version is durable, and no hello is sent. A
+//! granted vote is only sent when it is durable; if the disk fails, it is revoked. Everything else is sent
+//! with a warning after a failure or after [`timing::DISK_TIMEOUT`], because the other sentinels have the
+//! same state. Only the reply to an operator's change then reports that it was not saved.
+//!
+//! If the file is not writable at all, votes are kept in memory: see `election/unwritable.rs`.
+
+use crate::election::VoteStore;
+use crate::group::{Group, GroupId};
+use crate::{Level, Output, PersistId, Sentinel, SessionId, timing};
+use std::collections::VecDeque;
+use std::time::Duration;
+use tanist_protocol::{DownReply, Vote};
+use tanist_resp::{Proto, Reply};
+use tanist_types::Mono;
+
+#[derive(Clone, PartialEq, Debug)]
+enum QueuedReply {
+    Bytes(SessionId, Vec<u8>),
+    /// The reply to a command that changes the file; replaced by an error if the write fails.
+    IfSaved(SessionId, Vec<u8>),
+    Hangup(SessionId),
+    /// The reply to a request for a vote.
+    Vote {
+        session: SessionId,
+        group: GroupId,
+        down: bool,
+        granted: Vote,
+    },
+    Exit,
+}
+
+/// Holds back replies and hello messages.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+struct WriteBarrier {
+    /// Until this version is durable.
+    after: PersistId,
+    since: Mono,
+}
+
+/// The write that the current step needs.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+enum Write {
+    #[default]
+    None,
+    /// Nothing waits for it.
+    Background,
+    /// Replies and hello messages wait for it.
+    Critical,
+}
+
+/// The state of the configuration file.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub(crate) struct Disk {
+    needed: Write,
+    issued: PersistId,
+    /// The last version whose write has ended, with or without success.
+    tried: PersistId,
+    barrier: Option<WriteBarrier>,
+    held: VecDeque<QueuedReply>,
+    /// When to repeat a failed write.
+    retry_at: Option<Mono>,
+    /// Whether the last write failed or takes too long.
+    failing: bool,
+    pub(crate) votes: VoteStore,
+}
+
+/// Delay before a failed write is repeated.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// The same for a file that was never writable.
+const RETRY_UNWRITABLE: Duration = Duration::from_secs(10);
+
+/// Redis' reply if a change was not saved; it is in effect nevertheless.
+const NOT_SAVED: &[u8] = b"-ERR Failed to save config file. Check server logs.\r\n";
+
+impl Disk {
+    /// Marks the file as outdated.
+    pub(crate) fn mark(&mut self) {
+        self.needed = self.needed.max(Write::Background);
+    }
+
+    /// Marks the file as outdated, and holds back replies until it is written.
+    pub(crate) fn mark_critical(&mut self) {
+        self.needed = Write::Critical;
+    }
+
+    /// Marks the file as outdated because a group has another primary, or the same one in a later epoch.
+    pub(crate) fn mark_switch(&mut self, group: &Group) {
+        if group.is_tanist() { self.mark() } else { self.mark_critical() }
+    }
+
+    /// Returns the version that this step will write, if the file is outdated.
+    pub(crate) fn next_version(&self) -> PersistId {
+        PersistId(self.issued.0 + 1)
+    }
+
+    /// Returns whether the write of this version has ended, with or without success.
+    pub(crate) fn has_tried(&self, version: PersistId) -> bool {
+        self.tried >= version
+    }
+
+    /// Returns whether replies and hello messages are held back.
+    pub(crate) fn holds_replies(&self) -> bool {
+        self.needed == Write::Critical || self.barrier.is_some()
+    }
+
+    /// Returns whether replies are queued although no write will release them.
+    pub(crate) fn has_stuck_replies(&self) -> bool {
+        !self.held.is_empty() && !self.holds_replies()
+    }
+
+    /// Returns when [`Sentinel::check_disk`] is due.
+    pub(crate) fn deadline(&self) -> Option<Mono> {
+        let timeout = self.barrier.map(|g| g.since + timing::DISK_TIMEOUT);
+        timeout.into_iter().chain(self.retry_at).chain(self.votes.abstains_until).min()
+    }
+
+    /// Returns whether this sentinel can grant votes, as far as is known.
+    pub(crate) fn can_vote(&self) -> bool {
+        self.votes.abstains_until.is_none() && !self.has_failed()
+    }
+
+    /// Returns whether votes need the file, and its last write has failed.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.failing && !self.votes.in_memory
+    }
+}
+
+/// Encodes the reply to another sentinel's request.
+fn down_reply(is_down: bool, vote: Vote) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    DownReply { is_down, vote }.write(&mut Reply::new(&mut bytes, Proto::Resp2));
+    bytes
+}
+
+impl Sentinel {
+    /// Sends bytes to a session, after its queued replies.
+    pub(crate) fn reply(&mut self, session: SessionId, bytes: Vec<u8>) {
+        self.sessions.sent(session, bytes.len(), self.now.mono);
+        if self.disk.holds_replies() {
+            self.disk.held.push_back(QueuedReply::Bytes(session, bytes));
+        } else {
+            self.out.push(Output::Reply { session, bytes });
+        }
+    }
+
+    /// Sends the reply to a command that changes the file after the write, or an error if that fails.
+    pub(crate) fn reply_if_saved(&mut self, session: SessionId, bytes: Vec<u8>) {
+        self.sessions.sent(session, bytes.len(), self.now.mono);
+        self.disk.mark_critical();
+        self.disk.held.push_back(QueuedReply::IfSaved(session, bytes));
+    }
+
+    /// Closes a session after everything that was sent to it.
+    pub(crate) fn close_after_output(&mut self, session: SessionId) {
+        if let Some(s) = self.sessions.all.get_mut(&session) {
+            s.closing = true;
+        }
+        if self.disk.holds_replies() {
+            self.disk.held.push_back(QueuedReply::Hangup(session));
+        } else {
+            self.out.push(Output::Hangup { session });
+        }
+    }
+
+    /// Ends the process after the queued replies have been sent.
+    pub(crate) fn exit(&mut self) {
+        if self.disk.holds_replies() {
+            self.disk.held.push_back(QueuedReply::Exit);
+        } else {
+            self.out.push(Output::Exit { status: 0 });
+        }
+    }
+
+    /// Replies to a request for a vote: with our current vote once it is durable, or with the last durable
+    /// one if the write fails.
+    pub(crate) fn reply_vote(&mut self, session: SessionId, g: &Group, down: bool) {
+        if self.disk.holds_replies() {
+            let (group, granted) = (g.id, g.ballot.vote);
+            self.disk.held.push_back(QueuedReply::Vote { session, group, down, granted });
+        } else {
+            let bytes = down_reply(down, g.ballot.durable);
+            self.reply(session, bytes);
+        }
+    }
+
+    /// Replies to a request that is not for a vote.
+    pub(crate) fn reply_down(&mut self, session: SessionId, down: bool) {
+        self.reply(session, down_reply(down, Vote::default()));
+    }
+
+    /// Emits the file if it is outdated. Returns whether it was.
+    pub(crate) fn flush(&mut self) -> bool {
+        let needed = std::mem::take(&mut self.disk.needed);
+        if needed == Write::None {
+            return false;
+        }
+        self.disk.issued = self.disk.next_version();
+        self.disk.retry_at = None;
+        let id = self.disk.issued;
+        if needed == Write::Critical {
+            let since = self.disk.barrier.map_or(self.now.mono, |g| g.since);
+            self.disk.barrier = Some(WriteBarrier { after: id, since });
+        }
+        let text = match self.embedded {
+            Some(_) => self.promises().to_string(),
+            None => {
+                let text = self.render_config();
+                self.file.reload(&text);
+                text
+            }
+        };
+        self.out.push(Output::Persist { id, text });
+        true
+    }
+
+    /// Handles the result of a write.
+    pub(crate) fn persisted(&mut self, id: PersistId, result: Result<(), String>) {
+        let saved = result.is_ok();
+        self.disk.failing = !saved;
+        self.disk.tried = self.disk.tried.max(id);
+        match result {
+            Ok(()) => self.file_was_written(),
+            // The warning at the start is enough.
+            Err(_) if self.disk.votes.in_memory => {
+                self.disk.retry_at = Some(self.now.mono + RETRY_UNWRITABLE);
+            }
+            Err(why) => {
+                let line = format!("The configuration file cannot be saved: {why}");
+                self.log(Level::Warning, line);
+                self.disk.retry_at = Some(self.now.mono + RETRY_DELAY);
+            }
+        }
+        let counts = saved || self.disk.votes.in_memory;
+        if counts {
+            self.groups
+                .values_mut()
+                .filter(|g| g.ballot.version <= id)
+                .for_each(|g| g.ballot.durable = g.ballot.vote);
+        }
+        if self.disk.barrier.is_some_and(|g| g.after <= id) {
+            self.release_replies(saved);
+        }
+        self.elections_persisted(id, counts);
+        if saved {
+            self.witnesses_persisted(id);
+        }
+    }
+
+    /// Sends the queued replies. New votes are only sent if they are durable or kept in memory.
+    fn release_replies(&mut self, saved: bool) {
+        self.disk.barrier = None;
+        let counts = saved || self.disk.votes.in_memory;
+        for held in std::mem::take(&mut self.disk.held) {
+            match held {
+                QueuedReply::Bytes(session, bytes) => self.out.push(Output::Reply { session, bytes }),
+                QueuedReply::IfSaved(session, bytes) => {
+                    let bytes = if saved { bytes } else { NOT_SAVED.to_vec() };
+                    self.out.push(Output::Reply { session, bytes });
+                }
+                QueuedReply::Hangup(session) => self.out.push(Output::Hangup { session }),
+                QueuedReply::Exit => self.out.push(Output::Exit { status: 0 }),
+                QueuedReply::Vote { session, group, down, granted } => {
+                    let vote = if counts { granted } else { self.revoke_vote(group, granted) };
+                    let bytes = down_reply(down, vote);
+                    self.out.push(Output::Reply { session, bytes });
+                }
+            }
+        }
+    }
+
+    /// Revokes a vote that could not be saved; it has not been sent to anyone. Our own vote stays, because it
+    /// only counts when durable. Returns the last durable vote.
+    fn revoke_vote(&mut self, group: GroupId, granted: Vote) -> Vote {
+        let Some(g) = self.groups.get_mut(&group) else { return Vote::default() };
+        let kept = g.ballot.durable;
+        if g.ballot.vote == granted && granted != kept && granted.leader != Some(self.me) {
+            g.ballot.vote = kept;
+            self.log(Level::Warning, "The vote was not granted: it could not be saved to disk");
+        }
+        kept
+    }
+
+    /// Handles writes that take too long, and repeats failed ones.
+    pub(crate) fn check_disk(&mut self) {
+        let now = self.now.mono;
+        self.end_abstention();
+        if self.disk.barrier.is_some_and(|g| now >= g.since + timing::DISK_TIMEOUT) {
+            self.log(
+                Level::Warning,
+                "The disk is too slow: replies are sent before the configuration is saved",
+            );
+            self.disk.failing = true;
+            self.release_replies(false);
+        }
+        if self.disk.retry_at.is_some_and(|at| now >= at) {
+            self.disk.mark();
+        }
+    }
+}

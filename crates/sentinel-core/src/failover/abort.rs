@@ -1,0 +1,97 @@
+//! Ends a failover without a new primary, and schedules the next attempt.
+
+use super::Kind;
+use crate::group::Group;
+use crate::{Level, Sentinel, Subject, timing};
+
+/// Why a failover is aborted.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Abort {
+    NotElected,
+    /// Its reason no longer holds.
+    PrimaryIsBack,
+    /// Another leader has replaced the primary.
+    Superseded,
+    /// `SENTINEL RESET`
+    Reset,
+    /// A node has promised a later epoch.
+    Fenced,
+    /// No node can be promoted.
+    NoCandidate,
+    /// The primary has refused to pause writes.
+    NotPaused,
+    /// A node that it needs has failed, refused or not replied in time.
+    NodeFailed,
+}
+
+impl Abort {
+    fn event(self) -> &'static str {
+        match self {
+            Abort::NotElected => "-failover-abort-not-elected",
+            Abort::PrimaryIsBack => "-failover-abort-primary-is-back",
+            Abort::Superseded => "-failover-abort-superseded",
+            Abort::Reset => "-failover-abort-reset",
+            Abort::Fenced => "-failover-abort-fenced",
+            Abort::NoCandidate => "-failover-abort-no-good-slave",
+            Abort::NotPaused => "-failover-abort-not-paused",
+            Abort::NodeFailed => "-failover-abort-slave-timeout",
+        }
+    }
+}
+
+impl Sentinel {
+    /// Aborts a failover, and resumes writes.
+    pub(crate) fn abort_failover(&mut self, g: &mut Group, why: Abort) {
+        let Some(f) = g.failover.take() else { return };
+        self.record_failover(g, &f, None);
+        if f.kind == Kind::Handover && f.undo.preparation {
+            // Each attempt may hold writes.
+            g.handover_not_before = self.now.mono + g.settings.failover_timeout;
+        }
+        if let Some(failure) = g.outage.disk_failure.as_mut().filter(|_| f.undo.preparation || f.undo.pause) {
+            failure.back_off(f.target, self.now.mono);
+        }
+        if f.undo.preparation {
+            self.undo_preparation(g);
+        } else if f.undo.pause {
+            self.end_pause(g, f.epoch);
+        }
+        self.event(g, Level::Warning, why.event(), Subject::Group, "");
+    }
+
+    /// Aborts a failover. Returns whether its reason persists.
+    pub(crate) fn abort_attempt(&mut self, g: &mut Group, why: Abort) -> bool {
+        let is_repeated = g.failover.as_ref().is_some_and(|f| f.kind.is_repeated());
+        self.abort_failover(g, why);
+        g.is_odown() || is_repeated || g.outage.unfinished
+    }
+
+    /// Aborts a failover, and schedules the next attempt if its reason persists.
+    pub(super) fn fail(&mut self, g: &mut Group, why: Abort) {
+        if !self.abort_attempt(g, why) {
+            return;
+        }
+        if why != Abort::NoCandidate {
+            return self.retry_election_soon(g);
+        }
+        g.candidacy.failed_attempts = g.candidacy.failed_attempts.saturating_add(1);
+        let wait = g.candidacy.back_off();
+        self.retry_election(g, wait, wait * 2);
+        self.schedule_last_resort(g);
+    }
+
+    /// Logs why a switchover cannot continue, and aborts it.
+    pub(super) fn cancel_switchover(&mut self, g: &mut Group, why: Abort, detail: &str) {
+        self.log(Level::Warning, format!("Switchover cancelled: {detail}"));
+        self.fail(g, why);
+    }
+
+    /// Schedules an attempt for the time from which a node without a vote may be promoted.
+    fn schedule_last_resort(&mut self, g: &mut Group) {
+        let Some(at) = g.last_resort() else { return };
+        if at > self.now.mono && at < g.candidacy.not_before {
+            let wait = at.since(self.now.mono);
+            self.retry_election(g, wait, wait + timing::RANK_STEP * 2);
+        }
+    }
+}

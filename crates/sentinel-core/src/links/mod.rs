@@ -1,0 +1,304 @@
+//! Opens, closes and uses outgoing connections.
+
+mod access;
+mod addr;
+mod hosts;
+mod link;
+
+pub(crate) use addr::Addr;
+pub(crate) use hosts::Hosts;
+pub(crate) use link::{Access, Awaiting, Link};
+
+use crate::group::{DataNode, Group, NodeIx, PeerIx};
+use crate::{Level, LinkId, LinkLoss, Output, Sentinel, Subject, timing};
+use std::net::IpAddr;
+use std::time::Duration;
+use tanist_protocol::{HELLO_CHANNEL, Request, STATE_CHANNEL, connection_name};
+use tanist_resp::{Value, encode_command};
+use tanist_text::lossless::bytes;
+
+/// The owner of a link inside its group.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum LinkRole {
+    Command(NodeIx),
+    Channel(NodeIx),
+    Heartbeat(NodeIx),
+    Peer(PeerIx),
+}
+
+impl LinkRole {
+    /// Returns the instance at the other end.
+    fn subject(self) -> Subject {
+        match self {
+            LinkRole::Command(ix) | LinkRole::Channel(ix) | LinkRole::Heartbeat(ix) => Subject::Node(ix),
+            LinkRole::Peer(ix) => Subject::Peer(ix),
+        }
+    }
+}
+
+impl Group {
+    /// Returns the links to all instances.
+    pub(crate) fn links(&self) -> impl Iterator<Item = &Link> {
+        let nodes = self.nodes.values().flat_map(DataNode::links);
+        nodes.chain(self.peers.values().map(|p| &p.link))
+    }
+}
+
+/// Returns the timeout of a connection attempt.
+pub(crate) fn connect_timeout(g: &Group) -> Duration {
+    g.settings.down_after.clamp(Duration::from_millis(200), Duration::from_millis(2_000))
+}
+
+/// Returns the link of an instance.
+pub(crate) fn link_of(g: &Group, role: LinkRole) -> Option<&Link> {
+    match role {
+        LinkRole::Command(ix) => g.nodes.get(&ix).map(|n| &n.cmd),
+        LinkRole::Channel(ix) => g.nodes.get(&ix).map(|n| &n.sub.link),
+        LinkRole::Heartbeat(ix) => g.nodes.get(&ix).map(|n| &n.heartbeat.link),
+        LinkRole::Peer(ix) => g.peers.get(&ix).map(|p| &p.link),
+    }
+}
+
+fn link_of_mut(g: &mut Group, role: LinkRole) -> Option<&mut Link> {
+    match role {
+        LinkRole::Command(ix) => g.nodes.get_mut(&ix).map(|n| &mut n.cmd),
+        LinkRole::Channel(ix) => g.nodes.get_mut(&ix).map(|n| &mut n.sub.link),
+        LinkRole::Heartbeat(ix) => g.nodes.get_mut(&ix).map(|n| &mut n.heartbeat.link),
+        LinkRole::Peer(ix) => g.peers.get_mut(&ix).map(|p| &mut p.link),
+    }
+}
+
+impl Sentinel {
+    /// Sends a command if the link is up. Returns whether it was sent.
+    pub(crate) fn send(&mut self, link: &mut Link, args: &[impl AsRef<[u8]>], what: Awaiting) -> bool {
+        let Some(id) = link.ready_id() else { return false };
+        let mut bytes = Vec::with_capacity(64);
+        encode_command(&mut bytes, &args.iter().map(AsRef::as_ref).collect::<Vec<_>>());
+        self.out.push(Output::Send { link: id, bytes });
+        link.push(what);
+        true
+    }
+
+    /// Sends a request to a Tanist node, like [`send`](Self::send).
+    pub(crate) fn request(&mut self, link: &mut Link, request: &Request, what: Awaiting) -> bool {
+        self.send(link, &request.words(), what)
+    }
+
+    /// Starts to open a link.
+    pub(crate) fn open_link(&mut self, g: &mut Group, role: LinkRole) {
+        let addr = match role {
+            LinkRole::Command(ix) | LinkRole::Channel(ix) | LinkRole::Heartbeat(ix) => {
+                g.nodes.get(&ix).map(|n| n.addr.clone())
+            }
+            LinkRole::Peer(ix) => g.peers.get(&ix).map(|p| p.addr.clone()),
+        };
+        let (Some(addr), now) = (addr, self.now.mono) else { return };
+        let Some(link) = link_of_mut(g, role) else { return };
+        // If the name cannot be resolved, every second attempt uses the last known IP address: instances must
+        // stay reachable while the name server is down.
+        let host = addr.target(link.is_unresolved());
+        let id = LinkId(self.next_link);
+        self.next_link += 1;
+        link.opening(id, now);
+        self.links.insert(id, (g.id, role));
+        self.out.push(Output::Connect { link: id, host, port: addr.port() });
+    }
+
+    /// Closes a link or cancels an attempt, and schedules the next one.
+    pub(crate) fn drop_link(&mut self, g: &mut Group, role: LinkRole) {
+        let Some(id) = link_of(g, role).and_then(Link::id) else { return };
+        self.links.remove(&id);
+        self.out.push(Output::Disconnect { link: id });
+        self.lost(g, role, LinkLoss::TimedOut);
+    }
+
+    /// Closes a link and opens it again at once, because its address or its password has changed.
+    pub(crate) fn reopen_link(&mut self, link: &mut Link) {
+        self.close_link(link);
+        link.retry(self.now.mono);
+    }
+
+    /// Removes a node from its group, and closes its links. An assigned node stays.
+    pub(crate) fn remove_node(&mut self, g: &mut Group, ix: NodeIx) -> Option<DataNode> {
+        if self.embedded.is_some() {
+            return None;
+        }
+        g.nodes.remove(&ix).inspect(|n| n.links().into_iter().for_each(|l| self.close_link(l)))
+    }
+
+    /// Removes another sentinel from a group, and closes its link.
+    pub(crate) fn remove_peer(&mut self, g: &mut Group, ix: PeerIx) {
+        g.peers.remove(&ix).inspect(|p| self.close_link(&p.link));
+    }
+
+    /// Closes a link, or cancels the attempt to open it.
+    pub(crate) fn close_link(&mut self, link: &Link) {
+        if let Some(id) = link.id() {
+            self.links.remove(&id);
+            self.out.push(Output::Disconnect { link: id });
+        }
+    }
+
+    /// Handles a new connection: sends the handshake and the first requests.
+    pub(crate) fn link_up(&mut self, id: LinkId, remote: IpAddr, local: IpAddr) {
+        let Some(&(group, role)) = self.links.get(&id) else { return };
+        let now = self.now.mono;
+        self.sessions.connected_from(local);
+        // Assigned addresses are compared as they are spelled.
+        let remote = self.embedded.is_none().then_some(remote);
+        self.with_group(group, |s, g| {
+            let Some(link) = link_of_mut(g, role) else { return };
+            link.opened(now);
+            match role {
+                LinkRole::Command(ix) => {
+                    let Some(n) = g.nodes.get_mut(&ix) else { return };
+                    remote.inspect(|ip| n.addr.resolved(*ip));
+                    n.poll.is_due = true;
+                    s.send_handshake(g, role, "cmd");
+                    s.ping_node(g, ix);
+                    s.ask_info(g, ix);
+                    g.hello_at = now;
+                }
+                LinkRole::Channel(ix) => {
+                    if let Some(n) = g.nodes.get_mut(&ix) {
+                        n.sub.last_message = now;
+                    }
+                    s.send_handshake(g, role, "pubsub");
+                    if s.embedded.is_none() {
+                        s.subscribe_node(g, ix, HELLO_CHANNEL);
+                    }
+                    if g.nodes.get(&ix).is_some_and(|n| n.sub.has_state) {
+                        s.subscribe_node(g, ix, STATE_CHANNEL);
+                    }
+                }
+                LinkRole::Heartbeat(ix) => {
+                    g.nodes.entry(ix).and_modify(|n| n.heartbeat.connected());
+                    s.send_handshake(g, role, "heartbeat");
+                    s.send_heartbeat(g, ix);
+                }
+                LinkRole::Peer(ix) => {
+                    if let Some((p, ip)) = g.peers.get_mut(&ix).zip(remote) {
+                        p.addr.resolved(ip);
+                    }
+                    s.send_handshake(g, role, "cmd");
+                    s.ping_peer(g, ix);
+                    if g.primary().detector.down() {
+                        s.ask_peer(g, ix);
+                    }
+                    g.hello_at = now;
+                }
+            }
+        });
+    }
+
+    /// Returns the `AUTH` command for an instance; `None` if there is no password for it.
+    fn login(&self, g: &Group, role: LinkRole) -> Option<Vec<Vec<u8>>> {
+        let (own, theirs) = (&self.globals, &g.settings);
+        let is_peer = matches!(role, LinkRole::Peer(_));
+        let (user, pass) = match &own.sentinel_pass {
+            _ if !is_peer => (&theirs.auth_user, &theirs.auth_pass),
+            Some(_) => (&own.sentinel_user, &own.sentinel_pass),
+            None => (&None, &own.requirepass),
+        };
+        let auth = if is_peer { "AUTH" } else { theirs.command("AUTH") };
+        let login = user.iter().chain(pass).map(|word| bytes(word).into_owned());
+        pass.as_ref().map(|_| [auth.as_bytes().to_vec()].into_iter().chain(login).collect())
+    }
+
+    /// Authenticates and sets the connection's name.
+    fn send_handshake(&mut self, g: &mut Group, role: LinkRole, kind: &str) {
+        let is_peer = matches!(role, LinkRole::Peer(_));
+        let client = if is_peer { "CLIENT" } else { g.settings.command("CLIENT") }.to_owned();
+        let login = self.login(g, role);
+        let Some(link) = link_of_mut(g, role) else { return };
+        if let Some(login) = login {
+            self.send(link, &login, Awaiting::Auth);
+        }
+        self.send(link, &[&client, "SETNAME", &connection_name(self.me, kind)], Awaiting::Ignored);
+    }
+
+    /// Subscribes to a channel of a node.
+    pub(crate) fn subscribe_node(&mut self, g: &mut Group, ix: NodeIx, channel: &str) {
+        let command = g.settings.command("SUBSCRIBE");
+        if let Some(n) = g.nodes.get_mut(&ix) {
+            self.send(&mut n.sub.link, &[command, channel], Awaiting::Ignored);
+        }
+    }
+
+    /// Handles the end of a link.
+    pub(crate) fn link_down(&mut self, id: LinkId, why: LinkLoss) {
+        let Some((group, role)) = self.links.remove(&id) else { return };
+        self.with_group(group, |s, g| s.lost(g, role, why));
+    }
+
+    fn lost(&mut self, g: &mut Group, role: LinkRole, why: LinkLoss) {
+        let now = self.now.mono;
+        let Some(link) = link_of_mut(g, role) else { return };
+        let was_up = link.is_up();
+        let answered = link.answered();
+        let unanswered = link.lost(now);
+        link.set_unresolved(why == LinkLoss::Unresolved);
+        match role {
+            LinkRole::Command(ix) => {
+                if let Some(n) = g.nodes.get_mut(&ix) {
+                    n.detector.link_lost(now);
+                    // Without hello messages, nothing else shows that the subscription is broken too.
+                    if was_up && self.embedded.is_some() {
+                        self.reopen_link(&mut n.sub.link);
+                    }
+                }
+                // The instance and this sentinel may have been started together: give it time to subscribe.
+                let starting = !answered
+                    && (now.since(self.started.mono) < timing::START_GRACE
+                        || g.majorities.nodes_since.is_none());
+                if why == LinkLoss::Refused && !starting && !was_up {
+                    self.refused(g, ix);
+                }
+                if was_up {
+                    self.failover_link_lost(g, ix, &unanswered);
+                }
+            }
+            LinkRole::Channel(_) => {}
+            LinkRole::Heartbeat(ix) => {
+                g.nodes.entry(ix).and_modify(|n| n.heartbeat.link_lost(why, now));
+            }
+            LinkRole::Peer(ix) => {
+                if let Some(p) = g.peers.get_mut(&ix) {
+                    p.detector.link_lost(now);
+                }
+            }
+        }
+        if why == LinkLoss::Unresolved && matches!(role, LinkRole::Command(_) | LinkRole::Peer(_)) {
+            let line = format!("Could not resolve the address of {}", self.describe(g, role.subject()));
+            self.log(Level::Verbose, line);
+        }
+    }
+
+    /// Passes a reply to the handler of its command.
+    pub(crate) fn link_reply(&mut self, id: LinkId, value: Value) {
+        let Some(&(group, role)) = self.links.get(&id) else { return };
+        if matches!(role, LinkRole::Peer(_)) && crate::peers::is_exclusion(&value) {
+            return self.leave_excluded(group);
+        }
+        self.with_group(group, |s, g| match (role, link_of_mut(g, role)) {
+            (LinkRole::Channel(ix), _) => s.channel_message(g, ix, &value),
+            (_, link) => match (role, link.and_then(Link::pop)) {
+                (LinkRole::Command(ix), Some(what)) => {
+                    s.check_refusal(g, role, what, &value);
+                    s.node_spoke(g, ix);
+                    s.node_replied(g, ix, what, &value);
+                }
+                (LinkRole::Heartbeat(ix), Some(what @ Awaiting::Heartbeat)) => {
+                    s.node_replied(g, ix, what, &value)
+                }
+                // If the login fails, so does the heartbeat.
+                (LinkRole::Heartbeat(_), Some(_)) => {}
+                (LinkRole::Peer(ix), Some(what)) => {
+                    s.check_refusal(g, role, what, &value);
+                    s.peer_replied(g, ix, what, &value);
+                }
+                _ => s.drop_link(g, role),
+            },
+        });
+    }
+}

@@ -1,0 +1,153 @@
+//! Metrics of the groups, and the record of failovers that they need.
+
+use crate::Sentinel;
+use crate::failover::Failover;
+use crate::group::{DataNode, Group, NodeIx, Peer};
+use crate::links::Addr;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tanist_metrics::QuorumStatus;
+use tanist_metrics::status::{GroupStatus, NodeStatus, PastFailover, SentinelStatus, Status};
+use tanist_protocol::DiskCondition;
+
+/// Number of failovers that are kept for the status page.
+const RECENT: usize = 20;
+
+impl Sentinel {
+    /// Records the end of a failover that this sentinel has led. `promoted` is the new primary.
+    pub(crate) fn record_failover(&self, g: &mut Group, failover: &Failover, promoted: Option<NodeIx>) {
+        let (reason, result) = (failover.kind.reason(), if promoted.is_some() { "done" } else { "aborted" });
+        let failovers = &mut g.failovers;
+        match failovers.counts.iter_mut().find(|(r, s, _)| (*r, *s) == (reason, result)) {
+            Some((.., count)) => *count += 1,
+            None => failovers.counts.push((reason, result, 1)),
+        }
+        if promoted.is_some() {
+            failovers.steps.clone_from(&failover.steps);
+        }
+        let duration = promoted.map(|_| failover.steps.iter().map(|(_, time)| *time).sum());
+        let primary = g.nodes.get(&promoted.unwrap_or(g.primary)).map(|node| self.address(&node.addr));
+        self.remember(g, reason, result, duration, primary.unwrap_or_default());
+    }
+
+    /// Records that another sentinel has replaced the primary.
+    pub(crate) fn record_foreign_failover(&self, g: &mut Group, addr: &Addr) {
+        self.remember(g, "by another sentinel", "done", None, self.address(addr));
+    }
+
+    fn remember(
+        &self,
+        g: &mut Group,
+        reason: &str,
+        result: &str,
+        duration: Option<Duration>,
+        primary: String,
+    ) {
+        let recent = &mut g.failovers.recent;
+        if recent.len() == RECENT {
+            recent.pop_front();
+        }
+        let at = u64::try_from(self.now.wall_us / 1000).unwrap_or(0);
+        let (reason, result) = (reason.to_owned(), result.to_owned());
+        recent.push_back(PastFailover { at, reason, result, duration, primary });
+    }
+
+    fn address(&self, addr: &Addr) -> String {
+        format!("{}:{}", addr.shown(self.globals.announce_hostnames), addr.port())
+    }
+
+    /// Returns the content of the status page.
+    #[must_use]
+    pub fn status(&self) -> Status {
+        let groups = self.groups.values().map(|group| self.group_status(group)).collect();
+        Status { source: format!("the sentinel on port {}", self.facts.port), groups }
+    }
+
+    fn group_status(&self, g: &Group) -> GroupStatus {
+        let end = g.primary().info.offset();
+        let node = |node: &DataNode| {
+            let is_primary = node.ix == g.primary;
+            let note = match node.disk() {
+                disk if disk >= DiskCondition::SnapshotFailed => "its disk has failed",
+                DiskCondition::Slow => "its disk is slow or hangs",
+                _ if !is_primary && !node.info.link_up => "no connection to its primary",
+                _ => "",
+            };
+            NodeStatus {
+                address: self.address(&node.addr),
+                role: if is_primary { "primary" } else { "replica" }.to_owned(),
+                is_up: !node.detector.down(),
+                lag: (!is_primary).then(|| end.saturating_sub(node.info.offset())),
+                note: note.to_owned(),
+            }
+        };
+        let peer = |peer: &Peer| SentinelStatus {
+            address: self.address(&peer.addr),
+            is_up: peer.is_reachable(),
+            view: match peer.down_reported_at {
+                Some(_) => "reports that the primary is down",
+                None if peer.config_epoch != g.config_epoch => "has another configuration",
+                None => "agrees",
+            }
+            .to_owned(),
+        };
+        let this = SentinelStatus {
+            address: format!("this sentinel, port {}", self.facts.port),
+            is_up: true,
+            view: if g.primary().detector.down() { "sees the primary as down" } else { "sees the primary" }
+                .to_owned(),
+        };
+        let trouble = match g.status() {
+            "ok" if g.has_failed_disk() => "The primary refuses writes because its disk has failed.",
+            "ok" if self.can_elect(g) => "",
+            "ok" => "Too few sentinels can be reached for a failover.",
+            _ => "The primary does not reply.",
+        };
+        GroupStatus {
+            name: g.name.clone(),
+            primary: Some(self.address(&g.primary().addr)),
+            trouble: trouble.to_owned(),
+            quorum: quorum(g),
+            nodes: g.nodes.values().map(node).collect(),
+            sentinels: std::iter::once(this).chain(g.peers.values().map(peer)).collect(),
+            failovers: g.failovers.recent.iter().cloned().collect(),
+            ..GroupStatus::default()
+        }
+    }
+
+    /// Returns all metrics in the text format of Prometheus.
+    #[must_use]
+    pub fn metrics(&self) -> String {
+        let groups: Vec<_> = self.groups.values().map(|group| self.group_metrics(group)).collect();
+        tanist_metrics::sentinel(&self.info(), &groups)
+    }
+
+    fn group_metrics(&self, g: &Group) -> tanist_metrics::Group {
+        let primary = g.primary();
+        let candidate = self.planned_target(g).and_then(|ix| g.nodes.get(&ix));
+        tanist_metrics::Group {
+            name: g.name.clone(),
+            address: self.address(&primary.addr),
+            status: g.status(),
+            replicas: g.nodes.len() - 1,
+            ok_replicas: g.replicas().filter(|node| !node.detector.down()).count(),
+            sentinels: g.voters(),
+            ok_sentinels: g.reachable_peers() + 1,
+            can_elect: self.can_elect(g),
+            quorum: g.settings.quorum,
+            failover_timeout: g.settings.failover_timeout,
+            parallel_syncs: g.settings.parallel_syncs,
+            down_after: g.settings.down_after,
+            config_epoch: g.config_epoch.0,
+            last_reply: self.now.mono.since(primary.detector.last_ok()),
+            candidate: candidate.map(|node| self.address(&node.addr)),
+            failovers: g.failovers.clone(),
+        }
+    }
+}
+
+/// Returns the state of quorum commit that the primary has reported, if the group uses it.
+fn quorum(g: &Group) -> Option<QuorumStatus> {
+    let fields: BTreeMap<&str, &str> = tanist_protocol::info::fields(&g.primary().poll.text).collect();
+    QuorumStatus::read(|name| fields.get(name).copied())
+}

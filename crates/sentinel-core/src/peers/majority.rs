@@ -1,0 +1,115 @@
+//! Tracks whether majorities of the sentinels and of the nodes are reachable. Without enough sentinels no failover is
+//! possible; the log and `INFO sentinel` show that in advance.
+
+use crate::group::Group;
+use crate::{Level, Sentinel, timing};
+use tanist_types::Mono;
+
+/// When the majorities of a group were reachable.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Majorities {
+    /// When a majority of the sentinels was last reachable.
+    pub(crate) sentinels_seen: Mono,
+    /// Since when a majority of the data nodes has been reachable.
+    pub(crate) nodes_since: Option<Mono>,
+    shortage: Shortage,
+}
+
+/// Whether too few sentinels are reachable to elect a leader.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Shortage {
+    None,
+    /// Since this time, which is too short to report it.
+    Since(Mono),
+    Reported,
+}
+
+impl Majorities {
+    pub(crate) fn new(now: Mono) -> Majorities {
+        Majorities { sentinels_seen: now, nodes_since: None, shortage: Shortage::None }
+    }
+
+    /// Returns whether the log says that no failover is possible.
+    pub(crate) fn is_shortage_reported(&self) -> bool {
+        self.shortage == Shortage::Reported
+    }
+}
+
+impl Group {
+    /// Updates since when a majority of the data nodes has been reachable.
+    fn update_node_majority(&mut self, now: Mono) {
+        let reachable = self.nodes.values().filter(|n| n.may_respond()).count();
+        let majority = reachable >= self.fence_quorum();
+        self.majorities.nodes_since = if majority { self.majorities.nodes_since.or(Some(now)) } else { None };
+    }
+
+    /// Returns when a group without a primary may promote a node without a vote, to have some data instead of
+    /// none.
+    pub(crate) fn last_resort(&self) -> Option<Mono> {
+        let late = self.outage.odown_since? + timing::LAST_RESORT;
+        Some(self.majorities.nodes_since.map_or(late, |at| late.min(at + timing::LAST_RESORT_OF_MAJORITY)))
+    }
+}
+
+impl Sentinel {
+    /// Updates the majorities after a step.
+    pub(crate) fn update_majorities(&mut self, g: &mut Group) {
+        self.update_majority_seen(g);
+        g.update_node_majority(self.now.mono);
+        if !self.in_tilt() {
+            self.check_majority(g);
+        }
+    }
+
+    /// Logs when too few sentinels are reachable for a failover, and when enough are again. While the primary
+    /// is up, interruptions shorter than [`timing::FEW_SENTINELS`] are not logged.
+    pub(crate) fn check_majority(&mut self, g: &mut Group) {
+        let (now, before) = (self.now.mono, g.majorities.shortage);
+        let since = if let Shortage::Since(since) = before { since } else { now };
+        let is_due = now.since(since) >= timing::FEW_SENTINELS || g.primary().detector.down();
+        let is_short = !g.has_enough_voters();
+        let is_reported = is_short && (is_due || before == Shortage::Reported);
+        g.majorities.shortage = match (is_short, is_reported) {
+            (false, _) => Shortage::None,
+            (true, false) => Shortage::Since(since),
+            (true, true) => Shortage::Reported,
+        };
+        if is_reported == (before == Shortage::Reported) {
+            return;
+        }
+        let (name, quorum, needed) = (&g.name, g.settings.quorum, g.votes_needed());
+        let count = format!("{} of {} sentinels are reachable", 1 + g.reachable_peers(), g.voters());
+        if is_short {
+            let why = format!("{count}, and {needed} must agree (quorum {quorum})");
+            self.log(Level::Warning, format!("No failover of {name} is possible now: {why}"));
+        } else {
+            self.log(Level::Notice, format!("A failover of {name} is possible again: {count}"));
+        }
+    }
+
+    /// Returns whether this sentinel has been without a majority of the sentinels for so long that its
+    /// configuration may be outdated.
+    pub(crate) fn is_view_stale(&self, g: &Group) -> bool {
+        let limit = g.settings.stale_view;
+        !limit.is_zero() && self.now.mono.since(g.majorities.sentinels_seen) > limit
+    }
+
+    /// Updates when a majority of the sentinels was last reachable.
+    fn update_majority_seen(&self, g: &mut Group) {
+        let others = g.voters() / 2;
+        let later = g.peers.values().filter(|p| p.detector.last_ok() > g.majorities.sentinels_seen).count();
+        if later < others {
+            return;
+        }
+        let recent: Option<Mono> = if others == 0 {
+            Some(self.now.mono)
+        } else {
+            let mut times: Vec<Mono> = g.peers.values().map(|p| p.detector.last_ok()).collect();
+            times.sort_unstable_by(|a, b| b.cmp(a));
+            times.get(others - 1).copied()
+        };
+        if let Some(at) = recent {
+            g.majorities.sentinels_seen = g.majorities.sentinels_seen.max(at);
+        }
+    }
+}

@@ -1,0 +1,189 @@
+//! Other sentinels: discovers them by their hello messages, pings them, and adopts newer configurations.
+
+mod exclusion;
+mod former_ids;
+mod hello;
+mod majority;
+mod missed_quorum;
+mod odown;
+
+pub(crate) use exclusion::{EXCLUDED, Exclusions, is_exclusion};
+pub(crate) use hello::{Hello, parse_hello, usable};
+pub(crate) use majority::Majorities;
+
+use crate::failover::Abort;
+use crate::failover::Failover;
+use crate::group::{Group, PeerIx};
+use crate::links::{Addr, Awaiting, LinkRole};
+use crate::monitor::is_sign_of_life;
+use crate::{Level, Sentinel, Subject};
+use tanist_protocol::HELLO_CHANNEL;
+use tanist_resp::Value;
+use tanist_types::Epoch;
+
+impl Sentinel {
+    /// Sends `PING` to a sentinel.
+    pub(crate) fn ping_peer(&mut self, g: &mut Group, ix: PeerIx) {
+        let now = self.now.mono;
+        let every = g.ping_every(None, self.timing.ping_period);
+        if let Some(p) = g.peers.get_mut(&ix)
+            && self.send(&mut p.link, &[b"PING"], Awaiting::Ping)
+        {
+            p.detector.pinged(now, every);
+        }
+    }
+
+    /// Handles a reply of another sentinel.
+    pub(crate) fn peer_replied(&mut self, g: &mut Group, ix: PeerIx, what: Awaiting, value: &Value) {
+        match what {
+            Awaiting::Ping => {
+                let now = self.now.mono;
+                if let Some(p) = g.peers.get_mut(&ix) {
+                    p.detector.answered(now, is_sign_of_life(value));
+                }
+                self.check_access(g, LinkRole::Peer(ix), value);
+                self.update_peer_state(g, ix);
+            }
+            Awaiting::IsDown => {
+                self.check_vote_access(g, ix, value);
+                self.down_report_received(g, ix, value);
+            }
+            Awaiting::Fence(epoch) => self.witness_fenced(g, ix, epoch, value),
+            Awaiting::Replicas => {
+                g.hear_of_quorum_commit(value);
+                self.replicas_listed(g, value);
+            }
+            Awaiting::MayVote => self.check_vote_access(g, ix, value),
+            Awaiting::Published => self.test_vote_access(g, ix, value),
+            Awaiting::Auth => self.refused_by(g, LinkRole::Peer(ix), value),
+            _ => {}
+        }
+    }
+
+    /// Updates whether a sentinel is subjectively down.
+    pub(crate) fn update_peer_state(&mut self, g: &mut Group, ix: PeerIx) {
+        let (now, down_after) = (self.now.mono, g.settings.down_after);
+        let Some(p) = g.peers.get_mut(&ix) else { return };
+        let down = p.detector.is_down(now, down_after);
+        if p.detector.set_down(down, now) {
+            let name = if down { "+sdown" } else { "-sdown" };
+            self.event(g, Level::Warning, name, Subject::Peer(ix), "");
+            if !down {
+                self.reset_backoff(g);
+            }
+            self.update_odown(g);
+        }
+    }
+
+    /// Publishes our configuration to the other sentinels directly, and through the nodes to sentinels that
+    /// we do not know yet.
+    pub(crate) fn publish_hello(&mut self, g: &mut Group) {
+        g.hello_at = self.now.mono + self.timing.publish_period;
+        let Some(ip) = self.our_address() else { return };
+        let port = self.globals.announce_port.unwrap_or(self.facts.port);
+        let hello = tanist_protocol::Hello {
+            addr: Addr::new(&ip, port).announced(self.globals.announce_hostnames),
+            run_id: self.me,
+            epoch: Some(self.epoch),
+            group: g.name.clone(),
+            primary: g.primary().addr.announced(self.globals.announce_hostnames),
+            config_epoch: g.config_epoch,
+        };
+        let text = hello.to_string();
+        let publish = g.settings.command("PUBLISH");
+        for p in g.peers.values_mut() {
+            self.send(&mut p.link, &["PUBLISH", HELLO_CHANNEL, &text], Awaiting::Published);
+        }
+        if self.embedded.is_some() {
+            return;
+        }
+        // A paused Redis or Valkey primary would hold the message, and with it the commands that demote it.
+        let paused =
+            (!g.is_tanist() && g.failover.as_ref().is_some_and(Failover::has_paused)).then_some(g.primary);
+        for n in g.nodes.values_mut().filter(|n| Some(n.ix) != paused) {
+            self.send(&mut n.cmd, &[publish, HELLO_CHANNEL, &text], Awaiting::Published);
+        }
+    }
+
+    fn our_address(&self) -> Option<String> {
+        match &self.globals.announce_ip {
+            Some(ip) => Some(ip.clone()),
+            None => self.sessions.our_ip.map(|ip| ip.to_string()),
+        }
+    }
+
+    /// Handles a message on a node's hello channel.
+    pub(crate) fn hello_payload_received(&mut self, g: &mut Group, payload: &[u8]) {
+        if let Some(hello) = parse_hello(payload).filter(|hello| hello.group == g.name) {
+            self.hello_received(g, hello);
+        }
+    }
+
+    /// Adopts a newer epoch and configuration from a hello.
+    pub(crate) fn hello_received(&mut self, g: &mut Group, mut hello: Hello) {
+        if hello.run_id == self.me {
+            return self.forget_former_ids(g, hello.run_id, &hello.addr);
+        }
+        let names_ok = self.globals.resolve_hostnames || !(hello.addr.is_name() || hello.primary.is_name());
+        let is_assigned = || g.peer_by_id(&hello.run_id).is_some() && g.node_at(&hello.primary).is_some();
+        if !names_ok || g.exclusions.contains(hello.run_id) || self.embedded.is_some() && !is_assigned() {
+            return;
+        }
+        if !(self.locate(g, &mut hello.addr) & self.locate(g, &mut hello.primary)) {
+            return self.hold_hello(g, hello);
+        }
+        if self.is_foreign_hello(g, &hello) {
+            return self.report_foreign_hello(g, &hello);
+        }
+        let Some(ix) = self.find_or_add_peer(g, &hello) else { return };
+        self.adopt_epoch(g, hello.epoch.unwrap_or_default());
+        if let Some(p) = g.peers.get_mut(&ix) {
+            p.last_hello = self.now.mono;
+            p.config_epoch = hello.config_epoch;
+        }
+        self.forget_former_ids(g, hello.run_id, &hello.addr);
+        let plausible = Epoch(g.config_epoch.0).may_jump_to(Epoch(hello.config_epoch.0));
+        if hello.config_epoch > g.config_epoch && plausible {
+            g.config_epoch = hello.config_epoch;
+            self.disk.mark_switch(g);
+            if !g.primary().is_at(&hello.primary) {
+                self.event(g, Level::Warning, "+config-update-from", Subject::Peer(ix), "");
+                self.abort_failover(g, Abort::Superseded);
+                self.switch_to(g, &hello.primary, false);
+            } else if g.is_odown() {
+                g.outage.reelected_at = Some(self.now.mono);
+            }
+        }
+        if g.primary().is_at(&hello.primary) {
+            self.ask_for_replicas(g, ix);
+        }
+    }
+
+    /// Returns the sentinel that sent the hello; adds it if it is new.
+    fn find_or_add_peer(&mut self, g: &mut Group, hello: &Hello) -> Option<PeerIx> {
+        if let Some(ix) = g.peer_by_id(&hello.run_id) {
+            self.update_peer_address(g, ix, &hello.addr);
+            return Some(ix);
+        }
+        self.take_over_address(g, &hello.addr);
+        let ix = g.add_peer(hello.run_id, hello.addr.clone(), self.now.mono)?;
+        self.event(g, Level::Notice, "+sentinel", Subject::Peer(ix), "");
+        self.disk.mark();
+        g.hello_at = self.now.mono;
+        Some(ix)
+    }
+
+    /// Updates the address of a known sentinel.
+    fn update_peer_address(&mut self, g: &mut Group, ix: PeerIx, addr: &Addr) {
+        let Some(p) = g.peers.get_mut(&ix) else { return };
+        if p.addr.same(addr) {
+            return;
+        }
+        p.addr = addr.clone();
+        p.lost_addr = None;
+        self.reopen_link(&mut p.link);
+        let more = format!("ip {} port {} for {}", addr.shown(true), addr.port(), p.run_id);
+        self.event(g, Level::Notice, "+sentinel-address-switch", Subject::Group, &more);
+        self.disk.mark();
+    }
+}

@@ -1,0 +1,9 @@
+//! Tests of the core through its inputs and outputs.
+
+mod acl;
+mod configuration;
+mod hostile;
+mod scripts;
+mod sessions;
+mod traces;
+mod world;
