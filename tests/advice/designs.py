@@ -18,8 +18,9 @@ import time
 
 from lab import ROOT
 from lab.cluster import isolate, run
-from lab.processes import Machine, wait
+from lab.processes import Machine, skip, wait
 
+HELM = shutil.which(os.environ.get("HELM", "helm"))
 VALUES = {
     "data": ["100mb", "5gb", "60gb", "200gb"],
     "ops": ["1k", "20k", "300k"],
@@ -75,8 +76,8 @@ def run_written_files(tanist, requirements):
 
 
 def render_chart(values, choices):
-    if helm := shutil.which(os.environ.get("HELM", "helm")):
-        text = run(helm, "template", "r", ROOT / "deploy/helm/tanist", "--kube-version", "1.35", "--values", values)
+    if HELM:
+        text = run(HELM, "template", "r", ROOT / "deploy/helm/tanist", "--kube-version", "1.35", "--values", values)
         pods = max(choices["shards"] * (choices["replicas"] + 1), choices["sentinels"])
         assert f"\n  replicas: {pods}\n" in text and f"maxmemory {choices['maxmemory'] >> 20}mb" in text, text
         assert ("metadata.labels['topology.kubernetes.io/zone']" in text) == (choices["zones"] > 1 and choices["shards"] > 1)
@@ -143,6 +144,8 @@ def main():
     for shipped in [None, ROOT / "deploy/docker/topology.conf", ROOT / "deploy/docker/cluster.conf"]:
         run_topology(tanist, shipped)
     print(f"{len(WRITTEN)} designs and 3 shipped deployments run without a warning")
+    if not HELM:
+        skip("needs Helm to check the values for the chart; all other checks have passed")
 
 
 main()

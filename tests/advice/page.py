@@ -13,7 +13,7 @@ import shutil
 import subprocess
 import sys
 
-from lab.processes import Machine, wait
+from lab.processes import Machine, skip, wait
 
 TIMEOUT = 60
 
@@ -99,7 +99,7 @@ def look(browser, directory):
 
 def main():
     if not shutil.which("chromium"):
-        sys.exit(print("skipped: the program 'chromium' is missing"))
+        skip("needs chromium")
     with Machine() as machine:
         machine.start(machine.directory, [os.path.abspath(sys.argv[1]), "design", "--serve", "127.0.0.1:0"])
         log = machine.directory / "log"

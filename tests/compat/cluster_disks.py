@@ -14,7 +14,7 @@ import sys
 import time
 
 from lab.cluster import TIMEOUT, Node, await_agreement, isolate, run
-from lab.processes import Machine, wait
+from lab.processes import Machine, skip, wait
 
 # Twice the `cluster-node-timeout` of the nodes, in seconds.
 OBSERVATION = 10
@@ -88,8 +88,7 @@ def test(machine, case, *lines):
 
 PROGRAM = os.path.abspath(sys.argv[1])
 if not pathlib.Path("/dev/loop-control").exists():
-    print("There are no loop devices, so the tests with hanging disks are skipped.")
-    sys.exit()
+    skip("needs loop devices")
 isolate()
 with Machine() as own, concurrent.futures.ThreadPoolExecutor(3) as pool:
     cases = [(source_cannot_save,), (target_cannot_store_its_map,), (target_cannot_append, "appendonly yes")]

@@ -18,7 +18,7 @@ import sys
 import time
 
 import redis_suite
-from lab.processes import Machine, Member
+from lab.processes import Machine, Member, isolate_network
 from lab.resp import content, text
 
 # Limits for a payload of a few hundred bytes: memory that stays in use, and the peak.
@@ -180,7 +180,8 @@ def main():
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--port", type=int, default=26300)
     o = parser.parse_args()
-    program, suite, rng = pathlib.Path(o.server).resolve(), redis_suite.fetch(redis_suite.SUITE_DIRECTORY), random.Random(o.seed)
+    program, suite, rng = pathlib.Path(o.server).resolve(), redis_suite.fetch(), random.Random(o.seed)
+    isolate_network()
     with Machine() as machine:
         (machine.directory / "redis-server").symlink_to(program)
         server = Server(machine, o.port)

@@ -6,7 +6,7 @@
 
 SERVER is a program that acts as a server if it is called redis-server, and checks files as redis-check-aof.
 The suite comes from Debian's source package of redis. It is fetched with apt, verified by its signatures and
-stored in CARGO_TARGET_DIR (or target/) for later runs. apt's own state and lists are not changed, so root is
+stored in the cache (see lab/cache.py) for later runs. apt's own state and lists are not changed, so root is
 only needed to install a missing package (tcl, dpkg-dev, redis-tools). UNIT is a name like unit/type/string,
 or the end of one; by default all UNITS run, each in its own directory, whose logs are kept until the next run.
 With --cluster, the CLUSTER_UNITS of Redis' runtest-cluster run instead, which take several minutes.
@@ -32,7 +32,8 @@ import threading
 import time
 
 from lab import TARGET
-from lab.processes import start
+from lab.cache import cached
+from lab.processes import isolate_network, start
 
 HERE = pathlib.Path(__file__).resolve().parent
 SUITE_DIRECTORY = TARGET / "redis-suite"
@@ -43,8 +44,6 @@ KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 RELEASE = "bookworm"
 PACKAGES = {"tclsh": "tcl", "dpkg-source": "dpkg-dev", "redis-cli": "redis-tools", "redis-benchmark": "redis-tools",
             "ip": "iproute2", "ps": "procps"}
-# Set in the network namespace of the suite.
-ISOLATED = "REDIS_SUITE_ISOLATED"
 # Minimum percentage of all tests, including disabled ones.
 PASS_PERCENT = 97
 
@@ -181,8 +180,8 @@ def main():
     if args.only and set(units) & set(CLUSTER_UNITS):
         sys.exit("--only does not work with the units of cluster/tests, whose tests build on each other")
     install_missing()
-    source = fetch(SUITE_DIRECTORY)
-    isolate()
+    source = fetch()
+    isolate_network()
     disabled, changes = listed(DISABLED), listed(CHANGES)
 
     def one(worker, unit):
@@ -207,20 +206,6 @@ def main():
     if args.retry and not stopped.is_set():
         results = [r if r.good() else again(r.unit, one) for r in results]
     sys.exit(0 if summary(results, whole=units == UNITS and not args.only) else 1)
-
-
-def isolate():
-    """Runs this program again in a network namespace that has only loopback. Returns there."""
-    if os.environ.get(ISOLATED):
-        subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-        return
-    unshare = ["unshare", "--net"] if os.geteuid() == 0 else ["unshare", "--net", "--map-root-user"]
-    trial = subprocess.run([*unshare, "true"], capture_output=True, text=True)
-    if trial.returncode != 0:
-        print(f"skipped: the suite names addresses of other hosts, so it needs a network namespace. {trial.stderr.strip()}")
-        sys.exit()
-    sys.stdout.flush()
-    os.execvpe("unshare", [*unshare, sys.executable, *sys.argv], {**os.environ, ISOLATED: "1"})
 
 
 def again(unit, run_unit):
@@ -255,12 +240,15 @@ def install_missing():
         subprocess.run([*sudo, *install], check=True, env=environment)
 
 
-def fetch(home):
-    """Returns the unpacked source package. apt uses a private state directory, so the system's package lists
+def fetch():
+    """Returns the directory of the unpacked source package."""
+    [source] = cached("redis-suite", [RELEASE], download).glob("redis-7.0.*/")
+    return source
+
+
+def download(home):
+    """Unpacks the source package in `home`. apt uses a private state directory, so the system's package lists
     do not change."""
-    found = sorted(home.glob("redis-7.0.*/tests/test_helper.tcl"))
-    if found:
-        return found[-1].parent.parent
     apt = home / "apt"
     for folder in ("state/lists/partial", "cache/archives/partial"):
         (apt / folder).mkdir(parents=True, exist_ok=True)
@@ -272,16 +260,9 @@ def fetch(home):
         f'Dir::State "{apt}/state";\nDir::State::status "/var/lib/dpkg/status";\nDir::Cache "{apt}/cache";\n'
         f'Dir::Etc::sourcelist "{apt}/sources.list";\nDir::Etc::sourceparts "-";\nAPT::Sandbox::User "";\n')
     environment = {**os.environ, "APT_CONFIG": str(apt / "apt.conf")}
-    # Unpack to a temporary directory first, so that an incomplete package is never used.
-    fresh = home / "fresh"
-    shutil.rmtree(fresh, ignore_errors=True)
-    fresh.mkdir()
     subprocess.run(["apt-get", "update", "-q"], check=True, env=environment)
-    subprocess.run(["apt-get", "source", "-q", "redis"], check=True, env=environment, cwd=fresh)
-    unpacked = next(fresh.glob("redis-7.0.*/"))
-    target = home / unpacked.name
-    unpacked.rename(target)
-    return target
+    subprocess.run(["apt-get", "source", "-q", "redis"], check=True, env=environment, cwd=home)
+    shutil.rmtree(apt)
 
 
 def prepare(source, folder, server):

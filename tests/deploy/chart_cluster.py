@@ -10,6 +10,7 @@ needs.
 import json
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tarfile
@@ -19,10 +20,11 @@ import image
 import kubernetes
 from hosts import Page, isolate
 from lab import ROOT, TARGET, watch
-from lab.processes import wait
+from lab.processes import skip, wait
 
-NAME = "registry.example/tanist:0.1.0"
 CHART = ROOT / "deploy/helm/tanist"
+[VERSION] = re.findall(r'^appVersion: "?([^"\s]+)', (CHART / "Chart.yaml").read_text(), re.MULTILINE)
+NAME = f"registry.example/tanist:{VERSION}"
 PODS = [f"tanist-{number}" for number in range(5)]
 SENTINELS = "tanist:26379"
 
@@ -183,7 +185,7 @@ def shard(cluster, program, install, reshard):
 def main():
     lacks = kubernetes.missing()
     if lacks:
-        sys.exit(print(f"skipped: a Kubernetes cluster needs {', '.join(lacks)}"))
+        skip(f"needs {', '.join(lacks)}")
     archive = pathlib.Path(sys.argv[1]).resolve()
     isolate()
     page = Page("start/kubernetes.md")

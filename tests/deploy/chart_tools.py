@@ -3,13 +3,13 @@
 import os
 import pathlib
 import shutil
-import subprocess
 import sys
 
-from lab import ROOT, TARGET
+from lab import ROOT
+from lab.cache import virtual_environment
+from lab.processes import skip
 
 CHART = ROOT / "deploy/helm/tanist"
-VENV = TARGET / "chart-venv"
 HELM = os.environ.get("HELM", "helm")
 REQUIREMENTS = pathlib.Path(__file__).with_name("requirements.txt")
 
@@ -17,12 +17,7 @@ REQUIREMENTS = pathlib.Path(__file__).with_name("requirements.txt")
 def require_tools():
     """Runs this program again with the packages that it needs. Returns there. Skips the test if Helm is missing."""
     if not shutil.which(HELM):
-        sys.exit(print(f"skipped: the program '{HELM}' is missing. Install Helm, or set HELM to its path"))
-    if pathlib.Path(sys.prefix) == VENV:
-        return
-    stamp = VENV / "installed"
-    if not stamp.exists() or stamp.read_text() != REQUIREMENTS.read_text():
-        subprocess.run([sys.executable, "-m", "venv", "--clear", VENV], check=True)
-        subprocess.run([VENV / "bin/pip", "install", "--quiet", "-r", REQUIREMENTS], check=True)
-        stamp.write_text(REQUIREMENTS.read_text())
-    os.execv(VENV / "bin/python", [VENV / "bin/python", *sys.argv])
+        skip(f"needs the program '{HELM}'. Install Helm, or set HELM to its path")
+    venv = virtual_environment(REQUIREMENTS)
+    if pathlib.Path(sys.prefix) != venv:
+        os.execv(venv / "bin/python", [venv / "bin/python", *sys.argv])

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the Compose files as documented, with a Docker engine of its own in the namespaces of the test.
 
-    tests/deploy/compose.py target/dist/tanist-0.1.0-linux-x86_64.tar.gz
+    tests/deploy/compose.py target/dist/tanist-*-linux-x86_64.tar.gz
 
 Needs root, Docker with its Compose plugin, and iptables, without which the containers cannot resolve each other.
 """
@@ -9,6 +9,7 @@ Needs root, Docker with its Compose plugin, and iptables, without which the cont
 import contextlib
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -17,7 +18,7 @@ import tempfile
 import image
 from hosts import Page, isolate
 from lab import ROOT, TARGET
-from lab.processes import start, wait
+from lab.processes import skip, start, wait
 
 COMPOSE = "docker compose -f deploy/docker/compose.yaml"
 CLUSTER = "docker compose -f deploy/docker/compose-cluster.yaml"
@@ -37,7 +38,11 @@ def engine(directory):
     daemon = start(["dockerd", *options], directory / "log")
     try:
         wait("the engine", lambda: daemon.poll() is not None or run("docker ps", check=False))
-        assert daemon.poll() is None, (directory / "log").read_text()
+        if daemon.poll() is not None:
+            log = (directory / "log").read_text().strip()
+            reason = log.rpartition("\n")[2]
+            assert re.search("not permitted|permission denied|not supported", reason, re.IGNORECASE), log
+            skip(f"this machine refuses a Docker engine: {reason}")
         yield
     finally:
         for compose in (COMPOSE, CLUSTER):
@@ -78,7 +83,7 @@ def operate_cluster(up):
 
 def main():
     if not shutil.which("dockerd") or not run("docker compose version", check=False):
-        sys.exit(print("skipped: the test needs dockerd and docker compose"))
+        skip("needs dockerd and docker compose")
     archive = pathlib.Path(sys.argv[1]).resolve()
     isolate()
     [up] = Page("start/containers.md").blocks("A group on one host", 1)

@@ -17,7 +17,8 @@ import tempfile
 import time
 
 from lab import ROOT, TARGET
-from lab.processes import UNSHARE, start, wait
+from lab.cache import cached
+from lab.processes import UNSHARE, skip, start, wait
 
 # What the documented commands need in addition to a minimal system, and what the test needs.
 PACKAGES = "systemd,redis-tools,python3"
@@ -68,8 +69,8 @@ def isolate():
         return
     trial = subprocess.run([*UNSHARE, "true"], capture_output=True, text=True)
     if os.geteuid() != 0 or trial.returncode != 0:
-        print(f"skipped: the hosts of this test need root and namespaces. {trial.stderr.strip()}")
-        sys.exit()
+        skip(f"needs root and namespaces. {trial.stderr}")
+    TARGET.mkdir(exist_ok=True)
     # The new network has no way out.
     base()
     os.execvpe("unshare", [*UNSHARE, sys.executable, *sys.argv], {**os.environ, INSIDE: "1"})
@@ -81,16 +82,15 @@ def ip(*commands):
 
 def base():
     """Returns the directory of a minimal Debian system, which is created once."""
-    path = TARGET / "debian"
-    if not path.exists():
-        TARGET.mkdir(exist_ok=True)
-        new = pathlib.Path(tempfile.mkdtemp(dir=TARGET)) / "root"
-        download = f'chroot "$1" apt-get --quiet --yes --no-install-recommends --download-only install {LATER}'
-        command = ["mmdebstrap", "--quiet", "--variant=apt", "--skip=cleanup/apt", f"--include={PACKAGES}"]
-        subprocess.run([*command, f"--customize-hook={download}", "trixie", new], check=True, stdout=subprocess.DEVNULL)
-        new.rename(path)
-        new.parent.rmdir()
-    return path
+    download = f'chroot "$1" apt-get --quiet --yes --no-install-recommends --download-only install {LATER}'
+    command = ["mmdebstrap", "--quiet", "--variant=apt", "--skip=cleanup/apt", f"--include={PACKAGES}"]
+    command += [f"--customize-hook={download}", "trixie"]
+
+    def create(directory):
+        # In a namespace, an interrupted run leaves no mounts in the cache.
+        subprocess.run(["unshare", "--mount", *command, directory / "root"], check=True, stdout=subprocess.DEVNULL)
+
+    return cached("debian", command, create) / "root"
 
 
 def overlay(directory, name):

@@ -15,6 +15,29 @@ from .resp import Link, readable
 
 # Runs a program with a network, mounts and processes of its own.
 UNSHARE = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
+# The exit status of a test that cannot run on this machine, as in Automake.
+SKIPPED = 77
+# Set in the network namespace of `isolate_network`.
+ISOLATED = "TANIST_TEST_HAS_ONLY_LOOPBACK"
+
+
+def skip(reason):
+    """Ends a test that cannot run on this machine. The reason is the last line of its output."""
+    print(" ".join(reason.split()), flush=True)
+    sys.exit(SKIPPED)
+
+
+def isolate_network():
+    """Runs this program again in a network namespace that has only loopback, also without root. Returns there."""
+    if os.environ.get(ISOLATED):
+        subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+        return
+    unshare = ["unshare", "--net"] if os.geteuid() == 0 else ["unshare", "--net", "--map-root-user"]
+    trial = subprocess.run([*unshare, "true"], capture_output=True, text=True)
+    if trial.returncode != 0:
+        skip(f"needs a network namespace ({trial.stderr.strip()})")
+    sys.stdout.flush()
+    os.execvpe("unshare", [*unshare, sys.executable, *sys.argv], {**os.environ, ISOLATED: "1"})
 
 
 def wait(what, condition, timeout=300, interval=0.1):

@@ -540,7 +540,7 @@ ELSEWHERE = [
     ("CLUSTER SAVECONFIG", "tests/advice/doctor.py", "CLUSTER SAVECONFIG"),
     ("CLIENT LIST", "tests/advice/doctor.py", "def forgotten_monitor"),
     ("CLIENT KILL ID", "tests/advice/doctor.py", "def forgotten_monitor"),
-    ("TANIST FORGET", "crates/node/src/tests/quorum/mod.rs", "TANIST FORGET"),
+    ("TANIST FORGET", "tests/node/src/quorum/mod.rs", "TANIST FORGET"),
     ("TANIST RESTORE FROM", "crates/tanist/tests/group/restore.rs", "TANIST RESTORE FROM"),
 ]
 

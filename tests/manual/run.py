@@ -21,6 +21,8 @@ import pages
 import sandbox
 import sources
 from lab import ROOT, TARGET
+from lab.cache import cached
+from lab.processes import skip
 from names import CALLS, Names
 from pages import Mistake
 
@@ -33,11 +35,12 @@ OTHER_TEXTS = ["ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "docs/refer
 def install_client():
     """Installs redis-py, in the version that the tests of client libraries use. Returns its directory."""
     [requirement] = re.findall(r"^redis==.*", (ROOT / "tests/compat/clients/requirements.txt").read_text(), re.MULTILINE)
-    directory = TARGET / f"manual-{requirement.replace('==', '-')}-{sys.implementation.cache_tag}"
-    if not directory.exists():
+
+    def fill(directory):
         install = [sys.executable, "-m", "pip", "install", "--quiet", "--target", directory, requirement]
         subprocess.run(install, check=True, env={**os.environ, "PIP_ROOT_USER_ACTION": "ignore"})
-    return directory
+
+    return cached("redis-py", [requirement, sys.implementation.cache_tag], fill)
 
 
 def find_programs(tanist):
@@ -141,8 +144,7 @@ def main():
     parser.add_argument("--verbose", action="store_true", help="print how each block is tested")
     options = parser.parse_intermixed_args()
     if not sandbox.is_available():
-        print("skipped: the sandboxes of this test need root and namespaces")
-        return
+        skip("needs root and namespaces")
     run = Run(options)
     try:
         run.run()

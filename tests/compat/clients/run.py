@@ -3,45 +3,52 @@
 
     tests/compat/clients/run.py SERVER [--tanist TANIST] [--port PORT] [--only NAME] [--tls]
 
-Installs the clients' packages, in the versions listed next to this file, into the target directory. Starts
+Installs the clients' packages, in the versions listed next to this file, into the cache (see lab/cache.py). Starts
 SERVER for each program in a new directory and reports whether the program passed. Exits with 1 if one failed.
 The cluster clients get three nodes. With TANIST (the command), it also tests a sentinel client with a group.
 With --tls, redis-py, ioredis and redis-rs connect with TLS; the environment variable TLS_CA names the
 certificate that they trust.
-Needs python3 with venv, node with npm, and cargo; for --tls also openssl.
+Needs python3 with venv, node with npm, and cargo; for --tls also openssl. The test has a network of its own.
 """
 
 import argparse
+import functools
 import os
 import shutil
 import subprocess
 import sys
 from pathlib import Path
 
-from lab import TARGET
+from lab.cache import cached, virtual_environment
 from lab.group import Group
-from lab.processes import Machine, Member, wait
+from lab.processes import Machine, Member, isolate_network, wait
 
 HERE = Path(__file__).resolve().parent
-ROOM = TARGET / "compat-clients"
-REDIS_RS = ROOM / "redis-rs/debug/redis-rs-client"
 LIMIT = 120
 
 
+def from_copies(name, files, *command):
+    """Returns a cached directory with copies of these files, in which the command has run."""
+
+    def fill(directory):
+        for file in files:
+            copy = directory / file.relative_to(HERE)
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(file, copy)
+        subprocess.run(command, cwd=directory, check=True)
+
+    return cached(name, [command, sorted((file.name, file.read_text()) for file in files)], fill)
+
+
+@functools.cache
 def install():
-    """Installs the packages where the programs find them, unless they are there already."""
-    ROOM.mkdir(parents=True, exist_ok=True)
-    build = ["cargo", "build", "--quiet", "--manifest-path", HERE / "redis_rs/Cargo.toml", "--target-dir", ROOM / "redis-rs"]
-    subprocess.run(build, check=True)
-    wanted = (HERE / "requirements.txt").read_text() + (HERE / "package.json").read_text()
-    stamp = ROOM / "installed"
-    if stamp.exists() and stamp.read_text() == wanted:
-        return
-    subprocess.run([sys.executable, "-m", "venv", ROOM / "venv"], check=True)
-    subprocess.run([ROOM / "venv/bin/pip", "install", "--quiet", "-r", HERE / "requirements.txt"], check=True)
-    shutil.copy(HERE / "package.json", ROOM)
-    subprocess.run(["npm", "install", "--silent", "--no-audit", "--no-fund"], cwd=ROOM, check=True)
-    stamp.write_text(wanted)
+    """Installs the clients. Returns the paths of Python, of the directory with the scripts for Node, and of the Rust client."""
+    # Node looks for packages next to the script.
+    npm = ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"]
+    scripts = from_copies("npm", [*HERE.glob("package*.json"), *HERE.glob("*.js")], *npm)
+    build = ["cargo", "build", "--quiet", "--locked", "--manifest-path", "redis_rs/Cargo.toml", "--target-dir", "target"]
+    rust = from_copies("redis-rs", [*HERE.glob("redis_rs/Cargo.*"), *HERE.glob("redis_rs/src/*.rs")], *build)
+    return virtual_environment(HERE / "requirements.txt") / "bin/python", scripts, rust / "target/debug/redis-rs-client"
 
 
 def certificate(folder):
@@ -61,34 +68,36 @@ def certificate(folder):
 def programs():
     """Returns the name and command of each program. All take the port; those that support both protocols also
     the protocol version."""
-    python, node = str(ROOM / "venv/bin/python"), "node"
+    python, scripts, redis_rs = install()
     yield "redis-py, RESP2", [python, HERE / "redis_py.py"], ["2"]
     yield "redis-py, RESP3", [python, HERE / "redis_py.py"], ["3"]
     yield "celery", [python, HERE / "celery_jobs.py"], []
-    yield "ioredis", [node, ROOM / "ioredis.js"], []
-    yield "node-redis, RESP2", [node, ROOM / "node_redis.js"], ["2"]
-    yield "node-redis, RESP3", [node, ROOM / "node_redis.js"], ["3"]
-    yield "bullmq", [node, ROOM / "bullmq.js"], []
-    yield "redis-rs, RESP2", [REDIS_RS], ["2"]
-    yield "redis-rs, RESP3", [REDIS_RS], ["3"]
+    yield "ioredis", ["node", scripts / "ioredis.js"], []
+    yield "node-redis, RESP2", ["node", scripts / "node_redis.js"], ["2"]
+    yield "node-redis, RESP3", ["node", scripts / "node_redis.js"], ["3"]
+    yield "bullmq", ["node", scripts / "bullmq.js"], []
+    yield "redis-rs, RESP2", [redis_rs], ["2"]
+    yield "redis-rs, RESP3", [redis_rs], ["3"]
 
 
 def cluster_programs():
     """The same for the cluster clients."""
+    python, scripts, redis_rs = install()
     for protocol in "23":
-        yield f"redis-py, cluster, RESP{protocol}", [ROOM / "venv/bin/python", HERE / "redis_py_cluster.py"], [protocol]
-        yield f"node-redis, cluster, RESP{protocol}", ["node", ROOM / "node_cluster.js"], ["node-redis", protocol]
-        yield f"redis-rs, cluster, RESP{protocol}", [REDIS_RS, "cluster"], [protocol]
-    yield "ioredis, cluster", ["node", ROOM / "node_cluster.js"], ["ioredis"]
+        yield f"redis-py, cluster, RESP{protocol}", [python, HERE / "redis_py_cluster.py"], [protocol]
+        yield f"node-redis, cluster, RESP{protocol}", ["node", scripts / "node_cluster.js"], ["node-redis", protocol]
+        yield f"redis-rs, cluster, RESP{protocol}", [redis_rs, "cluster"], [protocol]
+    yield "ioredis, cluster", ["node", scripts / "node_cluster.js"], ["ioredis"]
 
 
 def failover_programs():
     """The same for those that kill a primary."""
-    yield "redis-py, cluster, failover", [ROOM / "venv/bin/python", HERE / "redis_py_failover.py"], []
+    python, scripts, redis_rs = install()
+    yield "redis-py, cluster, failover", [python, HERE / "redis_py_failover.py"], []
     for library in ["ioredis", "node-redis"]:
-        yield f"{library}, cluster, failover", ["node", ROOM / "node_failover.js"], [library]
+        yield f"{library}, cluster, failover", ["node", scripts / "node_failover.js"], [library]
     for kind in ["blocking", "async"]:
-        yield f"redis-rs, cluster, failover, {kind}", [REDIS_RS, "failover"], [kind]
+        yield f"redis-rs, cluster, failover, {kind}", [redis_rs, "failover"], [kind]
 
 
 def result(command):
@@ -110,9 +119,10 @@ def report(name, good, text):
 def with_sentinels(tanist):
     """Starts a group with a primary, a replica and three sentinels, and a client that only gets the
     sentinels' addresses."""
+    *_, redis_rs = install()
     with Machine() as machine:
         _, sentinels = Group(machine, tanist).start(2, 3)
-        return result([REDIS_RS, "sentinel", sentinels[0].port, "mymaster"])
+        return result([redis_rs, "sentinel", sentinels[0].port, "mymaster"])
 
 
 def start_cluster(machine, server, count, *lines):
@@ -154,9 +164,7 @@ def main():
     parser.add_argument("--only", default="", help="run only programs whose name contains this")
     args = parser.parse_args()
     install()
-    # Node looks for packages next to the program.
-    for script in HERE.glob("*.js"):
-        shutil.copy(script, ROOM)
+    isolate_network()
     failed = 0
     for name, command, rest in programs():
         if args.only not in name or args.tls and not name.startswith(("redis-py", "ioredis", "redis-rs")):
