@@ -7,8 +7,9 @@
 use crate::size_class::size_class;
 use std::collections::VecDeque;
 
-/// The largest size that is served from slabs, in bytes.
-const MAX_SMALL: usize = 14_336;
+/// The largest size that is served from slabs, in bytes: three and a half of jemalloc's pages, which have 64 KiB on
+/// arm64. With smaller pages, the allocator never reports the upper classes as sparse.
+const MAX_SMALL: usize = 229_376;
 /// Copying this many bytes counts as one unit of work.
 const BYTES_PER_UNIT: usize = 256;
 
@@ -17,7 +18,7 @@ const BYTES_PER_UNIT: usize = 256;
 pub struct SparseSizes(u64);
 
 impl SparseSizes {
-    /// All classes that are served from slabs.
+    /// All classes that can be served from slabs.
     pub const ALL: SparseSizes = SparseSizes(u64::MAX);
 
     /// Adds the class of this size in bytes.
@@ -131,6 +132,6 @@ mod tests {
             assert!(bit.is_power_of_two());
             assert_eq!(*seen.entry(bit).or_insert(size_class(bytes)), size_class(bytes));
         }
-        assert_eq!((seen.len(), SparseSizes::bit(0), SparseSizes::bit(MAX_SMALL + 1)), (36, 0, 0));
+        assert_eq!((seen.len(), SparseSizes::bit(0), SparseSizes::bit(MAX_SMALL + 1)), (52, 0, 0));
     }
 }

@@ -39,7 +39,7 @@ fn spent() -> Duration {
 
 fn resident() -> usize {
     let pages = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
-    pages.split(' ').nth(1).and_then(|n| n.parse::<usize>().ok()).unwrap_or(0) * 4096
+    pages.split(' ').nth(1).and_then(|n| n.parse::<usize>().ok()).unwrap_or(0) * rustix::param::page_size()
 }
 
 /// Calls `operate` for each key, in batches that are prefetched first.

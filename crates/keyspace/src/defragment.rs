@@ -68,7 +68,7 @@ impl DefragPass {
 
 /// Moves what an entry has outside of its own allocation. Returns where to continue.
 fn move_value(entry: &mut EntryMut<'_>, from: u64, mover: &mut Mover) -> Option<u64> {
-    // A shared string has its own pages.
+    // A shared string is not moved. It has its own pages, or on arm64 at most three neighbours in its slab.
     if entry.entry().is_long() {
         entry.with_long(|bytes| mover.vec(bytes));
     }

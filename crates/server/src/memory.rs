@@ -55,7 +55,8 @@ mod tests {
     }
 
     #[test]
-    fn four_list_nodes_fit_in_a_slab() {
-        assert_eq!(regions_per_slab(8192), 4);
+    fn at_least_four_list_nodes_fit_in_a_slab() {
+        let page: usize = b"arenas.page\0".name().read().unwrap();
+        assert_eq!(regions_per_slab(8192), if page == 64 << 10 { 8 } else { 4 });
     }
 }
