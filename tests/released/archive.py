@@ -1,0 +1,59 @@
+"""The directory `data`, which has the files that each release has stored. They never change once they are recorded.
+
+A release has up to three parts: `group` and `cluster` are directories of `tanist up`, and `names.txt` lists its public
+names. `SHA256SUMS` lists all files, because a node that lacks one could copy its data from another node unnoticed.
+
+The releases before the numbered versions are named after their commits:
+
+    70330c4    a group of three with snapshots
+    3cfcae8    a group of three with append-only files and quorum commit, after a failover
+    d5c4a2f    a group of two with witnesses and replicated users, and a resharded cluster
+"""
+
+import hashlib
+import pathlib
+import shutil
+import sys
+
+DATA = pathlib.Path(__file__).resolve().parent / "data"
+CHECKSUMS = DATA / "SHA256SUMS"
+# Replaces the absolute path of a group or a cluster in its configuration files.
+PLACEHOLDER = b"@DIR@"
+
+
+def checksums():
+    """Returns the checksum of each file of the releases, by its path in `data`."""
+    files = (file for file in DATA.glob("*/**/*") if file.is_file())
+    return {str(file.relative_to(DATA)): hashlib.sha256(file.read_bytes()).hexdigest() for file in files}
+
+
+def require_intact():
+    """Ends the program unless the files are exactly those that were recorded."""
+    lines = CHECKSUMS.read_text().splitlines() if CHECKSUMS.exists() else []
+    listed, found = {name: checksum for checksum, name in map(str.split, lines)}, checksums()
+    if not listed:
+        sys.exit(f"{CHECKSUMS} is missing or empty; restore it from Git")
+    faults = [f"{name} is missing" for name in listed if name not in found]
+    faults += [f"{name} is not in {CHECKSUMS.name}" for name in found if name not in listed]
+    faults += [f"{name} has changed" for name in found if name in listed and found[name] != listed[name]]
+    if faults:
+        sys.exit("\n".join([*faults, f"the released data is damaged; restore {DATA} from Git"]))
+
+
+def unpack(part, directory):
+    """Copies a recorded group or cluster to a new directory, where it can run."""
+    shutil.copytree(part, directory, copy_function=shutil.copyfile)
+    replace_in_configuration(directory, PLACEHOLDER, bytes(directory))
+
+
+def add(release, directory):
+    """Adds the parts in `directory` as a new release."""
+    shutil.copytree(directory, DATA / release, ignore=shutil.ignore_patterns("log", "*.log", "*lock", "*.pid"))
+    for part in filter(pathlib.Path.is_dir, directory.iterdir()):
+        replace_in_configuration(DATA / release / part.name, bytes(part.resolve()), PLACEHOLDER)
+    CHECKSUMS.write_text("".join(f"{checksum}  {name}\n" for name, checksum in sorted(checksums().items())))
+
+
+def replace_in_configuration(directory, old, new):
+    for file in [directory / "cluster.json", *directory.glob("*/*.conf")]:
+        file.write_bytes(file.read_bytes().replace(old, new))

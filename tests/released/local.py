@@ -1,0 +1,59 @@
+"""Runs a group or a cluster with `tanist up`. Its ports are fixed, because stored files and recorded names contain them."""
+
+import contextlib
+import json
+import socket
+import subprocess
+
+from lab.cluster import TIMEOUT, run
+
+# The bus of a cluster node listens at the node's port plus this number.
+BUS_OFFSET = 10000
+
+
+def require_free(ports):
+    for port in ports:
+        with socket.socket() as trial:
+            # As for a server, connections that were closed recently do not block the port.
+            trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            try:
+                trial.bind(("127.0.0.1", port))
+            except OSError as error:
+                raise SystemExit(
+                    f"port {port} of 127.0.0.1 is taken ({error.strerror}), and this test cannot use another one; "
+                    "stop the program that uses it, or wait for the other run of this test"
+                ) from None
+
+
+def member_ports(directory):
+    """Returns the ports of the nodes in a directory of `tanist up`, followed by those of the sentinels."""
+    return [member["port"] for member in json.loads((directory / "cluster.json").read_text())["members"]]
+
+
+def with_bus(ports):
+    """Returns these ports of cluster nodes, and those of their bus."""
+    return [*ports, *(port + BUS_OFFSET for port in ports)]
+
+
+def report(program, *words):
+    """Runs a subcommand with `--json`. Returns its report, whatever the exit status is."""
+    result = subprocess.run([program, *map(str, words), "--json"], capture_output=True, text=True, timeout=3 * TIMEOUT)
+    assert result.stdout, f"{words} has printed no report: {result.stderr}"
+    return json.loads(result.stdout)
+
+
+def await_health(program, directory):
+    run(program, "status", "--dir", directory, "--wait", TIMEOUT)
+
+
+@contextlib.contextmanager
+def running(program, directory, ports, *options):
+    """Runs `tanist up` with these options during the block, and requires a clean shutdown. `ports` must be free."""
+    require_free(ports)
+    try:
+        run(program, "up", "--detach", "--dir", directory, *options)
+        yield
+        run(program, "down", "--dir", directory)
+    except BaseException:
+        run(program, "down", "--force", "--dir", directory, status=None)
+        raise

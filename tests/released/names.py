@@ -1,0 +1,76 @@
+"""Lists the names on which other programs depend: options, JSON fields, INFO fields, directives, commands and metrics."""
+
+import functools
+import http.client
+import re
+
+from contents import call
+from lab.cluster import TIMEOUT, run
+from lab.processes import Machine, Member
+from lab.resp import Link, info_fields
+from local import report, running
+
+PORTS, SENTINEL_PORTS = range(16420, 16423), range(26420, 26423)
+# These subcommands take directives instead of options, or have no help of their own.
+WITHOUT_OPTIONS = ("server", "sentinel", "container", "help")
+# The keys of these JSON objects are data, and these INFO fields depend on the load or the host.
+DATA_OBJECTS = ("errors", "directives", "active")
+VARYING_FIELDS = re.compile(r"cmdstat|errorstat|latency_percentiles|db\d|slave\d|io_thread")
+
+
+@functools.cache
+def public_names(program):
+    """Returns the set of names. Each begins with its kind, as in `flag up --detach`."""
+    with Machine() as machine:
+        return {
+            *options(program),
+            *json_paths(report(program, "drill", "crash", "--rate", 200), "json drill"),
+            *json_paths(report(program, "design", "--data", "1gb", "--max-loss", 0), "json design"),
+            *group_names(program, machine.directory / "group"),
+            *metrics(program, machine),
+        }
+
+
+def options(program, *command):
+    """Yields the options of a command and of all its subcommands."""
+    text = run(program, *command, "--help")
+    for option in re.findall(r"^\s+(?:-\w, )?(--[\w-]+)", text, re.M):
+        yield " ".join(["flag", *command, option])
+    listing = text.partition("Commands:\n")[2].partition("\n\n")[0]
+    for subcommand in re.findall(r"^  ([\w-]+)", listing, re.M):
+        if subcommand not in WITHOUT_OPTIONS:
+            yield from options(program, *command, subcommand)
+
+
+def json_paths(item, path):
+    if isinstance(item, dict):
+        for key, inner in item.items():
+            yield f"{path}.{key}"
+            if key not in DATA_OBJECTS:
+                yield from json_paths(inner, f"{path}.{key}")
+    elif isinstance(item, list):
+        for inner in item:
+            yield from json_paths(inner, f"{path}[]")
+
+
+def group_names(program, directory):
+    settings = ["--quorum-commit", "--port", PORTS[0], "--sentinel-port", SENTINEL_PORTS[0]]
+    with running(program, directory, [*PORTS, *SENTINEL_PORTS], *settings):
+        names = list(json_paths(report(program, "status", "--dir", directory, "--wait", TIMEOUT), "json status"))
+        node, sentinel = Link(PORTS[0]), Link(SENTINEL_PORTS[0])
+        for kind, link in [("node", node), ("sentinel", sentinel)]:
+            fields = info_fields(call(link, "INFO", "everything"))
+            names += [f"{kind} info {field}" for field in fields if not VARYING_FIELDS.match(field)]
+        names += [f"directive {name}" for name in call(node, "CONFIG", "GET", "*")[::2]]
+        names += [f"command {name}" for name in call(node, "COMMAND", "LIST")]
+    return names
+
+
+def metrics(program, machine):
+    node = Member(machine, [program, "server"], metrics_port=machine.free_port())
+    node.await_start()
+    connection = http.client.HTTPConnection("127.0.0.1", node.metrics_port, timeout=TIMEOUT)
+    connection.request("GET", "/metrics")
+    response = connection.getresponse()
+    assert response.status == 200, f"/metrics has the status {response.status}"
+    return [f"metric {name}" for name in re.findall(r"^# TYPE (\S+)", response.read().decode(), re.M)]
