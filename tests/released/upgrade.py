@@ -103,11 +103,13 @@ class Upgrade:
             for member in host:
                 executable = pathlib.Path(f"/proc/{member.process.pid}/exe")
                 assert executable.samefile(program), f"a {member.command[1]} runs {executable.readlink()}, not {program}"
-        for shard in self.shards:
+
+        def has_all_voters(shard):
             info = replication(primary_of(shard))
-            require("members of quorum commit", info.get("tanist_quorum_members"), str(len(shard)))
-            if len(shard) == 2:
-                require("witnesses", info.get("tanist_quorum_witnesses"), "3")
+            has_witnesses = info.get("tanist_quorum_witnesses") == "3"
+            return info.get("tanist_quorum_members") == str(len(shard)) and (len(shard) > 2 or has_witnesses)
+
+        wait("all members and witnesses of quorum commit", lambda: all(map(has_all_voters, self.shards)), TIMEOUT)
 
     def agreed_digests(self):
         return self.agreed("DEBUG", "DIGEST")
