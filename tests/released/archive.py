@@ -49,6 +49,8 @@ def unpack(part, directory):
 def add(release, directory):
     """Adds the parts in `directory` as a new release."""
     shutil.copytree(directory, DATA / release, ignore=shutil.ignore_patterns("log", "*.log", "*lock", "*.pid"))
+    # A temporary directory is private, and the copy has its mode.
+    shutil.copymode(DATA, DATA / release)
     for part in filter(pathlib.Path.is_dir, directory.iterdir()):
         replace_in_configuration(DATA / release / part.name, bytes(part.resolve()), PLACEHOLDER)
     CHECKSUMS.write_text("".join(f"{checksum}  {name}\n" for name, checksum in sorted(checksums().items())))
