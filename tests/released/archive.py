@@ -48,7 +48,8 @@ def unpack(part, directory):
 
 def add(release, directory):
     """Adds the parts in `directory` as a new release."""
-    shutil.copytree(directory, DATA / release, ignore=shutil.ignore_patterns("log", "*.log", "*lock", "*.pid"))
+    transient = shutil.ignore_patterns("log", "*.log", "*lock", "*.pid")
+    shutil.copytree(directory, DATA / release, ignore=transient, copy_function=shutil.copyfile)
     # A temporary directory is private, and the copy has its mode.
     shutil.copymode(DATA, DATA / release)
     for part in filter(pathlib.Path.is_dir, directory.iterdir()):
