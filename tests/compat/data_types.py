@@ -408,6 +408,17 @@ def payload(link, key):
     return link.ask("DUMP", key)[:-12] if link.ask("TYPE", key) == b"+list" else b""
 
 
+def with_own_descriptions(reply):
+    """Returns the reply to XGROUP HELP with Tanist's wording. The lines with the syntax stay."""
+    own = iter([
+        b"Add a consumer group to a stream. Options:", b"  A missing key becomes an empty stream.",
+        b"  Set the number of entries read (internal use).", b"Create a consumer in a group.",
+        b"Delete a consumer and its pending entries.", b"Delete a consumer group.",
+        b"Set the last delivered id and the number of entries read.", b"List the subcommands.",
+    ])
+    return [b"+    " + next(own) if line.startswith(b"+ ") and b"*" not in line else line for line in reply]
+
+
 def shape(words, reply):
     name = words[0].upper()
     if name == "XINFO" and isinstance(reply, list):
@@ -483,6 +494,8 @@ def main():
             compare("picks", picked[2] or picked[:2], True)
         else:
             replies = [link.ask(*words) for link in links]
+            if words == ["XGROUP", "HELP"]:
+                replies[1] = with_own_descriptions(replies[1])
             if not settle(words, replies, links):
                 compare("replies", *[shape(words, reply) for reply in replies])
             if words[0].upper() == "BITFIELD" and isinstance(replies[0], list) and {b"$-1", b"_"} & {*replies[0]}:

@@ -16,7 +16,7 @@ import sys
 from effects import agree, canonical, near
 from lab.resp import Link, Stream, content
 from picks import pick
-from users import Users
+from users import Users, without_obsolete_rules
 
 KEYS = ["a", "b", "c", "d", "key:5", "", "\x00bin\r\n", "long" * 30]
 NUMBERS = ["0", "1", "-1", "5", "10", "100", "007", "+3", " 7", "9223372036854775807", "-9223372036854775808",
@@ -282,6 +282,7 @@ def compare_users(o, rng, links):
         history.append(words)
         for asked in [words, ["ACL", "LIST"]]:
             ours, theirs = [link.ask(*asked) for link in links]
+            theirs = without_obsolete_rules(theirs)
             if ours != theirs:
                 fail(history, n, ours, theirs, lambda _: True)
     for link in links:

@@ -39,7 +39,7 @@ CHOSEN = {
     "rdb-key-save-delay": ["0", "-1", "x", "2147483648"],
     "key-load-delay": ["0", "-1", "x", "2147483648"],
     # After A, Valkey forgets n at the next failed call: it restores the displayed value.
-    "notify-keyspace-events": ["", "", "KEA", "AKE", "Kg$", "Ex", "E", "K", "KEg$lshzxetdm", "KEm", "KEn", "AKEm", "Aa", "x", "kea", "KEAg", "KE$$", "KE ", "E\n",
+    "notify-keyspace-events": ["", "", "KEA", "AKE", "Kg$", "Ex", "E", "K", "KEg$lshzxetdm", "KEm", "KEn", "AKEm", "Aq", "x", "kea", "KEAg", "KE$$", "KE ", "E\n",
                                "d", "KEd", "KEv", "nm"],
     "latency-tracking-info-percentiles": ["50 99 99.9", "", "0 100", "50", "50.0", "50.50", "101", "-1", "x", "50 x", "50  99", "99.9999999", "1e1", "nan", "inf",
                                           "0.0", "100.0", "+5", "5.", ".5", "50 50", "99.123456789", "1,2"],
@@ -78,6 +78,12 @@ for small in ("hash-max-listpack-entries", "set-max-listpack-entries", "zset-max
     CHOSEN[small] = ["0", "1", "2", "3", "4", "5", "8", "16", "64", "100", "128", "512", "1kb", "-1", "-2", "x", "", "9223372036854775807",
                      "9223372036854775808", "01"]
 
+# Invalid values that Valkey 9.1.0 accepts. They are compared only with later versions.
+UNCHECKED_IN_9_1_0 = {
+    "cluster-announce-ip": ["a b", "a,b", "a=b", "x" * 46, "x" * 47, "a\"b"],
+    "cluster-announce-human-nodename": ["a b", "a,b", "a\"b"],
+}
+
 # Directives that are not set, and why.
 LEFT_OUT = {
     "port": "each server has its own", "bind": "both listen on the same address", "dir": "each server has its own",
@@ -99,6 +105,8 @@ def both_know(ours, theirs):
 
 def values(link, name):
     """Returns values for a directive. Its error messages show what it accepts."""
+    if name in UNCHECKED_IN_9_1_0 and "valkey_version:9.1.0" in text(link.ask("INFO", "server")):
+        return [value for value in CHOSEN[name] if value not in UNCHECKED_IN_9_1_0[name]]
     if name in CHOSEN:
         return CHOSEN[name]
     present = text(link.ask("CONFIG", "GET", name)[2])

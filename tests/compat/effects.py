@@ -1,5 +1,9 @@
 """Converts replication streams to a canonical form, since the same change can be replicated in several ways."""
 
+# The beginning of an effect that a replica may skip. The key and the command follow.
+OPTIONAL = [b"EVAL", b"redis.pcall(unpack(ARGV))", b"1"]
+MAX_REDIS_EXPIRY = b"%d" % (2**46 - 1)
+
 
 def lifetime(words):
     """Reduces the options of a SET or HSETEX to the resulting time to live; the last one counts."""
@@ -28,6 +32,10 @@ def canonical(entries):
     for e in entries:
         name = e[0]
         if name in (b"MULTI", b"EXEC"):
+            continue
+        if e[:3] == OPTIONAL and e[4] == b"HPEXPIREAT" and flat and flat[-1][1] == e[5] and MAX_REDIS_EXPIRY in flat[-1][2:4]:
+            # Tanist logs the latest time that Redis accepts, and then the real one for replicas that accept it.
+            flat[-1][flat[-1].index(MAX_REDIS_EXPIRY, 2)] = e[6]
             continue
         if name == b"PEXPIREAT":
             e = e[:3]
@@ -76,7 +84,7 @@ def canonical(entries):
 def replaced(entry, later):
     """Returns whether the entry deletes a key that a later SET creates again without keeping anything, or sets the
     time that the next entry removes. A server may log or omit either."""
-    if entry[0] == b"HPEXPIREAT" and entry[2] == b"%d" % (2**46 - 1):
+    if entry[0] == b"HPEXPIREAT" and entry[2] == MAX_REDIS_EXPIRY:
         return later[:1] == [[b"HPERSIST", entry[1]]]
     if entry[0] not in (b"DEL", b"UNLINK") or len(entry) != 2:
         return False

@@ -18,6 +18,7 @@ import time
 from directives import LEFT_OUT, both_know, values
 from lab.processes import Machine, Member
 from lab.resp import Link, encoded, info_fields, text
+from users import without_obsolete_rules
 
 CONNECTIONS = 3
 # INFO fields that depend on settings.
@@ -32,6 +33,10 @@ KNOWN = [
      "the error for a command that a script may not call does not name the server"),
     (lambda words, ours, theirs: repr(ours).replace("panic-on-replicas, salvage", "panic-on-replicas") == repr(theirs),
      "propagation-error-behavior has one more value"),
+    (lambda words, ours, theirs: repr(ours).replace("noeviction, volatile-lrm, allkeys-lrm", "noeviction") == repr(theirs),
+     "maxmemory-policy also has the values of Redis 8"),
+    (lambda words, ours, theirs: repr(ours).replace("flush-before-load, flushdb", "flush-before-load") == repr(theirs),
+     "repl-diskless-load also has the value of Redis 8"),
 ]
 
 
@@ -94,6 +99,8 @@ class Play:
         self.history = []
         self.servers = servers
         links = [s.control for s in self.servers]
+        # Tanist has another default.
+        links[1].ask("CONFIG", "SET", "rdb-version-check", "relaxed")
         self.names, self.others = both_know(*links)
         self.names = [n for n in self.names if n not in LEFT_OUT and not n.startswith(("tls-", "rdma-"))]
         self.values = {n: values(links[1], n) for n in self.names}
@@ -123,6 +130,8 @@ class Play:
                 replies.append([b"closed"] * len(commands))
                 s.links[link] = s.connect()
         for words, ours, theirs in zip(commands, *replies):
+            if words[0] == "ACL":
+                theirs = without_obsolete_rules(theirs)
             known = any(test(list(words), ours, theirs) for test, _ in KNOWN)
             if not known and shape(ours) != shape(theirs):
                 self.fail(words, shape(ours), shape(theirs))

@@ -1,5 +1,16 @@
 """Random commands for users and their permissions."""
-from lab.resp import text
+from lab.resp import content, text
+
+
+def without_obsolete_rules(reply):
+    """Converts a reply of Valkey 9.1.0 to ACL LIST or ACL GETUSER to that of 9.1.2, which omits two implicit rules."""
+    if isinstance(reply, list):
+        kept = [without_obsolete_rules(item) for item in reply[1:] if item != b"$16\r\nsanitize-payload\r\n"]
+        return [reply[0] if len(kept) == len(reply) - 1 else reply[0][:1] + b"%d" % len(kept), *kept]
+    if b"\r\nuser " not in reply:
+        return reply
+    rules = content(reply).replace(b" sanitize-payload ", b" ").replace(b" alldbs ", b" ")
+    return b"$%d\r\n%s\r\n" % (len(rules), rules)
 
 
 class Users:
@@ -16,6 +27,9 @@ class Users:
         both = sorted(known[0] & known[1])
         subs = [{text(w).lower() for w in link.ask("COMMAND", "LIST", "FILTERBY", "PATTERN", "*|*")[1:]} for link in links]
         self.commands = both + sorted(subs[0] & subs[1])
+        # Valkey 9.1.0 does not check all databases of these commands, which later versions have corrected.
+        faulty = ["move", "copy"] if "valkey_version:9.1.0" in text(links[1].ask("INFO", "server")) else []
+        self.dry_runs = [name for name in self.commands if name not in faulty]
 
     def rule(self, in_selector=False):
         r = self.rng
@@ -46,7 +60,7 @@ class Users:
         if kind < 0.45:
             return ["ACL", "SETUSER", name()] + [self.rule() for _ in range(r.choice([0, 1, 1, 1, 2, 3]))]
         if kind < 0.85:
-            wanted = r.choice(self.commands)
+            wanted = r.choice(self.dry_runs)
             words = wanted.split("|") + [r.choice(["a", "b", "k1", "0", "1", "99", "x", "DB", "GET"])
                                          for _ in range(r.randint(0, 4))]
             return ["ACL", "DRYRUN", name()] + words
