@@ -45,7 +45,8 @@ def build(archive, directory, name):
             ports = {f"{port}/tcp": {} for port in value.split()}
             config.update({"ExposedPorts": ports} if word == "EXPOSE" else {"Volumes": {value: {}}})
         elif word == "HEALTHCHECK":
-            config["Healthcheck"] = {"Test": ["CMD", *json.loads(value.partition("CMD ")[2])]}
+            times = {name.title(): int(seconds) * 10**9 for name, seconds in re.findall(r"--(interval|timeout)=(\d+)s", value)}
+            config["Healthcheck"] = {"Test": ["CMD", *json.loads(value.partition("CMD ")[2])], **times}
         else:
             key = {"USER": "User", "WORKDIR": "WorkingDir", "ENTRYPOINT": "Entrypoint", "CMD": "Cmd"}[word]
             config[key] = value
