@@ -118,6 +118,22 @@ fn selector_must_allow_both_command_and_key() {
 }
 
 #[test]
+fn moves_of_slots_need_permission_for_all_databases() {
+    for (rules, is_denied) in [("+@all ~* db=0", true), ("+@all ~* alldbs", false)] {
+        let (mut w, _, t) = world(rules);
+        for task in [
+            "MIGRATESLOTS SLOTSRANGE 0 1 NODE a",
+            "CANCELSLOTMIGRATIONS",
+            "MIGRATION IMPORT 0 1",
+            "MIGRATION CANCEL ALL",
+        ] {
+            assert_eq!(w.run(t, &format!("CLUSTER {task}")) == NO_DATABASE, is_denied, "{rules}: {task}");
+        }
+        assert_ne!(w.run(t, "CLUSTER MIGRATION STATUS ALL"), NO_DATABASE);
+    }
+}
+
+#[test]
 fn commands_need_permission_for_their_database() {
     let (mut w, admin, t) = world("+@all ~* db=1");
     for line in ["GET a", "DBSIZE", "SELECT 0", "SWAPDB 0 1", "FLUSHALL", "MOVE a 1", "WATCH a"] {

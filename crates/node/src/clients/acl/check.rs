@@ -168,13 +168,15 @@ impl<'a, 'b> AccessRequest<'a, 'b> {
             Some(db) if !selector.allows_database(db) => Err(Denied { arg, ..denied }),
             _ => Ok(()),
         };
-        match self.command.name {
+        match self.command.full_name {
             "select" => return named(1),
             "swapdb" if database(1).is_some() && database(2).is_some() => {
                 return named(1).and_then(|()| named(2));
             }
             "swapdb" => return Ok(()),
-            "flushall" => {
+            "cluster|migration" if of.get(2).is_some_and(|task| task.eq_ignore_ascii_case(b"status")) => {}
+            // A slot moves with its keys in all databases.
+            "flushall" | "cluster|migrateslots" | "cluster|cancelslotmigrations" | "cluster|migration" => {
                 let all = (0..u32::from(self.databases)).all(|db| selector.allows_database(db));
                 return if all { Ok(()) } else { Err(denied) };
             }
