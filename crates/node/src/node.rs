@@ -97,7 +97,7 @@ const CRON: Duration = Duration::from_millis(100);
 impl Node {
     /// Creates an empty primary with these commands; [`Node::new`] passes all of them.
     pub(crate) fn with_commands(
-        table: CommandTable,
+        table: Arc<CommandTable>,
         handlers: Box<[Option<Handler>]>,
         config: ServerConfig,
         identity: Identity,
@@ -127,7 +127,7 @@ impl Node {
             memory: Memory::default(),
             at_start: StartSettings::of(&config),
             stats: Stats::new(table.len(), Thresholds::of(&config)),
-            table: Arc::new(table),
+            table,
             handlers,
             scripting: Scripting::default(),
             saving: Saving::new(now),

@@ -10,6 +10,7 @@ use crate::context::{Handler, TableEntry};
 use crate::input::Identity;
 use crate::node::{Node, Seeds};
 use crate::table::{self, CommandTable};
+use std::sync::{Arc, LazyLock};
 use tanist_commands::entry::EntryOf;
 use tanist_config::ServerConfig;
 use tanist_types::Now;
@@ -61,9 +62,16 @@ impl Node {
     /// Creates an empty primary.
     #[must_use]
     pub fn new(config: ServerConfig, identity: Identity, seeds: Seeds, now: Now) -> Node {
-        let (commands, handlers): (Vec<_>, Vec<_>) = rows().into_iter().unzip();
-        let table = CommandTable::new(&commands, &config.lists.renames);
-        Node::with_commands(table, handlers.into(), config, identity, seeds, now)
+        // Tests and the simulator create many thousands of nodes.
+        static HANDLERS: LazyLock<Box<[Option<Handler>]>> =
+            LazyLock::new(|| rows().into_iter().map(|(_, handler)| handler).collect());
+        static WITHOUT_RENAMES: LazyLock<Arc<CommandTable>> =
+            LazyLock::new(|| CommandTable::new(&commands(), &[]).into());
+        let table = match &config.lists.renames[..] {
+            [] => Arc::clone(&WITHOUT_RENAMES),
+            renames => CommandTable::new(&commands(), renames).into(),
+        };
+        Node::with_commands(table, HANDLERS.clone(), config, identity, seeds, now)
     }
 }
 
