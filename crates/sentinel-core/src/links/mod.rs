@@ -214,7 +214,7 @@ impl Sentinel {
         if let Some(login) = login {
             self.send(link, &login, Awaiting::Auth);
         }
-        self.send(link, &[&client, "SETNAME", &connection_name(self.me, kind)], Awaiting::Ignored);
+        self.send(link, &[client.as_str(), "SETNAME", &connection_name(self.me, kind)], Awaiting::Ignored);
     }
 
     /// Subscribes to a channel of a node.
