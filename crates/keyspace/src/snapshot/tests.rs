@@ -1,8 +1,10 @@
 //! Runs the snapshot tests of the `tests` directory with keys that have equal hashes; see
 //! [`hash_key`](crate::store::hash_key).
-#![allow(clippy::duplicate_mod, reason = "each test file has the common module, as in `tests`")]
 
-#[path = "../../tests/large.rs"]
+#[allow(dead_code, reason = "the other tests use the rest")]
+#[path = "../../tests/keyspace/common/mod.rs"]
+mod common;
+#[path = "../../tests/keyspace/large.rs"]
 mod large;
-#[path = "../../tests/snapshot.rs"]
+#[path = "../../tests/keyspace/snapshot.rs"]
 mod small;

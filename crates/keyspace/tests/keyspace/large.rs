@@ -3,9 +3,7 @@
 //! Two keyspaces get the same changes, but only one has snapshots. Each snapshot must match the data when it
 //! began, and both keyspaces must be equal in the end.
 
-mod common;
-
-use common::plain::{Plain, Rebuilt, bytes, plain};
+use super::common::plain::{Plain, Rebuilt, bytes, plain};
 use std::collections::BTreeMap;
 use tanist_keyspace::collections::{
     End, FieldExpiry, Group, Hash, IGNORE_EXPIRY, Limit, List, Mover, NewId, Set, Side, SortedSet,

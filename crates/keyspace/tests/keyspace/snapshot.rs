@@ -1,8 +1,6 @@
 //! A snapshot emits the data as it was when it began, each entry once, while the data changes.
 
-mod common;
-
-use common::{Item, Model, World, item};
+use super::common::{Item, Model, World, item};
 use std::collections::BTreeMap;
 use tanist_keyspace::{Garbage, SnapshotPart};
 

@@ -1,8 +1,6 @@
 //! Keys added in batches are the same as keys set one by one.
 
-mod common;
-
-use common::item;
+use super::common::item;
 use tanist_keyspace::collections::Set;
 use tanist_keyspace::{Access, DuplicateKey, Expiry, Keyspace, NewKeys, NewValue, StrValue};
 use tanist_types::{DbIndex, UnixMs};

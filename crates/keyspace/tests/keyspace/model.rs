@@ -1,8 +1,6 @@
 //! Random operations give the same results on the keyspace and on a plain map.
 
-mod common;
-
-use common::World;
+use super::common::World;
 use tanist_types::DbIndex;
 
 #[test]

@@ -1,8 +1,6 @@
 //! The guarantee of `SCAN`, and active expiry.
 
-mod common;
-
-use common::World;
+use super::common::World;
 use std::collections::{BTreeMap, BTreeSet};
 use tanist_keyspace::{Cursor, Expiry, StrValue};
 use tanist_types::{DbIndex, UnixMs};
@@ -109,9 +107,10 @@ fn active_expiry_reports_exactly_the_expired_keys() {
         let h = world.keys.hash(key);
         world.keys.db_mut(DB).set(key, h, StrValue::Bytes(b"v"), Expiry::At(UnixMs(at)));
         let encoding = tanist_keyspace::Encoding::Embstr;
-        world.model[0].insert(key.to_vec(), common::Item { text: b"v".to_vec(), expiry: Some(at), encoding });
+        world.model[0]
+            .insert(key.to_vec(), super::common::Item { text: b"v".to_vec(), expiry: Some(at), encoding });
     }
-    let expired = |item: &common::Item| item.expiry.is_some_and(|at| at <= now.0);
+    let expired = |item: &super::common::Item| item.expiry.is_some_and(|at| at <= now.0);
     let expected: BTreeSet<Vec<u8>> =
         world.model[0].iter().filter(|(_, item)| expired(item)).map(|(key, _)| key.clone()).collect();
     assert!(expected.len() > 100);

@@ -1,5 +1,4 @@
 //! A keyspace and a plain model, driven by the same random operations and compared.
-#![allow(dead_code)]
 
 pub(crate) mod plain;
 
