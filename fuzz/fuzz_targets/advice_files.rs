@@ -1,6 +1,6 @@
 //! The input of `tanist design --verify`: it is refused, or gets a report. Parts are separated by `|`; the first one has a
 //! requirement in each line, and the others are files.
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use tanist_advice::deployment::{MemberFile, Program};

@@ -1,6 +1,6 @@
 //! Damaged append-only files: the same bytes in one piece and in two must give the same commands and error, and what
 //! is left after the incomplete end is cut must be whole. A base file that has lost its end stays an error.
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use tanist_aof::{Fault, Item, ScanError, Scanner};

@@ -1,7 +1,7 @@
 //! Bytes on the bus of a cluster, before and after a handshake, the content of nodes.conf, and the ledger of moves.
 //!
 //! Without the password, nothing may change. Whatever a node with it sends, the file that results must load again.
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use std::time::Duration;
@@ -14,7 +14,12 @@ const FILE: &[u8] = b"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa h:1@2 myself,mast
     bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb h:3@4 master - 0 0 2 connected 10-19\n";
 
 fn open(file: &[u8], passwords: Vec<Vec<u8>>) -> Option<Cluster> {
-    let settings = Settings { passwords, node_timeout: Duration::from_secs(1), max_payload: 1024, ..Settings::default() };
+    let settings = Settings {
+        passwords,
+        node_timeout: Duration::from_secs(1),
+        max_payload: 1024,
+        ..Settings::default()
+    };
     Cluster::open(file, settings, Rng::from_seed(1), Now::default()).ok()
 }
 
@@ -29,7 +34,8 @@ fuzz_target!(|data: &[u8]| {
         cluster.load_ledger(ledger.as_deref().map(str::as_bytes), now);
         assert_eq!(cluster.encode_ledger(), ledger);
     }
-    let (before, link) = (cluster.describe_nodes(Viewer::default()), cluster.accept([10, 0, 0, 1].into(), None, now));
+    let (before, link) =
+        (cluster.describe_nodes(Viewer::default()), cluster.accept([10, 0, 0, 1].into(), None, now));
     let mut bytes = Vec::new();
     if has_password {
         bytes.extend_from_slice(input);

@@ -1,5 +1,5 @@
 //! Configuration files: parsing fails, or the accepted configuration can be written and read again.
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use tanist_config::{Included, Loaded, rewritten};

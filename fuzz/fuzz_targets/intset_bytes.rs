@@ -1,5 +1,5 @@
 //! Malformed intsets in snapshots: rejected, or the set is sorted and can be changed.
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use tanist_collections::IntSet;

@@ -1,5 +1,5 @@
 //! Malicious clients: any bytes go through the parser, dispatch and all commands. Replies must be valid RESP.
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use tanist_config::ServerConfig;

@@ -1,5 +1,5 @@
 //! `RESTORE` payloads with a valid checksum: rejected, or the value can be read, counted, changed and dumped.
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use tanist_config::ServerConfig;

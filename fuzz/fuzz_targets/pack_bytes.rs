@@ -1,5 +1,5 @@
 //! Malformed listpacks in snapshots: rejected, or consistent in both directions and after changes.
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use tanist_collections::Listpack;

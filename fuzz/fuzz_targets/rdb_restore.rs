@@ -1,6 +1,6 @@
 //! `RESTORE` payloads of malicious clients. The checksum is also corrected, since the fuzzer could not
 //! produce it.
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use tanist_rdb::{Crc64, Payload};

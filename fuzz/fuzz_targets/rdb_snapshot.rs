@@ -1,5 +1,5 @@
 //! Malicious or damaged snapshots, read in pieces.
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use tanist_rdb::{Limits, Reader};

@@ -1,5 +1,5 @@
 //! Commands of malicious clients: the same bytes in one piece and in two must give the same commands.
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use tanist_resp::{Batch, Limits};

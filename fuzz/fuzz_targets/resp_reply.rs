@@ -1,5 +1,5 @@
 //! Replies of malicious servers.
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use tanist_resp::Decoder;

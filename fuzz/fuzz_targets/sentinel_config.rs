@@ -1,8 +1,8 @@
 //! `sentinel.conf`: parsing fails, or the sentinel starts and writes a file that can be read again.
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
-use tanist_sentinel_core::{Config, ProcessInfo, Input, Output, Sentinel};
+use tanist_sentinel_core::{Config, Input, Output, ProcessInfo, Sentinel};
 use tanist_types::{Mono, Now};
 
 fuzz_target!(|data: &str| {

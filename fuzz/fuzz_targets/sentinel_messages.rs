@@ -1,10 +1,10 @@
 //! Messages of nodes and other sentinels: INFO, hello messages, pushed states and votes. The sentinel must
 //! keep its invariants.
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use tanist_resp::Value;
-use tanist_sentinel_core::{Config, ProcessInfo, Input, Output, Sentinel, SessionId};
+use tanist_sentinel_core::{Config, Input, Output, ProcessInfo, Sentinel, SessionId};
 use tanist_types::{Mono, Now};
 
 fuzz_target!(|data: &[u8]| {

@@ -24,7 +24,7 @@ from group import Group, Kind
 from hosts import INSIDE, Hosts, Page, isolate
 from procedures import late_hosts, maintenance, replace_valkey
 
-OLD_VERSION = "0.0.9"
+OLD_VERSION = "0.1.0"
 # The longest ones come first.
 COVERING = ["maintenance+quorum+tls+named", "maintenance", "valkey+quorum+named", "late+quorum", "cluster", "single"]
 OTHERS = ["maintenance+quorum+named", "maintenance+tls+named", "maintenance+named", "valkey+quorum+tls+named", "valkey+tls",

@@ -117,6 +117,7 @@ impl Health {
     }
 
     /// Marks the suspects that have failed. Returns whether the cluster serves clients.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn evaluate(&mut self, map: &Map, requires_full_coverage: bool) -> bool {
         let owners = map.sizes();
         let majority = owners.len() / 2 + 1;

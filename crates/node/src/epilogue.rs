@@ -13,6 +13,7 @@ impl Node {
     /// invalidations to tracking clients, frees removed values, and holds output that may not be seen yet. `before` is
     /// the number of outputs when the step began.
     #[inline]
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn end_step(&mut self, now: Now, before: usize, outs: &mut Outputs) {
         self.follow_up(outs);
         if self.has_ready_clients() {

@@ -10,6 +10,7 @@ impl Node {
     ///
     /// # Errors
     /// The invariant that does not hold.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn check(&self) -> Result<(), &'static str> {
         let (repl, log) = (&self.repl, &self.log);
         let stored = repl.election.durable();

@@ -119,6 +119,7 @@ impl Outgoing {
     }
 
     /// Adds the new entries of the log that change the slots. A transaction is divided, since no client sees the copy.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn collect(&mut self, log: &mut Log, table: &CommandTable) -> Result<(), &'static str> {
         let Some(entries) = log.tap.as_mut().filter(|entries| !entries.is_empty()) else { return Ok(()) };
         let (mut rest, mut batch) = (&entries[..], Batch::new());

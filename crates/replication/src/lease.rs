@@ -24,6 +24,7 @@ impl Leases {
     /// Whether a majority has granted a lease until after `now`.
     #[inline]
     #[must_use]
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn are_valid(&self, now: Mono) -> bool {
         now < self.valid_until
     }
@@ -52,6 +53,7 @@ impl Leases {
     }
 
     /// Handles an acknowledgement of a member. It grants a lease only if it was sent after the request.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn acknowledged(&mut self, node: NodeId, ack: Ack, members: &Members, own: NodeId) {
         let (Some(lease), Some((sent, end))) = (ack.lease, self.request) else { return };
         if ack.applied < end {

@@ -200,6 +200,7 @@ pub struct Reached<'a> {
 impl Reached<'_> {
     /// The position up to which a majority has the log, if the witnesses have acknowledged it up to `witnessed`.
     #[must_use]
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn by_majority(&self, witnessed: LogPos) -> LogPos {
         let mut reached = [witnessed; MAX_MEMBERS + 1];
         reached[..MAX_MEMBERS].copy_from_slice(&self.nodes);

@@ -226,6 +226,7 @@ impl Replicas {
     }
 
     /// Handles a `PSYNC` or `SYNC` of link `id`. Appends the immediate reply to `out`.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn psync(
         &mut self,
         id: LinkId,

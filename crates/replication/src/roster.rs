@@ -81,6 +81,7 @@ impl PersistentState {
 
     /// Handles that this state was read from a copy of the file. A copy of a running member may lack what that has promised
     /// and acknowledged since, so it becomes a new node. Returns whether it did.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn note_copied(&mut self, rng: &mut Rng) -> bool {
         // The stored list may be from before this node was added.
         let is_new = !self.closed && self.members().is_some_and(|members| !members.is_only(self.node));

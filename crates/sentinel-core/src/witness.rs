@@ -34,6 +34,7 @@ fn promised(record: WitnessRecord, fence: &WitnessFence) -> Result<WitnessRecord
 }
 
 /// WI3: the record that acknowledges the entry which ends at `entry`; `None` if it is not changed by that.
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 fn raised(record: WitnessRecord, entry: LogEnd) -> Option<WitnessRecord> {
     if entry.epoch < record.promised.epoch || entry <= record.floor {
         return None;
@@ -53,6 +54,7 @@ impl Sentinel {
 
     /// Sends our record to a node that lists it, or to a primary that seeks witnesses. `is_called`: the node has just
     /// published that it does, which its last status may not show.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn report_as_witness(&mut self, g: &mut Group, ix: NodeIx, is_called: bool) {
         let Some(status) = g.nodes.get(&ix).and_then(|n| n.status_of_run()) else { return };
         // A retired witness is replaced for its silence. That needs both data nodes, so it continues while one is down or
@@ -127,6 +129,7 @@ impl Sentinel {
     }
 
     /// `SENTINEL FENCE-WITNESS`
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn cmd_fence_witness(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         let fence = WitnessFence::parse(&call.args[2..]).ok_or("ERR syntax error")?;
         let Some(record) = self.fence_witness(&fence).map_err(|refusal| refusal.to_string())? else {

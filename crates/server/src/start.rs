@@ -49,7 +49,8 @@ pub fn main_with(args: Vec<OsString>, on_start: impl FnOnce()) -> ExitCode {
     let args: Vec<String> = args.into_iter().skip(1).map(|a| lossless::text(a.as_bytes())).collect();
     match args.first().map(String::as_str) {
         Some("-v" | "--version") => {
-            println!("Tanist server v={} malloc=jemalloc bits=64", env!("CARGO_PKG_VERSION"));
+            let (version, commit) = (env!("CARGO_PKG_VERSION"), tanist_version::COMMIT);
+            println!("Tanist server v={version} malloc=jemalloc bits=64 sha={commit}");
             ExitCode::SUCCESS
         }
         Some("-h" | "--help") => {

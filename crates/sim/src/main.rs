@@ -5,7 +5,6 @@ use std::process::ExitCode;
 use std::time::Instant;
 use tanist_sim::{Batch, Report, Stage, Tracing, run_plan};
 
-#[cfg(feature = "jemalloc")]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
@@ -31,6 +30,10 @@ struct Options {
     /// Give that search up after this many events
     #[arg(long, requires = "until")]
     max_events: Option<u64>,
+    /// Remove this rule of crates/sabotage/rules.txt; only in a debug build
+    #[cfg(debug_assertions)]
+    #[arg(long, value_name = "RULE")]
+    without: Option<String>,
     /// Print every event; needs --seed
     #[arg(long, requires = "seed")]
     trace: bool,
@@ -44,6 +47,10 @@ struct Options {
 
 fn main() -> ExitCode {
     let options = Options::parse();
+    #[cfg(debug_assertions)]
+    if let Some(rule) = &options.without {
+        tanist_types::REMOVED_RULE.get_or_init(|| rule.clone());
+    }
     let good = match (options.seed, &options.until) {
         (Some(seed), _) => run_one(&options, seed),
         (None, Some(name)) => run_until_broken(&options, name),

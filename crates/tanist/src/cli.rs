@@ -28,7 +28,7 @@ use crate::watch::Watch;
 
 /// A Redis-compatible in-memory store with built-in failover.
 #[derive(Debug, Parser)]
-#[command(name = "tanist", version)]
+#[command(name = "tanist", version = tanist_version::FULL)]
 struct Cli {
     #[command(subcommand)]
     command: Command,

@@ -35,6 +35,11 @@ pub fn run(args: &[OsString]) -> Option<ExitCode> {
     })
 }
 
+/// Returns whether these arguments start another program than the `tanist` command.
+pub fn is_selected(args: &[OsString]) -> bool {
+    role(args).is_some()
+}
+
 /// Returns the role and its arguments, starting with the program name.
 pub(crate) fn role(args: &[OsString]) -> Option<(Role, Vec<OsString>)> {
     let role_of_name = args.first().map(Path::new).and_then(Path::file_name).and_then(by_name);

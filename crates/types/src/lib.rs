@@ -21,3 +21,7 @@ pub use sighting::Sighting;
 pub use slot::HashSlot;
 pub use slot_set::{SlotRange, SlotSet};
 pub use time::{Mono, Now, UnixMs};
+
+/// The rule of the protocol without which the simulator runs (see `tanist-sabotage`). No other program sets it.
+#[cfg(debug_assertions)]
+pub static REMOVED_RULE: std::sync::OnceLock<String> = std::sync::OnceLock::new();

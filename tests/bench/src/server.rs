@@ -15,7 +15,7 @@ pub(crate) fn version(path: &Path) -> Result<String> {
     let file = path.file_name().and_then(|f| f.to_str()).unwrap_or_default();
     let name = file.trim_end_matches("-server");
     let number = text.split_whitespace().find_map(|w| w.strip_prefix("v="));
-    let number = number.or_else(|| text.split_whitespace().last()).unwrap_or_default();
+    let number = number.or_else(|| text.split_whitespace().nth(1)).unwrap_or_default();
     Ok(format!("{name} {number}"))
 }
 

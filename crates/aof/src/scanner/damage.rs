@@ -29,6 +29,7 @@ impl Scanner {
     ///
     /// # Errors
     /// The same, if it is within a block whose checksum is right; a wrong checksum if the block was edited.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn begin_search(&mut self, mut error: ScanError) -> Result<(), ScanError> {
         if self.checked.is_some_and(|end| self.at < end) {
             return Err(error);

@@ -180,6 +180,7 @@ impl Cluster {
 
     /// Whether a sentinel with these arguments of `TANIST LOGIN` may direct this node.
     #[must_use]
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn admits(&self, shard: ShardId, from: NodeId, ticket: Option<Ticket>) -> bool {
         let has_ticket =
             ticket.is_none_or(|ticket| self.map.own.process.is_some_and(|own| own.ticket == ticket));
@@ -273,6 +274,7 @@ impl Cluster {
     }
 
     /// Changes a witness, if this node is a primary and a better list exists.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn tend_witnesses(&mut self, now: Now) {
         let shard = self.map.own_shard();
         // The other data node must learn of the change, and quorum commit needs it to follow.

@@ -154,6 +154,7 @@ impl Cluster {
     }
 
     /// HO8: the source gives up its keys only now.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn finish(&mut self, handover: &Handover, store: &mut dyn Store, now: Now) {
         // HO10: a restored log can have the release of slots that have come back since.
         let given =
@@ -185,6 +186,7 @@ impl Cluster {
 
     /// HO7: takes the slots that an operator has assigned to this shard out of its undecided import. They are served, so
     /// an abort must not delete their keys.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn keep_assigned_part(&mut self, store: &mut dyn Store, now: Now) {
         let (Some(ready), None) = (self.ledger().ready(), &self.moves.term.import) else { return };
         let assigned = ready.slots.intersection(self.map.own_slots());
@@ -202,6 +204,7 @@ impl Cluster {
     }
 
     /// Ends the hand-overs that an operator has decided by removing the other shard.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn end_orphaned_handovers(&mut self, store: &mut dyn Store, now: Now) {
         let is_gone = |cluster: &Cluster, side: Side| {
             !cluster.map.shards().contains_key(&side.shard) && cluster.is_informed()
@@ -224,6 +227,7 @@ impl Cluster {
     }
 
     /// Sends what is committed, and repeats the notices that have had no reply.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn send_decisions(&mut self, store: &dyn Store, now: Now) {
         let (progress, written) = (store.progress(), self.moves.term.written);
         if self.has_committed_ledger(store) {

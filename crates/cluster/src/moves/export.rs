@@ -188,6 +188,7 @@ impl Cluster {
     }
 
     /// The error is why the hand-over must be aborted.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn continue_export(
         &mut self,
         export: &mut Export,

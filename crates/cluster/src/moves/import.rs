@@ -126,6 +126,7 @@ impl Cluster {
         self.moves.term.import.is_some()
     }
 
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn advance_import(&mut self, store: &mut dyn Store, now: Now) {
         self.moves.term.offers.retain(|offered| self.bus.links.contains_key(&offered.link));
         if self.moves.term.import.is_none() && store.may_write() {
@@ -191,6 +192,7 @@ impl Cluster {
     }
 
     /// HO2: the shard accepts only slots that it neither has nor is handing over.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn objection(&self, offered: &Offered, store: &dyn Store) -> Option<Objection> {
         let (Offer { handover, job, safety, .. }, ledger) = (&*offered.offer, self.ledger());
         let refuse = |why: &str| Some(Objection::Final(why.to_owned()));
@@ -267,6 +269,7 @@ impl Cluster {
     }
 
     /// The error is why the hand-over must be aborted.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn continue_import(
         &mut self,
         import: &mut Import,

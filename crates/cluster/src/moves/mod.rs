@@ -397,6 +397,7 @@ impl Cluster {
     /// Returns the end of the log that a successor has too. Without quorum commit, that is what all running replicas have.
     /// A replica that is not connected may be a successor already, unless most voters have replied after the last
     /// entry of the ledger (HO9).
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn committed(&self, store: &dyn Store, progress: &Progress) -> LogPos {
         let shard = self.map.own_shard();
         let has_confirmed = |id| self.moves.term.asked.contains(&id) && self.has_replied(id);

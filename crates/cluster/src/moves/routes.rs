@@ -36,6 +36,7 @@ impl Cluster {
     }
 
     #[inline(never)]
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn find_detour(&self, slot: HashSlot) -> Option<Route<'_>> {
         let (ledger, term) = (self.ledger(), &self.moves.term);
         let redirect =

@@ -113,6 +113,7 @@ impl<S: Shape> Tracker<S> {
     /// Whether the scan has yet to emit elements with this hash. From then on it skips the hash; the caller
     /// must save the old elements.
     #[inline]
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn claim(&mut self, hash: u64) -> bool {
         self.cursor.is_some_and(|cursor| hash >= cursor) && self.skip_set.insert(KeyHash(hash))
     }

@@ -111,6 +111,7 @@ impl Snapshot {
     /// Lets the walk skip a hash that is ahead of it. Returns true the first time: then the caller must save
     /// the old value, if there is one.
     #[inline]
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn claim(&mut self, slot: DbSlot, h: KeyHash) -> bool {
         (slot > self.at || slot == self.at && h.0 >= self.cursor)
             && self.only.as_ref().is_none_or(|only| only.contains(HashSlot::at(h.0)))

@@ -41,6 +41,7 @@ fn save(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 }
 
 /// `BGSAVE [SCHEDULE | CANCEL]`
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 fn bgsave(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let word = args.get(1).map(<[u8]>::to_ascii_lowercase);
     let schedule = match word.as_deref() {

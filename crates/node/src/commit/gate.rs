@@ -89,6 +89,7 @@ impl Commit {
     /// Holds the replies to a batch if they must wait. The shell then sends nothing. Returns what the connection does
     /// next.
     #[inline]
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn hold_reply(
         &mut self,
         at: Positions,
@@ -147,6 +148,7 @@ impl Commit {
 
     /// What a reply with data waits for in a group of several members.
     #[inline]
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn condition_of_read(
         &mut self,
         is_committed: bool,
@@ -365,6 +367,7 @@ impl ReplyGate {
 
 /// Whether new output must wait for the entries before `end`. While the disk of a node without quorum commit fails, reads
 /// continue: only the output that follows a write waits. Reads of the [keys that it has changed](super::Stranded) do not run.
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 fn must_hold(rule: Rule, end: LogPos, follows_write: bool) -> bool {
     rule.up_to < end && (!is_failing(rule) || follows_write)
 }

@@ -75,6 +75,7 @@ impl<'a> Copies<'a> {
 
     /// Returns the rule for output. `written` is the end of the written entries, if replies wait for that.
     #[inline]
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn rule(&self, written: Option<LogPos>, is_stalled: bool, has_unlogged: bool) -> Rule {
         let guarantee = match self.members() {
             Some(members) if members.majority() > 1 && !self.decides_alone() => Guarantee::Majority,
@@ -115,6 +116,7 @@ impl<'a> Copies<'a> {
 
     /// WI2: the nodes in sync can take the place of a majority, once that has `stored` the last configuration entry.
     /// Entries of earlier epochs count only together with this epoch's marker.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn decided(&self, copies: Reached<'_>, stored: Reached<'_>) -> LogPos {
         let witnessed = self.witnessed();
         let mut reached = copies.by_majority(witnessed);

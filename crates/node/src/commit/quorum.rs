@@ -36,6 +36,7 @@ pub(crate) struct Quorum {
 
 impl Commit {
     /// Called when this node becomes the primary or founds a group.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn begin_epoch(&mut self, now: Mono) {
         self.quorum = Quorum {
             is_reached: true,
@@ -59,6 +60,7 @@ impl Commit {
     }
 
     /// Records that the members were changed.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn note_members_changed(&mut self) {
         self.quorum.is_settled = false;
         self.leases.granted.members_changed();
@@ -145,6 +147,7 @@ impl<'a> Copies<'a> {
 
     /// M2: returns the list with the next change of its nodes, if one is due. Only one node changes at a time. A new node
     /// replaces the lost one at its address.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn next_nodes(&self, mates: Option<&Mates>, now: Mono) -> Option<Members> {
         let members = self.members()?;
         let is_mate = |id: &NodeId| mates.is_none_or(|mates| mates.ids.contains(id));

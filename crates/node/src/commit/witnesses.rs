@@ -61,6 +61,7 @@ impl Copies<'_> {
 
     /// WI5: the end of the last configuration entry, for the witnesses, once all nodes in sync have stored it. They also get
     /// an entry that has a majority without them: their floors then rule out older copies of a node's files (B4).
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn entry_for_witnesses(&self) -> Option<LogPos> {
         self.members().filter(|members| members.has_witnesses())?;
         let (stored, entry) = (self.stored()?, self.configured_at);
@@ -108,6 +109,7 @@ impl Copies<'_> {
 
     /// WI9: the next step towards three present witnesses. An absent one is removed only if `may_replace`, and if another
     /// sentinel can take its place.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn with_better_witnesses(&self, may_replace: bool, now: Mono) -> Option<Members> {
         let members = self.members()?;
         // A member that is away may be of a version that could not read them. Fewer than three would be lost together with

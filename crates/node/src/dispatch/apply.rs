@@ -207,6 +207,7 @@ impl Node {
 
     /// Counts a failed command. Returns an error unless the log continues after it.
     #[cold]
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn handle_failure(
         &mut self,
         applier: &Applier,

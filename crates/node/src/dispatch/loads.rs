@@ -32,6 +32,7 @@ impl Node {
 
     /// Starts to load the snapshot file; `size` is its number of bytes, if known. Commands that need data are refused
     /// until [`Node::load_end`].
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn load_begin(&mut self, now: Now, size: Option<u64>) {
         // The file becomes the base of the append-only file, so its expired keys must be removed by entries.
         let is_base = self.log.is_starting && self.config.appendonly;

@@ -70,6 +70,7 @@ impl ApplyError {
     }
 
     /// Records whether the entry has changed data before it failed.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn after_changes(self, has_changed: bool) -> ApplyError {
         ApplyError { is_partial: self.is_partial || has_changed, ..self }
     }

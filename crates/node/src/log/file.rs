@@ -207,6 +207,7 @@ impl AppendOnlyFile {
     }
 
     /// End of the durable log; `None` if it is not on disk as a whole.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn durable(&self) -> Option<LogPos> {
         (self.stage == Stage::Complete).then_some(self.synced)
     }
@@ -546,6 +547,7 @@ impl Log {
 }
 
 /// Whether confirmations need a sync.
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 fn needs_sync(config: &ServerConfig, saving: &Saving) -> bool {
     let is_suspended = config.no_appendfsync_on_rewrite && saving.is_running();
     config.appendfsync != AppendFsync::No && !is_suspended

@@ -244,6 +244,7 @@ impl FileLoad {
     }
 
     /// Ends the current file, with the result of its last part. An incomplete end is cut off if `may_cut` is set.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn end_file(
         &mut self,
         result: Result<(), FileError>,

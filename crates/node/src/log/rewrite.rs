@@ -240,6 +240,7 @@ impl Log {
     }
 
     /// Schedules a first rewrite. The old files have the log up to `kept`.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn need_base(&mut self, kept: LogPos, outs: &mut Outputs) -> bool {
         let is_saving = self.abandon_rewrite(outs);
         if self.file.stage != Stage::Off {
@@ -402,6 +403,7 @@ impl Log {
     }
 
     /// Handles the end of the snapshot that is the new base file, with its size.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn base_saved(&mut self, config: &ServerConfig, size: u64, now: Now, outs: &mut Outputs) {
         let Some(rewrite) = &mut self.rewrites.running else { return };
         let file = &mut self.file;
@@ -481,6 +483,7 @@ impl Log {
     }
 
     /// Removes the incremental file of a first rewrite that did not succeed.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn drop_first_incremental(&mut self, outs: &mut Outputs) {
         outs.push(Output::File(FileTask::Close));
         if let Some(file) = self.file.manifest.incremental.pop() {
@@ -493,6 +496,7 @@ impl Log {
     }
 
     /// Cancels the running rewrite. Returns whether its base file is still being saved.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn abandon_rewrite(&mut self, outs: &mut Outputs) -> bool {
         if self.give_up_next_file() {
             outs.log(LogLevel::Notice, "Cancelling the AOF rewrite");

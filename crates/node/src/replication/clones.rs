@@ -30,6 +30,7 @@ impl Repl {
     }
 
     /// Appends the roster to the log if it has changed.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn update_roster(&mut self, log: &mut Log) {
         let Some(members) = log.members() else { return };
         let before = &self.election.durable().roster;

@@ -492,6 +492,7 @@ impl Downstream {
     }
 
     /// Whether the current links and settings meet `min-replicas-to-write`, by the clock of the last update.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn count_is_enough(&self) -> bool {
         let (count, lag) = self.min_replicas;
         tanist_replication::enough_replicas(count, lag, self.counted_at, self.links.acks())

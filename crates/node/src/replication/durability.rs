@@ -35,6 +35,7 @@ impl Repl {
 
     /// The end of the log that counts, if only synced entries do. After a full resync none does until the new base file
     /// is complete, and on a member that has promoted itself none does until its epoch is durable (T1).
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn counted_on_disk(&self, log: &Log) -> Option<LogPos> {
         if self.awaits_stored_epoch(log) {
             return Some(LogPos::ZERO);

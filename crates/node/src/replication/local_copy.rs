@@ -31,6 +31,7 @@ pub(crate) struct LocalCopy {
 
 impl LocalCopy {
     /// Records that this node leads with this copy, or has begun to follow a primary from it.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn note_current(&mut self) {
         (self.is_outdated, self.was_current) = (false, true);
     }

@@ -144,6 +144,7 @@ impl Repl {
     }
 
     /// Creates the state of a node that continues from its state file.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn restored(
         durable: PersistentState,
         run: RunId,

@@ -108,6 +108,7 @@ impl Repl {
     }
 
     /// Returns the reply to `TANIST STATUS`.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn status_reply(
         &self,
         log: &Log,

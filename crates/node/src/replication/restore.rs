@@ -90,6 +90,7 @@ impl Repl {
     }
 
     /// B7, B9: records whether the loaded log is another one than the last process had, or ends before its last full resync.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn check_loaded_log(&mut self, log: &Log, config: &ServerConfig) {
         let (stored, loaded) = (self.election.durable(), self.copy.loaded_file);
         let was_primary = stored.role == DurableRole::Primary;

@@ -491,6 +491,7 @@ impl Repl {
     }
 
     /// R1: accepts the stream of the primary, or refuses it because of a later promise.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn attach(
         &mut self,
         up: &mut Upstream,

@@ -23,6 +23,7 @@ impl ElectionState {
     ///
     /// # Errors
     /// If a higher epoch is promised (R1). Nothing has changed then.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn attach(
         &mut self,
         primary: Option<PrimaryState>,

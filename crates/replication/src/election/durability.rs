@@ -55,6 +55,7 @@ impl ElectionState {
 
     /// Returns the vote after a start if the last process counted only synced entries. `loaded` is the end of the
     /// append-only file. One that is shorter than recorded was damaged or replaced.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn return_vote_of_disk(&mut self, loaded: Option<LogEnd>) {
         match self.durable.synced {
             Some(synced) if loaded >= Some(synced) => self.durable.floor = Some(AckFloor(synced)),

@@ -48,6 +48,7 @@ impl ElectionState {
     ///
     /// # Errors
     /// If the promise cannot be given (F1). Nothing has changed then.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn fence(&mut self, request: &FenceRequest, id: RequestId) -> Result<(), Refusal> {
         self.check_group(&request.group)?;
         let new = Promise { epoch: request.epoch, leader: Some(request.leader) };
@@ -75,6 +76,7 @@ impl ElectionState {
         Ok(())
     }
 
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn grant_fence(&self, id: RequestId, epoch: Epoch) -> Granted {
         // Otherwise a later promise has replaced it, or the node already follows that epoch's primary and its log keeps
         // changing.

@@ -24,6 +24,7 @@ impl ElectionState {
         if self.resumed { self.follow_unless_elected(request, id, false) } else { self.follow(request, id) }
     }
 
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn follow_unless_elected(
         &mut self,
         request: &FollowRequest,

@@ -293,6 +293,7 @@ impl ElectionState {
     }
 
     /// Returns the state to write, unless it was returned before. A state includes all earlier ones.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn take_write(&mut self, lineage: &Lineage, end: LogPos) -> Option<(PersistId, PersistentState)> {
         if self.handed_out == self.newest {
             return None;
@@ -397,6 +398,7 @@ impl ElectionState {
     }
 
     /// Queues a reply until `state` is durable.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn wait_for(&mut self, state: PersistId, pending: Pending) {
         self.pending.push((state, pending));
     }

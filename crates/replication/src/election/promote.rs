@@ -11,6 +11,7 @@ impl ElectionState {
     ///
     /// # Errors
     /// If the node cannot be the primary of that epoch (T1). Nothing has changed then.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn promote(
         &mut self,
         request: &PromoteRequest,
@@ -49,6 +50,7 @@ impl ElectionState {
         Ok(())
     }
 
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn grant_promote(&mut self, id: RequestId, epoch: Epoch, force: bool, alone: bool) -> Granted {
         if self.durable.promised.epoch != epoch || self.role != Role::Idle {
             return Granted::Superseded { id, refusal: Refusal::NoPromise(self.durable.promised) };

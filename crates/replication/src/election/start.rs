@@ -79,6 +79,7 @@ impl ElectionState {
     /// A primary that others rely on has no role until it is assigned one (T4) or resumes (T5). A replica follows its
     /// last primary. A standalone node is a primary.
     #[must_use]
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn start(mut durable: PersistentState, run: RunId) -> ElectionState {
         durable.boot.0 += 1;
         durable.ports.clear();

@@ -351,6 +351,7 @@ impl PrimaryLink {
     }
 
     /// Appends an acknowledgement if it may be sent now. Returns whether it did.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn ack(&mut self, ack: Ack, now: Mono, out: &mut Vec<u8>) -> bool {
         let allowed = self.attached && self.is_streaming();
         let allowed = allowed && self.takes_acks;

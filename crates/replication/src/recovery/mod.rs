@@ -549,6 +549,7 @@ impl Recovery {
         verdict
     }
 
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn verdict_of_replicas(&mut self, own: Position, reason: Reason, over: bool, now: Mono) -> Verdict {
         if let Some(primary) = self.successor(own.1, now) {
             return Verdict::Follow(primary, Reason::Replicas);

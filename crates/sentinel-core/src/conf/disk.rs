@@ -181,6 +181,7 @@ impl Sentinel {
 
     /// Replies to a request for a vote: with our current vote once it is durable, or with the last durable
     /// one if the write fails.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn reply_vote(&mut self, session: SessionId, g: &Group, down: bool) {
         if self.disk.holds_replies() {
             let (group, granted) = (g.id, g.ballot.vote);

@@ -28,6 +28,7 @@ impl Ballot {
 impl Sentinel {
     /// Handles a request for our vote in `epoch`. Grants it if we have not voted in that epoch; the reply
     /// waits for the disk.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn vote_asked(
         &mut self,
         g: &mut Group,

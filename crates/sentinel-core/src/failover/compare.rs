@@ -11,12 +11,14 @@ pub(crate) fn rules_out(node: &NodeStatus, other: &NodeStatus) -> bool {
 }
 
 /// Returns whether the log of `node` contains everything that `other` acknowledged (rules S1, X1, X3).
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 pub(crate) fn dominates(node: &NodeStatus, other: &NodeStatus) -> bool {
     node.log_end >= needs(other)
         || (node.ex_primary.is_some_and(|e| needs(other).epoch <= e) && node.log_end >= other.log_end)
 }
 
 /// Returns the position that another log must reach to contain everything that `node` acknowledged.
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 fn needs(node: &NodeStatus) -> LogEnd {
     node.floor.map_or(node.log_end, |f| f.max(node.log_end))
 }

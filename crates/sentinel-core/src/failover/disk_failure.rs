@@ -62,6 +62,7 @@ impl Group {
     }
 
     /// Whether clients could write after a switchover to `target`, as far as disks are concerned.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn can_write_at(&self, target: NodeIx) -> bool {
         let can_count = |n: &&DataNode| {
             n.is_reachable() && n.disk() <= DiskCondition::SnapshotFailed && self.counts_for_majority(n.ix)

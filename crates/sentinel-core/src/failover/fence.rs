@@ -135,6 +135,7 @@ impl Sentinel {
     }
 
     /// Chooses the node to promote once all expected replies have arrived or timed out.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn check_fence(&mut self, g: &mut Group, over: bool) {
         let Some(f) = &g.failover else { return };
         let Phase::Fencing { answers, .. } = &f.phase else { return };

@@ -81,6 +81,7 @@ impl Sentinel {
     }
 
     /// Handles the primary's reply to the pause.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn pause_answered(&mut self, g: &mut Group, ix: NodeIx, epoch: Epoch, value: &Value) {
         let now = self.now.mono;
         let tanist = g.is_tanist();

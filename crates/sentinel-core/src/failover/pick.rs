@@ -30,6 +30,7 @@ impl<'a> Candidate<'a> {
 
     /// Whether its log contains everything that a majority acknowledged: of the members in its own log, or else
     /// of the nodes.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn is_safe(&self, answers: &[Candidate<'_>], rules: &Rules<'_>) -> bool {
         let quorum = rules.quorum;
         let covered = answers.iter().filter(|v| dominates(self.status, v.status));

@@ -17,6 +17,7 @@ pub(super) enum Evidence {
 }
 
 /// Returns the node to promote instead of `chosen`, if there is one.
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 pub(super) fn with_more_data<'a>(
     answers: &[Candidate<'a>],
     chosen: &NodeStatus,

@@ -37,6 +37,7 @@ pub(super) enum Witnesses<'a> {
 
 impl Witnesses<'_> {
     /// WI1, WI3: whether most witnesses of a node have replied, with floors that its log reaches.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn support(self, node: &NodeStatus) -> bool {
         let Witnesses::Replied(replies) = self else { return true };
         let supports =

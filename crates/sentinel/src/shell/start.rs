@@ -41,7 +41,7 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub fn main(args: Vec<String>) -> ExitCode {
     match args.get(1).map(String::as_str) {
         Some("-v" | "--version") => {
-            println!("Tanist sentinel v={VERSION}");
+            println!("Tanist sentinel v={VERSION} sha={}", tanist_version::COMMIT);
             return ExitCode::SUCCESS;
         }
         Some("-h" | "--help") => {

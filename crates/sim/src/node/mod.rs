@@ -100,6 +100,7 @@ struct CheckedFiles {
 }
 
 /// Creates a node with a new identity.
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 pub(crate) fn new_node(config: ServerConfig, rng: &mut Rng, now: Now) -> Node {
     let identity = Identity { run_id: RunId::random(rng), node_id: NodeId::random(rng), pid: 1 };
     let seeds = Seeds { hash: [rng.next_u64(), rng.next_u64()], rng: rng.next_u64() };

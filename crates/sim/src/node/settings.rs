@@ -6,6 +6,7 @@ use crate::world::NODE_PORT;
 use tanist_config::ServerConfig;
 
 /// The node's configuration.
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 pub(super) fn config(index: usize, plan: &Plan) -> ServerConfig {
     let s = &plan.settings;
     let mut config = ServerConfig::default();

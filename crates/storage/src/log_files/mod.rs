@@ -192,6 +192,7 @@ impl<F: FileSystem> AppendOnlyFiles<F> {
         self.queue().writer = Holder::Free(writer);
     }
 
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     async fn do_disk_task(&self, host: &impl Host<Fs = F>, task: DiskTask<F>) -> io::Result<()> {
         match task {
             DiskTask::Confirm(confirm) => return self.confirm(host, &confirm).await,
@@ -281,6 +282,7 @@ impl<F: FileSystem> AppendOnlyFiles<F> {
     }
 
     /// Does a task that changes the current file.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     async fn change(
         &self,
         host: &impl Host<Fs = F>,

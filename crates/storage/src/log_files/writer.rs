@@ -104,6 +104,7 @@ impl<F: FileSystem> Writer<F> {
 }
 
 /// Opens a file, or creates it durably. If `is_new` is set, an earlier attempt may have left a part of its first line.
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 pub(crate) async fn create<F: FileSystem>(fs: &F, path: &Path, is_new: bool) -> io::Result<F::File> {
     create_directory(fs, directory_of(path)).await?;
     let file = fs.open(path, Mode::Append).await?;
@@ -118,6 +119,7 @@ pub(crate) async fn create<F: FileSystem>(fs: &F, path: &Path, is_new: bool) -> 
 }
 
 /// Replaces the manifest, unless it has this content: that needs no new file, which the disk may refuse.
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 pub(crate) async fn write_manifest(fs: &impl FileSystem, path: &Path, bytes: &[u8]) -> io::Result<()> {
     if read_whole(fs, path, bytes.len() as u64).await.is_ok_and(|old| old.as_deref() == Some(bytes)) {
         return fs.sync_directory_of(path).await;

@@ -15,6 +15,7 @@ use tanist_types::Mono;
 const STATE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Loads the files of `found` in their order, and records their sizes there.
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 pub(super) async fn load(
     host: &impl Host,
     location: &Location,
@@ -110,6 +111,7 @@ impl From<FileError> for Failure {
 }
 
 /// Loads a file. Returns whether it is surely durable afterwards.
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 async fn load_file(host: &impl Host, path: &Path, is_last: bool, start: Mono) -> Result<bool, Failure> {
     let (fs, name) = (host.fs(), path.display());
     let file = fs.open(path, if is_last { Mode::Update } else { Mode::Read }).await?;

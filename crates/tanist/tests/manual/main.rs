@@ -20,7 +20,8 @@ const DIRECTORIES: [&str; 2] = ["deploy/man", "deploy/completions"];
 
 /// Returns the contents of each generated file by its path in the repository.
 fn generate() -> BTreeMap<String, Vec<u8>> {
-    let mut tanist = tanist::cli::command().disable_help_subcommand(true);
+    // The generated files must not change with each commit.
+    let mut tanist = tanist::cli::command().version(env!("CARGO_PKG_VERSION")).disable_help_subcommand(true);
     let mut files = BTreeMap::new();
     for shell in [Shell::Bash, Shell::Fish, Shell::Zsh] {
         files.insert(format!("deploy/completions/tanist.{shell}"), completions(shell, &tanist).into_bytes());

@@ -218,6 +218,7 @@ impl Cluster {
     }
 
     /// Whether this node runs a sentinel for a shard. A node that is alone needs one only to elect itself.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn watches(&self, shard: &Shard) -> bool {
         // CL7: an old file may lack the node that has the later data.
         let is_map_current = || if self.member.has_shared { self.is_confirmed() } else { self.is_informed() };

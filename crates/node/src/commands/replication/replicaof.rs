@@ -14,6 +14,7 @@ pub(super) const RESTORED: Error =
     Error::fixed("RESTORED this node has restored a backup and waits to be elected");
 
 /// `REPLICAOF host port`, `REPLICAOF NO ONE`. Ends a failover.
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 pub(super) fn replicaof(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let membership = ctx.node.repl.membership(&ctx.node.log);
     // A sentinel that sends this command does not know which node has all committed writes.

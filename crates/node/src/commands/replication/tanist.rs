@@ -161,6 +161,7 @@ fn witness(ctx: &mut Ctx<'_>, group: &str, record: WitnessRecord) {
     ctx.reply().bulk_str(&call.to_string());
 }
 
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 fn fence(ctx: &mut Ctx<'_>, request: &FenceRequest) -> Outcome {
     let id = RequestId(ctx.session.id.0);
     let lease = ctx.node.repl.election.lease_left(ctx.now.mono);

@@ -9,6 +9,7 @@ use tanist_types::{Epoch, Now, ReplId};
 impl Node {
     /// Tends the members of a primary: founds the group if an operator has asked for it, and adds its nodes one after the
     /// other.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn tend_members(&mut self, now: Now, outs: &mut Outputs) {
         if self.is_replica() || self.is_log_frozen() || self.is_loading() || self.saving.reloading.is_some() {
             return;
@@ -56,6 +57,7 @@ impl Node {
     }
 
     /// Puts the next list of members into force.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn change_members(&mut self, members: Members, outs: &mut Outputs) {
         let (was_only_copy, was_refused) = (self.copies().is_only_copy(), self.refuses_single_copy());
         self.set_members(Some(members), outs);

@@ -239,6 +239,7 @@ impl Node {
     }
 
     /// Replies to a fence whose promise is durable, with the current end of the log.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn answer_fence(&mut self, grant: FenceGrant, now: Now, outs: &mut Outputs) {
         let answer = grant.answer(&self.repl.election, self.log.end_with_epoch());
         let session = SessionId(answer.id.0);

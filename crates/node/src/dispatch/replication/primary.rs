@@ -203,6 +203,7 @@ impl Node {
         }
     }
 
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn continue_stream(&mut self, up: &mut Upstream, id: Option<ReplId>, now: Now, outs: &mut Outputs) {
         // R4: from Tanist nodes, a new replication id is taken only from a marker in the log.
         if up.primary_state.is_none()

@@ -57,6 +57,7 @@ impl Node {
     }
 
     /// Handles an acknowledgement.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn handle_ack(&mut self, link: LinkId, ack: Ack, now: Now, outs: &mut Outputs) {
         let before = self.repl.replicas.links.get(link);
         let was_online = before.is_some_and(ReplicaLink::is_online);

@@ -122,6 +122,7 @@ impl Node {
     }
 
     /// T2: starts a new segment of the log with a marker. From now on this node accepts writes and serves replicas.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn lead(&mut self, epoch: Epoch, waiters: Waiters, now: Now, outs: &mut Outputs) {
         self.repl.role = Role::Primary(Primary { waiters, ..Primary::default() });
         self.log.takes_effects = true;

@@ -37,6 +37,7 @@ impl Node {
     /// Takes the role after a start, if this node has or had other nodes in its shard. Returns whether it does.
     ///
     /// CL1: a former primary waits for an election. It may have lost its data, or have been replaced.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn start_in_shard(&mut self, now: Now, outs: &mut Outputs) -> bool {
         let Some(cluster) = &self.cluster else { return false };
         let (place, stored) = (cluster.core.place(), self.repl.election.durable().clone());
@@ -123,6 +124,7 @@ impl Node {
     }
 
     /// Gives this node the group and the role that the map has for it, and reports its state to the map.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn align_with_shard(&mut self, now: Now, outs: &mut Outputs) {
         let Some(cluster) = &mut self.cluster else { return };
         // CL2: a restore was meant for the shard that this node was in. Its claim would replace the data of the next one.
@@ -180,6 +182,7 @@ impl Node {
             && !self.log.has_members()
     }
 
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn take_place(&mut self, place: &Place, now: Now, outs: &mut Outputs) {
         let (group, is_replica) = (group_name(place.shard), place.primary != Primary::Own);
         // CL2: its epochs and its log would outrank those of the new shard.
@@ -214,6 +217,7 @@ impl Node {
     }
 
     /// Whether no other node can have more of this shard's data, given that the map lists none.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn may_lead_alone(&self) -> bool {
         let stored = self.repl.election.durable();
         let is_map_current = stored.group.is_none()
@@ -227,6 +231,7 @@ impl Node {
             })
     }
 
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn lead_unelected(&mut self, now: Now, outs: &mut Outputs) {
         self.repl.election.enter_group();
         // CL7: without its state file it would begin in epoch 0, which the log of any former replica outranks.
@@ -270,6 +275,7 @@ impl Node {
 
     /// CL6: whether this is the primary of a new shard, which must not acknowledge writes with one copy. A shard with keys
     /// keeps serving them while it gets its first replica.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn is_shard_forming(&self) -> bool {
         self.lacks_second_member() && !self.is_replica() && self.data.total_keys() == 0
     }

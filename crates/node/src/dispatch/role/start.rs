@@ -48,6 +48,7 @@ impl Node {
     }
 
     /// Resumes the stored role, or starts to search for one. Called once, after the data is loaded.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn start_replication(&mut self, now: Now, outs: &mut Outputs) {
         self.log.is_starting = false;
         self.start_users(outs);

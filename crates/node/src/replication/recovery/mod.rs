@@ -109,6 +109,7 @@ impl Repl {
     }
 
     /// Sends the due questions. Returns the decision if there is one.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn next_verdict(
         &mut self,
         log: &Log,

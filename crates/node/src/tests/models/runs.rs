@@ -15,8 +15,9 @@ use tanist_types::DbIndex;
 /// An expiry after the end of every run, in milliseconds since 1970.
 const FAR: &str = "4000000000000";
 
-/// Number of runs for each model: enough to meet each kind of case several times. `MODEL_RUNS` overrides it.
-const RUNS: u64 = 1_000;
+/// Number of runs for each model. `MODEL_RUNS` overrides it: `.ci/run --full` has 1,000, which meet each kind of case
+/// several times.
+const RUNS: u64 = 300;
 
 /// The inputs of one step.
 #[derive(Clone, Copy)]
@@ -297,7 +298,8 @@ fn shrink<M: Model>(mut plans: Vec<Plan>) -> Outcome {
 /// Runs random commands: `steps` for each of [`RUNS`] seeds.
 pub(super) fn check_model<M: Model>(steps: usize) {
     let mut encodings = BTreeSet::new();
-    let runs = option_env!("MODEL_RUNS").map_or(RUNS, |runs| runs.parse().expect("MODEL_RUNS is a number"));
+    #[allow(clippy::disallowed_methods, reason = "it only sets the length of the test")]
+    let runs = std::env::var("MODEL_RUNS").map_or(RUNS, |runs| runs.parse().expect("MODEL_RUNS is a number"));
     for seed in 0..runs {
         let plans = plan(seed, steps);
         let outcome = attempt::<M>(&plans);

@@ -1,7 +1,5 @@
 //! Tests the `tanist` command with real processes on free loopback ports.
 
-mod support;
-
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
@@ -14,7 +12,7 @@ use tanist_admin::client::{Client, Value as Reply};
 use tanist_lab::process::{Identity, Signal};
 use tanist_lab::{TIMEOUT, ports, wait_until};
 
-use support::{
+use crate::support::{
     GroupDir, PROGRAM, SINGLE, call, command, connect, directory, fails, json_of, succeeds, tanist, text,
 };
 

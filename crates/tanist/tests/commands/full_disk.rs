@@ -1,7 +1,5 @@
 //! Full disks in a group of real processes.
 
-mod support;
-
 use std::fs::File;
 
 use tanist_lab::drill::Fault;
@@ -9,7 +7,7 @@ use tanist_lab::group::LocalGroup;
 use tanist_lab::process::Signal;
 use tanist_lab::{TIMEOUT, wait_until};
 
-use support::{GroupDir, call, json_of, succeeds, tanist};
+use crate::support::{GroupDir, call, json_of, succeeds, tanist};
 
 /// Runs the drill with these directives. No timeout of the sentinels can cause its failover.
 fn drill(directives: &[&str]) {

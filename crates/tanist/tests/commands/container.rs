@@ -1,15 +1,12 @@
 //! Groups whose members are started as in containers: described by environment variables or by a file.
 
-mod containers;
-mod support;
-
 use std::fs;
 use std::net::SocketAddr;
 
 use tanist_admin::client::{Client, fields};
 use tanist_lab::{TIMEOUT, wait_until};
 
-use containers::{Group, PASSWORD, check_restarts};
+use crate::containers::{Group, PASSWORD, check_restarts};
 
 #[test]
 fn containers_form_a_group_and_survive_restarts_and_a_lost_disk() {
@@ -38,7 +35,7 @@ fn containers_found_a_group_with_quorum_commit_that_survives_a_crash_of_all() {
 fn container_keeps_the_files_that_it_replaces_with_those_of_the_first_node() {
     let group = Group::new("former").with_lists();
     let (volume, snapshot) =
-        (group.member_dir(1), include_bytes!("../../rdb/tests/snapshots/valkey-9.1.2.snapshot"));
+        (group.member_dir(1), include_bytes!("../../../rdb/tests/snapshots/valkey-9.1.2.snapshot"));
     fs::create_dir_all(&volume).unwrap();
     fs::write(volume.join("dump.rdb"), snapshot).unwrap();
     let group = group.started();

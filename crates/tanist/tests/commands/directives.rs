@@ -1,7 +1,5 @@
 //! Directives that concern the process, on real nodes and sentinels: title, syslog, sockets, CPUs and scan order.
 
-mod support;
-
 use std::fs;
 use std::io::Write as _;
 use std::net::TcpStream;
@@ -14,7 +12,7 @@ use tanist_admin::client::{self, Client};
 use tanist_lab::{Directory, Server, TIMEOUT, ports, wait_until};
 use tanist_runtime::tls::{self, ClientFiles};
 
-use support::{PROGRAM, command, directory};
+use crate::support::{PROGRAM, command, directory};
 
 const ROLES: [&str; 2] = ["server", "sentinel"];
 

@@ -1,11 +1,9 @@
 //! Tests `TANIST_DRAIN_SECONDS` with a node, a sentinel and the proxy in front of them.
 
-mod support;
-
 use tanist_lab::process::Signal;
 use tanist_lab::{Server, ports, wait_until};
 
-use support::{call, command, directory};
+use crate::support::{call, command, directory};
 
 /// Starts a node, a sentinel and a proxy.
 fn start(seconds: &str) -> [Server; 3] {

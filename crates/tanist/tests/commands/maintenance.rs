@@ -1,7 +1,5 @@
 //! Tests `status`, `failover --to`, `step-down`, `leave` and `proxy` on a group with a name of its own.
 
-mod support;
-
 use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 
@@ -9,7 +7,7 @@ use serde_json::Value;
 use tanist_lab::ports;
 use tanist_lab::process::{Identity, Process, Signal};
 
-use support::{GroupDir, command, text};
+use crate::support::{GroupDir, command, text};
 
 /// A group of `tanist up` with as many sentinels as nodes.
 struct Group {
@@ -58,7 +56,7 @@ impl Group {
 }
 
 fn call(address: &str, line: &str) -> String {
-    support::call(address.parse::<SocketAddr>().unwrap().port(), line)
+    crate::support::call(address.parse::<SocketAddr>().unwrap().port(), line)
 }
 
 #[test]
@@ -130,7 +128,7 @@ fn status_finds_logins_and_permissions_that_only_the_next_failover_needs() {
         })
     };
     let healthy = || group.expect(&format!("{status} --wait 60"), 0, "all members agree");
-    let mut admins = [0, 1, 2].map(|i| support::connect(group.port + i));
+    let mut admins = [0, 1, 2].map(|i| crate::support::connect(group.port + i));
     let mut change = |line| admins.iter_mut().for_each(|node| drop(node.request_line(line).unwrap()));
     group.healthy(0);
     change("ACL SETUSER admin on nopass ~* &* +@all");
@@ -413,7 +411,7 @@ fn hosts_that_leave_at_once_take_turns() {
     let group = Group::start(3, "--quorum-commit");
     group.healthy(0);
     let words = |i: u16| format!("leave --port {} --sentinel {}", group.port + i, group.sentinel(i));
-    let mut rival = support::connect(group.dir.sentinel_port);
+    let mut rival = crate::support::connect(group.dir.sentinel_port);
     rival.request_line("CLIENT SETNAME tanist-leave-1").unwrap();
     group.expect(&format!("{} --timeout 0", words(1)), 2, "another host is still leaving");
     drop(rival);
@@ -421,8 +419,8 @@ fn hosts_that_leave_at_once_take_turns() {
     let mut outputs = [1, 2].map(leave).map(|child| child.wait_with_output().unwrap());
     outputs.sort_by_key(|output| output.status.code());
     let [first, second] = outputs;
-    support::succeeds(first, "removed from shop");
-    support::fails(second, "1 of the 2 members of quorum commit would be connected");
+    crate::support::succeeds(first, "removed from shop");
+    crate::support::fails(second, "1 of the 2 members of quorum commit would be connected");
     assert_eq!(call(&group.node(0), "SET k v"), "OK");
 }
 

@@ -4,8 +4,6 @@ mod edits;
 mod held_output;
 mod restarts;
 mod restore;
-#[path = "../support/mod.rs"]
-mod support;
 
 use std::fs;
 use std::path::PathBuf;
@@ -16,7 +14,7 @@ use tanist_lab::process::{Program, Signal};
 use tanist_lab::{Directory, TIMEOUT, ports};
 use tanist_topology::{Directives, Kind, Topology};
 
-use support::{command as tanist, text};
+use crate::support::{command as tanist, text};
 
 const PASSWORD: &str = "secret";
 const GROUP: &str = "orders";
@@ -35,7 +33,7 @@ struct Group {
 impl Group {
     /// Starts a primary and its replicas, and waits until they are in sync.
     fn new(name: &str, nodes: usize, directives: &str) -> Group {
-        let (dir, port) = (support::directory(name), ports::free_block(7).unwrap());
+        let (dir, port) = (crate::support::directory(name), ports::free_block(7).unwrap());
         let directives = format!(
             "requirepass {PASSWORD}\nmasterauth {PASSWORD}\nrepl-diskless-sync-delay 0\n{directives}\n"
         );
@@ -46,7 +44,7 @@ impl Group {
         let own_dir = |i| (Kind::Node, i, format!("dir {:?}", dir.join(format!("node-{i}"))));
         topology.directives.member.extend((1..=4).map(own_dir));
         let [server, sentinel] = ["tanist-server", "tanist-sentinel"].map(|name| {
-            std::os::unix::fs::symlink(support::PROGRAM, dir.join(name)).unwrap();
+            std::os::unix::fs::symlink(crate::support::PROGRAM, dir.join(name)).unwrap();
             Program::Path(dir.join(name))
         });
         let spec = GroupSpec { server, sentinel, ..GroupSpec::new(dir.to_path_buf(), topology) };

@@ -1,7 +1,5 @@
 //! Tests `tanist check` with valid and invalid files.
 
-mod support;
-
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -11,7 +9,7 @@ use tanist_lab::group::{GroupSpec, LocalGroup};
 use tanist_lab::ports;
 use tanist_topology::{Directives, Topology};
 
-use support::{GroupDir, PROGRAM, connect, directory, succeeds, tanist, text};
+use crate::support::{GroupDir, PROGRAM, connect, directory, succeeds, tanist, text};
 
 #[test]
 fn invalid_files_are_reported() {
@@ -38,7 +36,7 @@ fn invalid_files_are_reported() {
         ("t5.conf", "node a\nnode-directive parallel-syncs 1\n", Some("use sentinel-directive")),
         ("t6.conf", "node a\nmember-directive a 26379 parallel-syncs x\n", Some("line 2")),
         ("t7.conf", "node a\nnode-directive user bob on +nosuch\n", Some("nosuch")),
-        ("topology.conf", include_str!("../../../deploy/docker/topology.conf"), None),
+        ("topology.conf", include_str!("../../../../deploy/docker/topology.conf"), None),
         (
             "nodes.conf",
             "0123456789012345678901234567890123456789 :1@2 myself,master - 0 0 1 connected 0-9\n",
@@ -407,11 +405,11 @@ fn base_of_commands_that_has_lost_bytes_is_refused_until_that_is_accepted() {
     for _ in 0..2 {
         succeeds(tanist(&["check", path]), "good");
         std::fs::write(log.join("appendonly.aof.2.base.aof"), "").unwrap();
-        support::fails(tanist(&["check", path]), "keys are missing");
-        support::fails(group.run(&["up", "--detach"]), "keys are missing");
+        crate::support::fails(tanist(&["check", path]), "keys are missing");
+        crate::support::fails(group.run(&["up", "--detach"]), "keys are missing");
         let manifest = format!("{path}/appendonly.aof.manifest");
         assert_eq!(run_as("redis-check-aof", &group.path, &[&manifest], "").0, Some(1));
-        support::fails(tanist(&["check", "--accept-edit", path]), "nothing was changed");
+        crate::support::fails(tanist(&["check", "--accept-edit", path]), "nothing was changed");
         succeeds(
             tanist(&["check", "--accept-edit", &format!("{path}/appendonly.aof.2.base.aof")]),
             "accepted",

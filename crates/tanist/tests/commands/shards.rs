@@ -1,14 +1,12 @@
 //! Tests the commands of `tanist` on a cluster.
 
-mod support;
-
 use std::io::{Read as _, Write as _};
 use std::process::Stdio;
 
 use serde_json::Value;
 use tanist_lab::{Directory, Server, ports};
 
-use support::{call, command, text};
+use crate::support::{call, command, text};
 
 /// A cluster of `tanist up`, from a topology file.
 struct Cluster {
@@ -110,11 +108,11 @@ fn shards_with_quorum_commit_keep_serving_when_all_replicas_are_removed() {
         nodes.map(|node| node.addr.to_string()).collect::<Vec<_>>()
     };
     let run = |words: &[&str], names: &[String]| command().args(words).args(names).output().unwrap();
-    support::succeeds(run(&["cluster", "create", "--yes"], &names(&mut nodes.iter())), "3 shards");
+    crate::support::succeeds(run(&["cluster", "create", "--yes"], &names(&mut nodes.iter())), "3 shards");
     let replicas =
         names(&mut nodes.iter().filter(|node| node.info("replication", "role").unwrap() == "slave"));
     let remove = ["cluster", "remove", "--yes", "--timeout", "60", "--cluster", &replicas[0]];
-    support::succeeds(run(&remove, &replicas), "3 shards serve all slots");
+    crate::support::succeeds(run(&remove, &replicas), "3 shards serve all slots");
 }
 
 #[test]
@@ -122,7 +120,7 @@ fn remove_promotes_no_replica_with_priority_zero_and_keeps_a_primary_that_is_dow
     let mut nodes = Vec::from(["a", "b", "c"].map(|zone| spare(zone, "no")));
     let names: Vec<String> = nodes.iter().map(|node| node.addr.to_string()).collect();
     let created = command().args(["cluster", "create", "--yes", "--replicas", "2"]).args(&names).output();
-    support::succeeds(created.unwrap(), "all slots");
+    crate::support::succeeds(created.unwrap(), "all slots");
     let is_primary = |node: &Server| node.info("replication", "role").unwrap() == "master";
     // The plan lists the replicas in the order of their ids.
     nodes.sort_by_cached_key(|node| (!is_primary(node), node.request("CLUSTER MYID").unwrap()));
@@ -131,15 +129,15 @@ fn remove_promotes_no_replica_with_priority_zero_and_keeps_a_primary_that_is_dow
     let names: Vec<String> = nodes.iter().map(|node| node.addr.to_string()).collect();
     let remove =
         |i: usize| command().args(["cluster", "remove", "--yes", "--cluster", &names[1], &names[i]]).output();
-    support::succeeds(remove(0).unwrap(), &format!("make {} the primary", names[2]));
+    crate::support::succeeds(remove(0).unwrap(), &format!("make {} the primary", names[2]));
     assert_eq!(nodes[2].request("GET key").unwrap(), "1");
     // The command can be repeated, also for a node that is down or is named by its id.
     let id = nodes.remove(0).request("CLUSTER MYID").unwrap();
     let again = command().args(["cluster", "remove", "--cluster", &names[1], &id, &names[0]]).output();
-    support::succeeds(again.unwrap(), "nothing to do");
+    crate::support::succeeds(again.unwrap(), "nothing to do");
 
     drop(nodes.pop());
-    support::fails(remove(2).unwrap(), "has slots and does not reply");
+    crate::support::fails(remove(2).unwrap(), "has slots and does not reply");
     assert!(nodes[0].request("CLUSTER INFO").unwrap().contains("cluster_known_nodes:2"));
 }
 
@@ -171,7 +169,7 @@ fn add_refuses_a_node_without_files_and_copies_of_one_map() {
     let second = start_node("--save 60 1", image);
     add(&[&first, &second], "have the same node id");
 
-    support::connect(first.addr.port()).request(&["CONFIG", "SET", "save", ""]).unwrap();
+    crate::support::connect(first.addr.port()).request(&["CONFIG", "SET", "save", ""]).unwrap();
     add(&[&first], "neither save points nor an append-only file");
 
     assert_eq!(first.request("CONFIG SET appendonly yes").unwrap(), "OK");
@@ -190,7 +188,7 @@ fn node_is_emptied_only_when_another_one_has_stored_its_keys() {
     assert_eq!(call(cluster.port, "SET {b}key 1"), "OK");
     let remove = format!("cluster remove {} --cluster NODE --yes", ports::local(cluster.port + 2));
     let set_save =
-        |points| support::connect(cluster.port).request(&["CONFIG", "SET", "save", points]).unwrap();
+        |points| crate::support::connect(cluster.port).request(&["CONFIG", "SET", "save", points]).unwrap();
     set_save("");
     cluster.expect(&remove, 2, "neither save points nor an append-only file");
     set_save("3600 1");
@@ -236,9 +234,10 @@ fn remove_refuses_to_fill_a_shard_that_cannot_evict_its_keys() {
 fn plan_counts_the_tables_of_small_keys() {
     let cluster = Cluster::start("node-directive repl-backlog-size 16kb\n");
     let fill = "for i = 1, 2000 do redis.call('set', KEYS[1] .. i, 'v', 'ex', 9999) end";
-    let mut source = support::connect(cluster.port);
+    let mut source = crate::support::connect(cluster.port);
     (0..100).for_each(|n| _ = source.request(&["EVAL", fill, "1", &format!("{{b}}{n}:")]).unwrap());
-    let used = |port| support::connect(port).info("memory").unwrap()["used_memory"].parse::<usize>().unwrap();
+    let used =
+        |port| crate::support::connect(port).info("memory").unwrap()["used_memory"].parse::<usize>().unwrap();
     // The keys and values have 3 MB, and need 10.
     let limit = used(cluster.port + 1) + (9 << 20);
     assert_eq!(
@@ -257,9 +256,9 @@ fn move_stops_when_its_target_evicts_expiring_keys() {
         || {
             for (port, tag) in [(cluster.port, "{b}"), (cluster.port + 1, "{a}")] {
                 let fill = "for i = 1, 2000 do redis.call('set', KEYS[1] .. i, string.rep('v', 1000), 'ex', 9999) end";
-                support::connect(port).request(&["EVAL", fill, "1", tag]).unwrap();
+                crate::support::connect(port).request(&["EVAL", fill, "1", tag]).unwrap();
             }
-            let mut target = support::connect(cluster.port + 1);
+            let mut target = crate::support::connect(cluster.port + 1);
             let limit = target.info("memory").unwrap()["used_memory"].parse::<usize>().unwrap() + 500_000;
             target
                 .request_line(&format!("CONFIG SET maxmemory {limit} maxmemory-policy volatile-lru"))
@@ -274,7 +273,7 @@ fn restored_ledger_takes_no_slot_from_a_shard_whose_generations_have_begun_again
     let [mut own, mut other] =
         [(); 2].map(|()| start_node("--appendonly no", Directory::new("ledger").unwrap()));
     let done = |words: String| {
-        support::succeeds(
+        crate::support::succeeds(
             command().args(format!("cluster {words} --yes").split(' ')).output().unwrap(),
             "done after",
         );
@@ -337,7 +336,8 @@ fn restore_keeps_the_slots_that_its_backup_lacks() {
         let options = format!("--appendonly {appendonly}");
         let [mut own, other] = [(); 2].map(|()| start_node(&options, Directory::new("restore").unwrap()));
         let run = |words: String| command().args(words.split(' ')).output().unwrap();
-        let done = |words: String| support::succeeds(run(format!("cluster {words} --yes")), "done after");
+        let done =
+            |words: String| crate::support::succeeds(run(format!("cluster {words} --yes")), "done after");
         done(format!("create {} {} --replicas 0", own.addr, other.addr));
         // The keys are in the slots 3300 and 15495.
         let (dir, port, address) = (own.dir.to_path_buf(), own.addr.port(), own.addr);
@@ -366,7 +366,7 @@ fn restore_keeps_the_slots_that_its_backup_lacks() {
             command().args(format!("restore {words}{node}").split(' ')).current_dir(&dir).output().unwrap()
         };
         let stop = || {
-            let _ = support::connect(port).request(&["SHUTDOWN", "SAVE"]);
+            let _ = crate::support::connect(port).request(&["SHUTDOWN", "SAVE"]);
             tanist_lab::wait_until("the end", || !text(&restore("absent.rdb ")).contains("running"));
         };
 
@@ -375,20 +375,20 @@ fn restore_keeps_the_slots_that_its_backup_lacks() {
         copy(&dir, "nodes.conf", "present");
         for map in ["copy/nodes.conf", "present"] {
             copy(&dir, map, "nodes.conf");
-            support::fails(restore(backup), "`tanist cluster move 15000-15500,16000 --to");
+            crate::support::fails(restore(backup), "`tanist cluster move 15000-15500,16000 --to");
         }
-        support::succeeds(restore(""), "Now start");
+        crate::support::succeeds(restore(""), "Now start");
         own.restart(std::time::Duration::from_secs(60)).unwrap();
         done(format!("move 15000-15500,16000 --to {}", other.addr));
         stop();
-        support::succeeds(restore(backup), "Now start");
+        crate::support::succeeds(restore(backup), "Now start");
         own.restart(std::time::Duration::from_secs(60)).unwrap();
         tanist_lab::wait_until("the backup", || own.call("GET b").is_ok_and(|value| value == "saved"));
         tanist_lab::wait_until("the other key", || other.call("GET a").is_ok_and(|value| value == "live"));
 
         done(format!("move 15495 --to {address}"));
         stop();
-        support::succeeds(restore(&format!("{backup}--ignore-slots ")), "Now start");
+        crate::support::succeeds(restore(&format!("{backup}--ignore-slots ")), "Now start");
     }
 }
 
@@ -396,10 +396,12 @@ fn restore_keeps_the_slots_that_its_backup_lacks() {
 fn removed_shard_passes_on_its_own_functions() {
     let cluster = Cluster::start("");
     let code = "#!lua name=lib\nredis.register_function('f', function() return 7 end)";
-    support::connect(cluster.port).request(&["FUNCTION", "LOAD", code]).unwrap();
+    crate::support::connect(cluster.port).request(&["FUNCTION", "LOAD", code]).unwrap();
     let names = [0, 2].map(|i| ports::local(cluster.port + i).to_string()).join(" ");
     let remove = format!("cluster remove {names} --cluster NODE --yes");
-    support::connect(cluster.port + 1).request(&["FUNCTION", "LOAD", &code.replace('7', "6")]).unwrap();
+    crate::support::connect(cluster.port + 1)
+        .request(&["FUNCTION", "LOAD", &code.replace('7', "6")])
+        .unwrap();
     cluster.expect(&remove, 2, "has this code of the library lib");
     assert_eq!(call(cluster.port + 1, "FUNCTION DELETE lib"), "OK");
     cluster.expect(&remove, 0, "done after");
@@ -411,7 +413,7 @@ fn files_of_replicas_count_if_their_primaries_have_none() {
     let cluster = Cluster::start("node-directive appendonly no\nnode-directive save 3600 1\n");
     let bare = start_node("--appendonly no", Directory::new("bare").unwrap());
     for port in [cluster.port, cluster.port + 1, bare.addr.port()] {
-        support::connect(port).request(&["CONFIG", "SET", "save", ""]).unwrap();
+        crate::support::connect(port).request(&["CONFIG", "SET", "save", ""]).unwrap();
     }
     cluster.expect(
         &format!("cluster add {} --cluster NODE --dry-run", bare.addr),
@@ -424,7 +426,7 @@ fn files_of_replicas_count_if_their_primaries_have_none() {
     tanist_lab::wait_until("a snapshot", || {
         !call(cluster.port + 3, "INFO persistence").contains("rdb_saves:0")
     });
-    support::connect(cluster.port + 2).request(&["CONFIG", "SET", "save", ""]).unwrap();
+    crate::support::connect(cluster.port + 2).request(&["CONFIG", "SET", "save", ""]).unwrap();
     let back = format!("cluster move 3300 --to {} --dry-run", ports::local(cluster.port));
     cluster.expect(&back, 0, "neither save points nor");
 }
@@ -458,7 +460,7 @@ fn replica_that_does_not_reply_stays_while_the_other_one_is_outdated() {
     let names = |nodes: &[Server]| nodes.iter().map(|node| node.addr.to_string()).collect::<Vec<_>>();
     let created =
         command().args(["cluster", "create", "--yes", "--replicas", "2"]).args(names(&nodes)).output();
-    support::succeeds(created.unwrap(), "all slots");
+    crate::support::succeeds(created.unwrap(), "all slots");
     nodes.sort_by_cached_key(|node| node.info("replication", "role").unwrap() != "master");
     let names = names(&nodes);
     nodes[1].request("CONFIG SET masteruser absent masterauth wrong").unwrap();
@@ -469,15 +471,15 @@ fn replica_that_does_not_reply_stays_while_the_other_one_is_outdated() {
     let remove = |leaving| {
         command().args(["cluster", "remove", "--yes", "--cluster", &names[0]]).args(leaving).output()
     };
-    support::fails(remove(&names[2..]).unwrap(), "could be elected with less data");
-    support::succeeds(remove(&names[1..]).unwrap(), "one shard serves all slots");
+    crate::support::fails(remove(&names[2..]).unwrap(), "could be elected with less data");
+    crate::support::succeeds(remove(&names[1..]).unwrap(), "one shard serves all slots");
     assert_eq!(nodes[0].request("GET key").unwrap(), "1");
 }
 
 #[test]
 fn cluster_grows_is_balanced_and_shrinks_with_all_its_keys_and_functions() {
     let cluster = Cluster::start("quorum-commit yes\n");
-    let mut first = support::connect(cluster.port);
+    let mut first = crate::support::connect(cluster.port);
     first
         .request(&[
             "FUNCTION",
@@ -500,7 +502,7 @@ fn cluster_grows_is_balanced_and_shrinks_with_all_its_keys_and_functions() {
     cluster.expect(&format!("cluster add {names} --cluster NODE --replicas 0"), 2, "would have no replica");
     for spare in &spares {
         let own = "#!lua name=old\nredis.register_function('f', function() return 6 end)";
-        support::connect(spare.addr.port()).request(&["FUNCTION", "LOAD", own]).unwrap();
+        crate::support::connect(spare.addr.port()).request(&["FUNCTION", "LOAD", own]).unwrap();
     }
     let add = format!("cluster add {names} --cluster NODE --by slots");
     cluster.expect(&add, 1, "nothing was changed");
@@ -611,17 +613,17 @@ fn cluster_is_created_and_wait_ends_only_when_it_has_no_other_nodes() {
         let variables = [("TANIST_NODES", &*names[..count].join(" ")), ("TANIST_SHARDS", "1")];
         command().args(["cluster", "wait", "--timeout", "0"]).envs(variables).output().unwrap()
     };
-    support::fails(wait(4), "no described node reports a cluster");
+    crate::support::fails(wait(4), "no described node reports a cluster");
     let create = || command().args(["cluster", "create", "--yes"]).args(&names).output().unwrap();
     let created = create();
     assert_eq!(text(&created).lines().filter(|line| line.contains("(a)") && line.contains("(b)")).count(), 2);
-    support::succeeds(created, "2 shards serve all slots");
-    support::succeeds(create(), "nothing to do");
-    support::succeeds(wait(4), "no other nodes");
+    crate::support::succeeds(created, "2 shards serve all slots");
+    crate::support::succeeds(create(), "nothing to do");
+    crate::support::succeeds(wait(4), "no other nodes");
     for node in &spares {
         node.request("CONFIG SET cluster-announce-hostname localhost").unwrap();
     }
     let is_named = || spares[0].request("CLUSTER NODES").unwrap().matches(",localhost").count() == 4;
     tanist_lab::wait_until("the names", is_named);
-    support::fails(wait(1), "is still in the cluster");
+    crate::support::fails(wait(1), "is still in the cluster");
 }

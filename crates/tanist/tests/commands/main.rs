@@ -1,0 +1,18 @@
+//! Tests of the commands of `tanist`, with real processes.
+//!
+//! Those that turn TLS on for their whole process are programs of their own.
+
+mod check;
+mod container;
+#[path = "../containers/mod.rs"]
+mod containers;
+mod directives;
+mod drain;
+mod full_disk;
+mod group;
+mod local_group;
+mod maintenance;
+mod shards;
+#[path = "../support/mod.rs"]
+mod support;
+mod version;
