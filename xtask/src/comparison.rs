@@ -8,7 +8,7 @@ use std::{fs, thread};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use serde_json::Value;
-use xtask::shell::{release_binary, root};
+use xtask::shell::{root, shipped_binary};
 
 /// The page with the tables.
 const PAGE: &str = "docs/internals/measured-losses.md";
@@ -57,7 +57,7 @@ impl Contender {
 impl Comparison {
     /// Returns the Tanist program; builds it if none was given.
     pub(crate) fn tanist(&self) -> Result<PathBuf> {
-        self.tanist.clone().map_or_else(release_binary, Ok)
+        self.tanist.clone().map_or_else(shipped_binary, Ok)
     }
 
     /// Returns Tanist, then the peers.

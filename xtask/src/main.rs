@@ -8,7 +8,6 @@ mod ci;
 mod comparison;
 mod durability;
 mod failover_times;
-mod idle;
 mod layers;
 mod links;
 mod package;
@@ -21,7 +20,7 @@ use std::process::{Command, ExitCode};
 
 use anyhow::Result;
 use clap::{Parser, Subcommand};
-use xtask::shell::{cargo, release_binary, root, step, target_dir};
+use xtask::shell::{cargo, output, release_binary, root, step, target_dir};
 
 #[derive(Debug, Parser)]
 #[command(name = "xtask", about = "Tasks for developers and CI")]
@@ -32,7 +31,7 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Task {
-    /// Check the format, lints, core crates, stray paths, links and the list for sabotage
+    /// Check the format, lints, core crates, stray paths and links
     Verify {
         /// Skip clippy
         #[arg(long)]
@@ -52,6 +51,9 @@ enum Task {
         /// Only this rule
         #[arg(long)]
         only: Option<String>,
+        /// Use this debug build of the simulator instead of building one
+        #[arg(long)]
+        simulator: Option<PathBuf>,
     },
     /// Run the benchmarks next to Redis and Valkey, and write docs/internals/benchmarks.md
     #[command(disable_help_flag = true)]
@@ -103,8 +105,8 @@ enum Task {
     },
     /// Build the Debian package and the release archive
     Package(package::Package),
-    /// Run everything that CI runs
-    Ci,
+    /// Run the gate, or other parts of CI
+    Ci(ci::Ci),
 }
 
 fn main() -> ExitCode {
@@ -119,11 +121,12 @@ fn main() -> ExitCode {
 
 fn run(task: Task) -> Result<()> {
     match task {
-        Task::Verify { no_lints: true } => verify::verify(false),
-        Task::Verify { no_lints: false } => verify::check_fuzz_targets().and_then(|()| verify::verify(true)),
+        Task::Verify { no_lints } => verify::verify(!no_lints),
         Task::Sim { seeds, rest } => sim(seeds, &rest),
-        Task::Sabotage { only } => sabotage::sabotage(only.as_deref()),
-        Task::Bench { rest } => step("bench", test_program("bench")?.args(rest)),
+        Task::Sabotage { only, simulator } => {
+            sabotage::sabotage(&simulator.map_or_else(|| debug_program("tanist-sim"), Ok)?, only.as_deref())
+        }
+        Task::Bench { rest } => step("bench", Command::new(debug_program("bench")?).args(rest)),
         Task::Durability(durability) => durability.run(),
         Task::FailoverTimes(times) => times.run(),
         Task::Drill { rest } => {
@@ -133,9 +136,9 @@ fn run(task: Task) -> Result<()> {
         Task::Interop { rest } => interop(&release_binary()?, &rest),
         Task::Robustness { seconds, seed } => robustness(&release_binary()?, seconds, seed),
         Task::TclSuite { rest } => tcl_suite(&release_binary()?, &rest),
-        Task::Fuzz { seconds, seed } => ci::fuzz(seconds, seed),
+        Task::Fuzz { seconds, seed } => fuzz(seconds, seed),
         Task::Package(package) => package.execute(),
-        Task::Ci => ci::ci(),
+        Task::Ci(ci) => ci.run(),
     }
 }
 
@@ -156,26 +159,43 @@ fn link_server(tanist: &Path) -> Result<PathBuf> {
     Ok(server)
 }
 
-pub(crate) fn interop(tanist: &Path, rest: &[String]) -> Result<()> {
-    step("interop", test_program("interop")?.args(rest).env("TANIST_SERVER", link_server(tanist)?))
+fn interop(tanist: &Path, rest: &[String]) -> Result<()> {
+    step(
+        "interop",
+        Command::new(debug_program("interop")?).args(rest).env("TANIST_SERVER", link_server(tanist)?),
+    )
 }
 
-/// Builds a program of the directory `tests`, and returns the command that runs it.
-fn test_program(name: &str) -> Result<Command> {
-    // Selected alone, the package has other features than in the tests, and its TLS library is built again.
-    step(&format!("build {name}"), cargo().args(["build", "--quiet", "--workspace", "--bin", name]))?;
-    Ok(Command::new(target_dir().join("debug").join(name)))
+/// Builds a program for developers. Returns its path.
+fn debug_program(name: &str) -> Result<PathBuf> {
+    // Without the workspace and one of its tests, the dependencies have other features, and are built again.
+    let build = ["build", "--quiet", "--workspace", "--test", "seeds", "--bin", name];
+    step(&format!("build {name}"), cargo().args(build))?;
+    Ok(target_dir().join("debug").join(name))
+}
+
+/// Runs every fuzz target for `seconds`. With a seed, only the committed inputs are used to start.
+fn fuzz(seconds: u32, seed: Option<u32>) -> Result<()> {
+    if output(cargo().args(["fuzz", "--version"])).is_err() {
+        // A debug build is enough, since it only starts other programs.
+        step(
+            "install cargo-fuzz",
+            cargo().args(["install", "cargo-fuzz", "--locked", "--debug", "--quiet"]),
+        )?;
+    }
+    let seed = seed.map(|s| s.to_string());
+    step("fuzz", Command::new(root().join("fuzz/run")).arg(seconds.to_string()).args(seed))
 }
 
 /// Sends random calls from the server's `COMMAND DOCS` to a primary and its replica.
-pub(crate) fn robustness(tanist: &Path, seconds: u32, seed: u32) -> Result<()> {
+fn robustness(tanist: &Path, seconds: u32, seed: u32) -> Result<()> {
     let mut run = Command::new(root().join("tests/compat/robustness.py"));
     let options = ["--seconds".into(), seconds.to_string(), "--seed".into(), seed.to_string()];
     step("robustness", run.arg(link_server(tanist)?).args(options))
 }
 
 /// Runs Redis' Tcl suite. The binary acts as the program under whose name the suite starts it.
-pub(crate) fn tcl_suite(tanist: &Path, rest: &[String]) -> Result<()> {
+fn tcl_suite(tanist: &Path, rest: &[String]) -> Result<()> {
     let mut run = Command::new(root().join("tests/compat/redis_suite.py"));
     step("redis' suite", run.arg(tanist).args(rest).env("CARGO_TARGET_DIR", target_dir()))
 }

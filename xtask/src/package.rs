@@ -9,7 +9,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 use clap::Args;
-use xtask::shell::{output, release_binary, root, step, target_dir};
+use xtask::shell::{output, root, shipped_binary, step, target_dir};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -61,7 +61,7 @@ pub(crate) struct Package {
 impl Package {
     /// Builds the program and the packages.
     pub(crate) fn execute(&self) -> Result<()> {
-        let binary = self.binary.clone().map_or_else(release_binary, Ok)?;
+        let binary = self.binary.clone().map_or_else(shipped_binary, Ok)?;
         let out = self.out.clone().unwrap_or_else(|| target_dir().join("dist"));
         build(&binary, &out).map(drop)
     }

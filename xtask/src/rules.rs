@@ -10,7 +10,7 @@ use xtask::shell::{output, root};
 
 const DEFINITIONS: &str = "docs/internals/invariants.md";
 /// The files that may cite rules, as patterns of Git.
-const CITING: [&str; 4] = ["*.rs", "crates/sim/sabotage.txt", "docs/internals/*.md", "ARCHITECTURE.md"];
+const CITING: [&str; 4] = ["*.rs", "crates/sabotage/rules.txt", "docs/internals/*.md", "ARCHITECTURE.md"];
 
 /// Checks all tracked files, and reports every citation of an unknown rule.
 pub(crate) fn check() -> Result<()> {

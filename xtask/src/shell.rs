@@ -47,6 +47,15 @@ pub fn output(command: &mut Command) -> Result<String> {
 
 /// Builds the release binary `tanist` and returns its path.
 pub fn release_binary() -> Result<PathBuf> {
-    step("build", cargo().args(["build", "--release", "--package", "tanist"]))?;
-    Ok(target_dir().join("release/tanist"))
+    binary("release")
+}
+
+/// Builds `tanist` as the packages contain it, and returns its path.
+pub fn shipped_binary() -> Result<PathBuf> {
+    binary("dist")
+}
+
+fn binary(profile: &str) -> Result<PathBuf> {
+    step("build", cargo().args(["build", "--profile", profile, "--package", "tanist"]))?;
+    Ok(target_dir().join(profile).join("tanist"))
 }

@@ -44,19 +44,26 @@ pub(crate) fn verify(lints: bool) -> Result<()> {
     cores_are_pure()?;
     crate::layers::check()?;
     text_is_clean()?;
+    versions_agree()?;
     crate::links::check()?;
     crate::rules::check()?;
-    crate::sabotage::check_list()?;
     println!("== all checks passed");
     Ok(())
 }
 
-/// Checks that the fuzz targets compile. They are outside the workspace, and CI builds them only at its end.
-pub(crate) fn check_fuzz_targets() -> Result<()> {
-    step(
-        "fuzz targets",
-        cargo().args(["check", "--quiet", "--manifest-path"]).arg(root().join("fuzz/Cargo.toml")),
-    )
+/// Checks that the chart and the changelog have the version of the program.
+fn versions_agree() -> Result<()> {
+    let version = env!("CARGO_PKG_VERSION");
+    let chart = "deploy/helm/tanist/Chart.yaml";
+    for (file, prefix) in [(chart, "version: "), (chart, "appVersion: "), ("CHANGELOG.md", "## ")] {
+        let text = fs::read_to_string(root().join(file))?;
+        let found = text.lines().find_map(|line| line.strip_prefix(prefix)).unwrap_or_default();
+        if found.trim_matches('"') != version {
+            bail!("{file} has `{prefix}{found}`, but Cargo.toml has the version {version}");
+        }
+    }
+    println!("== versions agree");
+    Ok(())
 }
 
 /// Runs Ruff on all Python files.

@@ -36,7 +36,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::{Parser, Subcommand};
-use xtask::shell::{release_binary, target_dir};
+use xtask::shell::{shipped_binary, target_dir};
 
 use measurements::{MEASUREMENTS, Measurement};
 use results::Results;
@@ -218,7 +218,7 @@ impl Bench {
 
     /// Builds Tanist unless a binary is given, and finds the servers.
     fn prepare(&self, scratch: PathBuf) -> Result<(Setting, Vec<Contender>)> {
-        let tanist = self.tanist.clone().map_or_else(release_binary, Ok)?;
+        let tanist = self.tanist.clone().map_or_else(shipped_binary, Ok)?;
         // It is started in other directories.
         let tanist = tanist.canonicalize().with_context(|| format!("no binary at {}", tanist.display()))?;
         let contenders = self.contenders(&tanist, &scratch)?;

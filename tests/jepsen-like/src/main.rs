@@ -24,7 +24,8 @@ mod setting;
 mod shard;
 mod workloads;
 
-use std::process::ExitCode;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Command, ExitCode};
 
 use clap::{Parser, Subcommand};
 
@@ -68,8 +69,16 @@ enum Test {
 }
 
 fn main() -> ExitCode {
-    // The group starts its nodes and sentinels from this executable, under other names.
+    // The group starts its nodes and sentinels from this executable, under other names. With the variable
+    // `TANIST_PROGRAM`, they continue as that build of `tanist`.
     let args: Vec<_> = std::env::args_os().collect();
+    if let Some(program) = std::env::var_os("TANIST_PROGRAM")
+        && tanist::roles::is_selected(&args)
+    {
+        let error = Command::new(&program).arg0(&args[0]).args(&args[1..]).exec();
+        eprintln!("jepsen-like: cannot run {}: {error}", program.display());
+        return ExitCode::from(2);
+    }
     if let Some(code) = tanist::roles::run(&args) {
         return code;
     }
