@@ -111,7 +111,7 @@ enum Task {
 
 fn main() -> ExitCode {
     match run(Cli::parse().task) {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(code) => code,
         Err(e) => {
             eprintln!("xtask: {e:#}");
             ExitCode::FAILURE
@@ -119,7 +119,7 @@ fn main() -> ExitCode {
     }
 }
 
-fn run(task: Task) -> Result<()> {
+fn run(task: Task) -> Result<ExitCode> {
     match task {
         Task::Verify { no_lints } => verify::verify(!no_lints),
         Task::Sim { seeds, rest } => sim(seeds, &rest),
@@ -138,8 +138,9 @@ fn run(task: Task) -> Result<()> {
         Task::TclSuite { rest } => tcl_suite(&release_binary()?, &rest),
         Task::Fuzz { seconds, seed } => fuzz(seconds, seed),
         Task::Package(package) => package.execute(),
-        Task::Ci(ci) => ci.run(),
-    }
+        Task::Ci(ci) => return ci.run(),
+    }?;
+    Ok(ExitCode::SUCCESS)
 }
 
 fn sim(seeds: u64, rest: &[String]) -> Result<()> {

@@ -32,21 +32,25 @@ const CORES: [&str; 18] = [
 /// Crates for I/O, clocks and randomness. No core may depend on them, directly or indirectly.
 const IMPURE: [&str; 6] = ["tokio", "mio", "getrandom", "socket2", "rustix", "tracing"];
 
-/// Runs all checks and stops at the first failure. Clippy takes long and can be skipped.
+/// Runs all checks, and reports each that fails. Clippy takes long and can be skipped.
 pub(crate) fn verify(lints: bool) -> Result<()> {
-    step("format", cargo().args(["fmt", "--all", "--check"]))?;
-    lint_python()?;
-    check_dependencies()?;
-    if lints {
-        let clippy = ["clippy", "--quiet", "--workspace", "--all-targets", "--", "--deny", "warnings"];
-        step("lints", cargo().args(clippy))?;
+    let clippy = ["clippy", "--quiet", "--workspace", "--all-targets", "--", "--deny", "warnings"];
+    let results = [
+        step("format", cargo().args(["fmt", "--all", "--check"])),
+        lint_python(),
+        check_dependencies(),
+        if lints { step("lints", cargo().args(clippy)) } else { Ok(()) },
+        cores_are_pure(),
+        crate::layers::check(),
+        text_is_clean(),
+        versions_agree(),
+        crate::links::check(),
+        crate::rules::check(),
+    ];
+    let errors: Vec<String> = results.into_iter().filter_map(Result::err).map(|e| format!("{e:#}")).collect();
+    if !errors.is_empty() {
+        bail!("{}", errors.join("\n"));
     }
-    cores_are_pure()?;
-    crate::layers::check()?;
-    text_is_clean()?;
-    versions_agree()?;
-    crate::links::check()?;
-    crate::rules::check()?;
     println!("== all checks passed");
     Ok(())
 }

@@ -1,5 +1,5 @@
 //! Stages: plans for one kind of fault. They reveal a missing protocol rule sooner than plans with mixed
-//! faults (`docs/internals/invariants.md`, `sabotage.txt`).
+//! faults (`docs/internals/invariants.md`, `crates/sabotage`).
 
 use crate::clock::ms;
 use crate::plan::{FaultKind, Plan};

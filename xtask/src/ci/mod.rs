@@ -8,6 +8,7 @@ mod process;
 mod report;
 mod schedule;
 
+use std::process::ExitCode;
 use std::time::Instant;
 
 use anyhow::{Result, ensure};
@@ -15,7 +16,7 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 
 use parts::{BUILDS, PARTS, Part, Tier};
-use process::{Job, Workspace};
+use process::{CANNOT_RUN, Job, Workspace};
 use report::{Outcome, Row};
 
 #[derive(Args, Debug)]
@@ -32,13 +33,13 @@ pub(crate) struct Ci {
 }
 
 impl Ci {
-    /// Runs the selected parts and prints the table. Fails if a step has failed.
-    pub(crate) fn run(&self) -> Result<()> {
+    /// Runs the selected parts and prints the table. Fails if a step has failed. Returns 77 if one could not run.
+    pub(crate) fn run(&self) -> Result<ExitCode> {
         if self.list {
             for part in self.selected() {
                 part.steps.iter().for_each(|step| println!("{:<11} {}", part.name, step.command));
             }
-            return Ok(());
+            return Ok(ExitCode::SUCCESS);
         }
         let (start, workspace) = (Instant::now(), Workspace::prepare()?);
         let (mut rows, mut tests) = (Vec::new(), Vec::new());
@@ -54,7 +55,8 @@ impl Ci {
         println!("\n{}", report::table(&rows, start.elapsed()));
         let has_failed = rows.iter().any(|row: &Row| matches!(row.outcome, Outcome::Failed(_)));
         ensure!(!has_failed, "the output of each step is in {}", workspace.logs().display());
-        Ok(())
+        let is_complete = rows.iter().all(|row| row.outcome == Outcome::Passed);
+        Ok(if is_complete { ExitCode::SUCCESS } else { ExitCode::from(CANNOT_RUN as u8) })
     }
 
     fn selected(&self) -> impl Iterator<Item = &'static Part> {

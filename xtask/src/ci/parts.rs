@@ -102,7 +102,6 @@ pub(super) const PARTS: &[Part] = &[
         listens("power loss", "TANIST_PROGRAM=$BUILT/shipped/tanist $BUILT/debug/jepsen-like restarts --count 40 --power-loss"),
         listens("failing disks", "TANIST_PROGRAM=$BUILT/shipped/tanist $BUILT/debug/jepsen-like disk-faults"),
         listens("random calls", "tests/compat/robustness.py $BUILT/shipped/tanist-server --seconds 24 --seed 1"),
-        listens("random calls, assertions", "tests/compat/robustness.py $BUILT/debug/tanist-server --seconds 24 --seed 1"),
     ]),
     full("tcl", &[
         isolated("one node", "tests/compat/redis_suite.py $BUILT/shipped/tanist --jobs 4 --retry"),
@@ -154,7 +153,7 @@ pub(super) const PARTS: &[Part] = &[
         isolated("installation", "tests/deploy/package.sh $BUILT/packages/*.deb"),
     ]),
     full("systemd", &[
-        isolated("units", "tests/deploy/units.py $BUILT/packages/*.deb 3cfcae8"),
+        isolated("units", "test -d $BUILT/3cfcae8/ && tests/deploy/units.py $BUILT/packages/*.deb 3cfcae8"),
         isolated("maintenance", "tests/deploy/operations.py $BUILT/packages/*.deb --old $BUILT/3cfcae8/tanist"),
     ]),
     full("chart", &[
@@ -167,6 +166,20 @@ pub(super) const PARTS: &[Part] = &[
     ]),
     full("compose", &[
         isolated("group and cluster", "tests/deploy/compose.py $BUILT/packages/*.tar.gz"),
+    ]),
+    // Only a debug build checks its invariants after each step, arithmetic overflows, and the stack of Lua.
+    full("assertions", &[
+        listens("registers", "$BUILT/debug/jepsen-like --seconds 20"),
+        listens("all plans", "$BUILT/debug/jepsen-like plan --all --seconds 5 --side-by-side 2 -- --rate 250"),
+        listens("power loss", "$BUILT/debug/jepsen-like restarts --count 40 --power-loss"),
+        listens("failing disks", "$BUILT/debug/jepsen-like disk-faults"),
+        listens("random calls", "tests/compat/robustness.py $BUILT/debug/tanist-server --seconds 24 --seed 1"),
+        listens("replication with Redis", "TANIST_SERVER=$BUILT/debug/tanist-server $BUILT/debug/interop --peer redis-server --peer $REDIS_8"),
+        isolated("comparison with 8.8", "tests/compat/redis_8.py $BUILT/debug/tanist $REDIS_8 --older /usr/bin/redis-server"),
+        isolated("operators", "tests/compat/cluster_operators.py $BUILT/debug/tanist"),
+        isolated("hanging disks", "tests/compat/cluster_disks.py $BUILT/debug/tanist"),
+        isolated("cluster migration", "tests/compat/cluster_migration.py $BUILT/debug/tanist"),
+        isolated("tcl", "CARGO_TARGET_DIR=$BUILT/debug/ tests/compat/redis_suite.py $BUILT/debug/tanist --jobs 4 --retry"),
     ]),
     full("workflows", &[
         isolated("actionlint", "actionlint"),

@@ -12,7 +12,7 @@ use super::parts::{Load, Part, Step, Tier};
 use super::report::{Outcome, Row};
 
 /// The exit status of a command that cannot run on this machine.
-const CANNOT_RUN: i32 = 77;
+pub(super) const CANNOT_RUN: i32 = 77;
 /// The exit status of `timeout` when it has ended a command.
 const TIMED_OUT: i32 = 124;
 /// Ends a step that hangs, so that the others and the table still follow.

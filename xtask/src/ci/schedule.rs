@@ -1,5 +1,6 @@
 //! Starts each job as soon as its builds have ended and the machine has capacity for it.
 
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::mpsc;
 
 use super::parts::Load;
@@ -26,14 +27,15 @@ pub(super) fn run(jobs: &[Job], execute: impl Fn(&Job) -> Row + Sync) -> Vec<Row
                 states[index] = next_state(job, jobs, &states);
                 if let State::Running = states[index] {
                     let (sender, execute) = (&sender, &execute);
-                    scope.spawn(move || sender.send((index, execute(job))));
+                    scope
+                        .spawn(move || sender.send((index, catch_unwind(AssertUnwindSafe(|| execute(job))))));
                 }
             }
             if !states.iter().any(|state| matches!(state, State::Running)) {
                 break;
             }
             let (index, row) = ended.recv().expect("the sender outlives the loop");
-            states[index] = State::Ended(row);
+            states[index] = State::Ended(row.unwrap_or_else(|panic| resume_unwind(panic)));
         }
     });
     let row = |state| match state {
@@ -95,6 +97,12 @@ mod tests {
         });
         let outcomes: Vec<_> = rows.into_iter().map(|row| row.outcome).collect();
         assert_eq!(outcomes, [failed(""), Outcome::Passed, failed("needs the build `bad`"), Outcome::Passed]);
+    }
+
+    #[test]
+    #[should_panic(expected = "broken pipe")]
+    fn panic_in_a_job_ends_the_run() {
+        run(&[job("a", Load::Isolated, "")], |_| panic!("broken pipe"));
     }
 
     #[test]
