@@ -330,7 +330,7 @@ def group_is_replaced_and_restored_under_load(lab):
     nodes = [lab.start(lab.redis)]
     nodes += [lab.replica(lab.redis, nodes[0]) for _ in range(2)]
     watch = [f"sentinel monitor g 127.0.0.1 {nodes[0].port} 2", "sentinel down-after-milliseconds g 20000"]
-    sentinel_of_redis = [lab.options.redis.replace("-server", "-sentinel")]
+    sentinel_of_redis = [str(pathlib.Path(lab.options.redis).with_name("redis-sentinel"))]
     sentinels = [Member(lab.machine, sentinel_of_redis, *watch) for _ in nodes]
     wait("the sentinels", lambda: all("slaves=2,sentinels=3" in info(one, "sentinel").get("master0", "") for one in sentinels), TIMEOUT)
     writer = Writer(sentinels)

@@ -8,7 +8,7 @@ SERVER is a program that acts as a server if it is called redis-server, and chec
 The suite comes from Debian's source package of redis. It is fetched with apt, verified by its signatures and
 stored in the cache (see lab/cache.py) for later runs. apt's own state and lists are not changed, so root is
 only needed to install a missing package (tcl, dpkg-dev, redis-tools). UNIT is a name like unit/type/string,
-or the end of one; by default all UNITS run, each in its own directory, whose logs are kept until the next run.
+or the end of one; by default all UNITS run, each in a temporary directory, which is kept after a failure.
 With --cluster, the CLUSTER_UNITS of Redis' runtest-cluster run instead, which take several minutes.
 Some tests point a server at other hosts, so the suite runs in a network namespace that has only loopback.
 
@@ -28,15 +28,14 @@ import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 
-from lab import TARGET
 from lab.cache import cached
 from lab.processes import isolate_network, start
 
 HERE = pathlib.Path(__file__).resolve().parent
-SUITE_DIRECTORY = TARGET / "redis-suite"
 DISABLED = HERE / "redis_suite_disabled.txt"
 CHANGES = HERE / "redis_suite_changes.txt"
 CLUSTER_RUNNER = HERE / "redis_suite_cluster.tcl"
@@ -183,10 +182,12 @@ def main():
     source = fetch()
     isolate_network()
     disabled, changes = listed(DISABLED), listed(CHANGES)
+    # The servers have Unix sockets there, whose paths are limited to 107 bytes.
+    directory = pathlib.Path(tempfile.mkdtemp(prefix="tcl-"))
 
     def one(worker, unit):
         port = args.port + worker * PORTS_PER_UNIT
-        folder = SUITE_DIRECTORY / "run" / unit.replace("/", "-")
+        folder = directory / unit.replace("/", "-")
         prepare(source, folder, server)
         change(folder / "tests" / f"{unit}.tcl", changes.get(unit, {}))
         result = run(unit, folder, port, disabled.get(unit, {}), args)
@@ -205,7 +206,9 @@ def main():
         results = [r for part in pool.map(work, range(args.jobs)) for r in part]
     if args.retry and not stopped.is_set():
         results = [r if r.good() else again(r.unit, one) for r in results]
-    sys.exit(0 if summary(results, whole=units == UNITS and not args.only) else 1)
+    if not summary(results, whole=units == UNITS and not args.only):
+        sys.exit(f"the files of all units are in {directory}")
+    shutil.rmtree(directory)
 
 
 def again(unit, run_unit):
