@@ -74,6 +74,7 @@ pub(crate) fn build(binary: &Path, out: &Path) -> Result<PathBuf> {
         fs::remove_dir_all(&work)?;
     }
     fs::create_dir_all(out)?;
+    remove_own_packages(out)?;
     let name = format!("tanist-{VERSION}-linux-{}", std::env::consts::ARCH);
     let tree = work.join(&name);
     fill(&tree, binary)?;
@@ -88,6 +89,20 @@ pub(crate) fn build(binary: &Path, out: &Path) -> Result<PathBuf> {
     fs::write(out.join("SHA256SUMS"), sums)?;
     println!("{}: {package} {archive} SHA256SUMS", out.display());
     Ok(out.join(package))
+}
+
+/// Deletes the packages of earlier builds. The image and the manual find a package by a pattern, which must match one.
+fn remove_own_packages(out: &Path) -> Result<()> {
+    let archive = format!("-linux-{}.tar.gz", std::env::consts::ARCH);
+    for entry in fs::read_dir(out)? {
+        let entry = entry?;
+        let name = entry.file_name().to_string_lossy().into_owned();
+        let is_named = |prefix: &str, suffix: &str| name.starts_with(prefix) && name.ends_with(suffix);
+        if is_named("tanist-", &archive) || is_named("tanist_", ".deb") {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
 }
 
 /// Copies all files to their places below `tree`.
@@ -182,6 +197,20 @@ fn required_glibc(program: &[u8]) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn packages_of_other_versions_are_removed_and_other_files_stay() {
+        let out = std::env::temp_dir().join(format!("tanist-packages-{}", std::process::id()));
+        fs::create_dir_all(&out).unwrap();
+        let archive = format!("tanist-0.1.0-linux-{}.tar.gz", std::env::consts::ARCH);
+        for name in [&archive, "tanist_0.1.0_amd64.deb", "tanist"] {
+            fs::write(out.join(name), "").unwrap();
+        }
+        remove_own_packages(&out).unwrap();
+        let left: Vec<_> = fs::read_dir(&out).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+        fs::remove_dir_all(&out).unwrap();
+        assert_eq!(left, ["tanist"]);
+    }
 
     #[test]
     fn newest_glibc_symbol_is_required() {
