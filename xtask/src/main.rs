@@ -1,5 +1,5 @@
 //! The project's tasks:
-//! `cargo xtask verify | sim | sabotage | bench | durability | failover-times | drill | interop | robustness
+//! `cargo xtask verify | clippy | sim | sabotage | bench | durability | failover-times | drill | interop | robustness
 //! | tcl-suite | fuzz | package | ci`.
 
 #![forbid(unsafe_code)]
@@ -20,7 +20,7 @@ use std::process::{Command, ExitCode};
 
 use anyhow::Result;
 use clap::{Parser, Subcommand};
-use xtask::shell::{cargo, output, release_binary, root, step, target_dir};
+use xtask::shell::{cargo, release_binary, root, step, target_dir};
 
 #[derive(Debug, Parser)]
 #[command(name = "xtask", about = "Tasks for developers and CI")]
@@ -37,6 +37,8 @@ enum Task {
         #[arg(long)]
         no_lints: bool,
     },
+    /// Run only Clippy
+    Clippy,
     /// Run the simulator
     Sim {
         /// Number of seeds
@@ -122,6 +124,7 @@ fn main() -> ExitCode {
 fn run(task: Task) -> Result<ExitCode> {
     match task {
         Task::Verify { no_lints } => verify::verify(!no_lints),
+        Task::Clippy => verify::clippy(),
         Task::Sim { seeds, rest } => sim(seeds, &rest),
         Task::Sabotage { only, simulator } => {
             sabotage::sabotage(&simulator.map_or_else(|| debug_program("tanist-sim"), Ok)?, only.as_deref())
@@ -177,13 +180,6 @@ fn debug_program(name: &str) -> Result<PathBuf> {
 
 /// Runs every fuzz target for `seconds`. With a seed, only the committed inputs are used to start.
 fn fuzz(seconds: u32, seed: Option<u32>) -> Result<()> {
-    if output(cargo().args(["fuzz", "--version"])).is_err() {
-        // A debug build is enough, since it only starts other programs.
-        step(
-            "install cargo-fuzz",
-            cargo().args(["install", "cargo-fuzz", "--locked", "--debug", "--quiet"]),
-        )?;
-    }
     let seed = seed.map(|s| s.to_string());
     step("fuzz", Command::new(root().join("fuzz/run")).arg(seconds.to_string()).args(seed))
 }
@@ -198,5 +194,5 @@ fn robustness(tanist: &Path, seconds: u32, seed: u32) -> Result<()> {
 /// Runs Redis' Tcl suite. The binary acts as the program under whose name the suite starts it.
 fn tcl_suite(tanist: &Path, rest: &[String]) -> Result<()> {
     let mut run = Command::new(root().join("tests/compat/redis_suite.py"));
-    step("redis' suite", run.arg(tanist).args(rest).env("CARGO_TARGET_DIR", target_dir()))
+    step("redis' suite", run.arg(tanist).args(rest))
 }

@@ -34,12 +34,11 @@ const IMPURE: [&str; 6] = ["tokio", "mio", "getrandom", "socket2", "rustix", "tr
 
 /// Runs all checks, and reports each that fails. Clippy takes long and can be skipped.
 pub(crate) fn verify(lints: bool) -> Result<()> {
-    let clippy = ["clippy", "--quiet", "--workspace", "--all-targets", "--", "--deny", "warnings"];
     let results = [
         step("format", cargo().args(["fmt", "--all", "--check"])),
         lint_python(),
         check_dependencies(),
-        if lints { step("lints", cargo().args(clippy)) } else { Ok(()) },
+        if lints { clippy() } else { Ok(()) },
         cores_are_pure(),
         crate::layers::check(),
         text_is_clean(),
@@ -53,6 +52,14 @@ pub(crate) fn verify(lints: bool) -> Result<()> {
     }
     println!("== all checks passed");
     Ok(())
+}
+
+/// Runs Clippy on all Rust code.
+pub(crate) fn clippy() -> Result<()> {
+    step(
+        "lints",
+        cargo().args(["clippy", "--quiet", "--workspace", "--all-targets", "--", "--deny", "warnings"]),
+    )
 }
 
 /// Checks that the chart and the changelog have the version of the program.

@@ -8,6 +8,7 @@ mod process;
 mod report;
 mod schedule;
 
+use std::io::{self, ErrorKind, Write};
 use std::process::ExitCode;
 use std::time::Instant;
 
@@ -36,10 +37,11 @@ impl Ci {
     /// Runs the selected parts and prints the table. Fails if a step has failed. Returns 77 if one could not run.
     pub(crate) fn run(&self) -> Result<ExitCode> {
         if self.list {
-            for part in self.selected() {
-                part.steps.iter().for_each(|step| println!("{:<11} {}", part.name, step.command));
-            }
-            return Ok(ExitCode::SUCCESS);
+            // A reader such as `head` may close the pipe early.
+            return match self.write_commands(&mut io::stdout()) {
+                Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(error.into()),
+                _ => Ok(ExitCode::SUCCESS),
+            };
         }
         let (start, workspace) = (Instant::now(), Workspace::prepare()?);
         let (mut rows, mut tests) = (Vec::new(), Vec::new());
@@ -59,6 +61,15 @@ impl Ci {
         Ok(if is_complete { ExitCode::SUCCESS } else { ExitCode::from(CANNOT_RUN as u8) })
     }
 
+    fn write_commands(&self, out: &mut impl Write) -> io::Result<()> {
+        for part in self.selected() {
+            for step in part.steps {
+                writeln!(out, "{:<11} {}", part.name, part.command(step))?;
+            }
+        }
+        Ok(())
+    }
+
     fn selected(&self) -> impl Iterator<Item = &'static Part> {
         PARTS.iter().filter(|part| match &self.parts[..] {
             [] => self.full || part.tier == Tier::Gate,
@@ -71,7 +82,7 @@ impl Ci {
 fn with_builds(mut jobs: Vec<Job>) -> Vec<Job> {
     // A build only needs earlier ones.
     for step in BUILDS.steps.iter().rev() {
-        if jobs.iter().any(|job| job.step.needs(step)) {
+        if jobs.iter().any(|job| job.part.needs(job.step, step)) {
             jobs.insert(0, Job { part: &BUILDS, step, tools: Vec::new() });
         }
     }
@@ -99,6 +110,9 @@ mod tests {
         assert_eq!(builds(false, &[]), ["debug"]);
         assert_eq!(builds(false, &["lints"]), [""; 0]);
         assert_eq!(builds(true, &["packages"]), ["shipped", "packages"]);
+        assert_eq!(builds(true, &["tests", "sanitizer"]), ["debug", "sanitized"]);
+        assert_eq!(builds(true, &["cluster"]), ["shipped"]);
+        assert_eq!(builds(true, &["assertions"]), ["debug"]);
         assert_eq!(builds(true, &[]).len(), BUILDS.steps.len());
     }
 }

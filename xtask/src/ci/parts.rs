@@ -1,13 +1,18 @@
 //! All steps of CI.
 //!
 //! A step is a command for bash in the root of the repository. Each build leaves its programs in a directory
-//! `$BUILT/NAME`, and a step that mentions this directory waits for that build. `.ci/install` has the tools of each part.
-//! A command exits with 77 if it cannot run on this machine, and prints the reason as its last line.
+//! `$BUILT/NAME`, and a step that mentions this directory waits for that build. `$TESTED` is the directory of the build
+//! that the step's part tests. `.ci/install` has the tools of each part. A command exits with 77 if it cannot run on this
+//! machine, and prints the reason as its last line.
+
+use both::*;
 
 /// The steps that a name on the command line selects.
 pub(super) struct Part {
     pub(super) name: &'static str,
     pub(super) tier: Tier,
+    /// The name of the build that `$TESTED` stands for.
+    pub(super) tested: &'static str,
     pub(super) steps: &'static [Step],
 }
 
@@ -22,7 +27,9 @@ pub(super) enum Tier {
 pub(super) struct Step {
     pub(super) name: &'static str,
     pub(super) load: Load,
-    pub(super) command: &'static str,
+    command: &'static str,
+    /// A build whose results the command uses in Cargo's own directory.
+    after: Option<&'static str>,
 }
 
 /// How a step uses the machine.
@@ -36,31 +43,71 @@ pub(super) enum Load {
     Isolated,
 }
 
+impl Part {
+    /// Returns the command of one of this part's steps.
+    pub(super) fn command(&self, step: &Step) -> String {
+        step.command.replace("$TESTED", &format!("$BUILT/{}", self.tested))
+    }
+
+    /// Returns whether one of this part's steps uses the result of `build`.
+    pub(super) fn needs(&self, step: &Step, build: &Step) -> bool {
+        step.after == Some(build.name) || self.command(step).contains(&format!("$BUILT/{}/", build.name))
+    }
+}
+
 impl Step {
-    /// Returns whether this step uses the result of `build`.
-    pub(super) fn needs(&self, build: &Step) -> bool {
-        self.command.contains(&format!("$BUILT/{}/", build.name))
+    pub(super) const fn new(name: &'static str, load: Load, command: &'static str) -> Step {
+        Step { name, load, command, after: None }
+    }
+
+    const fn after(self, build: &'static str) -> Step {
+        Step { after: Some(build), ..self }
     }
 }
 
 const fn gate(name: &'static str, steps: &'static [Step]) -> Part {
-    Part { name, tier: Tier::Gate, steps }
+    Part { name, tier: Tier::Gate, tested: "debug", steps }
 }
 
 const fn full(name: &'static str, steps: &'static [Step]) -> Part {
-    Part { name, tier: Tier::Full, steps }
+    Part { name, tier: Tier::Full, tested: "shipped", steps }
+}
+
+const fn with_assertions(part: Part) -> Part {
+    Part { tested: "debug", ..part }
 }
 
 const fn computes(name: &'static str, command: &'static str) -> Step {
-    Step { name, load: Load::Computes, command }
+    Step::new(name, Load::Computes, command)
 }
 
 const fn listens(name: &'static str, command: &'static str) -> Step {
-    Step { name, load: Load::Listens, command }
+    Step::new(name, Load::Listens, command)
 }
 
 const fn isolated(name: &'static str, command: &'static str) -> Step {
-    Step { name, load: Load::Isolated, command }
+    Step::new(name, Load::Isolated, command)
+}
+
+/// The steps that test both the debug build and the shipped program.
+#[rustfmt::skip]
+mod both {
+    use super::{Step, isolated, listens};
+
+    pub(super) const DRILLS: Step = listens("drills", "for fault in crash hang reboot planned; do $TESTED/tanist drill $fault; done");
+    pub(super) const STORED_DATA: Step = listens("stored data", "tests/released/open.py $TESTED/tanist");
+    pub(super) const REGISTERS: Step = listens("registers", "TANIST_PROGRAM=$TESTED/tanist $BUILT/debug/jepsen-like --seconds 20");
+    pub(super) const ALL_PLANS: Step = listens("all plans", "TANIST_PROGRAM=$TESTED/tanist $BUILT/debug/jepsen-like plan --all --seconds 5 --side-by-side 2 -- --rate 250");
+    pub(super) const QUORUM_PLANS: Step = listens("quorum commit", "TANIST_PROGRAM=$TESTED/tanist $BUILT/debug/jepsen-like plan --quorum-commit failovers partitions outages empty-primary");
+    pub(super) const POWER_LOSS: Step = listens("power loss", "TANIST_PROGRAM=$TESTED/tanist $BUILT/debug/jepsen-like restarts --count 40 --power-loss");
+    pub(super) const FAILING_DISKS: Step = listens("failing disks", "TANIST_PROGRAM=$TESTED/tanist $BUILT/debug/jepsen-like disk-faults");
+    pub(super) const RANDOM_CALLS: Step = listens("random calls", "tests/compat/robustness.py $TESTED/tanist-server --seconds 24 --seed 1");
+    pub(super) const TCL: Step = isolated("tcl of one node", "tests/compat/redis_suite.py $TESTED/tanist --jobs 4 --retry");
+    pub(super) const OPERATORS: Step = isolated("operators", "tests/compat/cluster_operators.py $TESTED/tanist");
+    pub(super) const HANGING_DISKS: Step = isolated("hanging disks", "tests/compat/cluster_disks.py $TESTED/tanist");
+    pub(super) const REPLICATION: Step = listens("replication", "TANIST_SERVER=$TESTED/tanist-server $BUILT/debug/interop --peer redis-server --peer $REDIS_8");
+    pub(super) const COMPARISON: Step = isolated("comparison with 8.8", "tests/compat/redis_8.py $TESTED/tanist $REDIS_8 --older /usr/bin/redis-server");
+    pub(super) const MIGRATION: Step = isolated("cluster migration", "tests/compat/cluster_migration.py $TESTED/tanist");
 }
 
 #[rustfmt::skip]
@@ -68,6 +115,7 @@ pub(super) const BUILDS: Part = full("build", &[
     computes("debug", ".ci/build debug"),
     computes("shipped", ".ci/build shipped"),
     isolated("packages", "$XTASK package --binary $BUILT/shipped/tanist --out $BUILT/packages"),
+    computes("sanitized", ".ci/sanitize --no-run"),
     computes("3cfcae8", ".ci/build 3cfcae8"),
     computes("d5c4a2f", ".ci/build d5c4a2f"),
 ]);
@@ -75,7 +123,7 @@ pub(super) const BUILDS: Part = full("build", &[
 #[rustfmt::skip]
 pub(super) const PARTS: &[Part] = &[
     gate("tests", &[
-        listens("cargo test", "test -d $BUILT/debug/ && cargo test --workspace --no-fail-fast"),
+        listens("cargo test", "cargo test --workspace --no-fail-fast").after("debug"),
     ]),
     gate("simulator", &[
         computes("removed rules", "$XTASK sabotage --simulator $BUILT/debug/tanist-sim"),
@@ -84,81 +132,62 @@ pub(super) const PARTS: &[Part] = &[
     ]),
     gate("lints", &[
         isolated("sources", "$XTASK verify --no-lints"),
-        computes("clippy", "cargo clippy --quiet --workspace --all-targets -- --deny warnings"),
+        computes("clippy", "$XTASK clippy"),
     ]),
-    gate("faults", &[
-        listens("drills", "for fault in crash hang reboot planned; do $BUILT/debug/tanist drill $fault; done"),
-        listens("quorum commit", "$BUILT/debug/jepsen-like plan --quorum-commit failovers partitions outages empty-primary"),
-    ]),
-    gate("released", &[
-        listens("stored data", "tests/released/open.py $BUILT/debug/tanist"),
-    ]),
+    gate("faults", &[DRILLS, QUORUM_PLANS]),
+    gate("released", &[STORED_DATA]),
 
-    full("jepsen", &[
-        listens("drills", "for fault in crash hang reboot planned; do $BUILT/shipped/tanist drill $fault; done"),
-        listens("registers", "TANIST_PROGRAM=$BUILT/shipped/tanist $BUILT/debug/jepsen-like --seconds 20"),
-        listens("all plans", "TANIST_PROGRAM=$BUILT/shipped/tanist $BUILT/debug/jepsen-like plan --all --seconds 5 --side-by-side 2 -- --rate 250"),
-        listens("quorum commit", "TANIST_PROGRAM=$BUILT/shipped/tanist $BUILT/debug/jepsen-like plan --quorum-commit failovers partitions outages empty-primary"),
-        listens("power loss", "TANIST_PROGRAM=$BUILT/shipped/tanist $BUILT/debug/jepsen-like restarts --count 40 --power-loss"),
-        listens("failing disks", "TANIST_PROGRAM=$BUILT/shipped/tanist $BUILT/debug/jepsen-like disk-faults"),
-        listens("random calls", "tests/compat/robustness.py $BUILT/shipped/tanist-server --seconds 24 --seed 1"),
-    ]),
+    full("jepsen", &[DRILLS, REGISTERS, ALL_PLANS, QUORUM_PLANS, POWER_LOSS, FAILING_DISKS, RANDOM_CALLS]),
     full("tcl", &[
-        isolated("one node", "tests/compat/redis_suite.py $BUILT/shipped/tanist --jobs 4 --retry"),
-        isolated("cluster", "tests/compat/redis_suite.py $BUILT/shipped/tanist --cluster --jobs 2 --retry"),
-        isolated("damaged payloads", "tests/compat/corrupt_payloads.py $BUILT/shipped/tanist-server"),
+        TCL,
+        isolated("cluster", "tests/compat/redis_suite.py $TESTED/tanist --cluster --jobs 2 --retry"),
+        isolated("damaged payloads", "tests/compat/corrupt_payloads.py $TESTED/tanist-server"),
     ]),
     full("upgrade", &[
-        listens("stored data", "tests/released/open.py $BUILT/shipped/tanist"),
-        isolated("from d5c4a2f", "tests/released/upgrade.py $BUILT/d5c4a2f/tanist $BUILT/shipped/tanist"),
+        STORED_DATA,
+        isolated("from d5c4a2f", "tests/released/upgrade.py $BUILT/d5c4a2f/tanist $TESTED/tanist"),
     ]),
-    full("cluster", &[
-        isolated("operators", "tests/compat/cluster_operators.py $BUILT/shipped/tanist"),
-        isolated("hanging disks", "tests/compat/cluster_disks.py $BUILT/shipped/tanist"),
-    ]),
+    full("cluster", &[OPERATORS, HANGING_DISKS]),
     full("redis", &[
-        listens("drill", "$BUILT/shipped/tanist drill crash --rate 500 --server-bin redis-server --sentinel-bin redis-sentinel"),
-        listens("replication", "TANIST_SERVER=$BUILT/shipped/tanist-server $BUILT/debug/interop"),
-        listens("replication with 8.8", "TANIST_SERVER=$BUILT/shipped/tanist-server $BUILT/debug/interop --peer $REDIS_8"),
-        isolated("comparison with 8.8", "tests/compat/redis_8.py $BUILT/shipped/tanist $REDIS_8 --older /usr/bin/redis-server"),
-        isolated("cluster migration", "tests/compat/cluster_migration.py $BUILT/shipped/tanist"),
+        listens("drill", "$TESTED/tanist drill crash --rate 500 --server-bin redis-server --sentinel-bin redis-sentinel"),
+        REPLICATION, COMPARISON, MIGRATION,
     ]),
     full("valkey", &[
-        listens("replication", "TANIST_SERVER=$BUILT/shipped/tanist-server $BUILT/debug/interop --peer $VALKEY"),
-        isolated("comparison", "tests/compat/valkey.py $BUILT/shipped/tanist $VALKEY"),
-        isolated("cluster migration", "tests/compat/cluster_migration.py $BUILT/shipped/tanist $VALKEY"),
+        listens("replication", "TANIST_SERVER=$TESTED/tanist-server $BUILT/debug/interop --peer $VALKEY"),
+        isolated("comparison", "tests/compat/valkey.py $TESTED/tanist $VALKEY"),
+        isolated("cluster migration", "tests/compat/cluster_migration.py $TESTED/tanist $VALKEY"),
     ]),
     full("clients", &[
-        isolated("libraries", "tests/compat/clients/run.py $BUILT/shipped/tanist-server --tanist $BUILT/shipped/tanist"),
-        isolated("libraries with TLS", "tests/compat/clients/run.py $BUILT/shipped/tanist-server --tls"),
+        isolated("libraries", "tests/compat/clients/run.py $TESTED/tanist-server --tanist $TESTED/tanist"),
+        isolated("libraries with TLS", "tests/compat/clients/run.py $TESTED/tanist-server --tls"),
     ]),
     full("manual", &[
         // It also checks the options of the programs for developers.
-        isolated("commands", "test -d $BUILT/debug/ && tests/manual/run.py $BUILT/shipped/tanist"),
+        isolated("commands", "tests/manual/run.py $TESTED/tanist").after("debug"),
     ]),
     full("advice", &[
-        isolated("doctor", "tests/advice/doctor.py $BUILT/shipped/tanist"),
-        isolated("written designs", "tests/advice/designs.py $BUILT/shipped/tanist"),
-        isolated("proofs", "tests/advice/designs.py $BUILT/shipped/tanist --proofs 2 --untimed"),
+        isolated("doctor", "tests/advice/doctor.py $TESTED/tanist"),
+        isolated("written designs", "tests/advice/designs.py $TESTED/tanist"),
+        isolated("proofs", "tests/advice/designs.py $TESTED/tanist --proofs 2 --untimed"),
     ]),
     full("browser", &[
-        isolated("designer", "tests/advice/page.py $BUILT/shipped/tanist"),
+        isolated("designer", "tests/advice/page.py $TESTED/tanist"),
     ]),
     full("monitoring", &[
         isolated("rules", "promtool test rules deploy/prometheus/alerts_test.yml"),
-        listens("alerts", "tests/deploy/alerts.py $BUILT/shipped/tanist"),
-        listens("dashboard", "tests/deploy/dashboard.py $BUILT/shipped/tanist"),
+        listens("alerts", "tests/deploy/alerts.py $TESTED/tanist"),
+        listens("dashboard", "tests/deploy/dashboard.py $TESTED/tanist"),
     ]),
     full("packages", &[
         isolated("installation", "tests/deploy/package.sh $BUILT/packages/*.deb"),
     ]),
     full("systemd", &[
-        isolated("units", "test -d $BUILT/3cfcae8/ && tests/deploy/units.py $BUILT/packages/*.deb 3cfcae8"),
+        isolated("units", "tests/deploy/units.py $BUILT/packages/*.deb 3cfcae8").after("3cfcae8"),
         isolated("maintenance", "tests/deploy/operations.py $BUILT/packages/*.deb --old $BUILT/3cfcae8/tanist"),
     ]),
     full("chart", &[
         isolated("schemas", "tests/deploy/chart.py"),
-        isolated("imitated pods", "tests/deploy/chart_pods.py $BUILT/shipped/tanist"),
+        isolated("imitated pods", "tests/deploy/chart_pods.py $TESTED/tanist"),
     ]),
     full("kubernetes", &[
         isolated("group", "tests/deploy/chart_cluster.py $BUILT/packages/*.tar.gz"),
@@ -168,25 +197,18 @@ pub(super) const PARTS: &[Part] = &[
         isolated("group and cluster", "tests/deploy/compose.py $BUILT/packages/*.tar.gz"),
     ]),
     // Only a debug build checks its invariants after each step, arithmetic overflows, and the stack of Lua.
-    full("assertions", &[
-        listens("registers", "$BUILT/debug/jepsen-like --seconds 20"),
-        listens("all plans", "$BUILT/debug/jepsen-like plan --all --seconds 5 --side-by-side 2 -- --rate 250"),
-        listens("power loss", "$BUILT/debug/jepsen-like restarts --count 40 --power-loss"),
-        listens("failing disks", "$BUILT/debug/jepsen-like disk-faults"),
-        listens("random calls", "tests/compat/robustness.py $BUILT/debug/tanist-server --seconds 24 --seed 1"),
-        listens("replication with Redis", "TANIST_SERVER=$BUILT/debug/tanist-server $BUILT/debug/interop --peer redis-server --peer $REDIS_8"),
-        isolated("comparison with 8.8", "tests/compat/redis_8.py $BUILT/debug/tanist $REDIS_8 --older /usr/bin/redis-server"),
-        isolated("operators", "tests/compat/cluster_operators.py $BUILT/debug/tanist"),
-        isolated("hanging disks", "tests/compat/cluster_disks.py $BUILT/debug/tanist"),
-        isolated("cluster migration", "tests/compat/cluster_migration.py $BUILT/debug/tanist"),
-        isolated("tcl", "CARGO_TARGET_DIR=$BUILT/debug/ tests/compat/redis_suite.py $BUILT/debug/tanist --jobs 4 --retry"),
-    ]),
+    with_assertions(full("assertions", &[
+        REGISTERS, ALL_PLANS, POWER_LOSS, FAILING_DISKS, RANDOM_CALLS, TCL, OPERATORS, HANGING_DISKS, REPLICATION, COMPARISON, MIGRATION,
+    ])),
     full("workflows", &[
         isolated("actionlint", "actionlint"),
         isolated("shellcheck", "shellcheck .ci/* .cargo/rustc"),
     ]),
+    full("rust", &[
+        computes("oldest supported version", "cargo check --locked --package tanist --target-dir $CARGO_TARGET_DIR/oldest-rust"),
+    ]),
     full("sanitizer", &[
-        computes("crates with unsafe", ".ci/sanitize"),
+        listens("crates with unsafe", ".ci/sanitize").after("sanitized"),
     ]),
     full("fuzz", &[
         computes("all targets", "fuzz/run 15 1"),
@@ -201,6 +223,6 @@ pub(super) const PARTS: &[Part] = &[
         computes("witnesses", "$BUILT/debug/tanist-sim --seeds 200 --stage witnesses"),
         computes("mishaps", "$BUILT/debug/tanist-sim --seeds 100 --stage mishaps"),
         computes("moves", "$BUILT/debug/tanist-sim --seeds 20 --stage moves-short"),
-        computes("models of the data types", "test -d $BUILT/debug/ && MODEL_RUNS=1000 cargo test --workspace --lib tests::models::"),
+        computes("models of the data types", "MODEL_RUNS=1000 cargo test --workspace --lib tests::models::").after("debug"),
     ]),
 ];

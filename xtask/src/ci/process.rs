@@ -85,7 +85,7 @@ impl Workspace {
         let output = String::from_utf8_lossy(&fs::read(log)?).into_owned();
         let outcome = outcome(job.part.tier, status, &output);
         if let Outcome::Failed(_) = outcome {
-            println!("$ {}\n{output}", job.step.command);
+            println!("$ {}\n{output}", job.part.command(job.step));
         }
         let processor = fs::read_to_string(times).ok().and_then(|times| processor_time(&times));
         Ok(Row {
@@ -104,7 +104,7 @@ impl Workspace {
             Load::Listens | Load::Isolated => command.arg(STEP_TIMEOUT),
         };
         // With an empty IFS, paths with spaces need no quotes.
-        let script = format!("IFS=; trap 'LC_ALL=C; times >\"$TIMES\"' EXIT; {}", job.step.command);
+        let script = format!("IFS=; trap 'LC_ALL=C; times >\"$TIMES\"' EXIT; {}", job.part.command(job.step));
         command.args(["bash", "-euo", "pipefail", "-c", &script]).current_dir(root()).stdin(Stdio::null());
         command.env("CARGO_TARGET_DIR", target_dir());
         command.env("BUILT", &self.0).env("XTASK", self.0.join("xtask")).envs(job.tools.iter().cloned());
@@ -141,8 +141,8 @@ mod tests {
         let workspace = Workspace(std::env::temp_dir().join(format!("tanist ci {}", std::process::id())));
         fs::create_dir_all(workspace.logs()).unwrap();
         let run = |tier, command| {
-            let part = Box::leak(Box::new(Part { name: "part", tier, steps: &[] }));
-            let step = Box::leak(Box::new(Step { name: "step", load: Load::Isolated, command }));
+            let part = Box::leak(Box::new(Part { name: "part", tier, tested: "", steps: &[] }));
+            let step = Box::leak(Box::new(Step::new("step", Load::Isolated, command)));
             workspace.run(&Job { part, step, tools: vec![("TOOL".into(), "test".into())] }).outcome
         };
         assert_eq!(run(Tier::Gate, "$TOOL -d $BUILT/logs"), Outcome::Passed);

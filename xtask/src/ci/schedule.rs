@@ -47,7 +47,7 @@ pub(super) fn run(jobs: &[Job], execute: impl Fn(&Job) -> Row + Sync) -> Vec<Row
 
 /// Returns the state that a queued job enters now.
 fn next_state(job: &Job, jobs: &[Job], states: &[State]) -> State {
-    for (build, state) in jobs.iter().zip(states).filter(|(other, _)| job.step.needs(other.step)) {
+    for (build, state) in jobs.iter().zip(states).filter(|(other, _)| job.part.needs(job.step, other.step)) {
         let State::Ended(row) = state else { return State::Queued };
         let outcome = match &row.outcome {
             Outcome::Passed => continue,
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     fn job(name: &'static str, load: Load, command: &'static str) -> Job {
-        Job { part: &BUILDS, step: Box::leak(Box::new(Step { name, load, command })), tools: Vec::new() }
+        Job { part: &BUILDS, step: Box::leak(Box::new(Step::new(name, load, command))), tools: Vec::new() }
     }
 
     #[test]
