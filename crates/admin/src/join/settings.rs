@@ -293,7 +293,7 @@ fn normalized(node: &mut Client, rules: &[Vec<u8>]) -> Result<Vec<u8>> {
 fn try_rules(node: &mut Client, rules: &[Vec<u8>]) -> Result<Vec<u8>> {
     set_user(node, TRIAL_USER, rules, &[b"off"])?;
     let list = node.request(&["ACL", "LIST"]);
-    node.request(&[b"ACL", &b"DELUSER"[..], TRIAL_USER])?;
+    node.request(&[&b"ACL"[..], b"DELUSER", TRIAL_USER])?;
     let start = [b"user ", TRIAL_USER, b" off"].concat();
     let list = list?;
     let rest =
