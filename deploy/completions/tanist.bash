@@ -67,6 +67,9 @@ _tanist() {
             tanist,server)
                 cmd="tanist__subcmd__server"
                 ;;
+            tanist,set-aside)
+                cmd="tanist__subcmd__set__subcmd__aside"
+                ;;
             tanist,status)
                 cmd="tanist__subcmd__status"
                 ;;
@@ -100,6 +103,15 @@ _tanist() {
             tanist__subcmd__cluster,wait)
                 cmd="tanist__subcmd__cluster__subcmd__wait"
                 ;;
+            tanist__subcmd__set__subcmd__aside,delete)
+                cmd="tanist__subcmd__set__subcmd__aside__subcmd__delete"
+                ;;
+            tanist__subcmd__set__subcmd__aside,list)
+                cmd="tanist__subcmd__set__subcmd__aside__subcmd__list"
+                ;;
+            tanist__subcmd__set__subcmd__aside,show)
+                cmd="tanist__subcmd__set__subcmd__aside__subcmd__show"
+                ;;
             *)
                 ;;
         esac
@@ -107,7 +119,7 @@ _tanist() {
 
     case "${cmd}" in
         tanist)
-            opts="-h -V --help --version up join leave cluster status serve failover watch down drill durability design doctor check restore health step-down proxy server sentinel container"
+            opts="-h -V --help --version up join leave cluster status serve failover watch down drill durability design doctor check restore set-aside health step-down proxy server sentinel container"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1137,6 +1149,62 @@ _tanist() {
         tanist__subcmd__server)
             opts="-h --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        tanist__subcmd__set__subcmd__aside)
+            opts="-h --help list show delete"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        tanist__subcmd__set__subcmd__aside__subcmd__delete)
+            opts="-h --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        tanist__subcmd__set__subcmd__aside__subcmd__list)
+            opts="-h --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        tanist__subcmd__set__subcmd__aside__subcmd__show)
+            opts="-h --resp --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi

@@ -41,6 +41,7 @@ complete -c tanist -n "__fish_tanist_needs_command" -f -a "design" -d 'Design a 
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "doctor" -d 'Find the mistakes in a running group or cluster'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "check" -d 'Check files or a whole group before a start'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "restore" -d 'Replace the data of a group by a backup'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "set-aside" -d 'List, print and delete the data that nodes have set aside'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "health" -d 'Check whether the node or sentinel on this host answers'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "step-down" -d 'Move the primary to another host, if it is the node on this host'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "proxy" -d 'Forward connections to the primary, for clients without support for sentinels'
@@ -363,6 +364,14 @@ complete -c tanist -n "__fish_tanist_using_subcommand restore" -l ignore-slots -
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand set-aside; and not __fish_seen_subcommand_from list show delete" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand set-aside; and not __fish_seen_subcommand_from list show delete" -f -a "list" -d 'List the files, each with the reason for it'
+complete -c tanist -n "__fish_tanist_using_subcommand set-aside; and not __fish_seen_subcommand_from list show delete" -f -a "show" -d 'Print files as commands for redis-cli'
+complete -c tanist -n "__fish_tanist_using_subcommand set-aside; and not __fish_seen_subcommand_from list show delete" -f -a "delete" -d 'Delete files and their notes'
+complete -c tanist -n "__fish_tanist_using_subcommand set-aside; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help'
+complete -c tanist -n "__fish_tanist_using_subcommand set-aside; and __fish_seen_subcommand_from show" -l resp -d 'Print the commands in the encoding of the protocol, for \'redis-cli --pipe\''
+complete -c tanist -n "__fish_tanist_using_subcommand set-aside; and __fish_seen_subcommand_from show" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand set-aside; and __fish_seen_subcommand_from delete" -s h -l help -d 'Print help'
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l port -d 'Port of the node or sentinel [default: that of the node in TANIST_TOPOLOGY, or 6379]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r

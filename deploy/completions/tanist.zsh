@@ -473,6 +473,46 @@ _arguments "${_arguments_options[@]}" : \
 '*:directives -- The options that the node is started with, such as --dir and --port:_default' \
 && ret=0
 ;;
+(set-aside)
+_arguments "${_arguments_options[@]}" : \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+":: :_tanist__subcmd__set-aside_commands" \
+"*::: :->set-aside" \
+&& ret=0
+
+    case $state in
+    (set-aside)
+        words=($line[1] "${words[@]}")
+        (( CURRENT += 1 ))
+        curcontext="${curcontext%:*:*}:tanist-set-aside-command-$line[1]:"
+        case $line[1] in
+            (list)
+_arguments "${_arguments_options[@]}" : \
+'-h[Print help]' \
+'--help[Print help]' \
+'::dir -- The dir of a node, or the directory of a local group \[default\: cluster if that exists, or else the current directory\]:_files' \
+&& ret=0
+;;
+(show)
+_arguments "${_arguments_options[@]}" : \
+'--resp[Print the commands in the encoding of the protocol, for '\''redis-cli --pipe'\'']' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+'*:files -- Files that '\''list'\'' has printed, or copies of them:_files' \
+&& ret=0
+;;
+(delete)
+_arguments "${_arguments_options[@]}" : \
+'-h[Print help]' \
+'--help[Print help]' \
+'*:files -- Files that '\''list'\'' has printed:_files' \
+&& ret=0
+;;
+        esac
+    ;;
+esac
+;;
 (health)
 _arguments "${_arguments_options[@]}" : \
 '--port=[Port of the node or sentinel \[default\: that of the node in TANIST_TOPOLOGY, or 6379\]]:PORT:_default' \
@@ -562,6 +602,7 @@ _tanist_commands() {
 'doctor:Find the mistakes in a running group or cluster' \
 'check:Check files or a whole group before a start' \
 'restore:Replace the data of a group by a backup' \
+'set-aside:List, print and delete the data that nodes have set aside' \
 'health:Check whether the node or sentinel on this host answers' \
 'step-down:Move the primary to another host, if it is the node on this host' \
 'proxy:Forward connections to the primary, for clients without support for sentinels' \
@@ -698,6 +739,30 @@ _tanist__subcmd__serve_commands() {
 _tanist__subcmd__server_commands() {
     local commands; commands=()
     _describe -t commands 'tanist server commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__set-aside_commands] )) ||
+_tanist__subcmd__set-aside_commands() {
+    local commands; commands=(
+'list:List the files, each with the reason for it' \
+'show:Print files as commands for redis-cli' \
+'delete:Delete files and their notes' \
+    )
+    _describe -t commands 'tanist set-aside commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__set-aside__subcmd__delete_commands] )) ||
+_tanist__subcmd__set-aside__subcmd__delete_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist set-aside delete commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__set-aside__subcmd__list_commands] )) ||
+_tanist__subcmd__set-aside__subcmd__list_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist set-aside list commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__set-aside__subcmd__show_commands] )) ||
+_tanist__subcmd__set-aside__subcmd__show_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist set-aside show commands' commands "$@"
 }
 (( $+functions[_tanist__subcmd__status_commands] )) ||
 _tanist__subcmd__status_commands() {

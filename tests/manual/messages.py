@@ -329,6 +329,19 @@ CASES = [
         fill={"<file>": "tanist.conf"},
     ),
     Remedy(
+        "diverged",
+        "cat node.log",
+        ["tanist set-aside show <file>"],
+        "prints order:17 tanist set-aside show set-aside/*.aof",
+        fill={"<file>": "set-aside/*.aof"},
+    ),
+    Remedy(
+        "lone_writes; touch set-aside; redis-cli REPLICAOF 127.0.0.1 6380",
+        "cat node.log",
+        ["CONFIG SET set-aside no"],
+        "eventually prints master_link_status:up redis-cli INFO replication",
+    ),
+    Remedy(
         "node",
         "redis-cli TANIST UNKNOWN",
         ["TANIST HELP"],
@@ -521,6 +534,7 @@ ELSEWHERE = [
     ("CONFIG SET min-replicas-to-write", "crates/tanist/tests/commands/maintenance.rs", "`CONFIG SET min-replicas-to-write 0`"),
     ("SENTINEL FLUSHCONFIG", "crates/tanist/tests/commands/maintenance.rs", "SENTINEL FLUSHCONFIG"),
     ("SENTINEL RENEW", "crates/tanist/tests/commands/maintenance.rs", "SENTINEL RENEW shop"),
+    ("tanist set-aside list", "crates/tanist/tests/commands/group/set_aside.rs", '"set-aside", "list"'),
     ("tanist design", "tests/advice/designs.py", '"design", *requirements'),
     ("tanist doctor", "tests/advice/doctor.py", '"doctor", *self.entry'),
     ("tanist up --topology", "tests/advice/designs.py", '"--topology", file'),

@@ -48,6 +48,24 @@ saved_files() {
     eventually test ! -e node.pid
 }
 
+# A node on port 6379 with two writes that its former replica, on port 6380, lacks.
+lone_writes() {
+    node "repl-diskless-sync-delay 0"
+    mkdir other
+    tanist-server --port 6380 --dir other --replicaof 127.0.0.1 6379 --repl-diskless-sync-delay 0 --daemonize yes
+    eventually prints master_link_status:up redis-cli -p 6380 INFO replication
+    redis-cli -p 6380 REPLICAOF NO ONE
+    redis-cli SET order:17 paid
+    redis-cli INCR orders
+}
+
+# The same after the first node has followed the second one, and has set these writes aside.
+diverged() {
+    lone_writes
+    redis-cli REPLICAOF 127.0.0.1 6380
+    eventually prints master_link_status:up redis-cli INFO replication
+}
+
 # Redis on port 6379, with a saved key and the paths of Debian's package.
 redis_server() {
     mkdir -p /etc/redis /var/lib/redis /var/log/redis

@@ -23,6 +23,7 @@ pub mod proxy;
 pub mod remote;
 pub mod reshard;
 pub mod sentinels;
+mod set_aside;
 pub mod signals;
 pub mod step_down;
 mod successors;

@@ -327,6 +327,12 @@ directives! {
     /// Whether changes of users are replicated and stored with the data. Applies to a primary; its group keeps it after a
     /// failover.
     "replicate-users" [] replicate_users: bool = false, Bool, Runtime, Active;
+    /// Whether a node with persistence keeps the writes that its new primary lacks in a file, before a full resync removes them.
+    "set-aside" [] set_aside: bool = true, Bool, Runtime, Active;
+    /// Days after which such a file is deleted; 0 for no limit.
+    "set-aside-max-days" [] set_aside_max_days: u32 = 14, Int::new(0, I32_MAX), Runtime, Active;
+    /// Maximum total size of those files after which a larger one was written.
+    "set-aside-max-size" [] set_aside_max_size: u64 = 268435456, Memory::new(0, i64::MAX), Runtime, Active;
     /// The primary to replicate; `None` if this node is a primary.
     "replicaof" ["slaveof"] replicaof: Option<PrimaryAddr> = None, ReplicaOf, Startup, Active;
 

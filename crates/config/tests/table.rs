@@ -10,7 +10,7 @@ const OWN_DEFAULT: [(&str, &str); 3] = [
 ];
 
 /// Directives that Valkey does not have.
-const OWN: [&str; 17] = [
+const OWN: [&str; 20] = [
     "cluster-silent-after",
     "config-relative-paths",
     "lua-memory-limit",
@@ -24,6 +24,9 @@ const OWN: [&str; 17] = [
     "repl-redis-version",
     "repl-throttling-enabled",
     "replicate-users",
+    "set-aside",
+    "set-aside-max-days",
+    "set-aside-max-size",
     "slowlog-entry-max-argc",
     "slowlog-entry-max-string-len",
     "stream-idmp-duration",

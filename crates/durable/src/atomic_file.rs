@@ -66,6 +66,14 @@ impl<F: FileSystem> AtomicFile<F> {
         }
     }
 
+    /// Like [`AtomicFile::commit`], for a file whose path was not known when it was created.
+    ///
+    /// # Errors
+    /// Like [`AtomicFile::commit`].
+    pub async fn commit_as(self, fs: &F, path: PathBuf, written: io::Result<()>) -> io::Result<()> {
+        AtomicFile { path, ..self }.commit(fs, written).await
+    }
+
     /// Deletes the temporary file.
     pub async fn discard(self, fs: &F) {
         // A file that cannot be deleted does no harm; the next process may reuse its name.

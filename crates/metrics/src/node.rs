@@ -68,6 +68,7 @@ pub fn node(info: &str, config: Config, slow_log: SlowLog) -> String {
     errors(lines(), &mut text);
     replication(lines(), &field, &mut text);
     stalls(&field, &mut text);
+    set_aside(&field, &mut text);
     throttle(&field, &mut text);
     text.finish()
 }
@@ -223,6 +224,23 @@ fn stalls<'i>(field: &impl Fn(&str) -> &'i str, text: &mut Text) {
     }
 }
 
+/// Adds the files with writes that full resyncs have removed.
+fn set_aside<'i>(field: &impl Fn(&str) -> &'i str, text: &mut Text) {
+    let dropped = "Full resyncs that have removed writes because no file could be written.";
+    for (name, metric) in [
+        (
+            "tanist_set_aside_files",
+            gauge("tanist_set_aside_files", "Files with data that a new primary lacked."),
+        ),
+        ("tanist_set_aside_bytes", gauge("tanist_set_aside_bytes", "Size of the files that are set aside.")),
+        ("tanist_set_aside_dropped", counter("tanist_set_aside_dropped_total", dropped)),
+    ] {
+        if let Some(value) = number(field(name)) {
+            text.put(metric, &[], value);
+        }
+    }
+}
+
 fn throttle<'i>(field: &impl Fn(&str) -> &'i str, text: &mut Text) {
     if let Some(ms) = number(field("tanist_throttle_ms")) {
         let metric = counter(
@@ -279,6 +297,15 @@ mod tests {
             assert!(text.contains(&format!("\ntanist_disk_failed {failed}\n")), "{text}");
             assert_eq!(text.contains("\ntanist_disk_slow 1\n"), state == "slow", "{text}");
             assert!(text.contains("\ntanist_disk_free_bytes 4096\n"), "{text}");
+        }
+    }
+
+    #[test]
+    fn files_that_are_set_aside_are_metrics() {
+        let info = "tanist_set_aside_files:2\r\ntanist_set_aside_bytes:90\r\ntanist_set_aside_dropped:1\r\n";
+        let text = node(info, Config::default(), SlowLog::default());
+        for sample in ["files 2", "bytes 90", "dropped_total 1"] {
+            assert!(text.contains(&format!("\ntanist_set_aside_{sample}\n")), "{text}");
         }
     }
 

@@ -24,6 +24,7 @@ impl Node {
         if self.config.maxmemory > 0 {
             self.schedule_eviction();
         }
+        self.end_orphaned_set_aside(outs);
         self.save_emptied(now, outs);
         self.clients.broadcast_changes(outs);
         self.note_logged_changes();

@@ -54,6 +54,17 @@ pub enum BusEvent {
     VotesSaved(Result<(), String>),
 }
 
+/// Why data could not be set aside, with the text for the log.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum SetAsideError {
+    /// The disk is full.
+    Full(String),
+    /// This process cannot write to `dir` at all.
+    ReadOnly(String),
+    /// Any other cause.
+    Other(String),
+}
+
 /// An input of [`crate::Node::step`].
 #[derive(Clone, PartialEq, Debug)]
 pub enum Input {
@@ -129,6 +140,13 @@ pub enum Input {
         file: u64,
         /// The bytes read, or the reason of the failure.
         result: Result<Option<Vec<u8>>, String>,
+    },
+    /// Result of [`crate::SetAsideTask::Append`].
+    SetAsideWritten {
+        /// Number of the file.
+        number: u64,
+        /// After the last bytes, the path of the durable file.
+        result: Result<Option<String>, SetAsideError>,
     },
     /// The state of [`crate::Output::Persist`] is durable, or could not be written.
     Persisted {

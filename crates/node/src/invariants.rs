@@ -31,6 +31,10 @@ impl Node {
             (role_is_elected, "the role is the one of the election state"),
             (log.takes_effects == is_primary, "only the log of a primary takes the effects of commands"),
             (!is_primary || !repl.copy.is_outdated, "the data of a primary is not outdated"),
+            (
+                self.set_aside.is_running() == repl.awaits_set_aside(),
+                "data is set aside while a resync waits for it",
+            ),
             (has_settings, "replication has the current settings"),
             (
                 !is_primary

@@ -10,7 +10,7 @@
 //! - `stats`: statistics. `clients`: sessions, users, blocked clients, pub/sub, client-side caching.
 //! - `config_changes`, `migration`, `shutdown`: the state of `CONFIG SET`, `MIGRATE` and `SHUTDOWN` while they wait.
 //! - `cluster`: the map of a cluster. `snapshot`: saving and loading. `log`: the replication log and the append-only file.
-//! - `transfer`: the keys of slots that move to another shard.
+//! - `transfer`: the keys of slots that move to another shard. `set_aside`: the writes that a full resync removes.
 //! - `commit`: when output may leave. `replication`: the role, and the links to other nodes.
 //! - `scripting`: scripts, functions and suspended work. `memory`: expiry and eviction.
 //! - `environment`: what the data commands of `tanist-commands` can access.
@@ -39,6 +39,7 @@ mod node;
 mod output;
 mod replication;
 mod scripting;
+mod set_aside;
 mod shell;
 mod shutdown;
 mod snapshot;
@@ -59,15 +60,19 @@ pub use dispatch::{Preparation, Preparer};
 pub use error::Error;
 pub use host::{Allocator, CertificateInfo, CpuTimes, HostInfo};
 pub use input::{
-    BatchResult, BusEvent, DebugLink, Forked, Identity, Input, Next, Peer, SessionId, Stopwatch,
+    BatchResult, BusEvent, DebugLink, Forked, Identity, Input, Next, Peer, SessionId, SetAsideError,
+    Stopwatch,
 };
 pub use location::Location;
 pub use log::load::{FileEnd, FileError};
 pub use log::location::FoundFiles;
 pub use log::written::SLOW_WRITE;
 pub use node::{Node, Seeds};
-pub use output::{Appender, BusTask, Entries, FileTask, LogLevel, Output, Outputs};
+pub use output::{
+    Appender, BusTask, Entries, FileTask, LogLevel, NewSetAside, Output, Outputs, SetAsideKind, SetAsideTask,
+};
 pub use replication::{NodeStatus, QuorumStatus};
+pub use set_aside::SetAsideFiles;
 pub use shutdown::ShutdownRequest;
 pub use snapshot::{
     Census, DatabaseCensus, Distribution, LoadError, SnapshotPoint, Statistics, TypeStatistics,

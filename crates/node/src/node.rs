@@ -17,6 +17,7 @@ use crate::migration::Migrations;
 use crate::output::{LogLevel, Output, Outputs};
 use crate::replication::{Repl, is_question};
 use crate::scripting::Scripting;
+use crate::set_aside::SetAside;
 use crate::shutdown::Shutdowns;
 use crate::snapshot::{Loader, Saving};
 use crate::start_settings::StartSettings;
@@ -70,6 +71,7 @@ pub struct Node {
     pub(crate) at_start: StartSettings,
     pub(crate) scripting: Scripting,
     pub(crate) saving: Saving,
+    pub(crate) set_aside: SetAside,
     /// Set while the snapshot file is being loaded.
     pub(crate) loading: Option<Loader>,
     pub(crate) migration: Migrations,
@@ -131,6 +133,7 @@ impl Node {
             handlers,
             scripting: Scripting::default(),
             saving: Saving::new(now),
+            set_aside: SetAside::default(),
             loading: None,
             migration: Migrations::default(),
             shutdown: Shutdowns::default(),
@@ -213,6 +216,7 @@ impl Node {
             Input::ExchangeEnded { number, sent } => self.exchange_ended(number, sent, now, outs),
             Input::ExchangesKept(count) => self.migration.kept_connections = count,
             Input::Spilled { file, result } => self.spilled(file, result, now, outs),
+            Input::SetAsideWritten { number, result } => self.set_aside_written(number, result, now, outs),
             Input::Persisted { id, result } => self.persisted(id, result, now, outs),
             Input::Tick => self.run_timers(now, outs, &Stopped(now.mono)),
             Input::SaveWritten(result) => self.save_written(now, result, outs),
@@ -284,6 +288,7 @@ impl Node {
         }
         let was_suspended = self.scripting.is_suspended();
         self.suspended_slice(now, outs, watch);
+        self.advance_set_aside(now, outs);
         // If scripts follow each other, no other moment allows a snapshot to begin.
         if was_suspended && !self.scripting.is_suspended() && !self.debug.cron_paused {
             self.save_if_due(now, outs);
@@ -300,6 +305,7 @@ impl Node {
                 self.save_if_due(now, outs);
                 self.rewrite_if_due(now, outs);
                 self.log.file_tick(&self.config, &self.saving, now, outs);
+                self.set_aside.review_if_due(now.mono, outs);
                 self.run_pending_signal(now, outs);
                 self.cluster_cron(now, outs);
             }

@@ -83,6 +83,8 @@ pub enum Output {
     LoadSnapshot,
     /// Do this on the files of the append-only file, after all earlier tasks.
     File(FileTask),
+    /// Do this on the files that are set aside, after all earlier tasks of that kind.
+    SetAside(SetAsideTask),
     /// Append to an unnamed temporary file, which is created if its number is new. [`crate::Input::Spilled`]
     /// confirms it.
     SpillWrite {
@@ -184,6 +186,44 @@ pub enum Output {
     Stall(std::time::Duration),
     /// End the process with this exit status.
     Exit(i32),
+}
+
+/// A task on the files with writes that a full resync has removed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum SetAsideTask {
+    /// Append to a temporary file. A new number replaces that file. The reply is [`crate::Input::SetAsideWritten`].
+    Append {
+        /// Number of the file.
+        number: u64,
+        /// The bytes to append.
+        bytes: Vec<u8>,
+        /// Set with the last bytes: make the file durable under its name. A review follows.
+        file: Option<Box<NewSetAside>>,
+    },
+    /// Delete the temporary file.
+    Cancel,
+    /// Delete the files beyond the limits, and pass the others to [`crate::Node::note_set_aside`].
+    Review,
+}
+
+/// A complete file that is set aside.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct NewSetAside {
+    /// Its format.
+    pub kind: SetAsideKind,
+    /// Files with the same entries of a log have the same tag. If their sizes are equal too, only one is kept.
+    pub tag: u32,
+    /// The text of the file beside it, which has the reason, the replication ids and the positions.
+    pub note: String,
+}
+
+/// The format of a file that is set aside.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum SetAsideKind {
+    /// The writes that the primary lacked, as commands in RESP.
+    Commands,
+    /// All data of the node, as a snapshot.
+    Snapshot,
 }
 
 /// A task for the cluster. Its results are [`crate::BusEvent`]s.

@@ -10,8 +10,21 @@
 //!   more only for a replica's cursor, up to `slow_replica_max` bytes.
 
 use crate::blocks::{BLOCK, Blocks};
+use std::collections::VecDeque;
 use std::time::Duration;
-use tanist_types::{ByteLen, LogPos, Mono};
+use tanist_types::{ByteLen, DbIndex, LogPos, Mono};
+
+/// Minimum number of bytes between two checkpoints.
+const CHECKPOINT_DISTANCE: u64 = 16 << 10;
+
+/// The start of an entry, and the database that is selected there. Commands can be read from such a position.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Checkpoint {
+    /// The position of the entry's first byte.
+    pub position: LogPos,
+    /// The database of its commands, unless it selects another one.
+    pub db: DbIndex,
+}
 
 /// Sizes and lifetime of the backlog.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -51,13 +64,23 @@ pub struct Backlog {
     demand: Demand,
     /// Log end at which the next trim is due, so that most appends need none.
     trim_at: LogPos,
+    /// Oldest first; all are in `blocks`.
+    checkpoints: VecDeque<Checkpoint>,
 }
 
 impl Backlog {
     /// Creates an inactive backlog whose log ends at `end`.
     #[must_use]
     pub fn new(config: BacklogConfig, end: LogPos) -> Backlog {
-        Backlog { config, blocks: None, idle_end: end, demand: Demand::None, trim_at: LogPos::ZERO }
+        let checkpoints = VecDeque::new();
+        Backlog {
+            config,
+            blocks: None,
+            idle_end: end,
+            demand: Demand::None,
+            trim_at: LogPos::ZERO,
+            checkpoints,
+        }
     }
 
     /// Changes the sizes; they take effect with the next bytes.
@@ -125,6 +148,7 @@ impl Backlog {
     /// active.
     pub fn reset(&mut self, end: LogPos) {
         self.idle_end = end;
+        self.checkpoints.clear();
         if self.blocks.take().is_some() {
             self.record();
         }
@@ -135,6 +159,7 @@ impl Backlog {
         let lies_within = self.holds(end);
         if let Some(blocks) = self.blocks.as_mut().filter(|_| lies_within) {
             blocks.cut(end);
+            self.checkpoints.retain(|checkpoint| checkpoint.position < end);
         }
         lies_within
     }
@@ -160,6 +185,22 @@ impl Backlog {
         }
     }
 
+    /// Records that an entry begins at the end, where `db` is selected. Only some of these checkpoints are kept.
+    #[inline]
+    pub fn add_checkpoint(&mut self, db: DbIndex) {
+        let Some(position) = self.blocks.as_ref().map(Blocks::end) else { return };
+        if self.checkpoints.back().is_none_or(|last| position.0 - last.position.0 >= CHECKPOINT_DISTANCE) {
+            self.checkpoints.push_back(Checkpoint { position, db });
+        }
+    }
+
+    /// Returns the last checkpoint up to `position`, or else the first one after it.
+    #[must_use]
+    pub fn checkpoint_near(&self, position: LogPos) -> Option<Checkpoint> {
+        let after = self.checkpoints.partition_point(|checkpoint| checkpoint.position <= position);
+        self.checkpoints.get(after.saturating_sub(1)).copied()
+    }
+
     /// Returns whether [`trim`](Backlog::trim) is due.
     #[inline]
     #[must_use]
@@ -177,6 +218,8 @@ impl Backlog {
         let by_replica_max = end.saturating_sub(self.config.slow_replica_max.0);
         let needed = slowest.map_or(by_size, |pos| by_size.min(pos.0)).max(by_replica_max.min(by_size));
         blocks.drop_before(LogPos(needed).min(keep.unwrap_or(LogPos(needed))));
+        let dropped = self.checkpoints.partition_point(|checkpoint| checkpoint.position < blocks.first());
+        self.checkpoints.drain(..dropped);
         // A replica could otherwise resume from what was kept, exceed its limit at once, and repeat that.
         let keeps_too_much = keep.is_some_and(|keep| keep.0 < needed.min(by_replica_max));
         self.trim_at = LogPos(if keeps_too_much { end } else { end + BLOCK as u64 });

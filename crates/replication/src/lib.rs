@@ -34,7 +34,7 @@ mod transfer;
 mod wait_rule;
 mod wire;
 
-pub use backlog::{Backlog, BacklogConfig};
+pub use backlog::{Backlog, BacklogConfig, Checkpoint};
 pub use blocks::BLOCK;
 pub use election::{
     AckFloor, Address, AttachKind, DurableRole, ElectionState, FenceAnswer, FenceGrant, Fidelity, Granted,

@@ -126,8 +126,7 @@ impl Lineage {
     /// Relates a log that ends at `pos` under `id` to this one, which ends at `end`.
     #[must_use]
     pub fn relation(&self, id: ReplId, pos: LogPos, end: LogPos) -> Relation {
-        let Some(i) = self.segments.iter().position(|s| s.id == id) else { return Relation::Unknown };
-        let segment_end = self.segments.get(i + 1).map_or(end, |next| next.start);
+        let Some(segment_end) = self.end_of(id, end) else { return Relation::Unknown };
         if pos <= segment_end { Relation::Prefix } else { Relation::Diverged }
     }
 
@@ -137,6 +136,23 @@ impl Lineage {
     pub fn continues(&self, other: &Lineage, pos: LogPos, end: LogPos) -> bool {
         let last_used = other.segments.iter().rposition(|segment| segment.start < pos).unwrap_or(0);
         other.segments[last_used..].iter().any(|s| self.relation(s.id, pos, end) == Relation::Prefix)
+    }
+
+    /// Returns the position up to which this log, which ends at `end`, equals the log with the lineage `other`, which ends
+    /// at `other_end`. Returns `None` if they store no common replication id.
+    ///
+    /// For example, a primary has written up to 150, and its replica was promoted at 100. They are equal up to 100.
+    #[must_use]
+    pub fn common_end(&self, end: LogPos, other: &Lineage, other_end: LogPos) -> Option<LogPos> {
+        let of_both =
+            |segment: &Segment| Some(self.end_of(segment.id, end)?.min(other.end_of(segment.id, other_end)?));
+        self.segments.iter().filter_map(of_both).max()
+    }
+
+    /// Returns where the segment with this id ends, in a log that ends at `end`.
+    fn end_of(&self, id: ReplId, end: LogPos) -> Option<LogPos> {
+        let index = self.segments.iter().position(|segment| segment.id == id)?;
+        Some(self.segments.get(index + 1).map_or(end, |next| next.start))
     }
 
     /// The lineage with these segments; `None` unless they are in order.
@@ -232,6 +248,23 @@ mod tests {
         assert!(lineage.continues(&other, LogPos(80), LogPos(300)));
         assert!(!lineage.continues(&other, LogPos(81), LogPos(300)));
         assert!(!lineage.continues(&Lineage::new(ids[3], Epoch(0), LogPos(0)), LogPos(0), LogPos(300)));
+    }
+
+    #[test]
+    fn logs_are_equal_up_to_the_earlier_end_of_their_last_common_id() {
+        let (lineage, ids) = three();
+        let common = |other: &Lineage, end| {
+            let found = lineage.common_end(LogPos(300), other, LogPos(end));
+            assert_eq!(found, other.common_end(LogPos(end), &lineage, LogPos(300)));
+            found.map(|position| position.0)
+        };
+        let mut other = Lineage::new(ids[0], Epoch(0), LogPos(0));
+        assert_eq!([common(&other, 80), common(&other, 150)], [Some(80), Some(100)]);
+        other.start_segment(ids[1], Epoch(3), LogPos(100));
+        other.start_segment(ids[3], Epoch(4), LogPos(200));
+        assert_eq!(common(&other, 900), Some(200));
+        assert_eq!(common(&lineage, 400), Some(300));
+        assert_eq!(common(&Lineage::new(ids[3], Epoch(9), LogPos(0)), 300), None);
     }
 
     #[test]

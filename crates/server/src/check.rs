@@ -45,15 +45,27 @@ pub fn check_users(file: &Path) -> Result<(), String> {
 
 /// Checks a snapshot as a starting server does. Returns a summary of its contents; other data may follow it in the file.
 pub fn check_snapshot(file: impl Read) -> Result<Census, String> {
-    read_snapshot(file, Node::check_begin)
+    read_snapshot(file, Node::check_begin, |_| Ok(()))
 }
 
 /// Like [`check_snapshot`]; the summary also has the sizes of keys and values.
 pub fn measure_snapshot(file: impl Read) -> Result<Census, String> {
-    read_snapshot(file, Node::measure_begin)
+    read_snapshot(file, Node::measure_begin, |_| Ok(()))
 }
 
-fn read_snapshot(mut file: impl Read, begin: fn(&mut Node, Now)) -> Result<Census, String> {
+/// Like [`check_snapshot`], and passes the commands that create its contents to `put`. An error of `put` ends it.
+pub fn list_snapshot(
+    file: impl Read,
+    mut put: impl FnMut(&[u8]) -> Result<(), String>,
+) -> Result<Census, String> {
+    read_snapshot(file, Node::list_begin, |node| put(&node.listed_commands()))
+}
+
+fn read_snapshot(
+    mut file: impl Read,
+    begin: fn(&mut Node, Now),
+    mut after_chunk: impl FnMut(&mut Node) -> Result<(), String>,
+) -> Result<Census, String> {
     let clock = Clock::start();
     // The number of databases depends on the configuration, so accept any.
     let mut node = node(ServerConfig { databases: u16::MAX.into(), ..ServerConfig::default() });
@@ -62,6 +74,7 @@ fn read_snapshot(mut file: impl Read, begin: fn(&mut Node, Now)) -> Result<Censu
     loop {
         let read = file.read(&mut chunk).map_err(|error| listen::describe(&error))?;
         let complete = node.check_bytes(clock.now(), &chunk[..read]).map_err(|error| error.to_string())?;
+        after_chunk(&mut node)?;
         if complete || read == 0 {
             return node.check_end().map_err(|error| error.to_string());
         }

@@ -51,7 +51,8 @@ mod timer;
 mod turn;
 
 pub use check::{
-    accepts_users_and_renames, check_config, check_snapshot, check_users, command_check, measure_snapshot,
+    accepts_users_and_renames, check_config, check_snapshot, check_users, command_check, list_snapshot,
+    measure_snapshot,
 };
 pub use start::{main, main_with};
 pub use tanist_node::{Census, DatabaseCensus, Statistics, TypeStatistics};

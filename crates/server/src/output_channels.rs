@@ -62,6 +62,7 @@ impl OutputChannels {
             Output::SaveBegin { .. }
             | Output::SaveBytes { .. }
             | Output::SaveCancel
+            | Output::SetAside(_)
             | Output::LoadSnapshot => {
                 self.submit(Job::of(output, self.files.log(), || settings.snapshot_file())?);
             }

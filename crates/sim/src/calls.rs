@@ -33,6 +33,8 @@ pub(crate) struct Calls {
     pub(crate) changes: Cell<u64>,
     /// A fault of the disk has made a call fail, or has damaged a file.
     pub(crate) has_failed: Cell<bool>,
+    /// A call has failed because the disk was full.
+    pub(crate) was_full: Cell<bool>,
     /// The calls since the last step, if there is a trace.
     pub(crate) trace: RefCell<Option<Vec<String>>>,
     numbers: Cell<u64>,
@@ -69,6 +71,7 @@ impl Calls {
             wait: Cell::new(None),
             changes: Cell::new(0),
             has_failed: Cell::new(disk.is_damaged()),
+            was_full: Cell::new(false),
             trace: RefCell::new(None),
             numbers: Cell::new(0),
         }
@@ -102,6 +105,7 @@ impl Calls {
         }
         let error = self.error(effect, path);
         self.has_failed.set(self.has_failed.get() || error.is_some());
+        self.was_full.set(self.was_full.get() || error == Some(ErrorKind::StorageFull));
         self.changes.set(self.changes.get() + u64::from(effect != Effect::Reads));
         let result = action(&mut self.volume.borrow_mut(), error.is_some());
         let result = error.map_or(result, |kind| Err(kind.into()));

@@ -7,6 +7,7 @@ mod claims;
 mod commits;
 mod data_history;
 pub(crate) mod files;
+pub(crate) mod set_aside;
 #[cfg(test)]
 mod tests;
 mod witnesses;

@@ -34,6 +34,8 @@ pub enum Stage {
     Returns,
     /// An isolated primary returns when the new one crashes.
     Relapses,
+    /// Nodes with persistence return with writes that the new primary lacks, or copy a primary that has lost its disk.
+    Divergences,
     /// Failovers, and forged orders in the leaders' names.
     Impostors,
     /// The primary restarts again and again, without sentinels.
@@ -132,6 +134,7 @@ impl Stage {
             Stage::Returns => vec![Kill, Kill, Save, Pair],
             Stage::Shutdowns => vec![FaultKind::Shutdown],
             Stage::Relapses => vec![Relapse],
+            Stage::Divergences => vec![Isolate, Isolate, Relapse, Kill, Power, Pair, Reset, Force],
             Stage::Impostors => vec![Kill, Pause, Force, Impostor],
             Stage::Restarts => vec![Restart, Restart, Save],
             Stage::Snapshots => vec![Kill, Kill, Pair, Reset, Save],
@@ -193,6 +196,7 @@ impl Stage {
                 (plan.faults.lasts, plan.faults.at_once, plan.settings.down_after) = (ms(200), 1, 200);
                 plan.work.timeout = ms(320);
             }
+            Stage::Divergences => diverge(&mut plan),
             Stage::Impostors => plan.disk.fsync = ms(5),
             Stage::Quorum => {
                 (plan.settings.commits, plan.work.confirming) = (true, false);
@@ -271,6 +275,31 @@ impl Stage {
             }
         }
         plan
+    }
+}
+
+/// Lets primaries acknowledge writes that no replica has, with each kind of persistence and of loading a snapshot.
+fn diverge(plan: &mut Plan) {
+    let mut rng = Rng::from_seed(plan.seed ^ 0xd17e);
+    (plan.clients, plan.work.confirming, plan.work.wait) = (5, false, 0);
+    (plan.settings.down_after, plan.settings.majority) = (200, false);
+    plan.settings.load = ["disabled", "swapdb", "flush-before-load"][rng.below(3) as usize];
+    if rng.chance(1, 3) {
+        plan.settings.save = "1 1";
+    } else {
+        plan.write_append_only();
+    }
+    if rng.chance(1, 3) {
+        // The backlog lacks the beginning of a tail.
+        (plan.settings.backlog, plan.work.padding) = (16 * 1024, 2_000);
+    }
+    if rng.chance(1, 3) {
+        plan.scale_down();
+    }
+    if rng.chance(1, 4) {
+        // Without sentinels, the replicas copy an empty primary.
+        (plan.sentinels, plan.settings.resumes, plan.faults.at_once) = (0, true, 1);
+        plan.faults.kinds = vec![FaultKind::Wipe, FaultKind::Restart, FaultKind::Reset];
     }
 }
 

@@ -17,6 +17,7 @@ fn seeds_pass_on_every_stage() {
         Stage::Mismatch,
         Stage::Returns,
         Stage::Relapses,
+        Stage::Divergences,
         Stage::Impostors,
         Stage::Restarts,
         Stage::Snapshots,

@@ -1,12 +1,13 @@
 //! Work on large files, which must not delay the syncs of the append-only file: saving snapshots, loading one for
-//! `DEBUG RELOAD`, and deleting files. The jobs run in their order on one thread.
+//! `DEBUG RELOAD`, setting data aside, and deleting files. The jobs run in their order on one thread.
 
+use crate::set_aside::Writer;
 use crate::start::feed_snapshot;
 use crate::{AppendOnlyFiles, Host, create_directory};
 use std::io;
 use std::path::{Path, PathBuf};
 use tanist_durable::{Access, AtomicFile, FileSystem, describe, directory_of};
-use tanist_node::{Input, Output};
+use tanist_node::{Input, Output, SetAsideTask};
 
 /// Bytes after which a snapshot is synced, so that the final sync is short (`rdb-save-incremental-fsync`).
 const SYNC_EVERY: usize = 4 << 20;
@@ -31,10 +32,12 @@ pub enum Job {
     Reload(PathBuf),
     /// Delete files that are not in use.
     Delete(Vec<PathBuf>),
+    /// Work on the files that are set aside.
+    SetAside(SetAsideTask),
 }
 
 impl Job {
-    /// Returns the job that performs an output of the node; `None` if that is not about a snapshot. `log_files` must have
+    /// Returns the job that performs an output of the node; `None` if that is no job. `log_files` must have
     /// received the tasks of all earlier outputs. `snapshot` returns the path of the snapshot file.
     pub fn of(
         output: Output,
@@ -47,25 +50,28 @@ impl Job {
             Output::SaveBytes { bytes, last } => Job::SaveBytes { bytes, last },
             Output::SaveCancel => Job::SaveCancel,
             Output::LoadSnapshot => Job::Reload(snapshot()),
+            Output::SetAside(task) => Job::SetAside(task),
             _ => return None,
         })
     }
 }
 
-/// The state of the thread: the snapshot that is being written.
+/// The state of the thread: the files that are being written.
 pub struct Jobs<F: FileSystem> {
     save: Option<io::Result<Save<F>>>,
+    set_aside: Writer<F>,
 }
 
-struct Save<F: FileSystem> {
-    file: AtomicFile<F>,
+/// A large file that is being written.
+pub(crate) struct Save<F: FileSystem> {
+    pub(crate) file: AtomicFile<F>,
     /// Bytes written since the last sync.
     unsynced: usize,
 }
 
 impl<F: FileSystem> Default for Jobs<F> {
     fn default() -> Self {
-        Jobs { save: None }
+        Jobs { save: None, set_aside: Writer::default() }
     }
 }
 
@@ -76,7 +82,8 @@ impl<F: FileSystem> Jobs<F> {
         match job {
             Job::SaveSnapshot(path) => {
                 self.cancel(fs).await;
-                self.save = Some(Save::begin(fs, &path, |path| temporary_snapshot(fs, path)).await);
+                self.save =
+                    Some(Save::begin(fs, &path, |path| temporary_snapshot(fs, path), Access::Public).await);
             }
             Job::SaveBase(path) => {
                 self.cancel(fs).await;
@@ -84,7 +91,7 @@ impl<F: FileSystem> Jobs<F> {
                     host.log_files().claim_last(fs)?;
                     // The first base file may be written before there is any other file.
                     create_directory(fs, directory_of(&path)).await?;
-                    Save::begin(fs, &path, |_| temporary_base(fs)).await
+                    Save::begin(fs, &path, |_| temporary_base(fs), Access::Public).await
                 };
                 self.save = Some(begin.await);
             }
@@ -94,6 +101,7 @@ impl<F: FileSystem> Jobs<F> {
             }
             Job::SaveCancel => self.cancel(fs).await,
             Job::Reload(path) => host.report(Input::SnapshotLoaded(reload(host, &path).await)),
+            Job::SetAside(task) => self.set_aside.run(host, task).await,
             Job::Delete(paths) => {
                 for path in paths {
                     // A file that remains is found at the next start.
@@ -127,13 +135,18 @@ impl<F: FileSystem> Jobs<F> {
 
 impl<F: FileSystem> Save<F> {
     /// Its paths are absolute: `CONFIG SET dir` may change the working directory before the snapshot is complete.
-    async fn begin(fs: &F, path: &Path, temporary: impl FnOnce(&Path) -> PathBuf) -> io::Result<Save<F>> {
+    pub(crate) async fn begin(
+        fs: &F,
+        path: &Path,
+        temporary: impl FnOnce(&Path) -> PathBuf,
+        access: Access,
+    ) -> io::Result<Save<F>> {
         let temporary = |path: &Path| Ok(fs.absolute(&temporary(path)));
-        let file = AtomicFile::create(fs, &fs.absolute(path), temporary, Access::Public).await?;
+        let file = AtomicFile::create(fs, &fs.absolute(path), temporary, access).await?;
         Ok(Save { file, unsynced: 0 })
     }
 
-    async fn append(&mut self, fs: &F, bytes: &[u8], last: bool) -> io::Result<()> {
+    pub(crate) async fn append(&mut self, fs: &F, bytes: &[u8], last: bool) -> io::Result<()> {
         fs.append(self.file.file(), bytes).await?;
         self.unsynced += bytes.len();
         if last || self.unsynced >= SYNC_EVERY {

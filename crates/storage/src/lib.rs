@@ -1,4 +1,4 @@
-//! The files of a data node: the append-only file with its manifest, snapshots, and the state file.
+//! The files of a data node: the append-only file with its manifest, snapshots, the state file, and data that is set aside.
 //!
 //! The node decides what is written and when. This crate makes the calls, on any [`FileSystem`]: the server runs it on
 //! real files and the simulator on its disk. Each shell provides a [`Host`] and these threads, which may run in any order:
@@ -15,6 +15,7 @@
 
 mod jobs;
 mod log_files;
+pub mod set_aside;
 mod start;
 mod state;
 

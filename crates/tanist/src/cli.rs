@@ -22,6 +22,7 @@ use crate::drill::Drill;
 use crate::durability::Durability;
 use crate::restore::Restore;
 use crate::serve::Serve;
+use crate::set_aside::SetAside;
 use crate::status::Status;
 use crate::up::{Down, Up};
 use crate::watch::Watch;
@@ -51,6 +52,7 @@ enum Command {
     Doctor(Doctor),
     Check(Check),
     Restore(Restore),
+    SetAside(SetAside),
     Health(Health),
     StepDown(StepDown),
     Proxy(Proxy),
@@ -146,6 +148,7 @@ fn execute(command: &Command) -> Result<bool> {
         Command::Doctor(doctor) => doctor.execute(),
         Command::Check(check) => check.execute(),
         Command::Restore(restore) => restore.execute().map(|()| true),
+        Command::SetAside(command) => command.execute().map(|()| true),
         Command::Health(health) => health.execute(),
         Command::StepDown(command) => command.execute().map(|()| true),
         Command::Proxy(proxy) => proxy.execute().map(|()| true),

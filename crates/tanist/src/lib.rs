@@ -18,6 +18,7 @@ mod requirements;
 mod restore;
 pub mod roles;
 mod serve;
+mod set_aside;
 mod status;
 mod up;
 mod watch;

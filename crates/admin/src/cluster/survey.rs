@@ -12,6 +12,7 @@ use tanist_types::SlotSet;
 use super::map::{Listed, Map};
 use crate::client::{Client, Fields, Lookup, fields, items, text};
 use crate::diagnosis::Findings;
+use crate::set_aside::SetAside;
 
 const OTHER_ID: &str = "has another id than";
 const UNJOINED: &str = "the node has not joined a cluster, so 16384 slots have no owner. In containers, the log of the first \
@@ -34,6 +35,7 @@ pub struct Reading {
     info: Fields,
     motion: Motion,
     files: Files,
+    set_aside: SetAside,
 }
 
 /// Whether a restart of a node would find its data in its append-only file, if it has one.
@@ -99,7 +101,7 @@ impl Reading {
     /// Asks the node at this address.
     pub fn read(client: &mut Client, address: &str) -> io::Result<Reading> {
         // This comes first, because the moves are known only after the files are loaded.
-        let files = Files::of(&client.info("persistence")?);
+        let persistence = client.info("persistence")?;
         let mut ask = |subcommand| {
             client.request(&["CLUSTER", subcommand]).map(|reply| text(&reply).unwrap_or_default())
         };
@@ -122,7 +124,8 @@ impl Reading {
             awaits_witness: state.text("cluster_awaits_witness") == "1",
             witnesses: state.text("cluster_witnesses").split_terminator(',').map(str::to_owned).collect(),
             info: client.info("replication")?,
-            files,
+            files: Files::of(&persistence),
+            set_aside: SetAside::of(&persistence),
             motion,
         })
     }
@@ -563,6 +566,10 @@ impl Survey {
                 .push("with two hosts, the loss of one can leave no majority. Add a third".to_owned());
         }
         findings.warnings.extend(self.open_slots());
+        for (node, reading) in self.map.nodes().iter().filter_map(|node| Some((node, self.reading(node)?))) {
+            findings.missing.extend(reading.set_aside.refusal(&node.address.to_string()));
+            findings.warnings.extend(reading.set_aside.warning(&node.address.to_string()));
+        }
         for primary in self.map.owners().filter(|primary| self.map.replicas(primary).next().is_some()) {
             if self.map.replicas(primary).all(|replica| replica.stays_replica) {
                 let address = &primary.address;

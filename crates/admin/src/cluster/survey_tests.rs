@@ -32,6 +32,7 @@ fn survey(text: &str, change: impl Fn(&str, Reading) -> Result<Reading, String>)
             info,
             motion: Motion::default(),
             files: Files::Working,
+            set_aside: SetAside::default(),
         };
         change(&node.id, reading)
     };

@@ -18,6 +18,7 @@ use crate::account::Account;
 use crate::client::{Client, Fields, Lookup, fields, items, text};
 use crate::remote::{connect, resolve};
 use crate::sentinels;
+use crate::set_aside::SetAside;
 use crate::suggest::Access;
 use logins::{Login, Rejection};
 pub(crate) use rules::has_disk_fault;
@@ -142,7 +143,9 @@ impl Members<'_> {
     pub fn diagnose(&self) -> Findings {
         match self.facts() {
             Ok(facts) => {
-                Findings { missing: rules::missing(&facts), warnings: differences::warnings(&facts) }
+                let mut warnings = differences::warnings(&facts);
+                warnings.extend(set_aside([&facts.primary].into_iter().chain(&facts.replicas)));
+                Findings { missing: rules::missing(&facts), warnings }
             }
             Err(e) => Findings { missing: vec![format!("{e:#}")], ..Findings::default() },
         }
@@ -162,7 +165,7 @@ impl Members<'_> {
         let silent = self.silent_nodes + self.nodes.len() - nodes.len();
         if let Some(lost) = rules::no_election(self.name, &all, silent) {
             let missing = [vec![disagreement, lost], rules::of_nodes(&all)].concat();
-            return Findings { missing, ..Findings::default() };
+            return Findings { missing, warnings: set_aside(&nodes) };
         }
         let mut missing =
             vec![remedy.map_or(disagreement.clone(), |remedy| format!("{disagreement}. {remedy}"))];
@@ -178,7 +181,7 @@ impl Members<'_> {
             self.sentinels.iter().filter_map(|at| self.sentinel(at).ok()).collect();
         self.test_sentinel_logins(&mut sentinels, &nodes);
         missing.extend(sentinels.iter().find_map(|sentinel| rules::sentinel_login(self.name, sentinel)));
-        Findings { missing, ..Findings::default() }
+        Findings { missing, warnings: set_aside(&nodes) }
     }
 
     fn facts(&self) -> Result<Facts> {
@@ -260,6 +263,11 @@ impl Members<'_> {
             rejected_by: None,
         })
     }
+}
+
+/// Returns a warning for each node that has set data aside.
+fn set_aside<'n>(nodes: impl IntoIterator<Item = &'n Node>) -> Vec<String> {
+    nodes.into_iter().filter_map(|node| SetAside::of(&node.info).warning(&node.address)).collect()
 }
 
 /// Sets [`Node::rejected_by`].

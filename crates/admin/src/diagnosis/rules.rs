@@ -11,6 +11,7 @@ use tanist_protocol::{DiskCondition, NodeRole, NodeStatus, info};
 use super::{Facts, Node, QuorumMember, Rejection, Sentinel};
 use crate::client::{Fields, Lookup};
 use crate::sentinels::{self, is_usable};
+use crate::set_aside::SetAside;
 use crate::successors::used_and_limit;
 use crate::suggest::Access;
 
@@ -49,7 +50,9 @@ pub(super) fn missing(facts: &Facts) -> Vec<String> {
 
 /// Returns the findings about these nodes that do not depend on the other members.
 pub(super) fn of_nodes(nodes: &[&Node]) -> Vec<String> {
-    let disks = nodes.iter().filter_map(|node| disk(node));
+    let disks = nodes
+        .iter()
+        .filter_map(|node| SetAside::of(&node.info).refusal(&node.address).or_else(|| disk(node)));
     let certificates = nodes.iter().filter_map(|node| certificate(node));
     let links = nodes.iter().filter_map(|node| plain_link(node, nodes).or_else(|| login(node, nodes)));
     disks.chain(certificates).chain(links).chain(nodes.iter().filter_map(|node| renamed(node))).collect()

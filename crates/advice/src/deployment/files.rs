@@ -140,7 +140,7 @@ impl MemberFile {
     /// Whether it has a line that Redis and Valkey would refuse.
     #[must_use]
     pub fn is_only_for_tanist(&self) -> bool {
-        const OWN: [&str; 15] = [
+        const OWN: [&str; 18] = [
             "lua-memory-limit",
             "metrics-port",
             "metrics-tls",
@@ -150,6 +150,9 @@ impl MemberFile {
             "repl-redis-version",
             "quorum-commit",
             "replicate-users",
+            "set-aside",
+            "set-aside-max-days",
+            "set-aside-max-size",
             "config-relative-paths",
             "primary-resume-timeout",
             "cluster-silent-after",

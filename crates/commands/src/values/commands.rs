@@ -59,10 +59,7 @@ impl CommandEncoder {
 
     /// Appends commands for a part of a snapshot. The last elements of a piece can follow with the next one.
     pub fn put(&mut self, db: DbIndex, part: SnapshotPart<'_>, out: &mut Vec<u8>) {
-        if self.db != Some(db) {
-            self.db = Some(db);
-            encode_command(out, &[b"SELECT", itoa::Buffer::new().format(db.0).as_bytes()]);
-        }
+        self.select(db, out);
         match part {
             SnapshotPart::Entry(entry) => self.put_entry(entry, out),
             SnapshotPart::Begin(head) => {
@@ -78,6 +75,22 @@ impl CommandEncoder {
                 }
                 self.end(out);
             }
+        }
+    }
+
+    /// Appends commands for an entry whose key may exist where they run.
+    pub fn put_replacing(&mut self, db: DbIndex, entry: Entry<'_>, out: &mut Vec<u8>) {
+        self.select(db, out);
+        if !matches!(entry.value(), ValueRef::Str(_)) {
+            encode_command(out, &[b"DEL", entry.key()]);
+        }
+        self.put_entry(entry, out);
+    }
+
+    fn select(&mut self, db: DbIndex, out: &mut Vec<u8>) {
+        if self.db != Some(db) {
+            self.db = Some(db);
+            encode_command(out, &[b"SELECT", itoa::Buffer::new().format(db.0).as_bytes()]);
         }
     }
 

@@ -1,6 +1,7 @@
 //! The checker of lost writes. A reply gives a write its [`Outcome`], and a [`Tally`] compares that with what is found
 //! afterwards.
 
+use std::collections::HashSet;
 use std::io;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -68,6 +69,8 @@ pub struct Tally {
     pub lost: u64,
     /// Of the lost writes, those that a replica had confirmed.
     pub lost_confirmed: u64,
+    /// Of the lost writes, those that a node has set aside.
+    pub recoverable: u64,
     /// Refused.
     pub refused: u64,
     /// Refused, but found: a refused write must not be executed.
@@ -88,6 +91,14 @@ pub struct Tally {
 pub struct WriterTally {
     counts: Tally,
     loss: ClientLoss,
+    lost_keys: Vec<String>,
+}
+
+impl WriterTally {
+    /// Counts the lost writes whose keys are set aside.
+    pub(crate) fn count_recoverable(&mut self, set_aside: &HashSet<String>) {
+        self.counts.recoverable = self.lost_keys.iter().filter(|key| set_aside.contains(*key)).count() as u64;
+    }
 }
 
 impl Tally {
@@ -99,6 +110,7 @@ impl Tally {
             confirmed: sum(|t| t.confirmed),
             lost: sum(|t| t.lost),
             lost_confirmed: sum(|t| t.lost_confirmed),
+            recoverable: sum(|t| t.recoverable),
             refused: sum(|t| t.refused),
             refused_present: sum(|t| t.refused_present),
             unknown: sum(|t| t.unknown),
@@ -144,7 +156,7 @@ pub fn read_back(
     let mut client = Client::login(primary, Duration::from_secs(20), password)?;
     let mut writers = Vec::new();
     for log in logs {
-        let WriterTally { mut counts, mut loss } = WriterTally::default();
+        let WriterTally { mut counts, mut loss, mut lost_keys } = WriterTally::default();
         let mut acks = log.acks.iter();
         for start in (0..log.outcomes.len()).step_by(BATCH) {
             let range = start..log.outcomes.len().min(start + BATCH);
@@ -157,6 +169,9 @@ pub fn read_back(
                     other => return Err(io::Error::other(format!("GET returned {}", shown(&other)))),
                 };
                 counts.count(log.outcomes[seq], value_is_correct);
+                if log.outcomes[seq].is_acked() && value_is_correct.is_none() {
+                    lost_keys.push(key(tag, log.id, seq));
+                }
                 if log.outcomes[seq].is_acked()
                     && let Some(at) = acks.next()
                 {
@@ -164,7 +179,7 @@ pub fn read_back(
                 }
             }
         }
-        writers.push(WriterTally { counts, loss });
+        writers.push(WriterTally { counts, loss, lost_keys });
     }
     Ok(writers)
 }

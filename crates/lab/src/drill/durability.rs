@@ -9,7 +9,7 @@ use tanist_admin::output::{ms, to_json};
 use crate::clients::refusals::explained;
 use crate::drill::Fault;
 use crate::drill::report::Run;
-use crate::drill::text::{format_time, paragraph, writes};
+use crate::drill::text::{format_time, paragraph, recoverable, writes};
 
 /// The drill of one fault.
 #[derive(Debug)]
@@ -108,8 +108,8 @@ impl Report {
         }
         let _ = writeln!(
             out,
-            "\n  {:<10}{:>12}{:>17}{:>21}",
-            "fault", "lost writes", "written within", "writes stopped for"
+            "\n  {:<10}{:>12}{:>17}{:>21}{:>14}",
+            "fault", "lost writes", "written within", "writes stopped for", "recoverable"
         );
         for outcome in &self.outcomes {
             outcome.write_row(&mut out);
@@ -142,6 +142,7 @@ impl Report {
         };
         let (lost, time) = (writes(run.tally.lost, "acknowledged"), format_time(lost_ms(run)));
         paragraph(out, &format!("Worst case: {lost} lost, written within {time}."));
+        paragraph(out, &recoverable(&run.tally));
         paragraph(out, &format!("Cause: {} ({}).", fault.description(), fault.name()));
         let prevention = match run.missing_directives(fault) {
             [] => "No directive of the server prevents this.",
@@ -202,8 +203,9 @@ impl Outcome {
             return;
         };
         let time = if run.tally.lost == 0 { "-".to_owned() } else { format_time(lost_ms(run)) };
-        let _ =
-            writeln!(out, "  {name:<10}{:>12}{time:>17}{:>21}", run.tally.lost, format_time(run.times.gap));
+        let (lost, gap) = (run.tally.lost, format_time(run.times.gap));
+        let recoverable = if lost == 0 { "-".to_owned() } else { run.tally.recoverable.to_string() };
+        let _ = writeln!(out, "  {name:<10}{lost:>12}{time:>17}{gap:>21}{recoverable:>14}");
     }
 }
 

@@ -9,6 +9,7 @@ pub mod own_data;
 mod probe;
 mod promise;
 pub mod report;
+mod set_aside;
 pub mod settings;
 mod sides;
 mod text;
@@ -237,11 +238,15 @@ impl<'a> Drill<'a> {
         let cut_off = cut_off_writers(self.options.fault, logs);
         findings.times.read_writers(&logs[cut_off..], fault - self.plan.start_time, findings.new_primary);
         let password = self.layout.password.as_deref();
-        let writers =
-            checker::read_back(findings.new_primary, password, &self.plan.tag, logs).with_context(|| {
+        let mut writers = checker::read_back(findings.new_primary, password, &self.plan.tag, logs)
+            .with_context(|| {
                 let before: String = findings.problems.iter().map(|problem| format!("{problem}; ")).collect();
                 format!("{before}cannot check the writes on {}", findings.new_primary)
             })?;
+        match set_aside::keys(&self.layout, &self.plan.tag) {
+            Ok(keys) => writers.iter_mut().for_each(|writer| writer.count_recoverable(&keys)),
+            Err(e) => findings.problems.push(format!("{e:#}")),
+        }
         let content = if self.options.is_temporary {
             kill_sentinels(group);
             let same = content::same_content(&group.layout.only(&self.nodes), Duration::from_secs(20));

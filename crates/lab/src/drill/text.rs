@@ -191,6 +191,7 @@ impl Run {
                 t.lost_confirmed
             ),
         );
+        paragraph(out, &recoverable(t));
         if let Some(sides) = &self.sides {
             let side = |t: &Tally| format!("{} of {}", t.lost, writes(t.acked, "acknowledged"));
             let (cut_off, group) = (side(&sides.cut_off), side(&sides.group));
@@ -201,6 +202,15 @@ impl Run {
                 ),
             );
         }
+    }
+}
+
+/// Describes how many of the lost writes are in a file.
+pub(super) fn recoverable(tally: &Tally) -> String {
+    match tally.recoverable {
+        0 => "No node has set a lost write aside. That needs a Tanist node with persistence that still has the write."
+            .to_owned(),
+        count => format!("A node has set {count} of them aside in a file, from which they can be recovered."),
     }
 }
 

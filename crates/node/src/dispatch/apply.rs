@@ -31,6 +31,7 @@ impl Node {
         let stopped = Stopped(now.mono);
         let mut run = Run::new(now, &mut scratch, outs, &stopped);
         let mut applied = 0..0;
+        applier.record_checkpoint(&mut self.log);
         let result = self.apply_commands(applier, batch, buf, &mut run, &mut applied);
         applier.record(&mut self.log, &buf[applied]);
         scratch.clear();

@@ -3,7 +3,7 @@
 use crate::error::Error;
 use crate::node::Node;
 use crate::output::{Output, Outputs};
-use crate::snapshot::{Census, LoadError, SnapshotPoint, Statistics};
+use crate::snapshot::{Census, LoadError, Loader, SnapshotPoint, Statistics};
 use tanist_resp::Args;
 use tanist_types::{LogPos, Now};
 
@@ -17,6 +17,16 @@ impl Node {
     pub fn measure_begin(&mut self, now: Now) {
         let census = Census { statistics: Some(Statistics::at(now.wall())), ..Census::default() };
         self.loading = Some(self.loader(false, now.wall()).counting(census));
+    }
+
+    /// Like [`Node::check_begin`]; [`Node::listed_commands`] returns the contents.
+    pub fn list_begin(&mut self, now: Now) {
+        self.loading = Some(self.loader(false, now.wall()).listing());
+    }
+
+    /// Returns the commands that create what [`Node::check_bytes`] has read since the last call.
+    pub fn listed_commands(&mut self) -> Vec<u8> {
+        self.loading.as_mut().map(Loader::take_commands).unwrap_or_default()
     }
 
     /// Reads the next bytes of the file. Returns whether the snapshot is complete; other data may follow it.

@@ -125,6 +125,10 @@ impl Node {
         outs.push(Output::Discard(self.data.flush_all()));
         self.cluster.iter_mut().for_each(|cluster| cluster.found.log = true);
         self.log.begin_load(total, self.saving.reloading.is_none(), now);
+        if self.is_replica() {
+            // The end of the files may have to be set aside.
+            self.log.backlog.activate();
+        }
     }
 
     /// Loads the next bytes of the current file.

@@ -132,7 +132,7 @@ impl Node {
         if has_time && !self.repl.replicas.allow_exit(&self.log) {
             outs.log(LogLevel::Notice, "The shutdown waits until the replicas have caught up.");
         }
-        if !self.receives_data() {
+        if !self.receives_data() || self.repl.awaits_set_aside() {
             // As long as a replica receives writes, something is not on its disk.
             self.disconnect_from_primary("this node is shutting down", now, outs);
         }

@@ -146,6 +146,13 @@ impl Applier {
         }
     }
 
+    /// Records the database in which this node's log continues. Called before a batch is applied.
+    pub(crate) fn record_checkpoint(&self, log: &mut Log) {
+        if self.records {
+            log.backlog.add_checkpoint(self.session.db);
+        }
+    }
+
     /// Appends applied entries to this node's log.
     pub(crate) fn record(&self, log: &mut Log, entries: &[u8]) {
         if self.records {

@@ -234,6 +234,7 @@ impl Log {
         if self.effects.is_empty() {
             return;
         }
+        self.backlog.add_checkpoint(self.selected_db());
         let mut effects = std::mem::take(&mut self.effects);
         self.selected = effects.take_entry(self.selected, |piece| self.append_piece(piece));
         // Keeps the allocation.

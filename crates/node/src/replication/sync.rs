@@ -6,11 +6,13 @@
 //!   loaded. This needs memory for one data set only, and a broken connection does no harm.
 //! - `on-empty-db`: as `swapdb` if there is no data, otherwise as `disabled`.
 //!
-//! Before data is deleted, the state file records that this node has no vote without it (R5).
+//! Before data is deleted, the state file records that this node has no vote without it (R5), and the writes that
+//! the primary lacks are set aside (R10).
 
 use super::{HeldBy, Repl, Upstream};
 use crate::log::Log;
 use crate::output::{LogLevel, Output, Outputs};
+use crate::set_aside::SourceLog;
 use crate::snapshot::{Loaded, Loader};
 use tanist_config::choice::DisklessLoad;
 use tanist_replication::{AttachKind, Lineage, LinkFault, PrimaryState};
@@ -20,6 +22,9 @@ use tanist_types::{Epoch, LogPos, Mono, Now, ReplId};
 const MAX_WAITING: usize = 1 << 20;
 /// Number of bytes loaded from the file at a time, between other commands.
 const READ_SIZE: u64 = 64 << 10;
+
+/// The source code of function libraries.
+type LibraryCodes = Vec<Vec<u8>>;
 
 /// A snapshot being received.
 #[derive(Debug)]
@@ -40,6 +45,8 @@ pub(crate) struct FullSync {
 enum OldData {
     /// It stays readable until the new data is complete.
     Keep,
+    /// The new data is received. The old data stays readable until its writes that the primary lacks are in a file.
+    SettingAside,
     /// It is deleted as soon as it is durable that this node has no vote without it (R5).
     FlushPending,
     /// As `FlushPending`, and durable: it is deleted when the suspended script has ended.
@@ -129,6 +136,14 @@ impl FullSync {
         &self.loader
     }
 
+    /// Returns the lineage of the new data. Snapshots of other servers have no epochs: their data belongs to epoch zero.
+    fn lineage(&self) -> Lineage {
+        let lineage: Option<Lineage> = self.loader.lineage().and_then(|text| text.parse().ok());
+        lineage
+            .filter(|l| l.current().id == self.id && l.current().start <= self.pos)
+            .unwrap_or_else(|| Lineage::new(self.id, Epoch::ZERO, self.pos))
+    }
+
     /// Records the size of the snapshot.
     pub(crate) fn note_size(&mut self, size: Option<u64>) {
         self.size = size;
@@ -185,15 +200,17 @@ impl Upstream {
     }
 
     /// Handles the end of the snapshot. If it is in a file, that was checked by `loader`, and `next` will load it. Returns
-    /// the code of its libraries then, and `None` if the new data is complete.
+    /// the log of the primary, and for a file the code of its libraries.
     pub(crate) fn end_snapshot(
         &mut self,
         next: Loader,
         now: Now,
         outs: &mut Outputs,
-    ) -> Result<Option<Vec<Vec<u8>>>, LinkFault> {
+    ) -> Result<(SourceLog, Option<LibraryCodes>), LinkFault> {
         let sync = self.sync.as_mut().ok_or(UNEXPECTED)?;
-        let Some(file) = &mut sync.file else { return Ok(None) };
+        let (address, lineage) = (self.address.clone(), sync.lineage());
+        let source = SourceLog { address, lineage, end: sync.pos, fidelity: sync.loader.fidelity() };
+        let Some(file) = &mut sync.file else { return Ok((source, None)) };
         if let Stage::Receive { complete, .. } = &mut file.stage {
             *complete = true;
         }
@@ -203,7 +220,24 @@ impl Upstream {
         let checked = checked.finish().map_err(|e| LinkFault::Snapshot(e.to_string()))?;
         // The log after it belongs to the new data.
         self.set_held(HeldBy::File, true, now, outs);
-        Ok(Some(checked.functions))
+        Ok((source, Some(checked.functions)))
+    }
+
+    /// Keeps the old data until [`Upstream::release_old_data`].
+    pub(crate) fn await_set_aside(&mut self, now: Now, outs: &mut Outputs) {
+        if let Some(sync) = &mut self.sync {
+            sync.old = OldData::SettingAside;
+        }
+        self.set_held(HeldBy::File, true, now, outs);
+    }
+
+    /// Allows the deletion of the old data. Returns where the new data is loaded.
+    pub(crate) fn release_old_data(&mut self) -> Result<LoadPlan, LinkFault> {
+        let sync = self.sync.as_mut().ok_or(UNEXPECTED)?;
+        if sync.old == OldData::SettingAside {
+            sync.old = OldData::Keep;
+        }
+        Ok(if sync.file.is_some() { LoadPlan::FromFile } else { LoadPlan::Beside })
     }
 
     /// Handles that the shell has written a piece of the snapshot to the file.
@@ -262,18 +296,14 @@ impl Upstream {
 
     /// Takes the complete new data.
     pub(crate) fn take_dataset(&mut self, now: Now, outs: &mut Outputs) -> Result<Dataset, LinkFault> {
-        let FullSync { loader, id, pos, file, .. } = self.sync.take().ok_or(UNEXPECTED)?;
+        let sync = self.sync.take().ok_or(UNEXPECTED)?;
+        let (lineage, FullSync { loader, pos, file, .. }) = (sync.lineage(), sync);
+        self.set_held(HeldBy::File, false, now, outs);
         if let Some(file) = file {
-            self.set_held(HeldBy::File, false, now, outs);
             outs.push(Output::SpillEnd { file: file.number });
         }
         let loaded = loader.finish().map_err(|e| LinkFault::Snapshot(e.to_string()))?;
         loaded.warn_of_version(outs);
-        let lineage: Option<Lineage> = loaded.lineage.as_ref().and_then(|text| text.parse().ok());
-        // Snapshots of other servers have no epochs: their data belongs to epoch zero.
-        let lineage = lineage
-            .filter(|l| l.current().id == id && l.current().start <= pos)
-            .unwrap_or_else(|| Lineage::new(id, Epoch::ZERO, pos));
         Ok(Dataset { loaded, lineage, pos })
     }
 }
@@ -312,7 +342,9 @@ impl Repl {
     /// Gives up the vote once the file is complete. The old data is deleted when that is durable.
     pub(crate) fn flush_when_written(&mut self, up: &mut Upstream, log: &Log) -> Result<(), LinkFault> {
         let sync = up.sync.as_mut().ok_or(UNEXPECTED)?;
-        let Some(file) = &mut sync.file else { return Ok(()) };
+        let Some(file) = sync.file.as_mut().filter(|_| sync.old != OldData::SettingAside) else {
+            return Ok(());
+        };
         if file.stage != (Stage::Receive { writing: 0, complete: true }) || !file.waiting.is_empty() {
             return Ok(());
         }
@@ -331,6 +363,12 @@ impl Repl {
     pub(crate) fn loads_received_file(&self) -> bool {
         let file = self.role.upstream().and_then(Upstream::sync).and_then(|sync| sync.file.as_ref());
         file.is_some_and(|file| !matches!(file.stage, Stage::Receive { complete: false, .. }))
+            && !self.awaits_set_aside()
+    }
+
+    /// Returns whether a full resync waits until old data is set aside. No election waits for that.
+    pub(crate) fn awaits_set_aside(&self) -> bool {
+        self.role.upstream().and_then(Upstream::sync).is_some_and(|sync| sync.old == OldData::SettingAside)
     }
 
     /// Returns whether old data is to be deleted as soon as the suspended script has ended.

@@ -93,7 +93,7 @@ pub(crate) struct Upstream {
 /// Reason to pause reading from the primary.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum HeldBy {
-    /// Too many received bytes wait to be written to the temporary file of the snapshot.
+    /// The full resync waits for the disk: for the temporary file of the snapshot, or for data that is set aside.
     File,
     /// A script or transaction is suspended.
     Suspended,

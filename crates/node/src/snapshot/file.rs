@@ -8,7 +8,6 @@ use crate::clients::Clients;
 use crate::clients::session::SessionId;
 use crate::input::Stopwatch;
 use crate::output::{LogLevel, Output, Outputs};
-use crate::snapshot::usage::StoredUse;
 use crate::stats::Stats;
 use std::time::Duration;
 use tanist_config::ServerConfig;
@@ -215,12 +214,7 @@ impl Saving {
         let format = if base.is_some() && !config.aof_use_rdb_preamble {
             Format::Commands { timestamp: config.aof_timestamp_enabled }
         } else {
-            Format::Rdb(RdbFormat {
-                version: crate::values::version_for_files(data),
-                compress: config.rdbcompression,
-                checksum: config.rdbchecksum,
-                stored_use: StoredUse::new(config),
-            })
+            Format::Rdb(RdbFormat::for_files(config, data))
         };
         let producer = Producer::begin(data, format, &info, PIECE_THRESHOLD / self.scale);
         self.running = Some(Running {

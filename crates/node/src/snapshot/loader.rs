@@ -2,6 +2,7 @@
 
 use super::Census;
 use crate::output::{LogLevel, Outputs};
+use crate::values::commands::CommandEncoder;
 use crate::values::{Builder, Malformed};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -105,6 +106,8 @@ pub(crate) struct Loaded {
     version: Option<RdbVersion>,
     /// The keys by type, if the snapshot is only checked.
     pub(crate) census: Option<Box<Census>>,
+    /// Set if the checked keys are also encoded as commands: the encoder and its output.
+    commands: Option<Box<(CommandEncoder, Vec<u8>)>>,
 }
 
 impl Loaded {
@@ -141,6 +144,11 @@ impl Loaded {
         }
         if let Some(census) = &mut self.census {
             new_keys.flush(&mut self.data)?;
+            if let Some((encoder, out)) = self.commands.as_deref_mut()
+                && let Some(entry) = self.data.db(db).find(key, self.data.hash(key))
+            {
+                encoder.put_replacing(db, entry, out);
+            }
             census.count(&mut self.data, db, key);
         }
         Ok(())
@@ -286,6 +294,7 @@ impl Loader {
                 checksum: None,
                 version: None,
                 census: None,
+                commands: None,
             },
         }
     }
@@ -301,6 +310,34 @@ impl Loader {
         self.loaded.census = Some(Box::new(census));
         self.reader.skip_unsupported();
         self.checking_only()
+    }
+
+    /// Like [`Loader::counting`]; [`Loader::take_commands`] returns the contents.
+    pub(crate) fn listing(mut self) -> Loader {
+        self.loaded.commands = Some(Box::default());
+        self.counting(Census::default())
+    }
+
+    /// Returns the commands that create the libraries and keys that were read since the last call.
+    pub(crate) fn take_commands(&mut self) -> Vec<u8> {
+        let mut commands = Vec::new();
+        if let Some((_, keys)) = self.loaded.commands.as_deref_mut() {
+            for code in self.loaded.functions.drain(..) {
+                tanist_resp::encode_command(&mut commands, &[b"FUNCTION", b"LOAD", b"REPLACE", &code]);
+            }
+            commands.append(keys);
+        }
+        commands
+    }
+
+    /// The lineage of the snapshot's log, as text, if a Tanist node wrote it.
+    pub(crate) fn lineage(&self) -> Option<&str> {
+        self.loaded.lineage.as_deref()
+    }
+
+    /// Whether the data of the snapshot is that of its log.
+    pub(crate) fn fidelity(&self) -> Fidelity {
+        self.loaded.fidelity
     }
 
     /// The format version, and the number of bytes that belong to the snapshot.

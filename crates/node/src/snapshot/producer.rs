@@ -5,6 +5,7 @@ use crate::snapshot::usage::StoredUse;
 use crate::values::commands::{CommandEncoder, put_library};
 use tanist_aof::{Header, put_timestamp};
 use tanist_cluster::COVERED_PREFIX;
+use tanist_config::ServerConfig;
 use tanist_keyspace::Keyspace;
 use tanist_rdb::RdbVersion;
 use tanist_replication::Fidelity;
@@ -34,6 +35,18 @@ pub(crate) struct RdbFormat {
     /// Add a checksum (`rdbchecksum`).
     pub(crate) checksum: bool,
     pub(crate) stored_use: StoredUse,
+}
+
+impl RdbFormat {
+    /// Returns the format in which this data is saved.
+    pub(crate) fn for_files(config: &ServerConfig, data: &Keyspace) -> RdbFormat {
+        RdbFormat {
+            version: crate::values::version_for_files(data),
+            compress: config.rdbcompression,
+            checksum: config.rdbchecksum,
+            stored_use: StoredUse::new(config),
+        }
+    }
 }
 
 /// Metadata of a snapshot. Commands are written with time, log position, libraries, users, ledger and slots only.

@@ -187,6 +187,7 @@ fn on_empty_db_uses_a_file_only_if_data_exists() {
 #[test]
 fn partly_loaded_data_is_never_served() {
     let mut c = pair("flush-before-load", &["old"]);
+    query(&mut c, "CONFIG SET set-aside no");
     for round in 0.. {
         assert!(round < 5000, "the old data is never removed");
         step(&mut c);

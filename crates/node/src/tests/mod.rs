@@ -51,6 +51,7 @@ mod restarts;
 mod saving;
 mod scripting;
 mod seeded;
+mod set_aside;
 mod sets;
 mod sharing;
 mod shutdown;

@@ -27,6 +27,12 @@ pub(super) struct Member {
     /// The snapshot file, and the one being written.
     pub(super) dump: Option<Vec<u8>>,
     dump_in_progress: Vec<u8>,
+    /// The files that are set aside, and the one being written with its number.
+    pub(super) set_aside: Vec<(crate::NewSetAside, Vec<u8>)>,
+    set_aside_in_progress: (u64, Vec<u8>),
+    pub(super) set_aside_error: Option<crate::SetAsideError>,
+    /// Their results are delayed until [`Member::release_disk`].
+    pub(super) slow_set_aside: bool,
     /// The process is not running: connections are refused.
     pub(super) down: bool,
     /// The process is frozen: it does nothing, and bytes sent to it wait.
@@ -72,6 +78,19 @@ impl Member {
         }
     }
 
+    fn append_set_aside(&mut self, number: u64, bytes: Vec<u8>, file: Option<crate::NewSetAside>) {
+        if self.set_aside_in_progress.0 != number {
+            self.set_aside_in_progress = (number, Vec::new());
+        }
+        self.set_aside_in_progress.1.extend(bytes);
+        let result = self.set_aside_error.clone().map_or(Ok(file.as_ref().map(|_| "file".into())), Err);
+        if let Some(file) = file.filter(|_| result.is_ok()) {
+            self.set_aside.push((file, std::mem::take(&mut self.set_aside_in_progress).1));
+        }
+        let written = Input::SetAsideWritten { number, result };
+        if self.slow_set_aside { self.delayed.push(written) } else { self.world.step(written) }
+    }
+
     /// Delivers the delayed results.
     pub(super) fn release_disk(&mut self) {
         for input in std::mem::take(&mut self.delayed) {
@@ -99,6 +118,10 @@ impl Group {
                 held: false,
                 dump: None,
                 dump_in_progress: Vec::new(),
+                set_aside: Vec::new(),
+                set_aside_in_progress: (0, Vec::new()),
+                set_aside_error: None,
+                slow_set_aside: false,
                 down: false,
                 frozen: false,
                 has_exited: false,
@@ -256,6 +279,9 @@ impl Group {
                     let member = &mut self.members[i];
                     let bytes = member.spills[&file][at as usize..at as usize + len].to_vec();
                     member.spilled(file, Ok(Some(bytes)));
+                }
+                Output::SetAside(crate::SetAsideTask::Append { number, bytes, file }) => {
+                    self.members[i].append_set_aside(number, bytes, file.map(|file| *file));
                 }
                 Output::SpillEnd { file } => {
                     self.members[i].spills.remove(&file);

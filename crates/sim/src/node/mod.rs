@@ -9,6 +9,7 @@ use crate::calls::Calls;
 use crate::disk::Disk;
 use crate::host::{Action, Ctx, Loss, ProcessEvent};
 use crate::invariants::files::Checked;
+use crate::invariants::set_aside::OldData;
 use crate::net::{ConnId, HostId, Side};
 use crate::plan::Plan;
 use crate::threads::{OwnNode, Shared, Threads};
@@ -83,6 +84,9 @@ pub(crate) struct NodeProcess {
     /// The node is alone, and its operator names a new `dir` in its configuration file when the files there are complete.
     follows_dir: bool,
     checked: CheckedFiles,
+    /// Whether W35 is checked. A move of slots removes registers from a primary on purpose.
+    keeps_registers: bool,
+    old_data: Option<OldData>,
     /// Contents of temporary files.
     spills: BTreeMap<u64, Vec<u8>>,
     /// The session of [`NodeProcess::observe`].
@@ -160,6 +164,8 @@ impl NodeProcess {
             syncs_always: plan.syncs_always(),
             follows_dir: plan.nodes == 1,
             checked: CheckedFiles::default(),
+            keeps_registers: !plan.moves_slots,
+            old_data: None,
             spills: BTreeMap::new(),
         }
     }
@@ -189,6 +195,16 @@ impl NodeProcess {
         if !self.is_loading {
             self.record_data(ctx);
             self.check_files(ctx);
+            self.check_set_aside(ctx);
+        }
+    }
+
+    /// W35, for a node with persistence whose disk has never been full.
+    fn check_set_aside(&mut self, ctx: &mut Ctx<'_>) {
+        let (config, before) = (self.node.config(), self.old_data.take());
+        let is_persistent = config.appendonly || !config.save.is_empty();
+        if is_persistent && self.keeps_registers && !self.shared.calls.was_full.get() {
+            self.old_data = OldData::check(before, &self.node, self.primary.map(|(attempt, _)| attempt), ctx);
         }
     }
 
@@ -583,6 +599,7 @@ impl NodeProcess {
             Output::SaveBegin { .. }
             | Output::SaveBytes { .. }
             | Output::SaveCancel
+            | Output::SetAside(_)
             | Output::LoadSnapshot => {
                 let snapshot = || self.node.config().dbfilename.clone().into();
                 if let Some(job) = Job::of(output, &self.shared.log_files, snapshot) {

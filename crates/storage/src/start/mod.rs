@@ -54,6 +54,7 @@ pub async fn load(host: &impl Host, source: Source) -> Result<(), String> {
     if config.appendonly && found.manifest.incremental.is_empty() {
         add_incremental(host.fs(), &location, &mut found).await;
     }
+    crate::set_aside::find(host, &config).await;
     host.with_node(|node, now, outs| {
         node.load_files_end(now, outs);
         node.open_file(found, outs);

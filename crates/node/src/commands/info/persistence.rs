@@ -79,6 +79,14 @@ pub(super) fn persistence(from: &Source<'_>, f: &mut Fields) {
     if matches!(file.stage, Stage::Planned | Stage::First) {
         f.flag("tanist_aof_incomplete", true);
     }
+    f.put("tanist_set_aside_files", node.set_aside.files.count);
+    f.put("tanist_set_aside_bytes", node.set_aside.files.bytes);
+    f.put("tanist_set_aside_dropped", node.set_aside.dropped);
+    f.flag("tanist_set_aside_in_progress", node.set_aside.is_running());
+    let is_waiting = node.repl.role.upstream().is_some_and(|up| !up.link.is_streaming());
+    if let Some(why) = node.set_aside.refusal.as_ref().filter(|_| is_waiting) {
+        f.put("tanist_set_aside_error", why);
+    }
     if let Some(bytes) = node.host.disk_free {
         f.put("tanist_disk_free", bytes);
     }

@@ -3,6 +3,7 @@
 //! - `members`: the members of a group with quorum commit.
 //! - `primary`: inputs from the primary; `sync`: replacing the data by its snapshot; `replicas`: serving replicas.
 //! - `stall`: an entry of the primary that cannot be applied; `disk`: a disk that has failed.
+//! - `set_aside`: keeping the writes that a full resync removes.
 //!
 //! Invariants: a position is acknowledged only after its entry was applied; a change of the persistent state is passed
 //! to the shell in the same step.
@@ -11,6 +12,7 @@ mod disk;
 mod members;
 mod primary;
 mod replicas;
+mod set_aside;
 mod stall;
 mod sync;
 

@@ -10,7 +10,7 @@ use tanist_types::{Epoch, LogPos, Now, ReplId};
 impl Node {
     /// Handles a failed or closed connection to the primary.
     pub(crate) fn primary_closed(&mut self, attempt: u64, why: String, now: Now, outs: &mut Outputs) {
-        let is_loading = self.repl.loads_received_file();
+        let is_loading = self.repl.loads_received_file() || self.repl.awaits_set_aside();
         let Some(up) = self.repl.connected_upstream(attempt) else { return };
         if is_loading {
             // The snapshot may be the only copy of the data by now.
@@ -95,6 +95,7 @@ impl Node {
                 self.upstream_tick(now, outs);
             }
         }
+        self.advance_set_aside(now, outs);
         self.repl.acknowledge(&self.log, false, now, outs);
         self.failover_tick(now, outs);
         self.after_replication(now, outs);

@@ -4,7 +4,8 @@ use crate::memory::local_expiry::LocalExpiries;
 use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
 use crate::replication::{Dataset, FullSync, LoadPlan, SyncStart, Upstream};
-use tanist_replication::{Lineage, LinkFault, PrimaryState};
+use crate::set_aside::SourceLog;
+use tanist_replication::{Fidelity, Lineage, LinkFault, PrimaryState};
 use tanist_types::{DbIndex, Epoch, LogPos, Now, ReplId};
 
 impl Node {
@@ -17,7 +18,13 @@ impl Node {
         now: Now,
         outs: &mut Outputs,
     ) -> Result<(), LinkFault> {
-        let plan = LoadPlan::new(self.config.repl_diskless_load, self.data.total_keys() > 0);
+        let mut plan = LoadPlan::new(self.config.repl_diskless_load, self.data.total_keys() > 0);
+        // R10: only the snapshot has the earlier replication ids of the primary.
+        let (address, lineage) = (up.address.clone(), Lineage::new(id, Epoch::ZERO, pos));
+        let announced = SourceLog { address, lineage, end: pos, fidelity: Fidelity::Exact };
+        if plan == LoadPlan::FlushFirst && self.must_set_aside(&announced) {
+            plan = LoadPlan::FromFile;
+        }
         let loader = self.loader(false, now.wall());
         self.repl.begin_sync(up, &self.log, SyncStart { id, pos, primary, plan }, loader, now, outs)
     }
@@ -30,12 +37,34 @@ impl Node {
         outs: &mut Outputs,
     ) -> Result<(), LinkFault> {
         let loader = self.loader(false, now.wall());
-        let Some(libraries) = up.end_snapshot(loader, now, outs)? else {
-            return self.swap_in_dataset(up, now, outs);
-        };
-        // The old data must outlast a library that only the primary accepts.
-        self.check_libraries(&libraries, outs).map_err(LinkFault::Snapshot)?;
-        self.repl.flush_when_written(up, &self.log)
+        let (mut source, libraries) = up.end_snapshot(loader, now, outs)?;
+        if self.repl.election.fidelity() == Fidelity::Altered {
+            // Otherwise each later resync from the same primary would write another snapshot.
+            source.fidelity = Fidelity::Exact;
+        }
+        if let Some(libraries) = libraries {
+            // The old data must outlast a library that only the primary accepts.
+            self.check_libraries(&libraries, outs).map_err(LinkFault::Snapshot)?;
+        }
+        if !self.must_set_aside(&source) {
+            return self.replace_old_data(up, now, outs);
+        }
+        up.await_set_aside(now, outs);
+        self.begin_set_aside(source, now, outs);
+        Ok(())
+    }
+
+    /// Continues a full resync whose snapshot is received, and whose old data is not needed any more.
+    pub(super) fn replace_old_data(
+        &mut self,
+        up: &mut Upstream,
+        now: Now,
+        outs: &mut Outputs,
+    ) -> Result<(), LinkFault> {
+        match up.release_old_data()? {
+            LoadPlan::FromFile => self.repl.flush_when_written(up, &self.log),
+            LoadPlan::Beside | LoadPlan::FlushFirst => self.swap_in_dataset(up, now, outs),
+        }
     }
 
     /// Handles the result of an operation on the snapshot's temporary file.
@@ -45,17 +74,27 @@ impl Node {
         now: Now,
         outs: &mut Outputs,
     ) {
-        let Some(mut up) = self.repl.role.take_upstream() else { return };
-        let done = match result {
+        self.continue_sync(now, outs, |node, up, outs| match result {
             Ok(None) => {
-                up.piece_written(now, outs).and_then(|()| self.repl.flush_when_written(&mut up, &self.log))
+                up.piece_written(now, outs).and_then(|()| node.repl.flush_when_written(up, &node.log))
             }
             Ok(Some(bytes)) => match up.load_piece(&bytes, now, outs) {
-                Ok(true) => self.swap_in_dataset(&mut up, now, outs),
+                Ok(true) => node.swap_in_dataset(up, now, outs),
                 other => other.map(drop),
             },
             Err(why) => Err(LinkFault::Storage(format!("temporary file: {why}"))),
-        };
+        });
+    }
+
+    /// Runs a step of the full resync that has waited for the disk.
+    pub(super) fn continue_sync(
+        &mut self,
+        now: Now,
+        outs: &mut Outputs,
+        step: impl FnOnce(&mut Node, &mut Upstream, &mut Outputs) -> Result<(), LinkFault>,
+    ) {
+        let Some(mut up) = self.repl.role.take_upstream() else { return };
+        let done = step(self, &mut up, outs);
         let closed =
             up.connection().filter(|_| up.sync.is_none()).and_then(|at| Some((at, up.closed_early.take()?)));
         self.repl.role.put_upstream(up);
@@ -146,6 +185,7 @@ impl Node {
         self.repl.copy.erased = None;
         self.repl.copy.needs_full_resync = false;
         self.repl.copy.stalls.end();
+        self.set_aside.refusal = None;
         self.log.selected = loaded.stream_db;
         self.restart_file(now, outs);
         // The snapshot file has the old data, with which a sentinel of Redis would promote this node after a crash.

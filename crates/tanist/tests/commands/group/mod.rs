@@ -4,6 +4,7 @@ mod edits;
 mod held_output;
 mod restarts;
 mod restore;
+mod set_aside;
 
 use std::fs;
 use std::path::PathBuf;

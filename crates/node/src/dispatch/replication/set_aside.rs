@@ -1,0 +1,116 @@
+//! Directs the step of a full resync that keeps the writes which the primary lacks (rule R10).
+
+use crate::input::SetAsideError;
+use crate::node::Node;
+use crate::output::{LogLevel, Outputs, SetAsideKind};
+use crate::set_aside::{SetAsideFiles, SourceLog};
+use crate::snapshot::{Format, PIECE_THRESHOLD, Producer, RdbFormat};
+use tanist_replication::LinkFault;
+use tanist_types::Now;
+
+impl Node {
+    /// Returns whether the data of `source` may replace that of this node only after something was set aside.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(super) fn must_set_aside(&self, source: &SourceLog) -> bool {
+        let lacks_entries = source.common_end(&self.log).map_or(self.has_data(), |end| end < self.log.end());
+        self.sets_aside() && lacks_entries && self.repl.copy.erased.is_none()
+    }
+
+    fn sets_aside(&self) -> bool {
+        self.config.set_aside && (self.config.appendonly || !self.config.save.is_empty())
+    }
+
+    fn has_data(&self) -> bool {
+        self.data.total_keys() > 0 || self.scripting.libraries.count().0 > 0
+    }
+
+    /// Begins the file. [`Node::advance_set_aside`] must follow when the link to the primary is in place again.
+    pub(super) fn begin_set_aside(&mut self, source: SourceLog, now: Now, outs: &mut Outputs) {
+        self.set_aside.begin(&self.log, source);
+        self.write_set_aside(now, outs);
+    }
+
+    fn write_set_aside(&mut self, now: Now, outs: &mut Outputs) {
+        self.set_aside.write_next(&self.log, &mut self.data, self.saving.scale, now, outs);
+    }
+
+    /// Begins the snapshot when the data is not in use, and continues the full resync when the file is durable.
+    pub(crate) fn advance_set_aside(&mut self, now: Now, outs: &mut Outputs) {
+        self.end_orphaned_set_aside(outs);
+        if !self.set_aside.is_running() || self.scripting.is_suspended() {
+            return;
+        }
+        if !self.sets_aside() || self.set_aside.awaits_data() && !self.has_data() {
+            self.set_aside.skip(&mut self.data, outs);
+        } else if self.set_aside.awaits_data() && !self.data.snapshot_active() {
+            outs.log(LogLevel::Notice, "The full resync waits until the data of this node is set aside");
+            let format = Format::Rdb(RdbFormat::for_files(&self.config, &self.data));
+            let (info, threshold) = (self.snapshot_info(false, now), PIECE_THRESHOLD / self.saving.scale);
+            self.set_aside.begin_snapshot(Producer::begin(&mut self.data, format, &info, threshold));
+            self.write_set_aside(now, outs);
+        }
+        if self.set_aside.end_if_done() {
+            self.continue_sync(now, outs, |node, up, outs| node.replace_old_data(up, now, outs));
+        }
+    }
+
+    /// Discards the file if its full resync has ended, as with a change of the role. The node then keeps its data.
+    #[inline]
+    pub(crate) fn end_orphaned_set_aside(&mut self, outs: &mut Outputs) {
+        if self.set_aside.is_running() && !self.repl.awaits_set_aside() {
+            self.set_aside.cancel(&mut self.data, outs);
+        }
+    }
+
+    /// Handles the result of writing a piece. After the last one, it has the path of the durable file.
+    pub(crate) fn set_aside_written(
+        &mut self,
+        number: u64,
+        result: Result<Option<String>, SetAsideError>,
+        now: Now,
+        outs: &mut Outputs,
+    ) {
+        let Some(kind) = self.set_aside.awaited(number) else { return };
+        match result {
+            Ok(path) => {
+                if let Some(path) = path {
+                    let text = format!(
+                        "The new primary lacks data of this node, which is set aside in {path}. To see it, run 'tanist \
+                         set-aside show <file>'"
+                    );
+                    outs.log(LogLevel::Warning, text);
+                }
+                self.write_set_aside(now, outs);
+            }
+            // The node cannot replace its former files either.
+            Err(SetAsideError::ReadOnly(why)) => self.drop_unkept(&why, outs),
+            // A group needs its replica more than the last writes of a former primary.
+            Err(SetAsideError::Full(why)) if kind == SetAsideKind::Commands => self.drop_unkept(&why, outs),
+            Err(SetAsideError::Full(why) | SetAsideError::Other(why)) => self.refuse_resync(why, now, outs),
+        }
+        self.advance_set_aside(now, outs);
+    }
+
+    fn drop_unkept(&mut self, why: &str, outs: &mut Outputs) {
+        let text = format!(
+            "The full resync removes writes that the new primary lacks. They cannot be set aside: {why}"
+        );
+        outs.log(LogLevel::Warning, text);
+        self.set_aside.dropped += 1;
+        self.set_aside.skip(&mut self.data, outs);
+    }
+
+    fn refuse_resync(&mut self, why: String, now: Now, outs: &mut Outputs) {
+        let fault = LinkFault::Storage(format!(
+            "it would replace data that the primary lacks, and that cannot be set aside: {why}. Repair that, or send \
+             'CONFIG SET set-aside no' to give the data up"
+        ));
+        self.set_aside.refusal = Some(why);
+        self.continue_sync(now, outs, |_, _, _| Err(fault));
+    }
+
+    /// Records the files that have been set aside; `None` if their directory could not be read.
+    pub fn note_set_aside(&mut self, files: Option<SetAsideFiles>, now: Now) {
+        self.set_aside.reviewed(files, now.mono);
+    }
+}
