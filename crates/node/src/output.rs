@@ -202,8 +202,24 @@ pub enum SetAsideTask {
     },
     /// Delete the temporary file.
     Cancel,
+    /// Keep the data files as they are, before a later save replaces them. A review follows.
+    KeepFiles {
+        /// Which of them.
+        files: DataFiles,
+        /// The text of the note beside each one.
+        note: String,
+    },
     /// Delete the files beyond the limits, and pass the others to [`crate::Node::note_set_aside`].
     Review,
+}
+
+/// The files from which a node starts.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum DataFiles {
+    /// The snapshot file.
+    Snapshot,
+    /// The files that the manifest of the append-only file lists.
+    AppendOnly,
 }
 
 /// A complete file that is set aside.

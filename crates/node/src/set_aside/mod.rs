@@ -1,7 +1,8 @@
 //! Keeps the writes that a full resync would remove, because the new primary lacks them (rule R10).
 //!
 //! If the backlog has all of them, they become a file of commands. Otherwise all data becomes a snapshot. The shell gets
-//! one piece at a time, and the old data stays until the file is durable.
+//! one piece at a time, and the old data stays until the file is durable. Data that is no longer in memory is kept by
+//! giving its files a second name.
 
 mod tail;
 
@@ -47,6 +48,25 @@ impl SourceLog {
     }
 }
 
+/// The part of a log that a full resync may delete from memory, because its source has it.
+#[derive(Clone, Debug)]
+pub(crate) struct SharedLog {
+    lineage: Lineage,
+    end: LogPos,
+}
+
+impl SharedLog {
+    /// Returns the part of `log` that `source` has.
+    pub(crate) fn with(source: &SourceLog, log: &Log) -> Option<SharedLog> {
+        Some(SharedLog { lineage: log.lineage.clone(), end: source.common_end(log)? })
+    }
+
+    /// Returns whether all of it is in the log with this lineage and end.
+    pub(crate) fn is_part_of(&self, lineage: &Lineage, end: LogPos) -> bool {
+        self.lineage.common_end(self.end, lineage, end) == Some(self.end)
+    }
+}
+
 /// The files, and the one that is being written.
 #[derive(Default)]
 pub(crate) struct SetAside {
@@ -54,6 +74,8 @@ pub(crate) struct SetAside {
     /// When they are checked next; `None` while a check runs, or there are none.
     next_review: Option<Mono>,
     running: Option<Box<Running>>,
+    /// What the last full resync has not set aside. If that resync breaks off, only the data files and its source have it.
+    pub(crate) shared: Option<SharedLog>,
     /// Number of the last file that was begun.
     number: u64,
     /// Why the last attempt has failed, as long as that prevents a full resync.

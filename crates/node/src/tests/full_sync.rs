@@ -269,3 +269,29 @@ fn complete_snapshot_is_loaded_although_the_primary_fails() {
     assert_eq!((c.run(1, "DBSIZE"), c.field(1, "link")), (":300".into(), "down".into()));
     assert_eq!(c.field(1, "newcomer"), "0", "sentinels may elect it");
 }
+
+#[test]
+fn files_of_dropped_data_are_kept_only_if_the_next_primary_lacks_that_data() {
+    for (next, is_kept) in [("h 7000", false), ("h 7002", true), ("NO ONE", true)] {
+        let mut c = Group::new(3);
+        c.fill(0, "old", 300);
+        c.follow(1, 0);
+        c.run(1, "CONFIG SET repl-diskless-load flush-before-load");
+        c.members[1].world.node.repl.copy.needs_full_resync = true;
+        c.cut(0);
+        for round in 0.. {
+            assert!(round < 5000, "the old data is never removed");
+            if !step(&mut c) {
+                c.members[1].world.advance_ms(1000);
+            }
+            if query(&mut c, "DBSIZE") == LOADING {
+                break;
+            }
+        }
+        c.cut(0);
+        query(&mut c, &format!("REPLICAOF {next}"));
+        c.advance_times(3, 1000);
+        assert_eq!(c.run(1, "DBSIZE"), if is_kept { ":0" } else { ":300" });
+        assert_eq!(c.members[1].kept_files.len(), usize::from(is_kept), "{next}");
+    }
+}

@@ -30,6 +30,7 @@ pub(super) struct Member {
     /// The files that are set aside, and the one being written with its number.
     pub(super) set_aside: Vec<(crate::NewSetAside, Vec<u8>)>,
     set_aside_in_progress: (u64, Vec<u8>),
+    pub(super) kept_files: Vec<crate::DataFiles>,
     pub(super) set_aside_error: Option<crate::SetAsideError>,
     /// Their results are delayed until [`Member::release_disk`].
     pub(super) slow_set_aside: bool,
@@ -120,6 +121,7 @@ impl Group {
                 dump_in_progress: Vec::new(),
                 set_aside: Vec::new(),
                 set_aside_in_progress: (0, Vec::new()),
+                kept_files: Vec::new(),
                 set_aside_error: None,
                 slow_set_aside: false,
                 down: false,
@@ -282,6 +284,9 @@ impl Group {
                 }
                 Output::SetAside(crate::SetAsideTask::Append { number, bytes, file }) => {
                     self.members[i].append_set_aside(number, bytes, file.map(|file| *file));
+                }
+                Output::SetAside(crate::SetAsideTask::KeepFiles { files, .. }) => {
+                    self.members[i].kept_files.push(files);
                 }
                 Output::SpillEnd { file } => {
                     self.members[i].spills.remove(&file);

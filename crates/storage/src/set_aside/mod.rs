@@ -2,6 +2,7 @@
 //!
 //! A file is written under a temporary name. It gets its own name when it and its note are synced.
 
+mod data_files;
 mod file;
 
 pub use file::{DIRECTORY, File, Name, list};
@@ -45,6 +46,10 @@ impl<F: FileSystem> Writer<F> {
                 host.report(Input::SetAsideWritten { number, result });
             }
             SetAsideTask::Cancel => self.cancel(host.fs()).await,
+            SetAsideTask::KeepFiles { files, note } => {
+                data_files::keep(host, files, &note).await;
+                review(host).await;
+            }
             SetAsideTask::Review => review(host).await,
         }
     }

@@ -17,7 +17,7 @@ mod snapshot;
 pub(crate) use append_only::reload;
 pub use find::{Source, existing_files, find};
 pub use skipped_snapshot::SkippedSnapshot;
-pub(crate) use snapshot::feed_snapshot;
+pub(crate) use snapshot::{copy_or_link, feed_snapshot};
 
 use crate::Host;
 use crate::log_files::{create, write_manifest};

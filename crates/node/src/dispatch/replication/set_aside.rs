@@ -2,11 +2,12 @@
 
 use crate::input::SetAsideError;
 use crate::node::Node;
-use crate::output::{LogLevel, Outputs, SetAsideKind};
-use crate::set_aside::{SetAsideFiles, SourceLog};
+use crate::output::{DataFiles, LogLevel, Output, Outputs, SetAsideKind, SetAsideTask};
+use crate::replication::Files;
+use crate::set_aside::{SetAsideFiles, SharedLog, SourceLog};
 use crate::snapshot::{Format, PIECE_THRESHOLD, Producer, RdbFormat};
-use tanist_replication::LinkFault;
-use tanist_types::Now;
+use tanist_replication::{Lineage, LinkFault};
+use tanist_types::{LogPos, Now};
 
 impl Node {
     /// Returns whether the data of `source` may replace that of this node only after something was set aside.
@@ -22,6 +23,39 @@ impl Node {
 
     fn has_data(&self) -> bool {
         self.data.total_keys() > 0 || self.scripting.libraries.count().0 > 0
+    }
+
+    /// Records the part of the log that only `source` and the data files have, once the data is deleted for its snapshot.
+    pub(super) fn rely_on(&mut self, source: &SourceLog) {
+        if self.repl.copy.erased.is_none() {
+            self.set_aside.shared = SharedLog::with(source, &self.log).filter(|_| self.has_data());
+        }
+    }
+
+    /// Allows the replacement of files whose data was deleted for a full resync. They are kept if the log that replaces
+    /// them, which has this lineage and end, lacks a part of that data.
+    pub(crate) fn release_erased_files(&mut self, lineage: &Lineage, end: LogPos, outs: &mut Outputs) {
+        let erased = self.repl.copy.erased.take().and(self.set_aside.shared.take());
+        if erased.is_some_and(|shared| !shared.is_part_of(lineage, end)) {
+            let files = if self.config.appendonly { DataFiles::AppendOnly } else { DataFiles::Snapshot };
+            let what = "the files from before a full resync that broke off, because the next primary lacked their data";
+            self.keep_files(files, what, outs);
+        }
+    }
+
+    /// Keeps a snapshot file that an operator has put in place, unless this starting node serves it as the primary. The log
+    /// of the group may contain the writes that the file was meant to undo.
+    pub(crate) fn keep_replaced_snapshot(&mut self, outs: &mut Outputs) {
+        if self.repl.restore.files == Files::Replaced && self.is_replica() && self.has_data() {
+            let what = "a snapshot file that this node had not saved, and whose data the group may have replaced";
+            self.keep_files(DataFiles::Snapshot, what, outs);
+        }
+    }
+
+    fn keep_files(&self, files: DataFiles, what: &str, outs: &mut Outputs) {
+        if self.sets_aside() {
+            outs.push(Output::SetAside(SetAsideTask::KeepFiles { files, note: format!("contents: {what}\n") }));
+        }
     }
 
     /// Begins the file. [`Node::advance_set_aside`] must follow when the link to the primary is in place again.

@@ -25,6 +25,7 @@ impl Node {
         if plan == LoadPlan::FlushFirst && self.must_set_aside(&announced) {
             plan = LoadPlan::FromFile;
         }
+        self.rely_on(&announced);
         let loader = self.loader(false, now.wall());
         self.repl.begin_sync(up, &self.log, SyncStart { id, pos, primary, plan }, loader, now, outs)
     }
@@ -46,6 +47,7 @@ impl Node {
             // The old data must outlast a library that only the primary accepts.
             self.check_libraries(&libraries, outs).map_err(LinkFault::Snapshot)?;
         }
+        self.rely_on(&source);
         if !self.must_set_aside(&source) {
             return self.replace_old_data(up, now, outs);
         }
@@ -152,6 +154,7 @@ impl Node {
         self.repl.copy.is_outdated |= up.sync().is_some_and(FullSync::is_flushed);
         let Dataset { loaded, lineage, pos } = up.take_dataset(now, outs)?;
         self.replace_libraries(&loaded.functions, outs).map_err(LinkFault::Snapshot)?;
+        self.release_erased_files(&lineage, pos, outs);
         self.repl.replicas.close_all(outs);
         self.repl.replicas.abort_snapshot(&mut self.data, outs);
         outs.push(Output::Discard(self.data.replace(loaded.data)));
@@ -182,7 +185,6 @@ impl Node {
         self.memory.local_expiries = LocalExpiries::default();
         self.repl.copy.is_inherited = true;
         self.repl.copy.note_current();
-        self.repl.copy.erased = None;
         self.repl.copy.needs_full_resync = false;
         self.repl.copy.stalls.end();
         self.set_aside.refusal = None;

@@ -127,7 +127,7 @@ impl Node {
         self.repl.role = Role::Primary(Primary { waiters, ..Primary::default() });
         self.log.takes_effects = true;
         self.repl.copy.note_current();
-        self.repl.copy.erased = None;
+        self.release_erased_files(&self.log.lineage.clone(), self.log.end(), outs);
         self.repl.copy.may_found = true;
         // R1: replicas accept the new epoch when they reconnect, before they acknowledge anything of it. Those of other
         // projects also need this to receive the new id.

@@ -124,6 +124,7 @@ impl Node {
                 self.log.backlog.note_replicas(self.repl.replicas.links.any_attached(), now.mono);
             }
         }
+        self.keep_replaced_snapshot(outs);
         self.repl.replicas.refresh_min_replicas(now);
         self.after_replication(now, outs);
     }

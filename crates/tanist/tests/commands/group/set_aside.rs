@@ -83,3 +83,22 @@ fn data_that_an_empty_primary_replaces_can_be_sent_back() {
     fs::write(file, &bytes[..bytes.len() - 12]).unwrap();
     fails(run(&["set-aside", "show", file]), "cannot print");
 }
+
+#[test]
+fn backup_in_the_place_of_a_replicas_snapshot_is_kept_unchanged() {
+    let mut group = Group::new("put-back", 2, "");
+    group.set(&[0, 1], "old", "1");
+    assert_eq!(group.call(0, "SAVE"), "OK");
+    let backup = fs::read(group.file(0, "dump.rdb")).unwrap();
+    assert_eq!(group.call(0, "FLUSHALL"), "OK");
+    group.set(&[0, 1], "new", "1");
+    group.stop(1);
+    fs::write(group.file(1, "dump.rdb"), &backup).unwrap();
+    group.start(1);
+    group.await_value(&[1], "new", "1");
+    assert_eq!(group.call(1, "SAVE"), "OK");
+
+    group.await_set_aside(1, 1);
+    let [file] = &group.set_aside(1, ".rdb")[..] else { panic!("not one file") };
+    assert_eq!(fs::read(file).unwrap(), backup);
+}
