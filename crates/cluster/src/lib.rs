@@ -38,7 +38,7 @@ pub use describe::{EndpointKind, Viewer};
 pub use moves::{
     COVERED_PREFIX, Coverage, Direction, Job, JobId, JobState, LedgerChange, Mismatch, Progress, Store, Work,
 };
-pub use nodes_file::{FileError, MAX_FILE_SIZE, count_nodes};
+pub use nodes_file::{FileError, MAX_FILE_SIZE, confirms_own_shard, count_nodes};
 pub use record::{Address, Record};
 pub use settings::Settings;
 pub use shard::{Ticket, group_name, shard_of_group};

@@ -152,6 +152,18 @@ pub fn count_nodes(file: &[u8]) -> Result<usize, FileError> {
     Ok(parse(file)?.map_or(0, |(map, _)| map.records().count()))
 }
 
+/// CL2: returns whether the variables of a `cluster-config-file` list the shard of its node, as Tanist writes them. Damage
+/// to either place, or the loss of the last line, would otherwise look like a move to another shard.
+#[must_use]
+pub fn confirms_own_shard(file: &[u8]) -> bool {
+    let Ok(Some((map, _))) = parse(file) else { return false };
+    let text = String::from_utf8_lossy(file);
+    let mut variables = text.lines().filter_map(|line| {
+        parse_variables(line.split_whitespace().collect::<Vec<_>>().strip_prefix(&["vars"])?)
+    });
+    variables.any(|variables| variables.shards.contains_key(&map.own.shard))
+}
+
 /// Gives all nodes of a shard its lead and its claims.
 fn group_lines(lines: &mut [Line], stored: &Variables, author: Author) {
     // The files of one cluster of Redis can disagree about the id of a shard, so all nodes derive it from the primary's.
@@ -277,6 +289,22 @@ mod tests {
         assert!(saved.contains(&file("shard-id=<a> myself,slave <a> 0 0 3 connected\n")), "{saved}");
         assert!(saved.contains(&file("shard-id=<a> master - 0 0 3 connected 0-16383\n")), "{saved}");
         assert_eq!(encode(&parse(saved.as_bytes()).unwrap().unwrap().0), saved);
+    }
+
+    #[test]
+    fn cut_or_changed_file_has_the_same_own_shard_or_does_not_confirm_it() {
+        let (map, _) = parse(file(OF_REPLICA).as_bytes()).unwrap().unwrap();
+        let intact = encode(&map).replace(&format!("shard-id={}", map.own.shard), &file("shard-id=<c>"));
+        let intact = intact.replace(&format!("shards {}", map.own.shard), &file("shards <c>")).into_bytes();
+        let shard = |text: &[u8]| parse(text).ok().flatten().map(|(map, _)| map.own.shard);
+        assert!(confirms_own_shard(&intact));
+        for at in 0..intact.len() {
+            let mut changed = intact.clone();
+            changed[at] = b'1';
+            for damaged in [&changed, &intact[..at]] {
+                assert!(shard(damaged) == shard(&intact) || !confirms_own_shard(damaged), "{at}");
+            }
+        }
     }
 
     const OF_REPLICA: &str = "<b> 10.0.0.2:7000@17000 myself,slave <a> 0 0 3 connected\n\

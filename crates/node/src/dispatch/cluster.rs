@@ -5,7 +5,7 @@ use crate::input::BusEvent;
 use crate::node::Node;
 use crate::output::{BusTask, LogLevel, Output, Outputs};
 use std::net::IpAddr;
-use tanist_cluster::{Action, Cluster, FileError, Level, LinkId, SaveId, Service};
+use tanist_cluster::{Action, Cluster, FileError, Level, LinkId, SaveId, Service, confirms_own_shard};
 use tanist_config::ServerConfig;
 use tanist_text::lossless;
 use tanist_types::{DbIndex, HashSlot, Now, Rng};
@@ -65,6 +65,13 @@ impl Node {
             return Err(format!(
                 "This node belongs to a shard of a cluster, but {name} is missing or empty. Restore that file. To add the node \
          again as a new one instead, delete the data files and the .state file"
+            ));
+        }
+        let has_moved = self.repl.stored_shard().is_some_and(|shard| shard != core.place().shard);
+        if has_moved && !file.is_some_and(confirms_own_shard) {
+            return Err(format!(
+                "{name} has this node in another shard than its data, and is damaged or from another server. Restore a \
+         copy. To add the node again as a new one instead, delete that file, the data files and the .state file"
             ));
         }
         if self.would_desert_shard(&core.place()) {

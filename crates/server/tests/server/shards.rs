@@ -470,6 +470,28 @@ fn primary_refuses_to_start_with_an_old_map_or_none() {
 }
 
 #[test]
+fn replica_with_a_damaged_map_refuses_to_start_and_keeps_its_keys() {
+    let mut cluster = Cluster::start("--appendonly yes --appendfsync always");
+    assert_eq!(cluster.call_all(0, &[&format!("SET {TAG}n 1"), "WAIT 1 60000"]), "1");
+    let shard = cluster.call(3, "CLUSTER MYSHARDID");
+    cluster.nodes[3].stop();
+    let file = cluster.nodes[3].dir.join("nodes.conf");
+    let intact = std::fs::read_to_string(&file).unwrap();
+
+    let (port, bus) = (cluster.port_of(3).to_string(), (cluster.port_of(3) + 1).to_string());
+    let options =
+        ["--cluster-enabled", "yes", "--appendonly", "yes", "--port", &port, "--cluster-port", &bus];
+    for text in [&intact[..intact.find("vars").unwrap()], &intact.replacen(&shard, &"1".repeat(40), 1)] {
+        std::fs::write(&file, text).unwrap();
+        assert!(refused_start(&cluster.nodes[3].dir, &options).contains("is damaged"));
+    }
+    std::fs::write(&file, intact).unwrap();
+    cluster.restart(3);
+    cluster.await_roles(0, 3);
+    assert!(!cluster.nodes[3].log().contains("deletes its copy"));
+}
+
+#[test]
 fn replica_from_redis_keeps_its_data_when_its_primary_is_reset() {
     let mut cluster = Cluster::of_redis(true, [(0, 1); 3]);
     (1..3).for_each(|i| cluster.await_reply(i, "ROLE", "connected"));
