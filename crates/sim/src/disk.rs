@@ -47,6 +47,8 @@ pub(crate) struct Disk {
     pub(crate) trouble: Rc<Cell<DiskFault>>,
     /// The configuration file of the data node names the second of [`ROOTS`] as `dir`.
     pub(crate) is_moved: bool,
+    /// The index of the data node whose configuration file it has, if it has moved to the host of another one.
+    pub(crate) configured_as: Option<usize>,
     backup: Option<Volume>,
     damage: Option<Damage>,
 }

@@ -253,6 +253,16 @@ impl World {
                 let sentinel = self.any_sentinel();
                 self.forget_witness(sentinel)
             }
+            FaultKind::Exchange => self.exchange_addresses(),
+            FaultKind::Restore => self.restore(),
+            FaultKind::Regenerate => {
+                self.regenerate_sentinel_files();
+                None
+            }
+            FaultKind::AcceptLoss => {
+                self.override_election();
+                None
+            }
             FaultKind::Elect => {
                 self.elect(Reach::Some);
                 None

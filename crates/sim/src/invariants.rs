@@ -64,11 +64,30 @@ impl Seen {
     }
 }
 
+/// Which invariants count.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) enum Scope {
+    /// All of them.
+    #[default]
+    Group,
+    /// Those of single processes, because nodes move between groups.
+    Processes,
+}
+
+impl Scope {
+    /// Returns whether the invariant counts that this text names. The checks of a sentinel have no number.
+    fn includes(self, problem: &str) -> bool {
+        let name = problem.split(':').next().filter(|name| name.starts_with('W'));
+        self == Scope::Group || name.is_none_or(|name| ["W19", "W30", "W35"].contains(&name))
+    }
+}
+
 /// The history that the invariants need.
 #[derive(Debug, Default)]
 pub(crate) struct InvariantChecker {
     /// The first broken invariant.
     pub(crate) broken: Option<String>,
+    pub(crate) scope: Scope,
     /// Status of each data node after its last step.
     last: BTreeMap<HostId, Seen>,
     /// Run and history of each epoch's primary.
@@ -150,7 +169,9 @@ impl InvariantChecker {
     }
 
     pub(crate) fn fail(&mut self, problem: String) {
-        self.broken.get_or_insert(problem);
+        if self.scope.includes(&problem) {
+            self.broken.get_or_insert(problem);
+        }
     }
 
     /// Checks a data node's status after a step.

@@ -11,7 +11,7 @@
 //! - `threads`, `calls`: run the server's file code on the simulated disk; `operators`: commands that concern files.
 //! - `faults`: injected faults; `leaders`: elections without sentinels; `starts`: operators who disturb starts;
 //!   `witnesses`: situations of a group with two data nodes; `shards`: the phases of a cluster's run;
-//!   `moves`: its operator moves slots.
+//!   `moves`: its operator moves slots; `mixups`: two groups whose operators make mistakes.
 //! - `invariants`, `oracle`: invariants and client guarantees.
 //! - `run`: the phases of a run; `batch`: many runs; `stage`: plans for one kind of fault.
 
@@ -29,6 +29,7 @@ mod host;
 mod invariants;
 mod leaders;
 mod mishaps;
+mod mixups;
 mod moves;
 mod net;
 mod node;

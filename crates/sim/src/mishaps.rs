@@ -349,7 +349,7 @@ impl World {
         self.run_for(pause)
     }
 
-    fn put_file(&mut self, id: HostId, path: &str, content: &[u8]) {
+    pub(crate) fn put_file(&mut self, id: HostId, path: &str, content: &[u8]) {
         self.trace.line(self.now, format_args!("OPERATOR replaces {path} of {id}"));
         if let Some(host) = self.hosts.get(id) {
             host.disk.volume.borrow_mut().create_synced(path, content);

@@ -19,6 +19,8 @@ pub struct Plan {
     pub sentinels: usize,
     /// Number of shards of a cluster; 0 for a single group. Node `i` belongs to shard `i % shards`.
     pub shards: usize,
+    /// Number of groups outside of a cluster. Node, sentinel and client `i` belong to group `i % groups`.
+    pub groups: usize,
     /// Number of clients.
     pub clients: usize,
     /// Duration of the phase with faults.
@@ -187,6 +189,14 @@ pub enum FaultKind {
     Flush,
     /// A sentinel restarts without its record as a witness, but with the rest of its file.
     ForgetWitness,
+    /// Two data nodes restart with each other's address.
+    Exchange,
+    /// The sentinels of a group restart with their initial files.
+    Regenerate,
+    /// An operator restores a backup, or the data of a running node.
+    Restore,
+    /// An operator sends `SENTINEL FAILOVER ... ACCEPT-LOSS`.
+    AcceptLoss,
 }
 
 impl FaultKind {
@@ -342,6 +352,7 @@ impl Plan {
             nodes,
             sentinels,
             shards: 0,
+            groups: 1,
             clients: 1 + r.below(3) as usize,
             trouble: r.between(ms(5_000), ms(20_000)),
             net: net(r),

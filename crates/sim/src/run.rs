@@ -69,6 +69,9 @@ impl World {
         if self.plan.shards > 0 {
             return self.run_cluster();
         }
+        if self.plan.groups > 1 {
+            return self.run_mixups();
+        }
         self.boot()?;
         if self.plan.schedules > 0 {
             self.run_schedules()?;

@@ -53,7 +53,7 @@ enum End {
 impl SentinelProcess {
     /// Starts the process with the files on its disk.
     pub(crate) fn start(index: usize, plan: &Plan, disk: &Disk, rng: &mut Rng, now: Now) -> SentinelProcess {
-        let initial = sentinel_conf(plan);
+        let initial = sentinel_conf(plan, index);
         let text = disk.read(FILE).map_or(initial, |bytes| String::from_utf8_lossy(&bytes).into_owned());
         let config =
             Config::parse(&text).unwrap_or_else(|e| panic!("sentinel {index} cannot read its file: {e}"));

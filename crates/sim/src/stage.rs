@@ -70,6 +70,8 @@ pub enum Stage {
     MovesShort,
     /// A shard gets old or foreign files or loses some, or meets a fault or an operator at a bad moment.
     Mishaps,
+    /// Two groups get each other's addresses, lose disks and files, and are restored.
+    Mixups,
 }
 
 impl Stage {
@@ -99,7 +101,7 @@ impl Stage {
         plan.faults.lasts = ms(2_000);
         plan.faults.at_once = 2;
         plan.faults.kinds = match self {
-            Stage::Storm | Stage::Shards | Stage::Moves | Stage::MovesShort | Stage::Mishaps => {
+            Stage::Storm | Stage::Shards | Stage::Moves | Stage::MovesShort | Stage::Mishaps | Stage::Mixups => {
                 vec![Kill, Pause, Isolate, Split, Pair, OneWay, Reset, Switchover, Force]
             }
             Stage::Blackouts => vec![Power, Power, Pause, Pair, OneWay, Force],
@@ -237,6 +239,7 @@ impl Stage {
             Stage::Moves => crate::moves::plan(&mut plan),
             Stage::MovesShort => crate::moves::short::plan(&mut plan),
             Stage::Mishaps => crate::mishaps::plan(&mut plan),
+            Stage::Mixups => crate::mixups::plan(&mut plan),
             Stage::QuorumShort => shorten(&mut plan),
             Stage::Files => {
                 shorten(&mut plan);

@@ -8,7 +8,7 @@ use crate::clock::{Clock, ms};
 use crate::disk::{Disk, DiskFault, StopKind};
 use crate::faults::ActiveFault;
 use crate::host::{Action, Ctx, Host, Hosts, Loss, Power, Process, ProcessEvent};
-use crate::invariants::InvariantChecker;
+use crate::invariants::{InvariantChecker, Scope};
 use crate::leaders::Leaders;
 use crate::moves::Moves;
 use crate::net::{Arrived, ConnId, HostId, Net, Segment, Side};
@@ -449,7 +449,7 @@ impl World {
         host.disk_free = self.now;
         host.inbox.clear();
         let now = host.clock.read(self.now);
-        let index = id.0 % 10;
+        let index = host.disk.configured_as.unwrap_or(id.0 % 10);
         host.process = Some(match id.0 / 10 {
             0 => Process::Node(Box::new(NodeProcess::start(index, plan, &host.disk, &mut host.rng, now))),
             1 => Process::Sentinel(Box::new(SentinelProcess::start(
@@ -460,7 +460,8 @@ impl World {
                 now,
             ))),
             _ => {
-                let sentinels = (0..plan.sentinels).map(|i| (HostId::sentinel(i).address(), SENTINEL_PORT));
+                let sentinels = (index % plan.groups..plan.sentinels).step_by(plan.groups);
+                let sentinels = sentinels.map(|i| (HostId::sentinel(i).address(), SENTINEL_PORT));
                 // Without elections, the first node is always the primary.
                 let nodes = if plan.schedules > 0 || plan.shards > 0 { plan.nodes } else { 1 };
                 let nodes = (0..nodes).map(|i| (HostId::node(i).address(), NODE_PORT));
@@ -607,6 +608,7 @@ pub(crate) fn checker(plan: &Plan) -> InvariantChecker {
         watch.allow_loss();
     }
     watch.is_shard = plan.shards > 0;
+    watch.scope = if plan.groups > 1 { Scope::Processes } else { Scope::Group };
     watch.may_resume = plan.settings.resumes;
     // Without sentinels no node receives the policy, and leaders discard its replies instead (F5).
     watch.may_be_unsaved = (!plan.settings.majority || plan.sentinels == 0) && !plan.settings.commits;
@@ -624,10 +626,10 @@ pub(crate) fn checker(plan: &Plan) -> InvariantChecker {
     watch
 }
 
-/// The sentinels' initial configuration.
-pub(crate) fn sentinel_conf(plan: &Plan) -> String {
+/// The initial configuration of the sentinel with this index.
+pub(crate) fn sentinel_conf(plan: &Plan, index: usize) -> String {
     let s = &plan.settings;
-    let primary = HostId::node(0).address();
+    let primary = HostId::node(index % plan.groups).address();
     let yes = |b: bool| if b { "yes" } else { "no" };
     format!(
         "port {SENTINEL_PORT}\n\

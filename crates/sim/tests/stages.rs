@@ -35,11 +35,13 @@ fn seeds_pass_on_every_stage() {
         Stage::Moves,
         Stage::MovesShort,
         Stage::Mishaps,
+        Stage::Mixups,
     ] {
         // Runs end early when too many nodes have lost their files.
         let seeds = match stage {
             Stage::Starts | Stage::Files => 16,
             Stage::Mishaps => 9,
+            Stage::Mixups => 8,
             Stage::Moves => 6,
             Stage::MovesShort => 1,
             _ => 4,

@@ -220,6 +220,7 @@ pub(super) const PARTS: &[Part] = &[
         computes("starts", "$BUILT/debug/tanist-sim --seeds 300 --stage starts"),
         computes("disk faults", "$BUILT/debug/tanist-sim --seeds 200 --stage append-only"),
         computes("divergences", "$BUILT/debug/tanist-sim --seeds 200 --stage divergences"),
+        computes("mixups", "$BUILT/debug/tanist-sim --seeds 100 --stage mixups"),
         computes("one node", "$BUILT/debug/tanist-sim --seeds 200 --stage lone-node"),
         computes("witnesses", "$BUILT/debug/tanist-sim --seeds 200 --stage witnesses"),
         computes("mishaps", "$BUILT/debug/tanist-sim --seeds 100 --stage mishaps"),

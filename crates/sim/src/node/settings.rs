@@ -13,7 +13,7 @@ pub(super) fn config(index: usize, plan: &Plan) -> ServerConfig {
     let backlog = s.backlog.to_string();
     let (min, delay) = (s.min_replicas.to_string(), s.sync_delay.to_string());
     let (lag, lease) = (MAX_LAG.to_string(), s.lease.to_string());
-    let primary = HostId::node(0).address();
+    let primary = HostId::node(index % plan.groups).address();
     let port = NODE_PORT.to_string();
     let mut lines: Vec<(&str, Vec<&str>)> = vec![
         ("repl-backlog-size", vec![&backlog]),
@@ -54,7 +54,7 @@ pub(super) fn config(index: usize, plan: &Plan) -> ServerConfig {
             // Otherwise one shard without a primary would leave the others without commands to check.
             ("cluster-require-full-coverage", vec!["no"]),
         ]);
-    } else if index > 0 {
+    } else if index >= plan.groups {
         lines.push(("replicaof", vec![&primary, &port]));
     }
     for (name, args) in lines {
