@@ -69,7 +69,8 @@ pub use log::location::FoundFiles;
 pub use log::written::SLOW_WRITE;
 pub use node::{Node, Seeds};
 pub use output::{
-    Appender, BusTask, DataFiles, Entries, FileTask, LogLevel, NewSetAside, Output, Outputs, SetAsideKind, SetAsideTask,
+    Appender, BusTask, DataFiles, Entries, FileTask, LogLevel, NewSetAside, Output, Outputs, SetAsideKind,
+    SetAsideTask,
 };
 pub use replication::{NodeStatus, QuorumStatus};
 pub use set_aside::SetAsideFiles;

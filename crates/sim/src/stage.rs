@@ -101,7 +101,12 @@ impl Stage {
         plan.faults.lasts = ms(2_000);
         plan.faults.at_once = 2;
         plan.faults.kinds = match self {
-            Stage::Storm | Stage::Shards | Stage::Moves | Stage::MovesShort | Stage::Mishaps | Stage::Mixups => {
+            Stage::Storm
+            | Stage::Shards
+            | Stage::Moves
+            | Stage::MovesShort
+            | Stage::Mishaps
+            | Stage::Mixups => {
                 vec![Kill, Pause, Isolate, Split, Pair, OneWay, Reset, Switchover, Force]
             }
             Stage::Blackouts => vec![Power, Power, Pause, Pair, OneWay, Force],

@@ -3,6 +3,7 @@
 //! Until the target has replied, clients keep their connections: blocked commands stay blocked and writes are held. If
 //! the old primary keeps its role, they continue.
 
+use super::Purpose;
 use super::role::{Primary, Replica, Role};
 use super::wait::Waiters;
 use tanist_replication::{Address, LinkPhase, Replicas};
@@ -54,7 +55,10 @@ impl Role {
     ) -> Option<FailoverStep> {
         if self.awaits_take_over() {
             // The target is the primary once it has accepted the request, whether it sends the log or a snapshot.
-            return self.upstream().is_some_and(|up| !up.take_over).then_some(FailoverStep::Complete);
+            return self
+                .upstream()
+                .is_some_and(|up| up.purpose == Purpose::Follow)
+                .then_some(FailoverStep::Complete);
         }
         let CatchUp { target, until, force } = self.primary()?.failover.as_ref()?;
         let late = until.is_some_and(|at| at <= now);

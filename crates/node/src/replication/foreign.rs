@@ -26,14 +26,15 @@ pub(crate) enum Source {
 impl Repl {
     /// Once this node has the log of the chosen primary, it belongs to that group.
     pub(crate) fn restrict_source(&mut self) {
-        let Some(up) = self.role.upstream_mut().filter(|up| !up.restore && up.link.is_streaming()) else {
+        let Some(up) = self.role.upstream_mut().filter(|up| !up.copies_back() && up.link.is_streaming())
+        else {
             return;
         };
         if up.source == Source::Any {
             up.source = Source::Group;
         }
         if self.last_seen.has_tanist_sentinel || self.election.durable().followed.is_some() {
-            let primary = up.primary_state.filter(|state| state.sender == Sender::Primary);
+            let primary = up.primary_state().filter(|state| state.sender == Sender::Primary);
             self.election.note_followed(primary.and_then(|state| state.node));
         }
     }

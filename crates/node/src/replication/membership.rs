@@ -38,7 +38,7 @@ impl Repl {
     /// Whether the log has the current members of the group: this node is the primary, or has received all that its primary
     /// had when it connected. Until then it may be at a position from before quorum commit.
     pub(crate) fn has_current_members(&self, log: &Log) -> bool {
-        let is_complete = |up: &Upstream| up.primary_state.is_none_or(|primary| log.end() >= primary.end);
+        let is_complete = |up: &Upstream| up.primary_state().is_none_or(|primary| log.end() >= primary.end);
         !self.is_replica() || self.is_fresh_replica() && self.role.upstream().is_some_and(is_complete)
     }
 

@@ -51,7 +51,7 @@ pub(crate) use restore::Files;
 pub(crate) use role::{Hold, Primary, Recovering, Replica, Role};
 pub(crate) use stall::Stalls;
 pub(crate) use sync::{Dataset, FullSync, LoadPlan, SyncStart};
-pub(crate) use upstream::{HeldBy, Upstream, attach_request, attempt_of};
+pub(crate) use upstream::{HeldBy, Purpose, TakeOverRequest, Upstream, attach_request, attempt_of};
 pub(crate) use wait::{Waiter, Waiters, write_count};
 
 use crate::commit::Witnesses;

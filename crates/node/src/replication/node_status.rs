@@ -174,8 +174,8 @@ impl Repl {
     /// The priority in `INFO`, by which a node is chosen beside Redis or Valkey. It is 0 while the node has dropped its data,
     /// or has refused the snapshot of its primary. Outdated files do not count, because they may be the only copy.
     pub(super) fn priority_in_info(&self, config: &ServerConfig) -> u32 {
-        let lacks_data =
-            self.copy.erased.is_some() || self.role.upstream().is_some_and(|up| up.refused.is_some());
+        let lacks_data = self.copy.erased.is_some()
+            || self.role.upstream().is_some_and(|up| up.retry.has_refused_snapshot());
         if lacks_data { 0 } else { self.priority(config) }
     }
 

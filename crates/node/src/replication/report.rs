@@ -106,7 +106,7 @@ impl Repl {
         if self.election.has_unlogged_changes() {
             line("tanist_own_changes", &1);
         }
-        let retry_at = self.role.upstream().map_or(now.mono, |up| up.not_before.max(now.mono));
+        let retry_at = self.role.upstream().map_or(now.mono, |up| up.retry.not_before.max(now.mono));
         self.copy.stalls.info(retry_at.since(now.mono), &mut line);
         self.disk.info(&mut line);
         self.replicas.throttle.info(now.mono, &mut line);

@@ -174,7 +174,7 @@ impl SyncFile {
 impl Upstream {
     /// Discards the snapshot being received, because its connection ends.
     pub(crate) fn end_sync(&mut self, outs: &mut Outputs) {
-        if let Some(file) = self.sync.take().and_then(|sync| sync.file) {
+        if let Some(file) = self.replace_sync(None).and_then(|sync| sync.file) {
             outs.push(Output::SpillEnd { file: file.number });
         }
     }
@@ -186,7 +186,7 @@ impl Upstream {
         now: Now,
         outs: &mut Outputs,
     ) -> Result<(), LinkFault> {
-        let sync = self.sync.as_mut().ok_or(UNEXPECTED)?;
+        let sync = self.sync_mut().ok_or(UNEXPECTED)?;
         sync.received += bytes.len() as u64;
         sync.last_byte = now.mono;
         sync.loader.feed(bytes, now.wall()).map_err(|e| LinkFault::Snapshot(e.to_string()))?;
@@ -207,9 +207,10 @@ impl Upstream {
         now: Now,
         outs: &mut Outputs,
     ) -> Result<(SourceLog, Option<LibraryCodes>), LinkFault> {
-        let sync = self.sync.as_mut().ok_or(UNEXPECTED)?;
-        let (address, lineage) = (self.address.clone(), sync.lineage());
-        let source = SourceLog { address, lineage, end: sync.pos, fidelity: sync.loader.fidelity() };
+        let address = self.address.clone();
+        let sync = self.sync_mut().ok_or(UNEXPECTED)?;
+        let source =
+            SourceLog { address, lineage: sync.lineage(), end: sync.pos, fidelity: sync.loader.fidelity() };
         let Some(file) = &mut sync.file else { return Ok((source, None)) };
         if let Stage::Receive { complete, .. } = &mut file.stage {
             *complete = true;
@@ -225,7 +226,7 @@ impl Upstream {
 
     /// Keeps the old data until [`Upstream::release_old_data`].
     pub(crate) fn await_set_aside(&mut self, now: Now, outs: &mut Outputs) {
-        if let Some(sync) = &mut self.sync {
+        if let Some(sync) = self.sync_mut() {
             sync.old = OldData::SettingAside;
         }
         self.set_held(HeldBy::File, true, now, outs);
@@ -233,7 +234,7 @@ impl Upstream {
 
     /// Allows the deletion of the old data. Returns where the new data is loaded.
     pub(crate) fn release_old_data(&mut self) -> Result<LoadPlan, LinkFault> {
-        let sync = self.sync.as_mut().ok_or(UNEXPECTED)?;
+        let sync = self.sync_mut().ok_or(UNEXPECTED)?;
         if sync.old == OldData::SettingAside {
             sync.old = OldData::Keep;
         }
@@ -242,7 +243,7 @@ impl Upstream {
 
     /// Handles that the shell has written a piece of the snapshot to the file.
     pub(crate) fn piece_written(&mut self, now: Now, outs: &mut Outputs) -> Result<(), LinkFault> {
-        let sync = self.sync.as_mut().ok_or(UNEXPECTED)?;
+        let sync = self.sync_mut().ok_or(UNEXPECTED)?;
         if let Some(file) = &mut sync.file
             && let Stage::Receive { writing, complete } = &mut file.stage
         {
@@ -261,7 +262,7 @@ impl Upstream {
         now: Now,
         outs: &mut Outputs,
     ) -> Result<bool, LinkFault> {
-        let sync = self.sync.as_mut().ok_or(UNEXPECTED)?;
+        let sync = self.sync_mut().ok_or(UNEXPECTED)?;
         sync.loader.feed(bytes, now.wall()).map_err(|e| LinkFault::Snapshot(e.to_string()))?;
         let Some(file) = &mut sync.file else { return Ok(false) };
         if let Stage::Load { at } = &mut file.stage {
@@ -277,7 +278,7 @@ impl Upstream {
     /// Begins to delete the old data, if that is due. While a suspended script uses the data, this waits. Returns whether
     /// to delete it now.
     pub(crate) fn begin_flush(&mut self, in_use: bool, outs: &mut Outputs) -> bool {
-        let Some(sync) = &mut self.sync else { return false };
+        let Some(sync) = self.sync_mut() else { return false };
         if !matches!(sync.old, OldData::FlushPending | OldData::InUse) {
             return false;
         }
@@ -296,7 +297,7 @@ impl Upstream {
 
     /// Takes the complete new data.
     pub(crate) fn take_dataset(&mut self, now: Now, outs: &mut Outputs) -> Result<Dataset, LinkFault> {
-        let sync = self.sync.take().ok_or(UNEXPECTED)?;
+        let sync = self.replace_sync(None).ok_or(UNEXPECTED)?;
         let (lineage, FullSync { loader, pos, file, .. }) = (sync.lineage(), sync);
         self.set_held(HeldBy::File, false, now, outs);
         if let Some(file) = file {
@@ -335,13 +336,22 @@ impl Repl {
             written: 0,
             read_size: READ_SIZE / self.replicas.scale as u64,
         });
-        up.sync = Some(FullSync { loader, id, pos, size: None, received: 0, last_byte: now.mono, old, file });
+        up.replace_sync(Some(FullSync {
+            loader,
+            id,
+            pos,
+            size: None,
+            received: 0,
+            last_byte: now.mono,
+            old,
+            file,
+        }));
         Ok(())
     }
 
     /// Gives up the vote once the file is complete. The old data is deleted when that is durable.
     pub(crate) fn flush_when_written(&mut self, up: &mut Upstream, log: &Log) -> Result<(), LinkFault> {
-        let sync = up.sync.as_mut().ok_or(UNEXPECTED)?;
+        let sync = up.sync_mut().ok_or(UNEXPECTED)?;
         let Some(file) = sync.file.as_mut().filter(|_| sync.old != OldData::SettingAside) else {
             return Ok(());
         };
@@ -350,7 +360,7 @@ impl Repl {
         }
         file.stage = Stage::Drop;
         sync.old = OldData::FlushPending;
-        self.attach(up, log, up.primary_state, AttachKind::FlushFirst)
+        self.attach(up, log, up.primary_state(), AttachKind::FlushFirst)
     }
 
     /// Returns whether the temporary file `number` is that of the snapshot being received.

@@ -252,7 +252,10 @@ fn file_continues_after_errors_that_its_data_causes_unless_the_directive_says_pa
 #[test]
 fn stream_of_redis_continues_after_errors_that_its_data_causes() {
     let mut c = pair();
-    c.members[1].world.node.repl.role.upstream_mut().expect("a link").primary_state = None;
+    let node = &mut c.members[1].world.node;
+    let mut up = node.repl.role.take_upstream().expect("a link");
+    node.repl.attach(&mut up, &node.log, None, tanist_replication::AttachKind::Partial).unwrap();
+    node.repl.role.put_upstream(up);
     receive(&mut c, &[&SETUP[..], &DATA_ERRORS, &["SET after 1"]].concat());
     assert_eq!([c.run(1, "GET after"), state(&mut c)], ["1", "ok"]);
 }

@@ -100,7 +100,12 @@ async fn new_base<F: FileSystem>(fs: &F, path: &Path) -> io::Result<AtomicFile<F
 
 /// Copies the snapshot file. A link would be faster, but then copying a backup over the snapshot file would also change
 /// the base file. So it is used only if there is no space for a copy. Bytes after `length` would be read as commands.
-pub(crate) async fn copy_or_link(fs: &impl FileSystem, from: &Path, to: &Path, length: u64) -> io::Result<()> {
+pub(crate) async fn copy_or_link(
+    fs: &impl FileSystem,
+    from: &Path,
+    to: &Path,
+    length: u64,
+) -> io::Result<()> {
     let (from, _) = fs.target(from);
     let source = fs.open(&from, Mode::Read).await?;
     let copied = async {

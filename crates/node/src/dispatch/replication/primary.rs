@@ -14,7 +14,7 @@ impl Node {
         let Some(up) = self.repl.connected_upstream(attempt) else { return };
         if is_loading {
             // The snapshot may be the only copy of the data by now.
-            up.closed_early = Some(why);
+            up.defer_close(why);
             return;
         }
         self.repl.connection_closed(&why, now, outs);
@@ -148,7 +148,7 @@ impl Node {
             }
             Incoming::FullSync { id, pos, primary } => {
                 self.begin_sync(up, (id, pos), primary, now, outs)?;
-                up.take_over = false;
+                up.end_hand_over();
             }
             Incoming::PlainSync(why) => {
                 let text = format!("The primary {} has refused PSYNC ({why}), so SYNC follows", up.address);
@@ -157,9 +157,9 @@ impl Node {
                 let id = ReplId::random(&mut self.rng);
                 self.begin_sync(up, (id, LogPos::ZERO), None, now, outs)?;
             }
-            Incoming::Send(bytes) => up.send(bytes, outs),
+            Incoming::Send(bytes) => up.continue_handshake(bytes, outs),
             Incoming::SnapshotSize(size) => {
-                if let Some(sync) = &mut up.sync {
+                if let Some(sync) = up.sync_mut() {
                     sync.note_size(size);
                 }
             }
@@ -207,7 +207,7 @@ impl Node {
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn continue_stream(&mut self, up: &mut Upstream, id: Option<ReplId>, now: Now, outs: &mut Outputs) {
         // R4: from Tanist nodes, a new replication id is taken only from a marker in the log.
-        if up.primary_state.is_none()
+        if up.primary_state().is_none()
             && let Some(id) = id
             && id != self.log.lineage.current().id
         {

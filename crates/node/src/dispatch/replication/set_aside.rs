@@ -47,14 +47,18 @@ impl Node {
     /// of the group may contain the writes that the file was meant to undo.
     pub(crate) fn keep_replaced_snapshot(&mut self, outs: &mut Outputs) {
         if self.repl.restore.files == Files::Replaced && self.is_replica() && self.has_data() {
-            let what = "a snapshot file that this node had not saved, and whose data the group may have replaced";
+            let what =
+                "a snapshot file that this node had not saved, and whose data the group may have replaced";
             self.keep_files(DataFiles::Snapshot, what, outs);
         }
     }
 
     fn keep_files(&self, files: DataFiles, what: &str, outs: &mut Outputs) {
         if self.sets_aside() {
-            outs.push(Output::SetAside(SetAsideTask::KeepFiles { files, note: format!("contents: {what}\n") }));
+            outs.push(Output::SetAside(SetAsideTask::KeepFiles {
+                files,
+                note: format!("contents: {what}\n"),
+            }));
         }
     }
 

@@ -97,8 +97,7 @@ impl Node {
     ) {
         let Some(mut up) = self.repl.role.take_upstream() else { return };
         let done = step(self, &mut up, outs);
-        let closed =
-            up.connection().filter(|_| up.sync.is_none()).and_then(|at| Some((at, up.closed_early.take()?)));
+        let closed = up.take_deferred_close();
         self.repl.role.put_upstream(up);
         if let Err(fault) = done {
             self.upstream_failed(fault, now, outs);
@@ -165,14 +164,14 @@ impl Node {
         self.log.backlog.reset(pos);
         self.log.backlog.activate();
         self.repl.replicas.sent_up_to = pos;
-        if lineage.members().is_none() && !up.restore {
+        if lineage.members().is_none() && !up.copies_back() {
             self.repl.election.note_no_members();
         }
         let had_members = self.repl.latest_members(&self.log).is_some();
         self.log.lineage = lineage;
         self.repl.election.note_new_log(self.log.lineage.current().id, self.log.end());
         // A former replica may lack the members, and then the state file has the later list.
-        let stays_bound = up.restore && self.repl.latest_members(&self.log).is_some();
+        let stays_bound = up.copies_back() && self.repl.latest_members(&self.log).is_some();
         if self.log.has_members() || had_members && !stays_bound {
             self.adopt_group_setting();
         }

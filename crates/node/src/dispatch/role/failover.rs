@@ -6,7 +6,7 @@ use super::NewRole;
 use crate::clients::session::SessionId;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
-use crate::replication::{FailoverStep, Role, TakeOver};
+use crate::replication::{FailoverStep, Purpose, Role, TakeOver, TakeOverRequest, Upstream};
 use tanist_replication::Address;
 use tanist_types::Now;
 
@@ -49,7 +49,7 @@ impl Node {
         outs.log(LogLevel::Notice, format!("Failover ended: {why}"));
         if let Some(primary) = self.repl.role.primary_mut() {
             primary.failover = None;
-        } else if self.repl.role.upstream().is_some_and(|up| up.asked > 0) {
+        } else if self.repl.role.upstream().is_some_and(Upstream::may_have_taken_over) {
             // The target was asked and has not replied.
             self.stay_replica(None, now, outs);
             self.upstream_tick(now, outs);
@@ -92,7 +92,7 @@ impl Node {
 
     /// Ends a failover whose target was never asked, and so cannot have taken over. Returns whether it did.
     pub(super) fn end_unsent_failover(&mut self, why: &str, now: Now, outs: &mut Outputs) -> bool {
-        let asked = self.repl.role.upstream().is_some_and(|up| up.asked > 0);
+        let asked = self.repl.role.upstream().is_some_and(Upstream::may_have_taken_over);
         let ends = !asked && self.repl.role.awaits_take_over();
         if ends {
             self.end_failover(&format!("the target cannot be reached: {why}"), now, outs);
@@ -109,10 +109,10 @@ impl Node {
         if ["to a master", "to a primary"].iter().any(|words| why.contains(words)) {
             // It is the primary already: an earlier reply was lost, or a sentinel or an operator promoted it. Follow
             // it, because a second primary would lose writes.
-            up.take_over = false;
+            up.end_hand_over();
             return;
         }
-        up.asked = 0;
+        up.purpose = Purpose::HandOver(TakeOverRequest::Unsent);
         self.end_failover("the replica refused to take over", now, outs);
     }
 }

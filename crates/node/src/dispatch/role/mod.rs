@@ -17,7 +17,9 @@ use crate::clients::session::SessionId;
 use crate::commit::Witnesses;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
-use crate::replication::{Primary, Recovering, Replica, Role, TakeOver, Upstream, Waiters};
+use crate::replication::{
+    Primary, Purpose, Recovering, Replica, Role, TakeOver, TakeOverRequest, Upstream, Waiters,
+};
 use std::time::Duration;
 use tanist_replication::{Address, Fidelity};
 use tanist_types::{Epoch, Now, ReplId};
@@ -92,7 +94,7 @@ impl Node {
             }
             NewRole::HandOver(target) => {
                 let mut link = self.follow(target, now, outs);
-                link.take_over = true;
+                link.purpose = Purpose::HandOver(TakeOverRequest::Unsent);
                 let take_over = Some(TakeOver { waiters, retried: false });
                 self.repl.role = Role::Replica(Replica { upstream: Some(link), take_over, awaits_primary });
             }

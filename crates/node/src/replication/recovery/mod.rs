@@ -223,7 +223,7 @@ impl Repl {
         let restoring = self.role.search().is_some_and(|search| search.restoring.is_some());
         restoring
             && self.role.upstream().is_some_and(|up| {
-                up.link.is_streaming() && up.primary_state.is_some_and(|primary| log.end() >= primary.end)
+                up.link.is_streaming() && up.primary_state().is_some_and(|primary| log.end() >= primary.end)
             })
     }
 

@@ -1,0 +1,145 @@
+//! The beginning of a connection: what this node sends about itself, and whether it accepts the stream.
+
+use super::{Purpose, TakeOverRequest, Upstream, attach_request};
+use crate::input::Peer;
+use crate::log::Log;
+use crate::output::Outputs;
+use crate::replication::recovery::peer_password;
+use crate::replication::{Repl, Source};
+use tanist_config::ServerConfig;
+use tanist_replication::{AttachKind, Handshake, LinkFault, PrimaryState, PsyncRequest, Sender};
+use tanist_types::{LogPos, Now};
+
+/// Returns the port that a replica reports to its primary.
+fn announced_port(config: &ServerConfig) -> u16 {
+    match config.replica_announce_port {
+        0 if config.tls_replication && config.tls_port != 0 => config.tls_port,
+        0 => config.main_port(),
+        port => port,
+    }
+}
+
+impl Upstream {
+    /// Sends a later part of the handshake.
+    pub(crate) fn continue_handshake(&mut self, bytes: Vec<u8>, outs: &mut Outputs) {
+        // The link itself sends only `PSYNC`, and `SYNC` if no take-over is requested.
+        if let Purpose::HandOver(request) = &mut self.purpose {
+            *request = TakeOverRequest::Pending;
+        }
+        self.send(bytes, outs);
+    }
+
+    /// Records that an attach was decided, durable or not. Returns whether others are still open.
+    pub(crate) fn end_grant(&mut self) -> bool {
+        let Some(connection) = &mut self.connection else { return false };
+        connection.grants = connection.grants.saturating_sub(1);
+        connection.grants > 0
+    }
+}
+
+impl Repl {
+    /// Returns whether a change of the configuration makes the address wrong that the primary has for this replica. After a
+    /// restart, that primary would not find the replica, and replace its newer data.
+    pub(crate) fn must_announce_again(&self, old: &ServerConfig, new: &ServerConfig) -> bool {
+        let has_moved =
+            announced_port(old) != announced_port(new) || old.replica_announce_ip != new.replica_announce_ip;
+        // While TLS is being turned on, the present link may be the only one that works.
+        has_moved
+            && old.tls_replication == new.tls_replication
+            && self.role.upstream().is_some_and(|up| !up.copies_back())
+            && !self.role.failover_runs()
+    }
+
+    /// Handles an established connection to the primary.
+    pub(crate) fn primary_connected(
+        &mut self,
+        attempt: u64,
+        peer: Peer,
+        mut handshake: Handshake,
+        config: &ServerConfig,
+        now: Now,
+        outs: &mut Outputs,
+    ) {
+        let Some(up) = self.connected_upstream(attempt) else { return };
+        up.applier.session.peer = peer;
+        handshake.restore = up.copies_back();
+        if handshake.restore {
+            peer_password(config).clone_into(&mut handshake.password);
+        }
+        if matches!(up.purpose, Purpose::HandOver(_)) {
+            handshake.request = match handshake.request {
+                PsyncRequest::From { id, pos } => PsyncRequest::TakeOver { id, pos },
+                other => other,
+            };
+        }
+        let bytes = up.link.connected(&handshake, now.mono);
+        up.send(bytes, outs);
+    }
+
+    /// Returns what this node sends about itself to a primary.
+    pub(crate) fn handshake(&self, log: &Log, config: &ServerConfig) -> Handshake {
+        let durable = self.election.durable();
+        let text = |s: &String| Some(s.clone()).filter(|s| !s.is_empty());
+        let id = log.lineage.current().id;
+        let pos = log.end();
+        let needs_snapshot =
+            self.copy.needs_full_resync || self.copy.stalls.is_stalled() || self.must_replace_data(log);
+        let request = if needs_snapshot || pos == LogPos::ZERO && !self.copy.is_inherited {
+            PsyncRequest::Full
+        } else {
+            PsyncRequest::From { id, pos }
+        };
+        Handshake {
+            user: config.masteruser.clone(),
+            password: config.masterauth.clone(),
+            port: announced_port(config),
+            announce_ip: text(&config.replica_announce_ip),
+            version: crate::VALKEY_VERSION.to_owned(),
+            group: durable.group.clone(),
+            node: durable.node,
+            run: self.election.run(),
+            boot: durable.boot,
+            epochs: (durable.promised.epoch, durable.accepted),
+            request,
+            restore: false,
+            group_of: self.expected_nodes(log),
+            kept_epoch: self.kept_epoch(log),
+        }
+    }
+
+    /// R1: accepts the stream of the primary, or refuses it because of a later promise.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(crate) fn attach(
+        &mut self,
+        up: &mut Upstream,
+        log: &Log,
+        primary: Option<PrimaryState>,
+        kind: AttachKind,
+    ) -> Result<(), LinkFault> {
+        // R8: Redis ignores the nodes in the handshake. It is no member, no node of a shard, and not the node that was followed.
+        let needs_tanist = self.fellow_members(log).is_some()
+            || self.stored_shard().is_some()
+            || self.election.durable().followed.is_some();
+        if primary.is_none() && up.source != Source::Any && needs_tanist {
+            return Err(LinkFault::Foreign);
+        }
+        up.is_foreign = false;
+        let log_end = log.end_with_epoch();
+        let promised = self.election.durable().promised.epoch;
+        // R7: a replica may lack what a majority has, so its data does not return this node's vote.
+        let stored = self.election.durable();
+        let is_relayed =
+            primary.is_some_and(|state| state.sender == Sender::Replica) && stored.members().is_some();
+        let keeps_from_voting = is_relayed || up.copies_back() && stored.majority;
+        let state = primary.map(|state| match keeps_from_voting {
+            true => PrimaryState { end: LogPos(i64::MAX as u64), ..state },
+            false => state,
+        });
+        let connection = up.connection.as_mut().ok_or(LinkFault::Protocol("a reply without a connection"))?;
+        connection.primary = primary;
+        let id = attach_request(connection.attempt);
+        self.election.attach(state, kind, log_end, id).map_err(|_| LinkFault::Fenced(promised))?;
+        connection.grants += 1;
+        Ok(())
+    }
+}
