@@ -10,7 +10,7 @@ use xtask::shell::{output, root};
 /// The modules from the bottom up. A module may name those of earlier layers and of its own.
 const LAYERS: &str = "command error keys values, host, location, start_settings, input, output, table, stats, clients, config_changes, \
     cluster, migration, shutdown, snapshot, log, transfer, set_aside, commit, replication, scripting, memory, environment, \
-    node context dispatch commands epilogue invariants shell lib tests";
+    node role group persistence exit, context dispatch commands epilogue invariants shell lib tests";
 
 pub(crate) fn check() -> Result<()> {
     let sources = root().join("crates/node/src");
@@ -29,7 +29,7 @@ fn layer_of(module: &str) -> Option<usize> {
 fn check_file(file: &str, code: &str) -> Result<()> {
     let module = file.split(['/', '.']).next().unwrap_or(file);
     let own = layer_of(module).with_context(|| format!("{file}: add {module} to the layers of the node"))?;
-    if layer_of("node") == Some(own) {
+    if module == "node" || layer_of("dispatch") == Some(own) {
         return Ok(());
     }
     // The other way to the root of the crate.
@@ -68,6 +68,8 @@ mod tests {
         ] {
             assert!(!accepts(code), "{code}");
         }
+        assert!(check_file("role/mod.rs", "use crate::node::Node;").is_ok());
+        assert!(check_file("role/mod.rs", "use crate::commands::info;").is_err());
         assert!(check_file("new.rs", "").is_err());
     }
 }

@@ -14,8 +14,10 @@
 //! - `commit`: when output may leave. `replication`: the role, and the links to other nodes.
 //! - `scripting`: scripts, functions and suspended work. `memory`: expiry and eviction.
 //! - `environment`: what the data commands of `tanist-commands` can access.
-//! - The top layer sees the whole [`Node`]: `dispatch` runs commands and directs what concerns several components,
-//!   `commands` has those that need the node, with their `context`, and `epilogue` follows every input.
+//! - These direct what concerns several components, and see the whole [`Node`]: `role` changes its role, `group` handles its
+//!   primary, replicas and members, `persistence` loads and saves, and `exit` ends the process.
+//! - `dispatch` runs commands, `commands` has those that need the node, with their `context`, and `epilogue` follows
+//!   every input.
 
 #![forbid(unsafe_code)]
 
@@ -28,6 +30,8 @@ mod context;
 mod dispatch;
 mod environment;
 mod epilogue;
+mod exit;
+mod group;
 mod host;
 mod input;
 mod invariants;
@@ -37,7 +41,9 @@ mod memory;
 mod migration;
 mod node;
 mod output;
+mod persistence;
 mod replication;
+mod role;
 mod scripting;
 mod set_aside;
 mod shell;

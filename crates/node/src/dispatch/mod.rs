@@ -5,23 +5,17 @@
 //! ([`queue`]). Commands from replicas are handled separately ([`replica`]). Between commands, expired keys are
 //! removed and keys are evicted ([`memory`]), and blocked clients are served ([`blocked`]).
 //!
-//! Work on files that affects several components is directed here too: [`saves`], [`loads`] and [`file_check`] for snapshots,
-//! [`append_only`] for the append-only file, [`stranded`] for reads while that fails, [`shutdown`] for the end of the
-//! process. [`apply`] runs the commands of a
-//! log, [`script`] those of scripts, and [`suspended`] continues scripts after a pause. [`users`] replicates users.
+//! [`apply`] runs the commands of a log, [`script`] those of scripts, and [`suspended`] continues scripts after a pause.
+//! [`users`] replicates users, and [`stranded`] checks reads while the append-only file fails.
 //! In a cluster, [`routing`] checks the slots of commands, [`cluster`] connects the map with the rest, and
 //! [`moves`] the hand-overs of slots. [`reserve`] admits its sentinels beyond `maxclients`.
 
-mod append_only;
 mod apply;
 mod blocked;
 mod call;
 mod call_traits;
 mod checks;
 mod cluster;
-mod file_check;
-mod file_reload;
-mod loads;
 mod lookup;
 mod memory;
 mod monitors;
@@ -30,14 +24,10 @@ mod permissions;
 mod preparation;
 mod queue;
 mod replica;
-mod replication;
 mod reserve;
-mod role;
 mod routing;
-mod saves;
 pub(crate) mod script;
 mod sharing;
-mod shutdown;
 mod stranded;
 mod suspended;
 mod users;
@@ -62,7 +52,6 @@ pub(crate) use call_traits::CallTraits;
 pub(crate) use preparation::Prepared;
 pub use preparation::{Preparation, Preparer};
 pub(crate) use queue::QueueRun;
-pub(crate) use role::NewRole;
 pub(crate) use routing::common_slot;
 pub(crate) use window::WINDOW;
 

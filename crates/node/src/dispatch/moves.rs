@@ -46,7 +46,7 @@ impl Node {
     }
 
     /// Ends the moves of a primary that gives up its role.
-    pub(super) fn stop_moves(&mut self, now: Now, outs: &mut Outputs) {
+    pub(crate) fn stop_moves(&mut self, now: Now, outs: &mut Outputs) {
         if let Some(cluster) = &mut self.cluster {
             cluster.core.stop_moves("this node is no longer the primary of its shard", now);
             self.end_transfers(outs);
@@ -64,7 +64,7 @@ impl Node {
     }
 
     /// Hides and freezes the slots that are being moved. Clients that have cached or watch their keys are notified.
-    pub(super) fn mask_slots(&mut self, outs: &mut Outputs) {
+    pub(crate) fn mask_slots(&mut self, outs: &mut Outputs) {
         let core = self.cluster.as_ref().map(|cluster| &cluster.core);
         let hidden = core.map(|core| core.hidden_slots()).unwrap_or_default();
         let frozen = core
@@ -98,7 +98,7 @@ impl Node {
     }
 
     /// Replaces the ledger by that of the data which has just replaced this node's own.
-    pub(super) fn load_ledger(&mut self, slots: &SlotFields, now: Now, outs: &mut Outputs) {
+    pub(crate) fn load_ledger(&mut self, slots: &SlotFields, now: Now, outs: &mut Outputs) {
         if let Some(cluster) = &mut self.cluster {
             cluster.core.load_ledger(slots.ledger.as_deref(), now);
             cluster.core.load_covered(slots.covered.as_deref());
@@ -107,7 +107,7 @@ impl Node {
     }
 
     /// HO10: adapts the ledger of a backup to the present map, if this node is starting.
-    pub(super) fn confine_ledger(&mut self, outs: &mut Outputs) {
+    pub(crate) fn confine_ledger(&mut self, outs: &mut Outputs) {
         if let Some(cluster) = &mut self.cluster {
             cluster.core.confine_restored_ledger();
             self.mask_slots(outs);
@@ -115,12 +115,12 @@ impl Node {
     }
 
     /// Returns the ledger for a snapshot.
-    pub(super) fn snapshot_ledger(&self) -> Option<String> {
+    pub(crate) fn snapshot_ledger(&self) -> Option<String> {
         self.cluster.as_ref()?.core.encode_ledger()
     }
 
     /// Returns the slots for which a snapshot has all keys.
-    pub(super) fn snapshot_coverage(&self) -> Option<String> {
+    pub(crate) fn snapshot_coverage(&self) -> Option<String> {
         Some(self.cluster.as_ref()?.core.covered_slots(|slot| self.data.slot_len(slot) > 0).to_string())
     }
 }

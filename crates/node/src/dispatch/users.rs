@@ -65,7 +65,7 @@ impl Node {
 
     /// Turns the directive on if the log replicates users. It may have been turned off on this node alone, which must not
     /// end the setting for the group when the node is promoted.
-    pub(super) fn adopt_users_setting(&mut self) {
+    pub(crate) fn adopt_users_setting(&mut self) {
         self.config.replicate_users |= self.clients.replicated_users.is_some();
     }
 
@@ -117,7 +117,7 @@ impl Node {
     }
 
     /// Replaces the replicated users by those of a snapshot, if it has any. Returns whether it has.
-    pub(super) fn load_snapshot_users(&mut self, field: Option<&[u8]>, outs: &mut Outputs) -> bool {
+    pub(crate) fn load_snapshot_users(&mut self, field: Option<&[u8]>, outs: &mut Outputs) -> bool {
         let Some(UsersEntry::Changes(changes)) = field.and_then(UsersEntry::parse) else { return false };
         if self.log.is_starting {
             self.clients.loaded_users = vec![UsersEntry::End, UsersEntry::Changes(changes)];
@@ -130,7 +130,7 @@ impl Node {
     }
 
     /// Takes the users and the setting of the primary from the snapshot of a full resync.
-    pub(super) fn sync_users(&mut self, field: Option<&[u8]>, outs: &mut Outputs) {
+    pub(crate) fn sync_users(&mut self, field: Option<&[u8]>, outs: &mut Outputs) {
         if self.load_snapshot_users(field, outs) {
             self.config.replicate_users = true;
         } else {
@@ -139,7 +139,7 @@ impl Node {
     }
 
     /// Ends the start: the directive is on if the data files have replicated users, and these override the configuration.
-    pub(super) fn start_users(&mut self, outs: &mut Outputs) {
+    pub(crate) fn start_users(&mut self, outs: &mut Outputs) {
         for entry in std::mem::take(&mut self.clients.loaded_users) {
             match entry {
                 UsersEntry::Changes(changes) => self.change_users(changes, outs),

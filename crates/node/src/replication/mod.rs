@@ -1,7 +1,7 @@
 //! The state of replication: this node's role, its replicas, its primary, and its part in elections.
 //!
 //! The replication core (`tanist-replication`) decides; this module connects it to the log, the sessions and the shell.
-//! What a step means for other components is in `dispatch::role` and `dispatch::replication`.
+//! What a step means for other components is in `role` and `group`.
 //! - `role`: the three roles. A primary has `wait` (clients that wait for replicas), `failover` and `handover` (requests
 //!   for a switchover); a replica has `upstream` (the link to the primary) and `sync` (receiving its snapshot); a
 //!   restarted node has `recovery` (the search for a role, with the nodes that `peers` and `hello` have recorded).

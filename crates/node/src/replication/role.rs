@@ -1,6 +1,6 @@
 //! The role of the node. Each role owns its state, so that it ends with the role.
 //!
-//! The election state decides about the role; `dispatch::role` then replaces it.
+//! The election state decides about the role; `role` then replaces it.
 
 use super::failover::{CatchUp, TakeOver};
 use super::handover::Handover;

@@ -5,8 +5,8 @@
 
 use super::MEMBER;
 use crate::commands::prelude::*;
-use crate::dispatch::NewRole;
 use crate::replication::{Files, Membership, Source};
+use crate::role::NewRole;
 use tanist_replication::Address;
 
 /// The reply to a sentinel that would undo a restore.

@@ -3,8 +3,8 @@
 use crate::clients::acl::{User, surroundings};
 use crate::clients::session::Waiting;
 use crate::commands::prelude::*;
-use crate::dispatch::NewRole;
 use crate::replication::Source;
+use crate::role::NewRole;
 use std::sync::Arc;
 use std::time::Duration;
 use tanist_cluster::Ticket;

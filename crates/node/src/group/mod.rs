@@ -1,4 +1,4 @@
-//! Directs replication: what each step of it means for the other components.
+//! This node in its group: what each step of replication means for the other components.
 //!
 //! - `members`: the members of a group with quorum commit.
 //! - `primary`: inputs from the primary; `sync`: replacing the data by its snapshot; `replicas`: serving replicas.
@@ -17,19 +17,19 @@ mod stall;
 mod sync;
 
 use crate::clients::session::{Session, SessionId};
-use crate::dispatch::NewRole;
 use crate::input::Stopped;
 use crate::log::file::Stage;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::attempt_of;
+use crate::role::NewRole;
 use tanist_protocol::Hello;
 use tanist_replication::{FenceGrant, Granted, PersistId, RequestId};
 use tanist_resp::{Batch, Proto, Reply};
 use tanist_types::{Mono, Now};
 
 /// The log message of a primary whose data differs from its log.
-pub(super) const UNLOGGED_CHANGES: &str =
+pub(crate) const UNLOGGED_CHANGES: &str =
     "This node has changes that were not replicated, so its replicas need a full resync";
 
 impl Node {

@@ -140,7 +140,7 @@ impl Node {
         let has_unlogged = self.repl.election.has_unlogged_changes()
             || leads_members && self.repl.election.fidelity() == Fidelity::Altered;
         if has_unlogged {
-            outs.log(LogLevel::Warning, super::replication::UNLOGGED_CHANGES);
+            outs.log(LogLevel::Warning, crate::group::UNLOGGED_CHANGES);
             self.restart_file(now, outs);
         }
 
