@@ -7,7 +7,7 @@ use crate::conf::LoadedGroup;
 use crate::failover::{Abort, Kind, Order};
 use crate::group::{Group, GroupId, NodeIx, PeerIx};
 use crate::links::{Addr, LinkRole};
-use crate::{Config, LinkId, ProcessInfo, Sentinel};
+use crate::{Config, Level, LinkId, PersistId, ProcessInfo, Sentinel};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_protocol::{Address, WitnessRecord};
@@ -71,8 +71,18 @@ pub enum Urgency {
     AcceptLoss,
 }
 
-/// What an embedded sentinel must not forget in a restart. Its text is the content of
-/// [`Output::Persist`](crate::Output::Persist).
+/// What an embedded sentinel reports to its node, instead of a configuration file and events.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Report {
+    /// Make these promises durable. Results in [`Input::Persisted`](crate::Input::Persisted) with this version.
+    Promised(PersistId, Promises),
+    /// An event that all sentinels of the shard have, or a step of a failover, as a line for the log.
+    Progress(Level, String),
+    /// The event with which an elected leader has aborted its failover, as a line for the log.
+    Aborted(String),
+}
+
+/// What an embedded sentinel must not forget in a restart.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Promises {
     epoch: Epoch,

@@ -3,7 +3,7 @@
 
 use crate::group::{Group, NodeIx, PeerIx};
 use crate::links::Addr;
-use crate::{Level, Output, Sentinel};
+use crate::{Level, Output, Report, Sentinel};
 
 /// The subject of an event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -58,7 +58,11 @@ impl Sentinel {
 
     /// Emits an event with its own text.
     pub(crate) fn event_text(&mut self, g: Option<&Group>, level: Level, name: &str, text: &str) {
-        self.out.push(Output::Log { level, line: format!("{name} {text}") });
+        let line = format!("{name} {text}");
+        self.out.push(match self.embedded {
+            Some(_) => Output::Report(Report::Progress(level, line)),
+            None => Output::Log { level, line },
+        });
         if level > Level::Debug {
             self.publish(name, text);
         }

@@ -281,6 +281,8 @@ pub enum Output {
         /// The whole file; bytes that are not UTF-8 are encoded as by `tanist_text::lossless`.
         text: String,
     },
+    /// A report of an embedded sentinel to its node. No other sentinel has this output.
+    Report(crate::Report),
     /// Write a line to the log.
     Log {
         /// Its level.

@@ -42,7 +42,7 @@ mod timing;
 mod witness;
 
 pub use conf::{BadConfig, Config};
-pub use embedded::{AssignedNode, Assignment, LinkTarget, Promises, Urgency};
+pub use embedded::{AssignedNode, Assignment, LinkTarget, Promises, Report, Urgency};
 pub use failover::pick_by_majority;
 pub use io::{Input, Level, LinkId, LinkLoss, Output, PersistId, ScriptEnd, ScriptId, SessionId, Usage};
 

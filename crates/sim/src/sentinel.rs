@@ -145,8 +145,9 @@ impl SentinelProcess {
                 }
             }
             Output::Exit { .. } => ctx.actions.push(Action::Exit),
-            // Not simulated: host names, scripts and users.
+            // Not simulated: host names, scripts and users. Only embedded sentinels have reports.
             Output::Resolve { .. }
+            | Output::Report(_)
             | Output::CheckScripts { .. }
             | Output::ReadUsers { .. }
             | Output::WriteUsers { .. }

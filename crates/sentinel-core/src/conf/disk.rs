@@ -210,15 +210,13 @@ impl Sentinel {
             let since = self.disk.barrier.map_or(self.now.mono, |g| g.since);
             self.disk.barrier = Some(WriteBarrier { after: id, since });
         }
-        let text = match self.embedded {
-            Some(_) => self.promises().to_string(),
-            None => {
-                let text = self.render_config();
-                self.file.reload(&text);
-                text
-            }
-        };
-        self.out.push(Output::Persist { id, text });
+        if self.embedded.is_some() {
+            self.out.push(Output::Report(crate::Report::Promised(id, self.promises())));
+        } else {
+            let text = self.render_config();
+            self.file.reload(&text);
+            self.out.push(Output::Persist { id, text });
+        }
         true
     }
 

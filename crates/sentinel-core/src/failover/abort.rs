@@ -56,7 +56,12 @@ impl Sentinel {
         } else if f.undo.pause {
             self.end_pause(g, f.epoch);
         }
-        self.event(g, Level::Warning, why.event(), Subject::Group, "");
+        if self.embedded.is_some() && why != Abort::NotElected {
+            let line = format!("{} {}", why.event(), self.describe(g, Subject::Group));
+            self.out.push(crate::Output::Report(crate::Report::Aborted(line)));
+        } else {
+            self.event(g, Level::Warning, why.event(), Subject::Group, "");
+        }
     }
 
     /// Aborts a failover. Returns whether its reason persists.

@@ -110,6 +110,8 @@ impl Shell {
                 Output::Hangup { session } => self.sessions.close_after_output(session),
                 Output::Persist { id, text } => self.disk.write(id, text),
                 Output::Log { level, line } => write_log(level, &line),
+                // Only a sentinel in a node of a cluster has these.
+                Output::Report(_) => {}
                 Output::Resolve { host } => self.resolve(host),
                 Output::CheckScripts { session, scripts } => self.scripts.check_scripts(session, scripts),
                 Output::ReadUsers { session, path } => users::load(session, path, self.inputs.clone()),

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 use tanist_sentinel_core::{
-    self as sentinel, AssignedNode, Assignment, Input, Output, Promises, Sentinel, Urgency,
+    self as sentinel, AssignedNode, Assignment, Input, Output, Report, Sentinel, Urgency,
 };
 use tanist_types::{Epoch, Mono, Now, ShardId};
 
@@ -79,10 +79,6 @@ impl Sentinels {
     pub(super) fn connections(&self) -> usize {
         self.connections.values().filter(|connection| connection.leads_to_node()).count()
     }
-}
-
-fn is_routine(line: &str) -> bool {
-    ["+", "-sdown", "-odown", "-failover-abort-not-elected"].iter().any(|start| line.starts_with(start))
 }
 
 impl Cluster {
@@ -188,6 +184,7 @@ impl Cluster {
     }
 
     fn carry_out(&mut self, shard: ShardId, output: Output, now: Now) {
+        use sentinel::Level::{Notice, Warning};
         match output {
             Output::Connect { link, .. } => self.connect_sentinel(shard, link, now),
             Output::Disconnect { link } => self.disconnect_sentinel(shard, link, now.mono),
@@ -196,22 +193,21 @@ impl Cluster {
             Output::Hangup { session } => {
                 self.bus.close(LinkId(session.0), "its sentinel was refused", now.mono)
             }
-            Output::Persist { id, text } => {
-                let is_stored =
-                    Promises::parse(&text).is_some_and(|new| self.sentinels.file.store((shard, id), new));
+            Output::Report(Report::Promised(id, promises)) => {
+                let is_stored = self.sentinels.file.store((shard, id), promises);
                 self.sentinels
                     .inputs
                     .extend(is_stored.then_some((shard, Input::Persisted { id, result: Ok(()) })));
             }
             // A witness leaves out the routine events, but only the leader knows why an election has failed.
-            Output::Log { level: sentinel::Level::Warning, line }
-                if shard == self.map.own.shard || !is_routine(&line) =>
-            {
+            Output::Report(Report::Progress(Warning, line)) if shard == self.map.own.shard => {
                 self.bus.log(Level::Notice, line)
             }
-            Output::Log { level: sentinel::Level::Warning | sentinel::Level::Notice, line } => {
-                self.bus.log(Level::Verbose, line)
+            Output::Report(Report::Aborted(line)) | Output::Log { level: Warning, line } => {
+                self.bus.log(Level::Notice, line)
             }
+            Output::Report(Report::Progress(Warning | Notice, line))
+            | Output::Log { level: Notice, line } => self.bus.log(Level::Verbose, line),
             // It has no names to resolve, no scripts and no users.
             _ => {}
         }

@@ -164,7 +164,7 @@ impl World {
             Output::Hangup { session } => self.show(format!("session {session} closed")),
             Output::Persist { id, text } => self.persist(id, text),
             Output::Log { level, line } if level >= Level::Notice => self.show(line),
-            Output::Log { .. } => {}
+            Output::Log { .. } | Output::Report(_) => {}
             Output::Resolve { host } => {
                 let ip = (!self.unresolvable.contains(&host)).then_some([127, 0, 0, 1].into());
                 self.queue.push_back(Input::Resolved { host, ip });
