@@ -11,6 +11,8 @@ use super::{Server, Session, directory, ports, refused_start, wait_until};
 const SHARDS: usize = 3;
 /// A hash tag of the first shard.
 const TAG: &str = "{b}";
+/// Begins the reply to a command whose connection has failed.
+const FAILED: &str = "no reply";
 
 pub(super) struct Cluster {
     pub(super) nodes: Vec<Server>,
@@ -107,7 +109,8 @@ impl Cluster {
     /// Returns the last reply, or the failure of the connection.
     pub(super) fn call_all(&self, i: usize, lines: &[&str]) -> String {
         let mut client = self.connect(i);
-        let replies = lines.iter().map(|line| client.0.call_line(line).unwrap_or_else(|e| e.to_string()));
+        let replies =
+            lines.iter().map(|line| client.0.call_line(line).unwrap_or_else(|e| format!("{FAILED}: {e}")));
         replies.reduce(|_, last| last).unwrap_or_default()
     }
 
@@ -162,7 +165,7 @@ impl Cluster {
         wait_until(&format!("node {i} serves the first shard"), || {
             reply = self.call(i, &format!("GET {TAG}n"));
             // An election closes the connections whose replies are held.
-            !["MOVED", "CLUSTERDOWN", "LOADING", "closed", "reset"].iter().any(|error| reply.contains(error))
+            !["MOVED", "CLUSTERDOWN", "LOADING", FAILED].iter().any(|error| reply.contains(error))
         });
         assert_eq!(reply, value);
     }
