@@ -11,6 +11,7 @@ import shutil
 import signal
 import subprocess
 import time
+import uuid
 
 from hosts import ip
 from lab.processes import start, wait
@@ -41,7 +42,8 @@ class Cluster:
 
     def __init__(self, directory):
         self.directory = directory
-        self.group = f"tanist-{os.getpid()}-{directory.name}"
+        # Cgroups belong to the whole machine, and each test is process 1 of its own namespace.
+        self.group = f"tanist-{uuid.uuid4().hex}"
         self.kubeconfig = directory / "kubeconfig"
 
     def __enter__(self):
