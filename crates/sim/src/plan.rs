@@ -51,6 +51,8 @@ pub struct Plan {
     pub tests_witnesses: bool,
     /// An operator moves slots between the shards while the faults are injected.
     pub moves_slots: bool,
+    /// The sentinels may replace a primary without an injected fault, because a slow sync takes longer than they wait.
+    pub fails_over_early: bool,
     /// What happens to a cluster in place of random faults.
     pub mishap: Option<Mishap>,
     /// Whether data nodes have a planted bug that the simulator must find. Never set by a seed.
@@ -380,6 +382,7 @@ impl Plan {
             copies_snapshot: false,
             tests_witnesses: false,
             moves_slots: false,
+            fails_over_early: false,
             mishap: None,
             canary: false,
         };

@@ -291,6 +291,7 @@ fn diverge(plan: &mut Plan) {
     let mut rng = Rng::from_seed(plan.seed ^ 0xd17e);
     (plan.clients, plan.work.confirming, plan.work.wait) = (5, false, 0);
     (plan.settings.down_after, plan.settings.majority) = (200, false);
+    plan.fails_over_early = plan.disk.slow_ppm > 0;
     plan.settings.load = ["disabled", "swapdb", "flush-before-load"][rng.below(3) as usize];
     if rng.chance(1, 3) {
         plan.settings.save = "1 1";

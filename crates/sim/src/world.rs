@@ -124,7 +124,10 @@ impl World {
         // A node that lost its disk gets a new identity and may vote, without the writes that it had
         // confirmed.
         let confirmed_are_safe = plan.settings.majority && !plan.faults.kinds.contains(&FaultKind::Wipe);
-        let oracle = Oracle::new(confirmed_are_safe);
+        let mut oracle = Oracle::new(confirmed_are_safe);
+        if plan.fails_over_early {
+            oracle.disrupt(Mono::ZERO);
+        }
         let watch = checker(&plan);
         World {
             net,

@@ -11,7 +11,7 @@ use crate::host::{Action, Ctx, Loss, ProcessEvent};
 use crate::invariants::files::Checked;
 use crate::invariants::set_aside::OldData;
 use crate::net::{ConnId, HostId, Side};
-use crate::plan::Plan;
+use crate::plan::{FaultKind, Plan};
 use crate::threads::{OwnNode, Shared, Threads};
 use crate::trace::Text;
 use crate::volume::ROOTS;
@@ -84,7 +84,7 @@ pub(crate) struct NodeProcess {
     /// The node is alone, and its operator names a new `dir` in its configuration file when the files there are complete.
     follows_dir: bool,
     checked: CheckedFiles,
-    /// Whether W35 is checked. A move of slots removes registers from a primary on purpose.
+    /// Whether W35 is checked. A move of slots and `FLUSHALL` remove registers from a primary on purpose.
     keeps_registers: bool,
     old_data: Option<OldData>,
     /// Contents of temporary files.
@@ -164,7 +164,7 @@ impl NodeProcess {
             syncs_always: plan.syncs_always(),
             follows_dir: plan.nodes == 1,
             checked: CheckedFiles::default(),
-            keeps_registers: !plan.moves_slots,
+            keeps_registers: !plan.moves_slots && !plan.has(FaultKind::Flush),
             old_data: None,
             spills: BTreeMap::new(),
         }
