@@ -1,0 +1,202 @@
+"""An address leads to another server than the group expects."""
+
+import shutil
+
+from checks import (
+    agree,
+    happens,
+    has,
+    named,
+    offer,
+    prevented,
+    recoverable,
+    until,
+    untouched,
+    write,
+)
+from lab.cluster import HOSTS, PORT
+from servers import (
+    SNAPSHOTS,
+    crash,
+    cut,
+    heal,
+    known_replica,
+    known_sentinels,
+    replica_of,
+    start,
+)
+
+
+def _copy_stranger(replica, stranger):
+    """Lets a replica copy another server, and makes it the best candidate by its offset and its priority."""
+    replica.order("CONFIG", "SET", "replica-priority", 1)
+    replica.order("REPLICAOF", stranger.host, PORT)
+    agree([stranger, replica])
+    stranger.order("SET", "padding", "x" * 200_000)
+    write(stranger, "theirs", [replica])
+
+
+def _node_from(site, snapshot, host=None):
+    node = site.node(*SNAPSHOTS, host=host)
+    node.wipe()
+    shutil.copy(snapshot, node.data)
+    node.start()
+    return node
+
+
+def new_sentinels_find_a_replica_of_an_unrelated_server(site):
+    (a, b, c), sentinels, early = site.group()
+    crash(*sentinels, a)
+    _copy_stranger(c, site.node())
+    for sentinel in sentinels:
+        sentinel.configure(known_replica(b), known_replica(c), *known_sentinels(sentinel))
+    start(*sentinels)
+    later = offer(sentinels, "later")
+    a.start()
+    recoverable([a, b, c], sentinels, early, later)
+
+
+def sentinels_restart_before_a_stray_replica_has_resynced(site):
+    (a, b, c), sentinels, early = site.group()
+    crash(*sentinels)
+    _copy_stranger(c, site.node())
+    cut([a], [c])
+    start(*sentinels)
+    until("the sentinels to point the replica back", lambda: c.info()["master_host"] == a.host)
+    crash(*sentinels, a)
+    heal()
+    assert not has(c, early)
+    start(*sentinels)
+    prevented([b, c], sentinels, early)
+
+
+def replica_follows_a_server_that_began_with_a_backup(site):
+    (a, b, c), sentinels, early = site.group()
+    staging = _node_from(site, a.backup())
+    later = write(a, "later", [b, c])
+    crash(*sentinels, a)
+    _copy_stranger(c, staging)
+    assert has(c, early) and not has(c, later)
+    start(*sentinels)
+    prevented([b, c], sentinels, early, later)
+
+
+def unrelated_primary_is_the_only_node_that_replies(site):
+    (a, b, c), sentinels, early = site.group()
+    crash(*sentinels, a, b, c)
+    stranger, _ = site.nodes(size=2, primary=site.node(host=c.host))
+    write(stranger, "theirs")
+    start(*sentinels)
+    assert not offer(sentinels, "later"), "the sentinels have elected the unrelated primary"
+    start(a, b)
+    prevented([a, b], sentinels, early)
+
+
+def unrelated_server_has_the_address_of_a_replica(site):
+    (a, b, c), sentinels, early = site.group(quorum_commit=True)
+    crash(*sentinels, c)
+    stranger = site.node(host=c.host)
+    theirs = write(stranger, "theirs")
+    start(*sentinels)
+    prevented([a, b, stranger], sentinels, early)
+    recoverable([a, b, stranger], sentinels, theirs)
+
+
+def other_group_has_the_address_of_a_replica_during_a_failover(site):
+    (a, b, c), sentinels, early = site.group()
+    crash(*sentinels, c)
+    others, _, theirs = site.group(label="theirs", size=2, primary=site.node(host=c.host))
+    start(*sentinels)
+    agree([a, b], sentinels)
+    crash(a)
+    prevented([b], sentinels, early)
+    untouched(others, theirs)
+
+
+def _replace_primary_by_other_group(site, has_sentinels):
+    (a, b, c), sentinels, early = site.group(quorum_commit=True)
+    crash(*sentinels, a, b, c)
+    others = site.nodes(quorum_commit=True, primary=site.node(host=a.host))
+    if has_sentinels:
+        site.sentinels(others)
+    theirs = write(others[0], "theirs", others)
+    start(b, c, *sentinels)
+    later = offer(sentinels, "later")
+    assert not has(others[0], later), "the sentinels have sent a client to the other group"
+    prevented([b, c], sentinels, early, later)
+    untouched(others, theirs)
+
+
+def other_group_has_the_address_of_the_primary(site):
+    _replace_primary_by_other_group(site, has_sentinels=True)
+
+
+def other_group_without_sentinels_has_the_address_of_the_primary(site):
+    _replace_primary_by_other_group(site, has_sentinels=False)
+
+
+def former_redis_takes_the_port_of_the_primary(site):
+    redis = site.redis()
+    oldest = write(redis, "oldest")
+    redis.stop()
+    first = _node_from(site, redis.data / "dump.rdb", redis.host)
+    (a, b, c), sentinels, early = site.group(quorum_commit=True, primary=first)
+    crash(*sentinels, a)
+    redis.start()
+    assert has(redis, oldest) and not has(redis, early)
+    start(*sentinels)
+    later = offer(sentinels, "later")
+    crash(redis)
+    a.start()
+    prevented([a, b, c], sentinels, oldest, early, later)
+
+
+def member_moves_to_another_group_without_leaving(site):
+    (a, b, c), sentinels, early = site.group(quorum_commit=True)
+    others, _, theirs = site.group(label="theirs", size=2, quorum_commit=True)
+    crash(*sentinels)
+    c.wipe(replica_of(others[0]))
+    c.start()
+    until("the new member", lambda: c.info().get("tanist_quorum_members") == "3" and has(c, theirs))
+    start(*sentinels)
+    untouched([*others, c], theirs)
+    prevented([a, b], sentinels, early)
+
+
+def replica_gets_another_address_of_a_primary_that_loses_its_disk(site):
+    host, alias = next(HOSTS), next(HOSTS)
+    (a, b), sentinels, early = site.group(size=2, primary=site.node(f"bind {host} {alias}", host=host))
+    crash(*sentinels)
+    a.wipe()
+    b.order("REPLICAOF", alias, PORT)
+    a.start()
+    until("the replica to reach the empty node", lambda: "tanist_refusal" in b.info() or b.info()["master_link_status"] == "up")
+    start(*sentinels)
+    recoverable([a, b], sentinels, early)
+
+
+def backup_is_tested_at_the_address_of_a_member(site):
+    (a, b, c), sentinels, early = site.group(quorum_commit=True)
+    backup = a.backup()
+    later = write(a, "later", [b, c])
+    crash(*sentinels, c)
+    trial = site.node(host=c.host)
+    trial.restore(backup)
+    trial.start()
+    until("the data of the backup", lambda: has(trial, early))
+    start(*sentinels)
+    assert not happens(lambda: trial.host in map(named, sentinels)), "the sentinels have elected the backup"
+    prevented([a, b], sentinels, early, later)
+
+
+def leftover_option_names_the_former_server(site):
+    redis, node = site.redis(), site.node()
+    node.stop()
+    node.command = ["sh", "-c", f'exec "$0" server "$1" --{replica_of(redis)}', site.program]
+    node.start()
+    early = write(redis, "early", [node])
+    node.order("REPLICAOF", "NO", "ONE")
+    later = write(node, "later")
+    node.stop()
+    node.start()
+    recoverable([redis, node], [], early, later)

@@ -1,0 +1,191 @@
+"""An operator overrides the group, with a restore, `ACCEPT-LOSS` or a promotion, and some of its members miss that."""
+
+import shutil
+
+from checks import (
+    agree,
+    happens,
+    has,
+    is_primary,
+    named,
+    offer,
+    prevented,
+    recoverable,
+    until,
+    write,
+)
+from lab.cluster import PORT, run
+from servers import SNAPSHOTS, begin_quorum_commit, crash, cut, heal, replica_of, start
+
+
+def given_up_members_return_while_the_new_primary_is_down(site):
+    (a, b, c), sentinels, early = site.group(quorum_commit=True)
+    crash(b, a)
+    until("ACCEPT-LOSS", lambda: sentinels[0].call("SENTINEL", "FAILOVER", "mymaster", "ACCEPT-LOSS") == "OK")
+    later = write(agree([c], sentinels), "later")
+    generation = c.info().get("tanist_generation", "")
+    until("the stored generation", lambda: all(generation in sentinel.config.read_text() for sentinel in sentinels))
+    crash(*sentinels, c)
+    start(a, b, *sentinels)
+    assert not offer(sentinels, "third"), "the sentinels have elected a member that was given up"
+    c.start()
+    prevented([a, b, c], sentinels, early, later)
+
+
+def _miss_end_of_quorum_commit(site, begins_again):
+    (a, b, c), sentinels, early = site.group(quorum_commit=True)
+    crash(*sentinels, b, c)
+    a.order("CONFIG", "SET", "quorum-commit", "no")
+    if begins_again:
+        begin_quorum_commit([a])
+    later = write(a, "later")
+    crash(a)
+    start(b, c, *sentinels)
+    third = write(agree([b, c], sentinels), "third")
+    a.start()
+    recoverable([a, b, c], sentinels, early, later, third)
+
+
+def majority_misses_that_quorum_commit_was_turned_off(site):
+    _miss_end_of_quorum_commit(site, begins_again=False)
+
+
+def majority_misses_that_quorum_commit_was_turned_off_and_on(site):
+    _miss_end_of_quorum_commit(site, begins_again=True)
+
+
+def _group_with_backup(site, **options):
+    """Returns the nodes and sentinels of a new group, a backup, and keys that the backup lacks."""
+    nodes, sentinels, _ = site.group(**options)
+    backup = nodes[0].backup()
+    return nodes, sentinels, backup, write(nodes[0], "later", nodes)
+
+
+def _restore_unnoticed(node, backup, others):
+    cut([node], others)
+    node.restore(backup)
+    node.start()
+    assert node.info()["db0"].startswith("keys=20,"), "the node has not loaded the backup"
+
+
+def node_of_an_abandoned_restore_restarts(site):
+    (a, b, c), sentinels, backup, later = _group_with_backup(site, quorum_commit=True)
+    _restore_unnoticed(c, backup, [a, b, *sentinels])
+    alone = write(c, "alone")
+    crash(c)
+    heal()
+    third = write(a, "third")
+    c.start()
+    prevented([a, b, c], sentinels, later, third)
+    recoverable([a, b, c], sentinels, alone)
+
+
+def node_of_an_abandoned_restore_is_connected_again(site):
+    (a, b, c), sentinels, backup, later = _group_with_backup(site, quorum_commit=True)
+    _restore_unnoticed(c, backup, [a, b, *sentinels])
+    third = write(a, "third")
+    heal()
+    recoverable([a, b, c], sentinels, later, third)
+
+
+def backup_is_tested_on_a_host_with_a_replicaof_line(site):
+    nodes, sentinels, backup, later = _group_with_backup(site, quorum_commit=True)
+    trial = site.node(replica_of(nodes[0]))
+    until("the test host to become a member", lambda: trial.info().get("tanist_quorum_members") == "4")
+    write(nodes[0], "third", [trial])
+    assert "--new-group" in trial.restore(backup, status=1)
+    trial.restore(backup, "--new-group")
+    trial.start()
+    assert not happens(lambda: trial.host in map(named, sentinels)), "the sentinels have elected the backup"
+    prevented(nodes, sentinels, later)
+
+
+def backup_is_restored_on_a_removed_host_that_has_rejoined(site):
+    (a, b, c, d), sentinels, backup, later = _group_with_backup(site, size=4, quorum_commit=True)
+    d.stop()
+    run(site.program, "leave", "--sentinel", sentinels[0], d.host, input="")
+    until("the removal", lambda: a.info()["tanist_quorum_members"] == "3")
+    d.start()
+    until("the host to rejoin", lambda: a.info()["tanist_quorum_members"] == "4")
+    third = write(a, "third", [d])
+    d.restore(backup)
+    d.start()
+    recoverable([a, b, c, d], sentinels, later, third)
+
+
+def second_restored_node_starts_late(site):
+    (a, b, c), sentinels, backup, later = _group_with_backup(site, quorum_commit=True)
+    c.restore(backup)
+    b.restore(backup)
+    b.start()
+    assert not has(agree([a, b], sentinels), later)
+    third = write(b, "third", [a])
+    c.start()
+    recoverable([a, b, c], sentinels, later, third)
+
+
+def two_restored_nodes_accept_writes(site):
+    (a, b, c), sentinels, backup, later = _group_with_backup(site)
+    crash(*sentinels)
+    _restore_unnoticed(b, backup, [a, c])
+    _restore_unnoticed(c, backup, [a, b])
+    third, fourth = write(b, "third"), write(c, "fourth")
+    heal()
+    start(*sentinels)
+    recoverable([a, b, c], sentinels, later, third, fourth)
+
+
+def election_overtakes_a_restore(site):
+    (a, b, c), sentinels, backup, later = _group_with_backup(site, quorum_commit=True)
+    _restore_unnoticed(a, backup, [b, c, *sentinels])
+    alone = write(a, "alone")
+    third = write(agree([b, c], sentinels), "third")
+    heal()
+    recoverable([a, b, c], sentinels, later, alone, third)
+
+
+def replica_is_promoted_beside_the_primary(site):
+    (a, b, c), sentinels, early = site.group()
+    cut([c], sentinels)
+    c.order("REPLICAOF", "NO", "ONE")
+    later, third = write(a, "later"), write(c, "third")
+    heal()
+    recoverable([a, b, c], sentinels, early, later, third)
+
+
+def isolated_sentinel_is_ordered_to_fail_over(site):
+    (a, b, c), sentinels, early = site.group()
+    cut([c, sentinels[2]], [a, b, *sentinels[:2]])
+    later = write(a, "later", [b])
+    until("the sentinel to miss the primary", lambda: "sdown" in sentinels[2].info()["master0"])
+    sentinels[2].order("SENTINEL", "FAILOVER", "mymaster")
+    third = write(c, "third")
+    assert is_primary(a.info())
+    heal()
+    recoverable([a, b, c], sentinels, early, later, third)
+
+
+def forgotten_hosts_elect_among_themselves(site):
+    (a, b, c), sentinels, early = site.group()
+    crash(*sentinels[1:], b, c)
+    # Unlike `tanist leave`, these commands do not exclude the sentinels of those hosts.
+    for node in (b, c):
+        until("the removal", lambda node=node: not a.call("TANIST", "FORGET", node.host, PORT).startswith("-"))
+    sentinels[0].order("SENTINEL", "RESET", "mymaster", reply="1")
+    later = write(a, "later")
+    cut([a, sentinels[0]], [b, c, *sentinels[1:]])
+    start(b, c, *sentinels[1:])
+    third = write(agree([b, c], sentinels[1:]), "third")
+    heal()
+    recoverable([a, b, c], sentinels[1:], early, later, third)
+
+
+def other_server_overwrites_the_snapshot_of_the_primary(site):
+    (a, b, c), sentinels, early = site.group(*SNAPSHOTS)
+    stranger = site.node()
+    theirs = write(stranger, "theirs")
+    crash(*sentinels)
+    a.stop()
+    shutil.copy(stranger.backup(), a.data)
+    start(a, *sentinels)
+    recoverable([a, b, c], sentinels, early, theirs)
