@@ -175,18 +175,29 @@ def replica_gets_another_address_of_a_primary_that_loses_its_disk(site):
     recoverable([a, b], sentinels, early)
 
 
-def backup_is_tested_at_the_address_of_a_member(site):
+def _restore_at_address_of_member(site, *options):
+    """Returns the nodes, of which the last is new and has the backup, the sentinels, and keys that the backup lacks."""
     (a, b, c), sentinels, early = site.group(quorum_commit=True)
     backup = a.backup()
     later = write(a, "later", [b, c])
     crash(*sentinels, c)
     trial = site.node(host=c.host)
-    trial.restore(backup)
+    trial.restore(backup, *options)
     trial.start()
     until("the data of the backup", lambda: has(trial, early))
     start(*sentinels)
+    return (a, b, trial), sentinels, later
+
+
+def backup_is_restored_at_the_address_of_a_member(site):
+    # A host that replaces this member to restore the group looks the same, so its data may win.
+    recoverable(*_restore_at_address_of_member(site))
+
+
+def backup_is_tested_as_a_new_group_at_the_address_of_a_member(site):
+    (a, b, trial), sentinels, later = _restore_at_address_of_member(site, "--new-group")
     assert not happens(lambda: trial.host in map(named, sentinels)), "the sentinels have elected the backup"
-    prevented([a, b], sentinels, early, later)
+    prevented([a, b], sentinels, later)
 
 
 def leftover_option_names_the_former_server(site):

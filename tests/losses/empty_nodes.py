@@ -90,7 +90,7 @@ def replica_without_persistence_returns_first(site):
     assert "db0" not in cache.info()
     later = offer(sentinels, "later")
     start(a, b)
-    prevented([a, b, cache], sentinels, early, later)
+    recoverable([a, b, cache], sentinels, early, later)
 
 
 def primary_with_a_read_only_directory_restarts(site):

@@ -72,7 +72,7 @@ def node_of_an_abandoned_restore_restarts(site):
     (a, b, c), sentinels, backup, later = _group_with_backup(site, quorum_commit=True)
     _restore_unnoticed(c, backup, [a, b, *sentinels])
     alone = write(c, "alone")
-    crash(c)
+    c.stop()
     heal()
     third = write(a, "third")
     c.start()
@@ -93,7 +93,7 @@ def backup_is_tested_on_a_host_with_a_replicaof_line(site):
     trial = site.node(replica_of(nodes[0]))
     until("the test host to become a member", lambda: trial.info().get("tanist_quorum_members") == "4")
     write(nodes[0], "third", [trial])
-    assert "--new-group" in trial.restore(backup, status=1)
+    assert "--new-group" in trial.restore(backup, status=2)
     trial.restore(backup, "--new-group")
     trial.start()
     assert not happens(lambda: trial.host in map(named, sentinels)), "the sentinels have elected the backup"
