@@ -59,7 +59,7 @@ impl Report {
         let s = &self.status;
         let has_log = s.log_end.pos.0 > 0 || s.accepted.0 > 0 || s.members.is_some();
         // A member without data files still has its record of the others.
-        self.has_data || has_log || !s.is_newcomer || !s.processes.is_empty() || s.has_foreign_primary
+        self.has_data || has_log || !s.standing.is_blank() || !s.processes.is_empty() || s.has_foreign_primary
     }
 
     /// Whether the node is a replica of the one at this address.
@@ -72,7 +72,7 @@ impl Report {
 /// Fails unless all other nodes are new and wait for the founder.
 pub fn require_new(founder: &Report, others: &[Report]) -> Result<()> {
     for other @ Report { address, status, .. } in others {
-        if status.is_starting {
+        if status.readiness.is_loading() {
             bail!("{address} is still loading its files");
         } else if other.has_past() {
             bail!("{address} has the files of an earlier group, so this node waits for the sentinels");
@@ -93,7 +93,11 @@ pub fn reveal_earlier_group(
 ) -> Result<()> {
     let others: Vec<Endpoint> = group.all_nodes()?.into_iter().filter(|node| !node.is(founder)).collect();
     let report = |node: &Endpoint| Report::read(node, &mut of_nodes.reach(node).ok()?).ok();
-    if !others.iter().filter_map(report).any(|report| !report.status.is_starting && report.has_past()) {
+    if !others
+        .iter()
+        .filter_map(report)
+        .any(|report| !report.status.readiness.is_loading() && report.has_past())
+    {
         return Ok(());
     }
     let name = &group.topology.name;

@@ -34,6 +34,7 @@ pub mod info;
 mod push;
 mod reply;
 mod request;
+mod standing;
 mod status;
 #[cfg(test)]
 mod tests;
@@ -47,6 +48,7 @@ pub use reply::{Preparation, Promise, Refusal};
 pub use request::{
     BadRequest, FenceRequest, FollowRequest, PickPolicy, PrepareRequest, PromoteRequest, Request,
 };
+pub use standing::{Readiness, Standing};
 pub use status::{DiskCondition, LinkState, NodeRole, NodeStatus};
 pub use vote::{DownReply, DownRequest, SENTINEL_PREFIX, Vote, connection_name, is_connection_of};
 pub use witness::{MAX_WITNESSES, WitnessCall, WitnessFence, WitnessRecord};

@@ -1,6 +1,6 @@
 //! A node's state in its group: the reply to `TANIST STATUS` and `TANIST FENCE`, a map of strings.
 
-use crate::{Address, Promise};
+use crate::{Address, Promise, Readiness, Standing};
 use std::time::Duration;
 use tanist_resp::{Reply, Value};
 use tanist_types::{BootCount, Epoch, LogEnd, LogPos, NodeId, ReplId, RunId, Sighting, WitnessId};
@@ -91,21 +91,12 @@ pub struct NodeStatus {
     pub requests_handover: bool,
     /// As a replica it has found a node of another group at the address of its primary.
     pub has_foreign_primary: bool,
-    /// An operator has restored a backup on it, which no replica has copied yet.
-    pub is_restored: bool,
     /// The condition of its disk; `None` for older versions.
     pub disk: Option<DiskCondition>,
     /// It refuses writes because of its disk.
     pub is_misconf: bool,
-    /// It has never shared a log with another node, as far as its files show.
-    pub is_newcomer: bool,
-    /// It is loading its files or a received snapshot, so the end of its log is not final.
-    pub is_starting: bool,
-    /// It has restarted, and one of its former replicas has or may have newer data. Or it has deleted its data for a full
-    /// resync that has not ended, and its files have more.
-    pub is_incomplete: bool,
-    /// Its files lack much of what it had, as after a stop with a failed disk, and it has not caught up since.
-    pub has_outdated_files: bool,
+    pub standing: Standing,
+    pub readiness: Readiness,
 }
 
 impl NodeStatus {
@@ -137,10 +128,11 @@ impl NodeStatus {
     pub fn has_missed_end_of_quorum(&self, others: &[&NodeStatus]) -> bool {
         let Some(members) = &self.members else { return false };
         let has_ended = |id: &&NodeId| {
-            let mut reports = others.iter().filter(|other| other.node_id == **id && !other.is_starting);
+            let mut reports =
+                others.iter().filter(|other| other.node_id == **id && !other.readiness.is_loading());
             // The ids of earlier epochs are not reported.
             let is_later =
-                |other: &NodeStatus| !other.is_newcomer && other.log_end.epoch > self.log_end.epoch;
+                |other: &NodeStatus| !other.standing.is_blank() && other.log_end.epoch > self.log_end.epoch;
             reports.any(|other| !other.quorum_commit && (other.continues(self) || is_later(other)))
         };
         2 * members.iter().filter(has_ended).count() >= members.len()
@@ -185,13 +177,13 @@ impl NodeStatus {
             ("processes", list(&self.processes)),
             ("handover", flag(self.requests_handover)),
             ("foreign-primary", flag(self.has_foreign_primary)),
-            ("restored", flag(self.is_restored)),
+            ("restored", flag(self.standing == Standing::Restored)),
             ("disk", self.disk.map(DiskCondition::word).and_then(text)),
             ("misconf", flag(self.is_misconf)),
-            ("newcomer", flag(self.is_newcomer)),
-            ("starting", flag(self.is_starting)),
-            ("incomplete", flag(self.is_incomplete)),
-            ("outdated", flag(self.has_outdated_files)),
+            ("newcomer", flag(self.standing.is_blank())),
+            ("starting", flag(self.readiness.is_loading())),
+            ("incomplete", flag(self.readiness.lacks_data())),
+            ("outdated", flag(self.standing.is_behind())),
             ("heard-ms", self.heard.map(|time| time.as_millis()).and_then(text)),
             ("witnesses", list(&self.witnesses).filter(|ids| !ids.is_empty())),
             ("earlier-replids", list(&earlier).filter(|ids| !ids.is_empty())),
@@ -249,13 +241,14 @@ impl NodeStatus {
             processes: list("processes").filter_map(Sighting::parse).collect(),
             requests_handover: flag("handover"),
             has_foreign_primary: flag("foreign-primary"),
-            is_restored: flag("restored"),
+
             disk: text("disk").map(|word| DiskCondition::parse(word).unwrap_or(DiskCondition::StateFailed)),
             is_misconf: flag("misconf"),
-            is_newcomer: flag("newcomer"),
-            is_starting: flag("starting"),
-            is_incomplete: flag("incomplete"),
-            has_outdated_files: flag("outdated"),
+            standing: match flag("restored") {
+                true => Standing::Restored,
+                false => Standing::with_defects(flag("newcomer"), flag("outdated")),
+            },
+            readiness: Readiness::new(flag("starting"), flag("incomplete")),
         })
     }
 }

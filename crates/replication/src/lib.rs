@@ -38,8 +38,8 @@ pub use backlog::{Backlog, BacklogConfig, Checkpoint};
 pub use blocks::BLOCK;
 pub use election::{
     AckFloor, Address, AttachKind, DurableRole, ElectionState, FenceAnswer, FenceGrant, Fidelity, Granted,
-    Origin, PersistId, PersistentState, Promise, Refusal, RequestId, Restoration, RestoreSource, Role,
-    UnloggedChanges,
+    PersistId, PersistentState, Promise, Refusal, RequestId, Restoration, RestoreSource, Role, Service,
+    Standing, UnloggedChanges,
 };
 pub use lease::Leases;
 pub use lineage::{BadLineage, Lineage, LogEnd, MAX_SEGMENTS, Relation, Segment};

@@ -24,7 +24,7 @@ impl OwnSnapshots {
     /// Returns whether the file with this checksum is a restored backup. Returns false if that is unknown: the file has
     /// no checksum (`rdbchecksum no`), or none was recorded.
     #[must_use]
-    pub fn is_foreign(&self, checksum: Option<u64>) -> bool {
+    pub fn is_backup(&self, checksum: Option<u64>) -> bool {
         checksum.is_some_and(|sum| self.0.as_ref().is_some_and(|own| !own.contains(&sum)))
     }
 
@@ -57,25 +57,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn file_with_unrecorded_checksum_is_foreign() {
+    fn file_with_unrecorded_checksum_is_backup() {
         let mut own = OwnSnapshots::default();
-        assert!(!own.is_foreign(Some(1)), "no record");
+        assert!(!own.is_backup(Some(1)), "no record");
         assert!(own.set_current(None));
-        assert!(own.is_foreign(Some(1)), "there was no file");
+        assert!(own.is_backup(Some(1)), "there was no file");
         assert!(own.add_next(Some(1)));
-        assert!(!own.is_foreign(Some(1)));
+        assert!(!own.is_backup(Some(1)));
         assert!(own.set_current(Some(Some(1))) | !own.set_current(Some(Some(1))));
         assert!(own.add_next(Some(2)));
-        assert!(!own.is_foreign(Some(1)) && !own.is_foreign(Some(2)), "either may be the current file");
+        assert!(!own.is_backup(Some(1)) && !own.is_backup(Some(2)), "either may be the current file");
         assert!(own.set_current(Some(Some(2))));
-        assert!(own.is_foreign(Some(1)) && !own.is_foreign(Some(2)));
-        assert!(!own.is_foreign(None), "a file without a checksum");
+        assert!(own.is_backup(Some(1)) && !own.is_backup(Some(2)));
+        assert!(!own.is_backup(None), "a file without a checksum");
     }
 
     #[test]
     fn file_without_checksum_clears_the_record() {
         let mut own = OwnSnapshots::new(Some(vec![1]));
         assert!(own.add_next(None));
-        assert!(!own.is_foreign(Some(7)));
+        assert!(!own.is_backup(Some(7)));
     }
 }

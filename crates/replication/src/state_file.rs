@@ -7,7 +7,8 @@
 //! version 1 is read without them.
 
 use crate::election::{
-    AckFloor, Address, DurableRole, PersistentState, Promise, Restoration, RestoreSource, UnloggedChanges,
+    AckFloor, Address, DurableRole, PersistentState, Promise, Restoration, RestoreSource, Service, Standing,
+    UnloggedChanges,
 };
 use crate::lineage::{Lineage, LogEnd};
 use crate::own_snapshots::OwnSnapshots;
@@ -64,7 +65,7 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
         ("accepted", state.accepted.to_string()),
         ("floor", floor),
         ("role", role),
-        ("had-replicas", if state.had_replicas { "yes" } else { "no" }.into()),
+        ("had-replicas", if state.service == Service::Replicas { "yes" } else { "no" }.into()),
         ("lineage", state.lineage.to_string()),
         ("end", state.end.to_string()),
         ("sentinels", encode_list(state.peers.sentinels(), encode_sentinel)),
@@ -124,7 +125,7 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
     if let Some(primary) = state.followed {
         let _ = writeln!(text, "followed {primary}");
     }
-    if state.is_outsider {
+    if state.standing.is_blank() {
         text.push_str("outsider yes\n");
     }
     if let Some((id, end)) = state.resync {
@@ -133,7 +134,7 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
     if let Some(members) = &state.former_members {
         let _ = writeln!(text, "former-members {members}");
     }
-    if state.has_outdated_files {
+    if state.standing.is_behind() {
         text.push_str("outdated yes\n");
     }
     for replica in state.peers.departed() {
@@ -181,7 +182,11 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
         accepted: Epoch(parse(next("accepted")?)?),
         floor: parse_with(next("floor")?, parse_floor)?,
         role: parse_with(next("role")?, parse_role)?,
-        had_replicas: parse_with(next("had-replicas")?, parse_yes_no)?,
+        service: if parse_with(next("had-replicas")?, parse_yes_no)? {
+            Service::Replicas
+        } else {
+            Service::Clients
+        },
         lineage: parse::<Lineage>(next("lineage")?)?,
         end: LogPos(parse(next("end")?)?),
         peers: Peers::default(),
@@ -197,8 +202,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
         ports: Vec::new(),
         unlogged: None,
         followed: None,
-        is_outsider: false,
-        has_outdated_files: false,
+        standing: Standing::Regular,
         resync: None,
         former_members: None,
     };
@@ -237,13 +241,13 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
                 durable.unlogged = Some(UnloggedChanges::Until(end));
             }
             Some(("followed", id)) => durable.followed = Some(parse(("followed", id))?),
-            Some(("outsider", value)) => durable.is_outsider = value == "yes",
+            Some(("outsider", "yes")) => durable.standing = durable.standing.and(Standing::Blank),
             Some(("resync", value)) => durable.resync = Some(parse_with(("resync", value), parse_position)?),
             Some(("former-members", value)) => {
                 durable.former_members =
                     Some(parse_with(("former-members", value), |text| text.parse().ok())?)
             }
-            Some(("outdated", value)) => durable.has_outdated_files = value == "yes",
+            Some(("outdated", "yes")) => durable.standing = durable.standing.and(Standing::Behind),
             Some(("departed", value)) => {
                 _ = peers.set_departed(&parse_with(("departed", value), parse_address)?, true)
             }
@@ -386,7 +390,7 @@ mod tests {
         durable.accepted = Epoch(8);
         durable.floor = Some(AckFloor::after(Epoch(8)));
         durable.role = DurableRole::Replica(Address { host: "a b%\r\n::1".into(), port: 6379 });
-        durable.had_replicas = true;
+        durable.service = Service::Replicas;
         durable.lineage.start_segment(ReplId::random(&mut rng), Epoch(8), LogPos(500));
         durable.end = LogPos(u64::MAX);
         let address = |host: &str| Address { host: host.into(), port: 26379 };
@@ -402,7 +406,7 @@ mod tests {
         );
         durable.snapshots = OwnSnapshots::new(Some(vec![0, u64::MAX]));
         durable.majority = true;
-        (durable.is_outsider, durable.has_outdated_files) = (true, true);
+        durable.standing = Standing::Damaged;
         durable.resync = Some((durable.lineage.current().id, LogPos(7)));
         let member = crate::Member { id: durable.node, address: Some(address("h")) };
         durable.former_members = Some(crate::Members::founded_by(member, None));
@@ -502,8 +506,7 @@ mod tests {
             ports: Vec::new(),
             unlogged: None,
             followed: None,
-            is_outsider: false,
-            has_outdated_files: false,
+            standing: Standing::Regular,
             resync: None,
             former_members: None,
             ..stored

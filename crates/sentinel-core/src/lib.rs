@@ -9,6 +9,7 @@
 //! | `group` | the state of a group, its nodes and its other sentinels |
 //! | `links` | outgoing connections, addresses and host names |
 //! | `monitor` | watches the nodes: failure detection, discovery, repairs outside of failovers |
+//! | `guesses` | indirect evidence of whether a node belongs to the group |
 //! | `peers` | the other sentinels: hello messages, agreement that a primary is down |
 //! | `election` | epochs, votes, and when this sentinel runs for leader |
 //! | `failover` | the steps of the leader, from the survey to the new primary |
@@ -30,6 +31,7 @@ mod embedded;
 mod events;
 mod failover;
 mod group;
+mod guesses;
 mod io;
 mod links;
 mod metrics;

@@ -59,7 +59,7 @@ pub fn run_plan(plan: Plan, tracing: Tracing) -> Report {
 }
 
 /// B7: whether a node has neither received a log nor had replicas, as after the loss of its disk.
-fn is_newcomer(s: &NodeStatus<'_>) -> bool {
+fn is_blank(s: &NodeStatus<'_>) -> bool {
     let has_shared = if s.role == NodeRole::Primary { s.ex_primary.is_some() } else { s.log_end.pos.0 > 0 };
     s.accepted.0 == 0 && !has_shared
 }
@@ -270,12 +270,12 @@ impl World {
         }
         // Only elections keep a newcomer from serving as the primary.
         let has_elections = self.plan.sentinels > 0 || self.plan.schedules > 0;
-        let is_newcomer = |s: &NodeStatus<'_>| has_elections && (s.is_newcomer || is_newcomer(s));
+        let is_blank = |s: &NodeStatus<'_>| has_elections && (s.standing.is_blank() || is_blank(s));
         // With quorum commit, a new node that has replaced a lost one does not count before the others have added it.
         // An operator may have turned it on.
         let commits = self.plan.settings.commits
             || self.nodes().filter_map(|id| self.node_status(id)).any(|s| s.is_member);
-        let counts = |s: &NodeStatus<'_>| s.voting && if commits { s.is_member } else { !is_newcomer(s) };
+        let counts = |s: &NodeStatus<'_>| s.voting && if commits { s.is_member } else { !is_blank(s) };
         // The roster may reveal an older state file that the node itself cannot recognise.
         let current = self.nodes().filter(|id| !self.outdated.contains(id));
         let voting = current.filter_map(|id| self.node_status(id)).filter(counts).count();
@@ -287,7 +287,7 @@ impl World {
             self.nodes().filter_map(|id| self.node_status(id)).map(|s| s.promised.epoch).max();
         let is_primary = |id: HostId| {
             self.node_status(id).is_some_and(|s| {
-                s.role == NodeRole::Primary && Some(s.accepted) >= latest_promise && !is_newcomer(&s)
+                s.role == NodeRole::Primary && Some(s.accepted) >= latest_promise && !is_blank(&s)
             }) && !self.plan.settings.commits
         };
         let primary = (0..self.plan.sentinels).filter_map(|i| self.view(HostId::sentinel(i))).any(is_primary);

@@ -20,7 +20,7 @@ use tanist_durable::{
     Access, AtomicFile, FileSystem, describe, directory_of, if_found, is_denied, read_whole, replace,
     temporary_beside,
 };
-use tanist_node::{Address, DurableRole, Input, PersistentState, decode_state, encode_state};
+use tanist_node::{Address, DurableRole, Input, PersistentState, Standing, decode_state, encode_state};
 use tanist_types::Rng;
 
 /// Maximum size in bytes of a `cluster-config-file` that is searched for the former ports.
@@ -192,7 +192,11 @@ impl<F: FileSystem> StateFile<F> {
                 let state =
                     read(fs, &self.path, rng).await.map_err(|error| unreadable(&self.path, &error))?;
                 Ok(state.map(|state| PersistentState {
-                    has_outdated_files: state.has_outdated_files || self.is_outdated,
+                    standing: if self.is_outdated {
+                        state.standing.and(Standing::Behind)
+                    } else {
+                        state.standing
+                    },
                     ..state
                 }))
             }
@@ -234,7 +238,7 @@ impl<F: FileSystem> StateFile<F> {
             self.is_outdated = if_found(fs.remove(&name).await).is_err();
         } else if result.is_err()
             && !self.is_outdated
-            && decode_state(bytes).is_ok_and(|state| state.has_outdated_files)
+            && decode_state(bytes).is_ok_and(|state| state.standing.is_behind())
         {
             self.is_outdated = fs.link(&fs.target(&self.path).0, &name).await.is_ok();
             // The caller gets the error of the write.
@@ -426,11 +430,11 @@ mod tests {
         let state = encode_state(&PersistentState::fresh(rng));
         std::fs::write(dir.join("tanist-1.state"), &state).unwrap();
         std::fs::write(dir.join("tanist-1.outdated"), "").unwrap();
-        for has_outdated_files in [true, false] {
+        for is_behind in [true, false] {
             let mut file = StateFile::new(dir, 1);
             assert_eq!(
-                run_blocking(file.read(&Os, None, rng)).unwrap().unwrap().has_outdated_files,
-                has_outdated_files
+                run_blocking(file.read(&Os, None, rng)).unwrap().unwrap().standing.is_behind(),
+                is_behind
             );
             run_blocking(file.replace(&Os, &state)).unwrap();
         }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use tanist_metrics::QuorumStatus;
-use tanist_protocol::{DiskCondition, NodeRole, NodeStatus, info};
+use tanist_protocol::{DiskCondition, NodeRole, NodeStatus, Standing, info};
 
 use super::{Facts, Node, QuorumMember, Rejection, Sentinel};
 use crate::client::{Fields, Lookup};
@@ -337,7 +337,7 @@ fn successor(facts: &Facts) -> Option<String> {
 pub(super) fn no_election(name: &str, nodes: &[&Node], silent: usize) -> Option<String> {
     let finding = lost_majority(name, nodes, silent).or_else(|| {
         let cause = lack_of_voters(nodes, silent)?;
-        let is_erased = |s: &NodeStatus| s.is_incomplete && !s.is_newcomer && s.log_end.pos.0 == 0;
+        let is_erased = |s: &NodeStatus| s.readiness.lacks_data() && !s.standing.is_blank() && s.log_end.pos.0 == 0;
         if let Some(node) = nodes.iter().find(|node| node.status.as_ref().is_some_and(is_erased)) {
             return Some(format!(
                 "no node may be elected: {cause}. Start the nodes that do not reply, or restart {}, whose files may have \
@@ -348,7 +348,7 @@ pub(super) fn no_election(name: &str, nodes: &[&Node], silent: usize) -> Option<
         }
         let has_unrelated_data = |node: &&Node| {
             let has_keys = node.info.keys().any(|name| name.strip_prefix("db").is_some_and(|db| db.parse::<u32>().is_ok()));
-            node.status.as_ref().is_some_and(|s| s.is_newcomer && (has_keys || s.log_end.pos.0 > 0))
+            node.status.as_ref().is_some_and(|s| s.standing.is_blank() && (has_keys || s.log_end.pos.0 > 0))
         };
         if nodes.iter().copied().filter(has_unrelated_data).count() > 1 {
             return Some(format!(
@@ -384,24 +384,28 @@ fn lack_of_voters(nodes: &[&Node], silent: usize) -> Option<String> {
     // Beside Redis or Valkey nodes, the sentinels choose by the offsets alone.
     let all: Vec<&NodeStatus> = nodes.iter().map(|node| node.status.as_ref()).collect::<Option<_>>()?;
     let works = |(node, status): (&&Node, &&NodeStatus)| {
-        let is_replaced = status.is_newcomer && silent > 0;
+        let is_replaced = status.standing.is_blank() && silent > 0;
         status.role == NodeRole::Primary && !is_replaced && node.info.text("tanist_quorum_reached") != "0"
     };
-    let may_change = |status: &&NodeStatus| status.is_starting || status.is_restored;
+    let may_change =
+        |status: &&NodeStatus| status.readiness.is_loading() || status.standing == Standing::Restored;
     if nodes.iter().zip(&all).any(works) || all.iter().any(may_change) {
         return None;
     }
     let newest = all.iter().max_by_key(|status| (status.log_end, status.members.is_some()))?;
     let members = newest.members.as_ref();
     if !all.iter().any(|status| status.quorum_commit || status.majority == Some(true)) {
-        let has_data = |status: &&NodeStatus| !status.is_newcomer && (status.voting || !status.is_incomplete);
+        let has_data = |status: &&NodeStatus| {
+            !status.standing.is_blank() && (status.voting || !status.readiness.lacks_data())
+        };
         let longest =
             all.iter().copied().filter(has_data).max_by_key(|status| (status.voting, status.log_end));
-        return (silent > 0 && longest.is_none_or(|status| status.has_outdated_files))
+        return (silent > 0 && longest.is_none_or(|status| status.standing.is_behind()))
             .then(|| "those that reply may lack data that the others have".to_owned());
     }
-    let is_member =
-        |status: &NodeStatus| members.map_or(!status.is_newcomer, |ids| ids.contains(&status.node_id));
+    let is_member = |status: &NodeStatus| {
+        members.map_or(!status.standing.is_blank(), |ids| ids.contains(&status.node_id))
+    };
     // The log of a restarted node is known to be part of that of its running primary, or of one with a later epoch.
     let covers = |voter: &NodeStatus, other: &NodeStatus| {
         voter.voting && (voter.ex_primary >= Some(other.accepted) || voter.log_end.epoch > other.accepted)

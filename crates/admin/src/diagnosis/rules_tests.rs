@@ -1,6 +1,6 @@
 use std::path::Path;
 
-use tanist_protocol::NodeStatus;
+use tanist_protocol::{NodeStatus, Readiness};
 
 use super::*;
 use crate::client::TlsOptions;
@@ -137,10 +137,10 @@ fn group_without_an_electable_node_has_only_remedies_that_work() {
             let status = status(node);
             status.role = if "pcn".contains(letter) { NodeRole::Primary } else { NodeRole::Idle };
             (status.voting, status.majority) = ("pcvn".contains(letter), Some(needs_majority));
-            (status.is_incomplete, status.is_starting) = ("we".contains(letter), letter == 'l');
+            status.readiness = Readiness::new(letter == 'l', "we".contains(letter));
             status.log_end.pos.0 = u64::from(letter == 'w');
-            (status.is_newcomer, status.ex_primary) =
-                (letter == 'n', (letter == 'c').then_some(status.accepted));
+            (status.standing, status.ex_primary) =
+                (Standing::with_defects(letter == 'n', false), (letter == 'c').then_some(status.accepted));
         }
         no_election("shop", &nodes.iter().collect::<Vec<_>>(), 3 - letters.len()).unwrap_or_default()
     };
@@ -166,7 +166,7 @@ fn offsets_in_the_files_of_another_server_do_not_choose_the_data_to_keep() {
     for (node, end) in nodes.iter_mut().zip([10, 900]) {
         let status = status(node);
         (status.role, status.quorum_commit, status.voting) = (NodeRole::Idle, true, false);
-        (status.is_newcomer, status.log_end.pos.0) = (true, end);
+        (status.standing, status.log_end.pos.0) = (Standing::Blank, end);
     }
     let finding = no_election("shop", &nodes.iter().collect::<Vec<_>>(), 0).unwrap_or_default();
     assert!(finding.contains("`TANIST RESTORE`") && !finding.contains("ACCEPT-LOSS"), "{finding}");

@@ -157,7 +157,7 @@ impl Join {
         }
         let state = &node.state;
         ensure!(
-            state.is_newcomer
+            state.standing.is_blank()
                 && state.follows.is_none()
                 && !state.has_unused_file
                 && reshard::is_empty(&mut node.client)?,

@@ -124,7 +124,7 @@ impl Plan {
                 require_replies(&survey.unknown)?;
             }
             // The sentinel may be a member although the node beside it is new, or has lost its files.
-            let is_replaced = own.is_open || own.is_newcomer && known_replicas > 0;
+            let is_replaced = own.is_open || own.standing.is_blank() && known_replicas > 0;
             let has_joined = own.has_replicas || is_member && !is_replaced;
             // If a replica has data, the node here has its writes.
             if !has_joined && !others.iter().any(|(_, state)| state.has_data && state.follows.is_some()) {
@@ -141,7 +141,7 @@ impl Plan {
                      when the sentinels agree"
                 );
             }
-            if let Some(node) = survey.node(&primary).filter(|node| node.state.is_newcomer) {
+            if let Some(node) = survey.node(&primary).filter(|node| node.state.standing.is_blank()) {
                 require_kept_files(&name, node, &nodes(survey), known_replicas)?;
             }
             if !is_named && survey.node(&primary).is_none_or(|node| !node.state.has_replicas) {

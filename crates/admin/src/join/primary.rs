@@ -11,7 +11,7 @@ pub(super) fn require_able(own: &NodeState, status: &NodeStatus) -> Result<()> {
     let members = status.members.as_deref();
     let is_alone = members.is_some_and(|members| members == [status.node_id]);
     let is_stranger = members.is_some_and(|members| !members.contains(&status.node_id));
-    let cause = if own.is_idle && status.is_starting {
+    let cause = if own.is_idle && status.readiness.is_loading() {
         bail!("the node on this host is still loading its data. Try again afterwards");
     } else if own.is_idle && is_stranger {
         "it has the files of a group with quorum commit that it is no member of, such as a backup"

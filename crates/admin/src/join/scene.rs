@@ -32,7 +32,7 @@ fn node(words: &[&str]) -> NodeState {
     for word in words {
         match setting(word) {
             ("open", _) => state.is_open = true,
-            ("new", _) => state.is_newcomer = true,
+            ("new", _) => state.standing = tanist_protocol::Standing::Blank,
             ("refuses", _) => state.has_foreign_primary = true,
             ("idle", _) => state.is_idle = true,
             ("replicas", _) => state.has_replicas = true,

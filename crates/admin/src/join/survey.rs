@@ -8,7 +8,7 @@ use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use anyhow::{Context, Error, Result, bail};
-use tanist_protocol::NodeRole;
+use tanist_protocol::{NodeRole, Standing};
 use tanist_topology::Endpoint;
 
 use super::login::{self, Login, Logins};
@@ -44,8 +44,7 @@ pub(super) struct NodeState {
     pub(super) watchers: usize,
     /// Whether it needs no password.
     pub(super) is_open: bool,
-    /// Whether it has never shared a log with another node, as far as its files show.
-    pub(super) is_newcomer: bool,
+    pub(super) standing: Standing,
     /// Whether it refuses to copy the node at the address of its primary, which is not the one that it has followed.
     pub(super) has_foreign_primary: bool,
     /// Whether it has `replica-priority 0`, and so may have settings that do not suit a primary.
@@ -222,7 +221,7 @@ impl NodeState {
             watchers: 0,
             is_open: false,
             stays_replica: info.text("slave_priority") == "0",
-            is_newcomer: status.as_ref().is_some_and(|status| status.is_newcomer),
+            standing: status.as_ref().map(|status| status.standing).unwrap_or_default(),
             promised: status.as_ref().map_or(0, |status| status.promised.epoch.0),
             has_foreign_primary: status.is_some_and(|status| status.has_foreign_primary),
             end: Position {
@@ -243,7 +242,7 @@ impl NodeState {
 
     /// Whether it has had users and settings as a member, which those of another replica must not replace.
     pub(super) fn has_been_member(&self) -> bool {
-        !self.is_newcomer || self.has_data && self.follows.is_some()
+        !self.standing.is_blank() || self.has_data && self.follows.is_some()
     }
 
     pub(super) fn is_replica_of(&self, primary: &Endpoint) -> bool {

@@ -103,7 +103,7 @@ impl Cluster {
             has_copy: false,
             has_keys: true,
             may_succeed: true,
-            has_shared: true,
+            needs_confirmed_map: true,
             relies_on_witnesses: false,
             has_majority: false,
             offset: LogPos::ZERO,

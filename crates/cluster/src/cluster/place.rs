@@ -33,8 +33,8 @@ pub struct Member {
     pub has_keys: bool,
     /// Whether its data is recent enough to replace a primary that does not reply.
     pub may_succeed: bool,
-    /// Whether its state file shows that it has had a primary or a replica.
-    pub has_shared: bool,
+    /// CL7: whether it elects itself only with a confirmed map, because it has had a primary or a replica.
+    pub needs_confirmed_map: bool,
     /// Whether its members of quorum commit include witnesses, which must therefore stay.
     pub relies_on_witnesses: bool,
     /// Whether those members can be changed now: a majority of them replies, and has the last change.
@@ -193,8 +193,8 @@ impl Cluster {
 
     /// Records the state of the data node.
     pub fn observe(&mut self, member: Member, now: Now) {
-        self.sentinels.are_outdated |=
-            (member.is_primary, member.has_shared) != (self.member.is_primary, self.member.has_shared);
+        self.sentinels.are_outdated |= (member.is_primary, member.needs_confirmed_map)
+            != (self.member.is_primary, self.member.needs_confirmed_map);
         self.member = member;
         self.update_process(now);
     }

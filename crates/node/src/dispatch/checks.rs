@@ -7,6 +7,7 @@ use crate::commit::Room;
 use crate::error::Error;
 use crate::keys;
 use crate::node::Node;
+use crate::replication::Author;
 use crate::table::CommandIndex;
 use std::time::Duration;
 use tanist_config::choice::ProtectedAction;
@@ -153,7 +154,9 @@ impl Node {
                     return Verdict::Refuse(self.no_quorum());
                 }
             } else if self.repl.awaits_group(&self.log)
-                && (!self.is_replica() || self.repl.is_without_role() || !self.repl.copy.is_inherited)
+                && (!self.is_replica()
+                    || self.repl.is_without_role()
+                    || self.repl.copy.author == Author::ThisProcess)
             {
                 // Also as a new replica: it may have the address of a primary whose files were lost.
                 return Verdict::Refuse(self.repl.no_group_error(&self.log));
@@ -396,7 +399,7 @@ impl Node {
             command.full_name == "psync"
                 && !self.repl.is_without_role()
                 && !copy.is_broken()
-                && !copy.is_outdated
+                && copy.currency.is_readable()
         };
         if self.is_stale() && !traits.runs_stale() && !is_exempt() {
             match self.repl.is_without_role() {
@@ -495,7 +498,7 @@ impl Node {
         self.is_replica()
             && (self.repl.is_resuming()
                 || self.repl.copy.stalls.has_partial_entry()
-                || (self.repl.copy.is_outdated || !self.config.replica_serve_stale_data)
+                || (!self.repl.copy.currency.is_readable() || !self.config.replica_serve_stale_data)
                     && !self.repl.is_fresh_replica())
     }
 

@@ -2,7 +2,7 @@
 
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
-use crate::replication::QuorumStatus;
+use crate::replication::{Founding, QuorumStatus};
 use tanist_replication::{Fidelity, Members, MembersEntry};
 use tanist_types::{Epoch, Now, ReplId};
 
@@ -16,7 +16,7 @@ impl Node {
         }
         self.commit.excuse_own_stall(now.mono);
         match self.log.members() {
-            None if self.config.quorum_commit && self.repl.copy.may_found => {
+            None if self.config.quorum_commit && self.repl.copy.founding == Founding::Permitted => {
                 self.spread_unlogged_changes(now, outs);
                 let members = Members::founded_by(self.copies().own_membership(), None);
                 self.set_members(Some(members), outs);
@@ -147,7 +147,7 @@ impl Node {
     /// `CONFIG SET quorum-commit yes` starts a new group.
     pub(crate) fn begin_group(&mut self, now: Now, outs: &mut Outputs) {
         if self.repl.awaits_group(&self.log) {
-            self.repl.copy.may_found = true;
+            self.repl.copy.founding = Founding::Permitted;
             // In a cluster, other nodes of its shard may have the data.
             if self.repl.is_without_role() && self.cluster.is_none() {
                 self.promote_manually(now, outs);

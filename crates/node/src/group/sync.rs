@@ -3,7 +3,7 @@
 use crate::memory::local_expiry::LocalExpiries;
 use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
-use crate::replication::{Dataset, FullSync, LoadPlan, SyncStart, Upstream};
+use crate::replication::{Author, Dataset, FullSync, LoadPlan, SyncStart, Upstream};
 use crate::set_aside::SourceLog;
 use tanist_replication::{Fidelity, Lineage, LinkFault, PrimaryState};
 use tanist_types::{DbIndex, Epoch, LogPos, Now, ReplId};
@@ -150,7 +150,9 @@ impl Node {
 
     /// Replaces the old data by the complete new data, at once.
     fn swap_in_dataset(&mut self, up: &mut Upstream, now: Now, outs: &mut Outputs) -> Result<(), LinkFault> {
-        self.repl.copy.is_outdated |= up.sync().is_some_and(FullSync::is_flushed);
+        if up.sync().is_some_and(FullSync::is_flushed) {
+            self.repl.copy.currency.withhold();
+        }
         let Dataset { loaded, lineage, pos } = up.take_dataset(now, outs)?;
         self.replace_libraries(&loaded.functions, outs).map_err(LinkFault::Snapshot)?;
         self.release_erased_files(&lineage, pos, outs);
@@ -182,7 +184,7 @@ impl Node {
         }
         self.sync_users(loaded.users.as_deref(), outs);
         self.memory.local_expiries = LocalExpiries::default();
-        self.repl.copy.is_inherited = true;
+        self.repl.copy.author = Author::Other;
         self.repl.copy.note_current();
         self.repl.copy.needs_full_resync = false;
         self.repl.copy.stalls.end();

@@ -9,7 +9,7 @@
 
 use super::Repl;
 use crate::log::Log;
-use tanist_replication::{LinkId, Members, Origin, PsyncRequest, Relation, Sender};
+use tanist_replication::{LinkId, Members, PsyncRequest, Relation, Sender};
 use tanist_types::{Epoch, NodeId};
 
 /// Whose log a replica accepts.
@@ -77,7 +77,7 @@ impl Repl {
             Source::Elected(primary) => members.contains(primary),
             Source::Any => false,
         };
-        (is_bound && self.election.origin() == Origin::Group).then(|| log.end_with_epoch().epoch)
+        (is_bound && !self.election.standing().is_blank()).then(|| log.end_with_epoch().epoch)
     }
 
     /// Whether the replica that requests the log belongs to another group, or is a member that this node would roll back.

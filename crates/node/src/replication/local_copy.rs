@@ -9,31 +9,79 @@ use tanist_types::{DbIndex, LogPos, ReplId, Rng};
 #[derive(Debug, Default)]
 pub(crate) struct LocalCopy {
     pub(crate) loaded_file: LoadedFile,
-    /// The log was received from a primary, or loaded from a file.
-    pub(crate) is_inherited: bool,
-    /// No client may read it until this node is promoted or a primary has brought it up to date.
-    pub(crate) is_outdated: bool,
-    /// This process has been a primary, or has followed one.
-    pub(crate) was_current: bool,
+    pub(crate) author: Author,
+    pub(crate) currency: Currency,
     /// The end of the log whose data was deleted for a full resync that has not ended. The files still have that data, and
     /// must not be replaced.
     pub(crate) erased: Option<(ReplId, LogPos)>,
     /// No primary can continue its log, so the next `PSYNC` requests a full resync.
     pub(crate) needs_full_resync: bool,
-    /// This node may begin quorum commit as a primary: an operator has asked for it, or it has had a role in its group
-    /// before. A node that has lost its files would take itself for a new group.
-    pub(crate) may_found: bool,
+    pub(crate) founding: Founding,
     /// Only its synced entries count for a majority.
     pub(super) counts_synced: bool,
     /// Entries of the primary's log that could not be applied.
     pub(crate) stalls: Stalls,
 }
 
+/// The process that began the log.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) enum Author {
+    /// This one, so no primary can continue it while it is empty.
+    #[default]
+    ThisProcess,
+    /// A primary has sent it, or it was loaded from a file.
+    Other,
+}
+
+/// How recent the data is.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) enum Currency {
+    /// It is that of the start, and can be of any age.
+    #[default]
+    Loaded,
+    /// The same, and no client may read it until it is current.
+    Withheld,
+    /// This process has been a primary with it, or has followed one.
+    Current,
+    /// It has been current, but no client may read it until it is again.
+    Withdrawn,
+}
+
+impl Currency {
+    /// Whether clients may read the data without a link to the primary.
+    #[inline]
+    pub(crate) fn is_readable(self) -> bool {
+        matches!(self, Currency::Loaded | Currency::Current)
+    }
+
+    /// Whether this process has neither been a primary nor followed one.
+    pub(crate) fn is_of_any_age(self) -> bool {
+        matches!(self, Currency::Loaded | Currency::Withheld)
+    }
+
+    /// Keeps clients from reading the data until it is current.
+    pub(crate) fn withhold(&mut self) {
+        *self = if self.is_of_any_age() { Currency::Withheld } else { Currency::Withdrawn };
+    }
+}
+
+/// Whether this node may begin quorum commit as a primary.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) enum Founding {
+    /// Only at the request of an operator. It may have lost its files, and would take itself for a new group.
+    #[default]
+    OnRequest,
+    /// An operator has requested it, or the node has had a role in its group.
+    Permitted,
+    /// Not while it is blank: a member has taken it for its primary, so there is a group already.
+    Sought,
+}
+
 impl LocalCopy {
     /// Records that this node leads with this copy, or has begun to follow a primary from it.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn note_current(&mut self) {
-        (self.is_outdated, self.was_current) = (false, true);
+        self.currency = Currency::Current;
     }
 
     /// Records that the copy was deleted. The next one, too, counts only when it is synced.
@@ -94,7 +142,7 @@ impl Repl {
     pub(crate) fn adopt_loaded_log(&mut self, log: &mut Log, config: &ServerConfig, rng: &mut Rng) {
         let pos = log.end();
         self.replicas.sent_up_to = pos;
-        self.copy.is_inherited = true;
+        self.copy.author = Author::Other;
         if let Some(epoch) = self.election.durable().epoch_of(&log.lineage) {
             log.lineage.limit_epochs(epoch);
         }
@@ -122,7 +170,7 @@ impl Repl {
             // The snapshot file may be read at the next start, so what is known about it must stay.
             LoadedFile::AppendOnly => return false,
         };
-        let restored = self.election.durable().snapshots.is_foreign(file.flatten());
+        let restored = self.election.durable().snapshots.is_backup(file.flatten());
         self.election.set_snapshot(file);
         restored
     }

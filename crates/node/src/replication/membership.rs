@@ -7,8 +7,9 @@ use super::{Repl, Upstream};
 use crate::commit::Commit;
 use crate::error::Error;
 use crate::log::Log;
+use crate::replication::{Author, Founding};
 use tanist_config::ServerConfig;
-use tanist_replication::{Fidelity, Members, Origin};
+use tanist_replication::{Fidelity, Members};
 use tanist_types::Rng;
 
 /// A node's part in quorum commit.
@@ -32,7 +33,9 @@ impl Repl {
     /// knows no members. It may have lost its files.
     pub(crate) fn awaits_group(&self, log: &Log) -> bool {
         let stored = || self.election.durable().members();
-        self.settings.wants_quorum && !self.copy.may_found && log.members().or_else(stored).is_none()
+        self.settings.wants_quorum
+            && self.copy.founding != Founding::Permitted
+            && log.members().or_else(stored).is_none()
     }
 
     /// Whether the log has the current members of the group: this node is the primary, or has received all that its primary
@@ -150,14 +153,14 @@ impl Repl {
 
     /// Whether the absence of members from the log does not show that the group has none.
     pub(super) fn may_lack_members(&self, log: &Log) -> bool {
-        self.copy.is_outdated
-            || !self.copy.is_inherited
+        !self.copy.currency.is_readable()
+            || self.copy.author == Author::ThisProcess
             || self.copy.loaded_file == super::LoadedFile::AppendOnly && log.end().0 == 0
     }
 
     /// B7: whether this node would found a second group beside one whose members take it for their primary.
     pub(crate) fn is_sought(&self, log: &Log) -> bool {
-        self.election.origin() == Origin::Sought && !log.has_members()
+        self.copy.founding == Founding::Sought && self.election.standing().is_blank() && !log.has_members()
     }
 
     /// The error for commands that need data while this node knows no members.
@@ -195,7 +198,7 @@ impl Repl {
     pub(crate) fn check_loaded_members(&mut self, log: &Log) {
         if log.has_members() && !self.is_replica() {
             self.election.await_members();
-            self.copy.is_outdated = true;
+            self.copy.currency.withhold();
         }
     }
 }

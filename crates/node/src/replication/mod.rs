@@ -9,6 +9,7 @@
 //!   `throttle`: writers that wait for them.
 //! - `local_copy`: how far the data can be trusted; `stall`: entries that cannot be applied; `backoff`: pauses between
 //!   full resyncs that fail; `durability`: what counts for a majority; `restore`: backups.
+//! - `start`: the role and the standing after a start.
 //! - `membership`: how far quorum commit binds this node; `foreign`: nodes of other groups.
 //! - `state_file`: writes the persistent state; `disk`: whether the files can be written.
 //! - `node_status`: the current state; `report`: `INFO`, and state changes published to sentinels.
@@ -24,7 +25,7 @@ mod foreign;
 mod former_members;
 mod handover;
 mod hello;
-mod local_copy;
+pub(crate) mod local_copy;
 mod membership;
 mod node_status;
 mod peers;
@@ -33,6 +34,7 @@ mod report;
 mod restore;
 mod role;
 mod stall;
+mod start;
 mod state_file;
 mod sync;
 mod throttle;
@@ -43,13 +45,14 @@ pub(crate) use attach::ip_of;
 pub(crate) use downstream::SnapshotSource;
 pub(crate) use failover::{CatchUp, FailoverStep, TakeOver};
 pub(crate) use foreign::Source;
-pub(crate) use local_copy::{LoadedFile, SavedLog};
+pub(crate) use local_copy::{Author, Founding, LoadedFile, SavedLog};
 pub(crate) use membership::Membership;
 pub use node_status::{NodeStatus, QuorumStatus};
 pub(crate) use recovery::{POSITION, is_question};
 pub(crate) use restore::Files;
 pub(crate) use role::{Hold, Primary, Recovering, Replica, Role};
 pub(crate) use stall::Stalls;
+pub(crate) use start::{Configured, ShardAtStart, Start, StartFacts, StartRole};
 pub(crate) use sync::{Dataset, FullSync, LoadPlan, SyncStart};
 pub(crate) use upstream::{HeldBy, Purpose, TakeOverRequest, Upstream, attach_request, attempt_of};
 pub(crate) use wait::{Waiter, Waiters, write_count};
@@ -61,7 +64,7 @@ use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_config::choice::AppendFsync;
 use tanist_replication::{
-    Address, Backlog, BacklogConfig, DurableRole, ElectionState, Lineage, PersistId, PersistentState,
+    Address, Backlog, BacklogConfig, DurableRole, ElectionState, Lineage, PersistId, PersistentState, Service,
 };
 use tanist_types::{ByteLen, Epoch, LogPos, Mono, NodeId, Now, ReplId, Rng, RunId};
 
@@ -152,19 +155,25 @@ impl Repl {
         started: Mono,
         rng: &mut Rng,
     ) -> (Repl, Log) {
-        let is_known = durable.group.is_some() || durable.accepted > Epoch::ZERO || durable.had_replicas;
+        let is_known =
+            durable.group.is_some() || durable.accepted > Epoch::ZERO || durable.service == Service::Replicas;
         // A new replica may have stopped before it received its first log, and with it the members.
         // A new node that was fenced has the name of its group, and nothing else.
-        let was_only_fenced =
-            durable.role == DurableRole::Idle && durable.accepted == Epoch::ZERO && !durable.had_replicas;
+        let was_only_fenced = durable.role == DurableRole::Idle
+            && durable.accepted == Epoch::ZERO
+            && durable.service == Service::Clients;
         let is_new_replica = (matches!(durable.role, DurableRole::Replica(_)) || was_only_fenced)
             && durable.end == LogPos::ZERO;
         let has_dependents = durable.has_dependents();
         let (mut repl, mut log) = Repl::with(config, ElectionState::start(durable, run), started, rng);
         // Other nodes may continue from the entries of its append-only file.
         log.backlog.note_replicas(has_dependents, started);
-        repl.copy.may_found = is_known && !is_new_replica;
-        repl.copy.is_outdated = repl.is_without_role();
+        if is_known && !is_new_replica {
+            repl.copy.founding = Founding::Permitted;
+        }
+        if repl.is_without_role() {
+            repl.copy.currency.withhold();
+        }
         repl.election.await_former_leases(started);
         repl.state_file.exists = true;
         (repl, log)

@@ -6,7 +6,7 @@ use super::recovery::Search;
 use crate::commit::Commit;
 use crate::log::Log;
 use tanist_config::ServerConfig;
-use tanist_protocol::{LinkState, NodeRole};
+use tanist_protocol::{LinkState, NodeRole, Readiness, Standing};
 use tanist_replication::{Address, Lineage, LogEnd, Members, Promise, Role};
 use tanist_types::{Epoch, LogPos, Mono, NodeId, ReplId, RunId};
 
@@ -37,8 +37,8 @@ pub struct NodeStatus<'a> {
     pub members: usize,
     /// Whether it is one of them.
     pub is_member: bool,
-    /// Whether its log may have nothing in common with that of its group (B7).
-    pub is_newcomer: bool,
+    /// How its data relates to that of its group.
+    pub standing: Standing,
     /// Whether it still loads its files. It serves no client then, and its role is not final.
     pub is_starting: bool,
     /// Whether the last write of its state file has failed.
@@ -87,7 +87,7 @@ impl Repl {
             ex_primary: self.election.ex_primary(),
             members: log.members().map_or(0, |members| members.nodes().len()),
             is_member: log.members().is_some_and(|members| members.contains(durable.node)),
-            is_newcomer: self.election.origin() != tanist_replication::Origin::Group,
+            standing: if self.claims_group() { Standing::Restored } else { self.election.standing() },
             is_starting: log.is_starting,
             is_unsaved: self.disk.state_error.is_some(),
             is_state_pending: self.state_is_pending(),
@@ -119,6 +119,9 @@ impl Repl {
         let s = self.status(log);
         let log_end = s.log_end;
         let durable = self.election.durable();
+        // After a fence its search has no timeout, and the leader knows its replicas.
+        let lacks_data = self.copy.erased.is_some()
+            || self.election.may_resume() && self.role.search().is_some_and(Search::may_lack_data);
         tanist_protocol::NodeStatus {
             node_id: durable.node,
             run_id: s.run,
@@ -154,15 +157,11 @@ impl Repl {
             processes: durable.roster.0.iter().map(|known| known.process).collect(),
             requests_handover: self.requests_handover(log),
             has_foreign_primary: self.has_foreign_primary(),
-            is_restored: self.claims_group(),
+
             disk: Some(self.disk.condition()),
             is_misconf: self.disk.refuses_writes,
-            is_newcomer: s.is_newcomer,
-            is_starting: s.is_starting || self.loads_received_file(),
-            has_outdated_files: durable.has_outdated_files,
-            // After a fence its search has no timeout, and the leader knows its replicas.
-            is_incomplete: self.copy.erased.is_some()
-                || self.election.may_resume() && self.role.search().is_some_and(Search::may_lack_data),
+            standing: s.standing,
+            readiness: Readiness::new(s.is_starting || self.loads_received_file(), lacks_data),
         }
     }
 

@@ -4,6 +4,7 @@
 //! Rule (`docs/internals/invariants.md`): B6. Design: `2026-12-26-restoring-a-backup.md` among the decisions.
 
 use super::former_members::Patience;
+use super::start::{Found, LoadedLog};
 use super::{LoadedFile, Membership, Repl};
 use crate::log::Log;
 use crate::output::{LogLevel, Outputs};
@@ -64,14 +65,15 @@ pub(crate) enum Files {
 }
 
 impl Repl {
-    /// Finds out what the loaded files are, and returns the vote if they have everything. Called once, at the start.
+    /// Records what the loaded files are, and returns the vote if they have everything. Called once, at the start.
     pub(crate) fn check_files(&mut self, log: &Log, config: &ServerConfig) {
         let is_new = !self.is_replica() && log.has_members() && config.replicaof.is_none();
         // A new node may have the address of a primary whose state file was lost, and older data than that had.
-        self.copy.is_outdated |= !self.is_replica() && (self.settings.wants_quorum || log.has_members());
-        self.copy.is_outdated |= self.awaits_group(log);
+        if !self.is_replica() && (self.settings.wants_quorum || log.has_members()) || self.awaits_group(log) {
+            self.copy.currency.withhold();
+        }
         let was_primary = self.election.durable().role == DurableRole::Primary;
-        self.check_loaded_log(log, config);
+        self.election.forget_resync();
         let closed_at =
             self.election.take_file_end().filter(|_| self.copy.loaded_file == LoadedFile::AppendOnly);
         let is_replaced = self.check_snapshot_file();
@@ -89,44 +91,25 @@ impl Repl {
         };
     }
 
-    /// B7, B9: records whether the loaded log is another one than the last process had, or ends before its last full resync.
+    /// Compares the loaded log with the state file. Called before [`Repl::check_files`].
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    fn check_loaded_log(&mut self, log: &Log, config: &ServerConfig) {
-        let (stored, loaded) = (self.election.durable(), self.copy.loaded_file);
-        let was_primary = stored.role == DurableRole::Primary;
-        let is_backup =
-            matches!(loaded, LoadedFile::Snapshot(sum) if was_primary && stored.snapshots.is_foreign(sum));
-        let stores_data = loaded != LoadedFile::None || config.appendonly || !config.save.is_empty();
-        let is_older = stores_data && !is_backup && self.election.precedes_resync(&log.lineage, log.end());
-        // With a majority, its floor keeps such a node from being elected.
-        let has_no_floor = !stored.majority;
-        // In a shard, files that were put there are no restore. They may be those of another shard.
-        let is_in_shard = self.stored_shard().is_some();
-        if self.may_have_other_log(config, !was_primary || is_older || is_in_shard)
-            && self.election.was_replaced(&log.lineage, log.end())
-        {
-            self.election.become_outsider();
-        }
-        if is_older && has_no_floor {
-            self.election.note_outdated_files();
-        }
-        self.election.forget_resync();
-    }
-
-    /// B7: whether this start may have found another log than the last process had. A full resync does not replace the
-    /// files of a replica at once, which may be promoted before, and any node can lose its files.
-    fn may_have_other_log(&self, config: &ServerConfig, has_files_of_replica: bool) -> bool {
+    pub(crate) fn loaded_log(&self, log: &Log, config: &ServerConfig) -> LoadedLog {
         let stored = self.election.durable();
-        if self.copy.loaded_file != LoadedFile::None {
-            return has_files_of_replica;
-        }
-        // With `pick-policy majority`, the floor of a node without files already keeps it from being elected.
-        if stored.majority && stored.members().is_none() {
-            return false;
-        }
-        // A first primary that has never saved has lost nothing that a replica can be expected to have on its disk.
         let has_saved = stored.snapshots.checksums().is_some_and(|sums| !sums.is_empty());
-        config.appendonly || !config.save.is_empty() && (has_saved || has_files_of_replica)
+        let is_in_shard = self.stored_shard().is_some();
+        LoadedLog {
+            found: match self.copy.loaded_file {
+                LoadedFile::Snapshot(sum) if stored.snapshots.is_backup(sum) => Found::Backup,
+                LoadedFile::Snapshot(_) | LoadedFile::AppendOnly => Found::Files,
+                LoadedFile::None if !config.appendonly && config.save.is_empty() => Found::NothingStored,
+                LoadedFile::None if !config.appendonly && !has_saved => Found::NothingSaved,
+                LoadedFile::None => Found::Missing,
+            },
+            was_primary: stored.role == DurableRole::Primary,
+            is_in_shard,
+            precedes_resync: self.election.precedes_resync(&log.lineage, log.end()),
+            was_replaced: self.election.was_replaced(&log.lineage, log.end()),
+        }
     }
 
     /// Whether this is one of several members, and the loaded log has no history in common with the one that it had,

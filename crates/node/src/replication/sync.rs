@@ -395,7 +395,9 @@ impl Repl {
     /// Called before the link ends. If the old data is deleted and the new data incomplete, no data is served until a
     /// resync is complete or this node is promoted.
     pub(crate) fn note_interrupted_load(&mut self) {
-        self.copy.is_outdated |= self.is_flushed_for_load();
+        if self.is_flushed_for_load() {
+            self.copy.currency.withhold();
+        }
     }
 
     /// Returns whether only a write of the state file delays the deletion of the old data.

@@ -6,7 +6,7 @@ use super::NewRole;
 use crate::clients::session::SessionId;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
-use crate::replication::{FailoverStep, Purpose, Role, TakeOver, TakeOverRequest, Upstream};
+use crate::replication::{Author, FailoverStep, Purpose, Role, TakeOver, TakeOverRequest, Upstream};
 use tanist_replication::Address;
 use tanist_types::Now;
 
@@ -37,7 +37,7 @@ impl Node {
         outs.log(LogLevel::Notice, format!("Transferring the primary's role to {target}"));
         self.repl.election.follow_manually(&target);
         // Only a request for a partial resync can ask the target to take over. It has this log, even an empty one.
-        (self.repl.copy.is_inherited, self.repl.copy.needs_full_resync) = (true, false);
+        (self.repl.copy.author, self.repl.copy.needs_full_resync) = (Author::Other, false);
         self.change_role(NewRole::HandOver(target), None, now, outs);
     }
 

@@ -18,7 +18,7 @@ use crate::commit::Witnesses;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::{
-    Primary, Purpose, Recovering, Replica, Role, TakeOver, TakeOverRequest, Upstream, Waiters,
+    Founding, Primary, Purpose, Recovering, Replica, Role, TakeOver, TakeOverRequest, Upstream, Waiters,
 };
 use std::time::Duration;
 use tanist_replication::{Address, Fidelity};
@@ -64,7 +64,9 @@ impl Node {
                 if !is_promoted {
                     outs.log(LogLevel::Warning, "Stepping down: this node is no longer the primary");
                     // Its last entries may never be committed, so no client may read them.
-                    self.repl.copy.is_outdated |= self.repl.shares_data(&self.log);
+                    if self.repl.shares_data(&self.log) {
+                        self.repl.copy.currency.withhold();
+                    }
                     // Other nodes may continue from its log.
                     self.log.backlog.activate();
                 }
@@ -130,7 +132,7 @@ impl Node {
         self.log.takes_effects = true;
         self.repl.copy.note_current();
         self.release_erased_files(&self.log.lineage.clone(), self.log.end(), outs);
-        self.repl.copy.may_found = true;
+        self.repl.copy.founding = Founding::Permitted;
         // R1: replicas accept the new epoch when they reconnect, before they acknowledge anything of it. Those of other
         // projects also need this to receive the new id.
         self.repl.replicas.close_all(outs);

@@ -7,10 +7,10 @@ use super::NewRole;
 use crate::cluster::VACANCY;
 use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
-use crate::replication::{Files, ShardRecord};
+use crate::replication::{Files, ShardAtStart, ShardRecord};
 use std::collections::BTreeSet;
 use tanist_cluster::{Member, Place, Primary, group_name};
-use tanist_replication::{DurableRole, Origin, ReplicaInfo};
+use tanist_replication::{DurableRole, ReplicaInfo};
 use tanist_types::{Epoch, HashSlot, LogPos, Now};
 
 /// What a node does with the data of the shard that it leaves.
@@ -34,35 +34,46 @@ impl Node {
         is_other && place.primary != Primary::Own && !matches!(stored.role, DurableRole::Replica(_))
     }
 
-    /// Takes the role after a start, if this node has or had other nodes in its shard. Returns whether it does.
-    ///
-    /// CL1: a former primary waits for an election. It may have lost its data, or have been replaced.
-    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    pub(super) fn start_in_shard(&mut self, now: Now, outs: &mut Outputs) -> bool {
-        let Some(cluster) = &self.cluster else { return false };
-        let (place, stored) = (cluster.core.place(), self.repl.election.durable().clone());
+    /// Returns what the map means for the start.
+    pub(super) fn shard_at_start(&self) -> ShardAtStart {
+        let Some(cluster) = &self.cluster else { return ShardAtStart::None };
+        let (place, stored) = (cluster.core.place(), self.repl.election.durable());
         let is_in_other_group = stored.group.is_some() && !self.has_state_of_shard();
         // A member of quorum commit that has lost its state file has another id than the one in its log.
         let is_sole_member = self.log.members().is_none_or(|members| members.is_only(stored.node));
         let has_never_shared =
             place.is_alone && place.primary == Primary::Own && stored.group.is_none() && is_sole_member;
-        // A new node with quorum commit begins without a role, and gets one from its map.
-        let is_new = self.is_replica() && !cluster.found.state && self.data.total_keys() == 0;
-        if is_in_other_group || has_never_shared && !is_new {
-            return false;
+        if is_in_other_group || has_never_shared && !self.awaits_first_role() {
+            return if cluster.found.map { ShardAtStart::Unshared } else { ShardAtStart::None };
         }
+        // B9: it may have lost data that only a node has which is down, or is still loading it.
+        let may_lack_data = stored.group == Some(group_name(place.shard))
+            && (!cluster.found.log || self.config.primary_resume_timeout == 0)
+            && !self.repl.expects_members(&self.log);
+        ShardAtStart::Shared { may_lack_data }
+    }
+
+    /// Whether this is a new node with quorum commit, which begins without a role, and gets one from its map.
+    fn awaits_first_role(&self) -> bool {
+        self.is_replica()
+            && self.cluster.as_ref().is_some_and(|cluster| !cluster.found.state)
+            && self.data.total_keys() == 0
+    }
+
+    /// Takes the role after a start in a shard that has or had other nodes.
+    ///
+    /// CL1: a former primary waits for an election. It may have lost its data, or have been replaced.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(super) fn start_in_shard(&mut self, now: Now, outs: &mut Outputs) {
+        let Some(cluster) = &self.cluster else { return };
+        let (place, stored) = (cluster.core.place(), self.repl.election.durable().clone());
         // Redis keeps no more than the file, and would have continued as the primary too.
         let has_files = cluster.found.log || cluster.found.snapshot;
-        let is_migrated = cluster.core.is_migrated() && !cluster.found.state && has_files && !is_new;
+        let is_migrated =
+            cluster.core.is_migrated() && !cluster.found.state && has_files && !self.awaits_first_role();
         let is_own = stored.group == Some(group_name(place.shard));
-        // B9: it may have lost data that only a node has which is down, or is still loading it.
-        let may_lack_data = !cluster.found.log || self.config.primary_resume_timeout == 0;
-        if is_own && may_lack_data && !self.repl.expects_members(&self.log) {
-            self.repl.election.note_outdated_files();
-        }
         if is_own && place.primary != Primary::Own && self.has_files_of_former_shard() {
-            self.quit_shard(Belongings::Deleted, now, outs);
-            return true;
+            return self.quit_shard(Belongings::Deleted, now, outs);
         }
         if self.repl.restore.files == Files::Replaced {
             outs.log(
@@ -81,13 +92,13 @@ impl Node {
                 self.saving.scheduled |= !self.config.appendonly;
             }
             role => {
-                if self.repl.election.origin() != Origin::Group && place.primary == Primary::Own {
+                if self.repl.election.standing().is_blank() && place.primary == Primary::Own {
                     self.begin_log_of_data();
                 }
                 self.repl.election.forget_primary();
                 self.repl.election.await_assignment();
                 self.change_role(NewRole::Fenced, None, now, outs);
-                self.repl.copy.is_outdated = true;
+                self.repl.copy.currency.withhold();
                 // The file of the map may lack its last promotion.
                 if let Some(cluster) =
                     self.cluster.as_mut().filter(|_| is_own && role == DurableRole::Primary)
@@ -99,7 +110,6 @@ impl Node {
         if !is_own && stored.group.is_some() && place.primary == Primary::Own {
             self.quit_shard(Belongings::Kept, now, outs);
         }
-        true
     }
 
     /// B7: a primary that has never had a replica keeps no log. Its data must still outrank an empty node in an election.
@@ -116,7 +126,7 @@ impl Node {
     fn has_files_of_former_shard(&self) -> bool {
         let stored = self.repl.election.durable();
         let is_own = |slot| self.cluster.as_ref().is_some_and(|cluster| cluster.core.is_in_own_shard(slot));
-        stored.is_outsider
+        stored.standing.is_blank()
             && stored.promised.epoch.max(stored.accepted) == Epoch::ZERO
             && stored.role != DurableRole::Primary
             && self.log.end() > LogPos::ZERO
@@ -143,15 +153,15 @@ impl Node {
                 self.after_replication(now, outs);
             }
         }
-        let was_current = !self.is_replica() || self.repl.copy.was_current;
+        let is_recent = !self.is_replica() || !self.repl.copy.currency.is_of_any_age();
         // CL5: its primary may have gone on for any time without it. With quorum commit, the election finds that out.
         let is_compared = self.repl.expects_members(&self.log);
         let stored = self.repl.election.durable();
         let member = Member {
-            has_shared: matches!(stored.role, DurableRole::Replica(_))
+            needs_confirmed_map: matches!(stored.role, DurableRole::Replica(_))
                 || stored.followed.is_some()
                 || !stored.peers.replicas().is_empty(),
-            may_succeed: was_current || is_compared || self.config.cluster_replica_validity_factor == 0,
+            may_succeed: is_recent || is_compared || self.config.cluster_replica_validity_factor == 0,
             id: stored.node,
             is_primary: !self.is_replica(),
             has_copy: self.has_copy_of_shard(),
@@ -186,11 +196,11 @@ impl Node {
     fn take_place(&mut self, place: &Place, now: Now, outs: &mut Outputs) {
         let (group, is_replica) = (group_name(place.shard), place.primary != Primary::Own);
         // CL2: its epochs and its log would outrank those of the new shard.
-        let is_foreign = match &self.repl.election.durable().group {
+        let has_moved = match &self.repl.election.durable().group {
             Some(own) => *own != group,
             None => is_replica && self.data.total_keys() == 0 && !self.repl.claims_group(),
         };
-        if is_foreign {
+        if has_moved {
             self.quit_shard(Belongings::Deleted, now, outs);
         }
         if is_replica || !place.is_alone {
@@ -262,7 +272,7 @@ impl Node {
         }
         self.log.lineage.set_members(None);
         self.log.lineage.limit_epochs(Epoch::ZERO);
-        self.repl.copy.is_outdated = true;
+        self.repl.copy.currency.withhold();
         self.identity.node_id = self.repl.election.quit_group(self.log.end_with_epoch(), &mut self.rng);
     }
 
@@ -288,7 +298,7 @@ impl Node {
             .as_ref()
             .is_some_and(|cluster| self.repl.stored_shard() == Some(cluster.core.own().shard));
         !self.is_replica()
-            || is_own && election.origin() == Origin::Group && !copy.is_outdated && !copy.is_broken()
+            || is_own && !election.standing().is_blank() && copy.currency.is_readable() && !copy.is_broken()
     }
 
     /// Tells the cluster that this node has left its role, or is the primary of an epoch.

@@ -3,8 +3,9 @@
 use super::NewRole;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
-use crate::replication::LoadedFile;
-use crate::replication::{Files, Membership, Repl, Source};
+use crate::replication::{
+    Configured, Files, LoadedFile, Membership, Repl, Source, Start, StartFacts, StartRole,
+};
 use tanist_replication::{Address, DurableRole, PersistentState};
 use tanist_types::Now;
 
@@ -52,8 +53,6 @@ impl Node {
     pub fn start_replication(&mut self, now: Now, outs: &mut Outputs) {
         self.log.is_starting = false;
         self.start_users(outs);
-        let configured =
-            self.config.replicaof.as_ref().map(|p| Address { host: p.host.clone(), port: p.port });
         self.repl.drop_outdated_request(outs);
         let is_requested = self.repl.is_restore_requested();
         let is_snapshot = matches!(self.repl.copy.loaded_file, LoadedFile::Snapshot(_));
@@ -64,9 +63,10 @@ impl Node {
             self.disown_foreign_files(outs);
         }
         self.repl.drop_ended_members(&mut self.log, &self.config, &mut self.rng);
+        let log = self.repl.loaded_log(&self.log, &self.config);
         self.repl.check_files(&self.log, &self.config);
         self.adopt_stored_setting();
-        if configured.is_none() {
+        if self.config.replicaof.is_none() {
             self.repl.check_loaded_members(&self.log);
             if self.repl.awaits_group(&self.log) {
                 self.repl.election.await_assignment();
@@ -75,50 +75,34 @@ impl Node {
                 self.take_role(outs);
             }
         }
-        let stored = self.repl.election.durable();
-        let (role, grouped) = (stored.role.clone(), stored.group.is_some());
-        let declared = self.repl.settings.is_declared_primary;
-        let (watched, had_replicas) = (self.repl.is_watched(), !stored.peers.replicas().is_empty());
-        let membership = self.repl.membership(&self.log);
-        let is_shard = self.cluster.as_ref().is_some_and(|cluster| cluster.found.map);
-        let restored = match self.repl.restore.files {
-            // A file can be replaced by mistake, so other members give up committed writes only on request.
-            Files::Replaced => {
-                self.repl.may_lead_unelected(&self.log) || !watched && membership == Membership::Unknown
-            }
-            Files::Cut => !watched && membership == Membership::None,
-            Files::Own | Files::Complete | Files::WithoutState => false,
-        };
-        match (role, configured) {
-            _ if is_requested => self.restore(None, now, outs),
-            _ if self.start_in_shard(now, outs) => {}
-            // A standalone replica is not part of the shard, so it cannot have taken over the slots.
-            (DurableRole::Primary | DurableRole::Idle, None) if self.is_replica() && is_shard && !grouped => {
-                self.promote_manually(now, outs)
-            }
-            // The sentinels' last decision counts more than an older configuration file.
-            (DurableRole::Replica(primary), None) if !declared => {
-                self.change_role(NewRole::Replica(primary), None, now, outs)
-            }
-            (DurableRole::Replica(primary), Some(_)) if grouped => {
-                self.change_role(NewRole::Replica(primary), None, now, outs)
-            }
-            (DurableRole::Replica(_), Some(primary)) => self.follow_configured(primary, now, outs),
-            // The configured primary may have become a replica of this node.
-            (DurableRole::Primary, Some(primary)) if had_replicas && self.is_replica() => {
-                self.begin_search(Some(primary), now, outs)
-            }
-            (_, Some(primary)) if !watched || !self.is_replica() => {
-                self.follow_configured(primary, now, outs)
-            }
-            (DurableRole::Primary, None) if restored && self.is_replica() => {
-                self.serve_backup(watched, now, outs)
-            }
-            (_, configured) if self.is_replica() => {
+        let start = Start::decide(&StartFacts {
+            stored: self.repl.election.durable(),
+            log,
+            files: self.repl.restore.files,
+            configured: match &self.config.replicaof {
+                Some(at) => Configured::Primary(Address { host: at.host.clone(), port: at.port }),
+                None if self.repl.settings.is_declared_primary => Configured::NoOne,
+                None => Configured::Nothing,
+            },
+            shard: self.shard_at_start(),
+            membership: self.repl.membership(&self.log),
+            is_restore_requested: is_requested,
+            is_standalone: !self.is_replica(),
+            may_lead_unelected: self.repl.may_lead_unelected(&self.log),
+        });
+        self.repl.election.lower_standing(start.standing);
+        match start.role {
+            StartRole::Restore => self.restore(None, now, outs),
+            StartRole::ServeBackup => self.serve_backup(now, outs),
+            StartRole::LeadShard => self.promote_manually(now, outs),
+            StartRole::JoinShard => self.start_in_shard(now, outs),
+            StartRole::FollowStored(primary) => self.change_role(NewRole::Replica(primary), None, now, outs),
+            StartRole::FollowConfigured(primary) => self.follow_configured(primary, now, outs),
+            StartRole::Search(configured) => {
                 self.repl.election.forget_primary();
                 self.begin_search(configured, now, outs);
             }
-            _ => {
+            StartRole::Standalone => {
                 self.repl.copy.note_current();
                 self.repl.mark_loaded_snapshot(&mut self.log);
                 self.log.backlog.note_replicas(self.repl.replicas.links.any_attached(), now.mono);
@@ -174,8 +158,8 @@ impl Node {
 
     /// Becomes the primary with a backup: the operator replaced the snapshot file or cut a flush off the append-only file
     /// while the node was down, so that data is served although replicas have newer data. Sentinels that have elected
-    /// another primary since (`watched`) are overridden only by an explicit restore.
-    fn serve_backup(&mut self, watched: bool, now: Now, outs: &mut Outputs) {
+    /// another primary since are overridden only by an explicit restore.
+    fn serve_backup(&mut self, now: Now, outs: &mut Outputs) {
         let what = match self.repl.restore.files {
             Files::Cut => "The flush that emptied this node was cut off its append-only file",
             _ => "The snapshot file is not the one that this node saved",
@@ -184,7 +168,7 @@ impl Node {
             LogLevel::Warning,
             format!("{what}: it serves that data as the primary, and replicas copy it"),
         );
-        if !watched {
+        if !self.repl.election.durable().is_watched() {
             return self.restore(None, now, outs);
         }
         self.promote_manually(now, outs);

@@ -840,7 +840,10 @@ fn restarted_node_without_role_rejects_reads() {
     let mut c = Group::new(2);
     let restart = |c: &mut Group| {
         let fresh = crate::PersistentState::fresh(&mut Rng::from_seed(9));
-        c.members[0].world.node.restore_state(crate::PersistentState { had_replicas: true, ..fresh });
+        c.members[0].world.node.restore_state(crate::PersistentState {
+            service: tanist_replication::Service::Replicas,
+            ..fresh
+        });
     };
     restart(&mut c);
     c.run(1, "SET a 1");

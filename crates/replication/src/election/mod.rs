@@ -24,9 +24,9 @@ mod unlogged;
 
 pub use attach::AttachKind;
 pub use fence::{FenceAnswer, FenceGrant};
-pub use origin::Origin;
+
 pub use restore::{Restoration, RestoreSource};
-pub use tanist_protocol::{Address, Promise, Refusal};
+pub use tanist_protocol::{Address, Promise, Refusal, Standing};
 pub use unlogged::{Fidelity, UnloggedChanges};
 
 use crate::lease::Grants;
@@ -62,6 +62,15 @@ pub enum DurableRole {
     Idle,
 }
 
+/// Whom a node has served.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Service {
+    /// Only clients, so no other node has any of its log.
+    Clients,
+    /// Also replicas, which may have entries that it loses in a restart.
+    Replicas,
+}
+
 /// The persistent state, stored in the state file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PersistentState {
@@ -79,8 +88,8 @@ pub struct PersistentState {
     pub floor: Option<AckFloor>,
     /// Its role.
     pub role: DurableRole,
-    /// Whether it has had replicas since it was last promoted manually.
-    pub had_replicas: bool,
+    /// Whom it has served since it was last promoted manually.
+    pub service: Service,
     /// The lineage of its log when the file was written.
     pub lineage: Lineage,
     /// The end of its log when the file was written: a lower bound of what it had.
@@ -115,11 +124,8 @@ pub struct PersistentState {
     pub unlogged: Option<UnloggedChanges>,
     /// R8: the node whose log it has received from the address of its primary, if a Tanist sentinel monitors it.
     pub followed: Option<NodeId>,
-    /// B7: its log may be unrelated to that of its group. It reports that it is a newcomer.
-    pub is_outsider: bool,
-    /// B9: other nodes may have stored far more. Its disk had failed, its files precede its last full resync, or it has lost
-    /// its state file.
-    pub has_outdated_files: bool,
+    /// B7, B9: the defects of its data, which the next process would load again.
+    pub standing: Standing,
     /// B7: the end of the log after its last full resync. The next start compares the data files with it.
     pub resync: Option<(ReplId, LogPos)>,
     /// B11: the members before its last restore, until enough of them have the restored data.
@@ -196,7 +202,8 @@ pub struct ElectionState {
     resumed: bool,
     /// M3: what the snapshot from which the data stems has said about itself.
     source: Fidelity,
-    origin: Origin,
+    /// B7: the process began without a record of other nodes, which makes it blank until it shares its log.
+    initial: Standing,
     /// The newest state.
     pub(crate) newest: PersistId,
     /// The newest state returned by [`take_write`](Self::take_write).
@@ -270,7 +277,7 @@ impl ElectionState {
     /// X3: the uninterrupted epoch that a primary of `epoch` reports. In epoch zero, which has no election, every new
     /// node is briefly a primary; it counts only if it had replicas. A node that has resumed (T5) was interrupted.
     fn uninterrupted(&self, epoch: Epoch) -> Option<Epoch> {
-        (!self.resumed && (epoch > Epoch::ZERO || self.durable.had_replicas)).then_some(epoch)
+        (!self.resumed && (epoch > Epoch::ZERO || self.durable.service == Service::Replicas)).then_some(epoch)
     }
 
     /// Returns whether a log that ends at `log_end` may be counted: it contains everything that this node ever
@@ -358,9 +365,9 @@ impl ElectionState {
         if self.is_primary() {
             self.enter_group();
         }
-        if !self.durable.had_replicas {
+        if self.durable.service == Service::Clients {
             let was_known = self.durable.has_dependents();
-            self.durable.had_replicas = true;
+            self.durable.service = Service::Replicas;
             self.changed();
             if !was_known {
                 self.standalone_until = self.newest;

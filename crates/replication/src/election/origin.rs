@@ -1,21 +1,8 @@
 //! B7: whether the log of a node has anything in common with that of another node.
 
-use super::{ElectionState, PersistentState, Restoration};
+use super::{ElectionState, PersistentState, Restoration, Standing};
 use crate::lineage::{Lineage, Relation};
 use tanist_types::{Epoch, LogPos, ReplId};
-
-/// Where the log of a node comes from.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Origin {
-    /// The process began without a record of other nodes, and has neither followed a primary, nor had replicas, nor
-    /// been elected; or its log is from another life. That log says nothing about the group's, however long it is.
-    Newcomer,
-    /// The same, and a member of quorum commit has taken it for its primary: it has lost its files, or has the
-    /// address of a node that is gone.
-    Sought,
-    /// It shares its log with other nodes, or did so before a restart.
-    Group,
-}
 
 impl PersistentState {
     /// R4: returns the epoch that the end of a loaded log has in this group, if this node has had that log. The files may
@@ -41,33 +28,24 @@ impl PersistentState {
 }
 
 impl ElectionState {
-    /// Returns where the log comes from.
+    /// Returns how the data relates to that of the group.
     #[must_use]
-    pub fn origin(&self) -> Origin {
-        self.origin
+    pub fn standing(&self) -> Standing {
+        self.initial.and(self.durable.standing)
     }
 
     /// Records that this node shares its log with its group: it has that of a primary, has replicas, or is elected.
     pub fn enter_group(&mut self) {
-        self.origin = Origin::Group;
-        if std::mem::take(&mut self.durable.is_outsider)
-            | std::mem::take(&mut self.durable.has_outdated_files)
-        {
+        self.initial = Standing::Regular;
+        if std::mem::take(&mut self.durable.standing) != Standing::Regular {
             self.changed();
         }
     }
 
-    /// B9: records that the process ends with files that lack entries which it has received.
-    pub fn note_outdated_files(&mut self) {
-        self.durable.has_outdated_files = true;
-        self.changed();
-    }
-
-    /// Records that the log may be unrelated to the group's, until this node has that of a primary. The next process may
-    /// load the same log, so this is stored.
-    pub fn become_outsider(&mut self) {
-        self.origin = Origin::Newcomer;
-        if !std::mem::replace(&mut self.durable.is_outsider, true) {
+    /// Records a defect of the data, which lasts until [`Self::enter_group`].
+    pub fn lower_standing(&mut self, defect: Standing) {
+        let lower = self.durable.standing.and(defect);
+        if std::mem::replace(&mut self.durable.standing, lower) != lower {
             self.changed();
         }
     }
@@ -77,7 +55,7 @@ impl ElectionState {
     pub fn leave_group(&mut self) {
         self.durable.peers = crate::peers::Peers::default();
         self.changed();
-        self.become_outsider();
+        self.lower_standing(Standing::Blank);
     }
 
     /// Records that a full resync has replaced the log by one that ends here. The state file also gets its lineage. By both,
@@ -112,13 +90,6 @@ impl ElectionState {
         // Earlier versions did not store the lineage of a first sync.
         let is_stored = self.durable.end > LogPos::ZERO || self.durable.followed.is_some();
         (is_stored || end == LogPos::ZERO) && !is_newer && !stored.continues(loaded, end, LogPos(u64::MAX))
-    }
-
-    /// Records that a member of quorum commit expects its primary at the address of this node.
-    pub fn note_sought(&mut self) {
-        if self.origin == Origin::Newcomer {
-            self.origin = Origin::Sought;
-        }
     }
 }
 

@@ -1,6 +1,8 @@
 //! Promotion by the leader of an election (T1 to T3) or by an operator.
 
-use super::{DurableRole, ElectionState, Granted, Pending, Promise, Refusal, RequestId, Role};
+use super::{
+    DurableRole, ElectionState, Granted, Pending, Promise, Refusal, RequestId, Role, Service, Standing,
+};
 use crate::lineage::LogEnd;
 use tanist_protocol::PromoteRequest;
 use tanist_types::Epoch;
@@ -71,10 +73,10 @@ impl ElectionState {
             return current;
         }
         // B7: the files that a restarted primary had from before its full resync are the data of the group now.
-        if self.durable.role == DurableRole::Primary && self.durable.has_outdated_files {
+        if self.durable.role == DurableRole::Primary && self.durable.standing.is_behind() {
             self.enter_group();
         }
-        self.durable.has_outdated_files = false;
+        self.durable.standing = Standing::with_defects(self.durable.standing.is_blank(), false);
         let known = self.durable.promised.epoch.max(self.durable.accepted);
         self.prepared = None;
         let epoch = if known == Epoch::ZERO { known } else { known.next().unwrap_or(known) };
@@ -88,7 +90,7 @@ impl ElectionState {
         self.durable.floor = None;
         self.durable.group = None;
         self.durable.role = DurableRole::Primary;
-        self.durable.had_replicas = false;
+        self.durable.service = Service::Clients;
         self.changed();
         self.standalone_until = self.newest;
         self.promoted_since = self.newest;

@@ -81,9 +81,9 @@ impl ElectionState {
         self.forget_resync();
         self.enter_group();
         self.stop_relying_on_disk();
-        let had_replicas = self.durable.had_replicas;
+        let service = self.durable.service;
         let epoch = self.promote_manually();
-        self.durable.had_replicas = had_replicas;
+        self.durable.service = service;
         epoch
     }
 

@@ -1,6 +1,6 @@
 //! A node of a cluster, whose map decides which group it belongs to.
 
-use super::{Address, DurableRole, ElectionState, Role};
+use super::{Address, DurableRole, ElectionState, Role, Service, Standing};
 use crate::lineage::LogEnd;
 use tanist_types::{NodeId, Rng};
 
@@ -18,7 +18,7 @@ impl ElectionState {
         (self.role, self.prepared) = (Role::Idle, None);
         let state = &mut self.durable;
         (state.group, state.role, state.followed) = (None, DurableRole::Idle, None);
-        (state.had_replicas, state.has_outdated_files, state.resync) = (false, false, None);
+        (state.service, state.standing, state.resync) = (Service::Clients, Standing::Blank, None);
         self.start_over(log_end, rng)
     }
 

@@ -1,7 +1,9 @@
 //! B1 and T4: the role of a node after a start.
 
 use super::durability::Durability;
-use super::{AckFloor, DurableRole, ElectionState, Origin, PersistId, PersistentState, Promise, Role};
+use super::{
+    AckFloor, DurableRole, ElectionState, PersistId, PersistentState, Promise, Role, Service, Standing,
+};
 use crate::lease::Grants;
 use crate::lineage::Lineage;
 use crate::own_snapshots::OwnSnapshots;
@@ -24,7 +26,7 @@ impl PersistentState {
             accepted: Epoch::ZERO,
             floor: None,
             role: DurableRole::Primary,
-            had_replicas: false,
+            service: Service::Clients,
             lineage: Lineage::new(ReplId::random(rng), Epoch::ZERO, LogPos::ZERO),
             end: LogPos::ZERO,
             peers: Peers::default(),
@@ -40,8 +42,7 @@ impl PersistentState {
             ports: Vec::new(),
             unlogged: None,
             followed: None,
-            is_outsider: false,
-            has_outdated_files: false,
+            standing: Standing::Regular,
             resync: None,
             former_members: None,
         }
@@ -51,7 +52,7 @@ impl PersistentState {
     /// have more than its data files (B9).
     #[must_use]
     pub fn after_loss(rng: &mut Rng) -> PersistentState {
-        PersistentState { role: DurableRole::Idle, has_outdated_files: true, ..PersistentState::fresh(rng) }
+        PersistentState { role: DurableRole::Idle, standing: Standing::Behind, ..PersistentState::fresh(rng) }
     }
 
     /// Returns whether the node has only waited so far, for a role or for its first log. A sentinel may have fenced it.
@@ -59,15 +60,21 @@ impl PersistentState {
     pub fn is_blank(&self) -> bool {
         self.role != DurableRole::Primary
             && self.accepted == Epoch::ZERO
-            && !self.had_replicas
+            && self.service == Service::Clients
             && self.members().is_none()
             && self.end == LogPos::ZERO
+    }
+
+    /// Returns whether sentinels have monitored the node.
+    #[must_use]
+    pub fn is_watched(&self) -> bool {
+        self.group.is_some() || !self.peers.sentinels().is_empty()
     }
 
     /// Returns whether others may rely on what this node acknowledged.
     #[must_use]
     pub fn has_dependents(&self) -> bool {
-        let standalone = self.role == DurableRole::Primary && !self.had_replicas;
+        let standalone = self.role == DurableRole::Primary && self.service == Service::Clients;
         self.group.is_some() || self.accepted > Epoch::ZERO || !standalone || self.lineage.members().is_some()
     }
 }
@@ -97,13 +104,13 @@ impl ElectionState {
         // So has the founder of a group that no other node has joined.
         let is_founder = durable.role == DurableRole::Primary
             && durable.accepted == Epoch::ZERO
-            && !durable.had_replicas
+            && durable.service == Service::Clients
             && durable.peers.replicas().is_empty()
             && durable.members().is_some_and(|members| members.is_only(durable.node));
-        let is_new = !durable.has_dependents() || is_unassigned || is_founder || durable.is_outsider;
-        let origin = if is_new { Origin::Newcomer } else { Origin::Group };
+        let is_new = !durable.has_dependents() || is_unassigned || is_founder;
+
         ElectionState {
-            origin,
+            initial: if is_new { Standing::Blank } else { Standing::Regular },
             durable,
             run,
             role,

@@ -294,7 +294,7 @@ fn preparation_is_written_until_it_is_cancelled() {
     w.election.note_replicas();
     let (durable, _) = written(&mut w);
     assert_eq!((durable.promised.epoch, durable.accepted), (Epoch(6), Epoch(6)));
-    assert!(durable.had_replicas);
+    assert!(durable.service == crate::Service::Replicas);
     w.election.forget_prepared();
     let (durable, _) = written(&mut w);
     assert_eq!((durable.promised.epoch, durable.accepted), (Epoch(0), Epoch(0)));

@@ -21,7 +21,7 @@ impl Recovery {
         let mut next = 0;
         for id in lineage.segments().iter().map(|segment| segment.id) {
             let known = self.histories.iter().position(|known| *known == id);
-            if known.is_none() && self.is_restored && next == 0 {
+            if known.is_none() && self.restored.is_some() && next == 0 {
                 continue;
             }
             let at = known.unwrap_or(next);

@@ -173,8 +173,8 @@ pub struct Recovery {
     departed: Vec<Address>,
     /// Whether there are peers with unknown addresses, because an older version wrote the state file.
     unknown_peers: bool,
-    /// Whether the first of `histories` began with a restore.
-    is_restored: bool,
+    /// The replication id that its last restore began. Earlier ones are given up.
+    restored: Option<ReplId>,
     /// The configured primary, until it turns out to be a replica of this node.
     configured: Option<Configured>,
     /// Elections need a majority of the nodes, so they do not rely on this one alone.
@@ -217,7 +217,7 @@ impl Recovery {
             unknown_peers: stored.has_dependents()
                 && *peers == Peers::default()
                 && stored.members().is_none(),
-            is_restored: false,
+            restored: None,
             configured: None,
             needs_majority: stored.majority,
             has_all_data: false,
@@ -230,7 +230,7 @@ impl Recovery {
         if let Some(Restoration::Began(restored)) = stored.restoration {
             let given_up = recovery.histories.iter().position(|id| *id == restored);
             recovery.histories.drain(..given_up.unwrap_or(0));
-            recovery.is_restored = given_up.is_some();
+            recovery.restored = given_up.map(|_| restored);
         }
         recovery
     }

@@ -39,8 +39,11 @@ impl World {
         };
         let replicas = replicas.iter().map(|port| address(*port)).collect();
         let peers = Peers::new((0..sentinels).map(sentinel).collect(), replicas, Some(address(OWN)));
-        let mut stored =
-            PersistentState { peers, had_replicas: true, ..PersistentState::fresh(&mut Rng::from_seed(1)) };
+        let mut stored = PersistentState {
+            peers,
+            service: crate::Service::Replicas,
+            ..PersistentState::fresh(&mut Rng::from_seed(1))
+        };
         stored.lineage = Lineage::new(id(6), Epoch::ZERO, LogPos(0));
         stored.lineage.start_segment(id(7), Epoch::ZERO, LogPos(50));
         let recovery = Recovery::new(&stored, (&stored.lineage, stored.end), timeout, at(0));
@@ -512,7 +515,7 @@ fn peers_of_an_older_state_file_are_waited_for() {
         recovery.verdict((id(7), LogPos(100)), Observed::default(), at(ms))
     };
     assert_eq!(verdict(&stored, 0), Verdict::Resume(Reason::Alone));
-    stored.had_replicas = true;
+    stored.service = crate::Service::Replicas;
     assert_eq!(verdict(&stored, 2_999), Verdict::Wait(Awaited::Replicas));
     assert_eq!(verdict(&stored, 3_000), Verdict::Resume(Reason::Timeout));
 }

@@ -92,7 +92,7 @@ const MAX_LINES: usize = 1 << 16;
 /// Begins a line with state that only this version uses. Redis and earlier versions take it for a comment.
 pub(crate) const NOTE: &str = "#tanist ";
 
-/// Name of the note with the [`History`](crate::group::History) of a group.
+/// Name of the note with the [`History`](crate::guesses::History) of a group.
 pub(crate) const KNOWN_LOG: &str = "known-log";
 
 /// Name of the note with the [`Exclusions`](crate::peers::Exclusions) of a group.

@@ -15,7 +15,8 @@ pub(crate) use file::{File, canonical};
 pub(crate) use settings::{Globals, GroupSettings, STALE_VIEW};
 pub(crate) use users::{FileUsers, UserSource};
 
-use crate::group::{Group, GroupId, History};
+use crate::group::{Group, GroupId};
+use crate::guesses::History;
 use crate::links::Addr;
 use crate::peers::Exclusions;
 use crate::timing::Timing;

@@ -17,7 +17,7 @@ pub(crate) use voter::Ballot;
 
 use crate::failover::{Abort, Failover, Kind, OwnVote, Phase};
 use crate::group::Group;
-use crate::monitor::is_foreign_member;
+use crate::guesses::is_foreign_member;
 use crate::{Level, Output, PersistId, Sentinel, Subject, timing};
 use epochs::{common_epoch, private_epoch};
 use std::time::Duration;

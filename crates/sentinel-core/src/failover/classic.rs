@@ -107,7 +107,7 @@ fn choose(g: &Group, me: RunId, since: Mono, now: Mono) -> Option<NodeIx> {
     let limit = g.settings.down_after * 10 + primary.down_for + Duration::from_secs(1);
     let forced = g.failover.as_ref().is_some_and(|f| matches!(f.kind, Kind::Forced | Kind::AcceptLoss));
     let accepts_loss = g.failover.as_ref().is_some_and(|f| f.kind == Kind::AcceptLoss);
-    let is_newcomer = |n: &DataNode| n.status_of_run().is_some_and(|status| status.is_newcomer);
+    let is_blank = |n: &DataNode| n.status_of_run().is_some_and(|status| status.standing.is_blank());
     // The data of a replica that is loading is not known yet. The sentinels of Redis would still be waiting too.
     if (accepts_loss || !forced && primary.has_just_failed())
         && g.replicas().any(|n| n.is_reachable() && n.info.loading)
@@ -119,7 +119,7 @@ fn choose(g: &Group, me: RunId, since: Mono, now: Mono) -> Option<NodeIx> {
         .filter(|n| n.info.role == Some(Role::Replica))
         .filter(|n| n.info.priority != 0 || accepts_loss)
         // B7: a Tanist node that has never had the log of the group.
-        .filter(|n| forced || n.info.link_up || !is_newcomer(n) || primary.has_seen_log_of(n))
+        .filter(|n| forced || n.info.link_up || !is_blank(n) || primary.has_seen_log_of(n))
         .filter(|n| forced || n.info.link_down_secs < 0 || n.info.link_down_secs as u64 <= limit.as_secs())
         .filter(|n| forced || !n.info.awaits_first_copy() && primary.admits(n))
         .min_by_key(|n| {

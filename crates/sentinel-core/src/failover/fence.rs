@@ -1,7 +1,8 @@
 //! Fences a Tanist group for a new epoch: every reachable node promises to follow no primary of an earlier
 //! epoch, and reports the end of its log. The node to promote is chosen from these reports.
 
-use super::pick::{Candidate, Rules, candidates, pick, pick_any};
+use super::candidates::{Candidate, Rules, candidates};
+use super::pick::{pick, pick_any};
 use super::stateless::{self, Evidence};
 use super::witnesses::Witnesses;
 use super::{Abort, Failover, Kind, Phase};
@@ -11,7 +12,7 @@ use crate::monitor::takes_part;
 use crate::{Level, Sentinel, Subject, timing};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tanist_protocol::{FenceRequest, LinkState, NodeStatus, PickPolicy, Refusal, Request};
+use tanist_protocol::{FenceRequest, LinkState, NodeStatus, PickPolicy, Refusal, Request, Standing};
 use tanist_resp::Value;
 use tanist_types::Epoch;
 
@@ -170,18 +171,20 @@ impl Sentinel {
         }
         let mut candidates = candidates(answers);
         // B8: a fork wins only if no other node has data of the group.
-        if candidates.iter().any(|c| !c.status.is_newcomer && !g.is_fork(c.status)) {
-            candidates.retain(|c| c.status.is_restored || !g.is_fork(c.status));
+        if candidates.iter().any(|c| !c.status.standing.is_blank() && !g.is_fork(c.status)) {
+            candidates.retain(|c| c.status.standing == Standing::Restored || !g.is_fork(c.status));
         }
         if needed {
             // B7: the log of a newcomer may be longer without containing anything.
             let longest = candidates
                 .iter()
-                .map(|c| (!c.status.is_newcomer, c.status.log_end))
+                .map(|c| (!c.status.standing.is_blank(), c.status.log_end))
                 .max()
                 .map(|(_, log_end)| log_end);
             let keeps_all = g.pick_policy() == PickPolicy::Majority;
-            candidates.retain(|c| keeps_all || c.status.is_restored || Some(c.status.log_end) == longest);
+            candidates.retain(|c| {
+                keeps_all || c.status.standing == Standing::Restored || Some(c.status.log_end) == longest
+            });
         }
         let prefer = match f.kind {
             Kind::Repair => Some(g.primary),
@@ -239,7 +242,7 @@ impl Sentinel {
         let reports = g.nodes.values().filter(|n| answer(&n.ix).is_none() && takes_part(g, n, self.me));
         let reports = reports.filter_map(|n| n.report.as_ref());
         if has.log_end < end
-            || reports.into_iter().any(|r| r.status.log_end > has.log_end && !r.status.is_newcomer)
+            || reports.into_iter().any(|r| r.status.log_end > has.log_end && !r.status.standing.is_blank())
         {
             return false;
         }
@@ -265,9 +268,11 @@ impl Sentinel {
         let waited = g.last_resort().is_some_and(|at| self.now.mono >= at);
         let is_last_resort = rules.policy == PickPolicy::BestEffort && (rules.is_complete || waited);
         // B7: the group has data, although the log of that node does not show it.
-        let has_hidden_data = candidates.iter().any(|c| c.status.is_incomplete && !c.status.is_newcomer);
+        let has_hidden_data =
+            candidates.iter().any(|c| c.status.readiness.lacks_data() && !c.status.standing.is_blank());
         let is_allowed = |c: &Candidate<'_>| {
-            accepts_loss || is_last_resort && rules.admits(c) && !(c.status.is_newcomer && has_hidden_data)
+            accepts_loss
+                || is_last_resort && rules.admits(c) && !(c.status.standing.is_blank() && has_hidden_data)
         };
         let is_safe = choice.is_some() && rules.policy == PickPolicy::Majority;
         let choice = choice.or_else(|| pick_any(candidates).filter(is_allowed).map(|c| c.ix))?;
@@ -277,7 +282,8 @@ impl Sentinel {
             return Some(choice);
         }
         // Outside of a cluster, a newcomer with an intact state file may come from a group that began with our backup.
-        let evidence = |s: &NodeStatus| match !is_safe && (self.embedded.is_some() || s.has_outdated_files) {
+        let evidence = |s: &NodeStatus| match !is_safe && (self.embedded.is_some() || s.standing.is_behind())
+        {
             true => Evidence::Succeeds,
             false => Evidence::Contains,
         };
@@ -330,15 +336,15 @@ impl Sentinel {
 
 impl DataNode {
     fn has_restored_data(&self) -> bool {
-        self.status_of_run().is_some_and(|status| status.is_restored)
+        self.status_of_run().is_some_and(|status| status.standing == Standing::Restored)
     }
 }
 
 impl Group {
     /// Returns how long a leader waits for a promise that it needs.
     pub(crate) fn promise_timeout(&self) -> Duration {
-        let is_restored = self.nodes.values().any(|n| n.may_respond() && n.has_restored_data());
-        if is_restored { timing::SLOW_PROMISE } else { timing::PROMOTION }
+        let has_claim = self.nodes.values().any(|n| n.may_respond() && n.has_restored_data());
+        if has_claim { timing::SLOW_PROMISE } else { timing::PROMOTION }
     }
 
     /// Whether, by their last reports, the responding replicas are a majority that can elect one of them.

@@ -6,20 +6,25 @@
 //! classic nodes:  election → classic (selection) →              promote → switch → repoint
 //!   switchover:   election →                    pause →         promote → switch → repoint
 //! ```
-//! Each step has a file of that name, and ends with the next step or with `abort`. `pick` and `compare` choose the node;
-//! `witnesses` is a part of the fence; `handover` and `disk_failure` are reasons for a switchover.
+//! Each step has a file of that name, and ends with the next step or with `abort`. `pick` chooses among the
+//! `candidates`, with `majority` and `compare`; `witnesses` is a part of the fence; `handover` and `disk_failure` are
+//! reasons for a switchover.
 //!
 //! Every failover has its own epoch, and at most one node is promoted in an epoch (S-FO1). If anything fails after that,
 //! the next attempt opens a new epoch.
 
 mod abort;
+mod candidates;
 mod classic;
 mod compare;
 mod disk_failure;
 mod fence;
 mod handover;
+mod majority;
 mod pause;
 mod pick;
+#[cfg(test)]
+mod pick_tests;
 mod prepare;
 mod promote;
 mod repoint;

@@ -1,6 +1,7 @@
 //! Sends the chosen node its promotion, once. If it does not reply, no other node is promoted in this epoch.
 
-use super::pick::{candidates, pick};
+use super::candidates::candidates;
+use super::pick::pick;
 use super::{Abort, Kind, Phase};
 use crate::group::{Group, NodeIx, Role};
 use crate::links::Awaiting;

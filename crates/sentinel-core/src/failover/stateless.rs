@@ -2,8 +2,8 @@
 //!
 //! Such a node is a newcomer, and may have lowered the epochs of its log. Only its replication ids show where the log is from.
 
-use super::pick::Candidate;
-use tanist_protocol::{NodeRole, NodeStatus};
+use super::candidates::Candidate;
+use tanist_protocol::{NodeRole, NodeStatus, Standing};
 use tanist_types::{Epoch, ReplId};
 
 /// Which logs count as more.
@@ -24,14 +24,14 @@ pub(super) fn with_more_data<'a>(
     evidence: impl Fn(&NodeStatus) -> Evidence,
 ) -> Option<Candidate<'a>> {
     let has_more = |s: &NodeStatus| {
-        let is_passed_over = s.is_newcomer || s.log_end.epoch < chosen.log_end.epoch;
-        let is_ready = s.role != NodeRole::Loading && !s.is_starting && s.priority != 0;
+        let is_passed_over = s.standing.is_blank() || s.log_end.epoch < chosen.log_end.epoch;
+        let is_ready = s.role != NodeRole::Loading && !s.readiness.is_loading() && s.priority != 0;
         // A full resync from Redis or Valkey also leaves a log without epochs.
         let lacks_epochs =
             s.accepted == Epoch::ZERO || s.log_end.epoch == Epoch::ZERO && s.history == chosen.history;
         lacks_epochs && is_passed_over && is_ready && exceeds(s, chosen, evidence(s))
     };
-    let better = answers.iter().filter(|c| !chosen.is_restored && has_more(c.status));
+    let better = answers.iter().filter(|c| chosen.standing != Standing::Restored && has_more(c.status));
     better.max_by_key(|c| c.status.log_end.pos).copied()
 }
 
@@ -58,7 +58,12 @@ mod tests {
         let segment = |&(id, end): &(u64, u64)| (ReplId::random(&mut Rng::from_seed(id)), LogPos(end));
         let mut earlier: Vec<_> = segments.iter().map(segment).collect();
         let (id, end) = earlier.pop().unwrap();
-        NodeStatus { earlier, history: Some(id), is_newcomer: epoch == 0, ..status(end.0, epoch, end.0) }
+        NodeStatus {
+            earlier,
+            history: Some(id),
+            standing: Standing::with_defects(epoch == 0, false),
+            ..status(end.0, epoch, end.0)
+        }
     }
 
     fn wins(node: &NodeStatus, chosen: &NodeStatus, evidence: Evidence) -> bool {
@@ -67,7 +72,7 @@ mod tests {
 
     #[test]
     fn longer_copy_from_redis_wins_against_an_epoch_of_the_same_log() {
-        let copy = NodeStatus { accepted: Epoch(2), is_newcomer: false, ..with_log(0, &[(1, 90)]) };
+        let copy = NodeStatus { accepted: Epoch(2), standing: Standing::Regular, ..with_log(0, &[(1, 90)]) };
         let outcomes = [1, 2].map(|id| wins(&copy, &with_log(2, &[(id, 50)]), Evidence::Contains));
         assert_eq!(outcomes, [true, false]);
     }
@@ -94,7 +99,7 @@ mod tests {
         let chosen = with_log(2, &[(1, 50)]);
         let backup = NodeStatus { ex_primary: Some(Epoch::ZERO), ..with_log(0, &[(1, 10), (2, 90)]) };
         assert!(!wins(&backup, &chosen, Evidence::Succeeds));
-        let restored = NodeStatus { is_restored: true, ..chosen };
+        let restored = NodeStatus { standing: Standing::Restored, ..chosen };
         assert!(!wins(&with_log(0, &[(1, 90)]), &restored, Evidence::Succeeds));
     }
 }

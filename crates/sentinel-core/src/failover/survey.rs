@@ -4,7 +4,7 @@
 //! The replicas of a crashed primary also get some time to apply what they have received, because a fence
 //! discards the rest.
 
-use super::pick::Candidate;
+use super::candidates::Candidate;
 use super::{Abort, Kind, Phase};
 use crate::group::{DataNode, Group, NodeIx};
 use crate::monitor::takes_part;

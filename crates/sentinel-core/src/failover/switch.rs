@@ -4,7 +4,7 @@
 use crate::group::{Group, NodeIx, Outage};
 use crate::links::Addr;
 use crate::{Level, Output, Sentinel, Subject};
-use tanist_protocol::NodeRole;
+use tanist_protocol::{NodeRole, Standing};
 use tanist_types::ConfigEpoch;
 
 impl Sentinel {
@@ -17,7 +17,8 @@ impl Sentinel {
         self.event(g, Level::Warning, "+promoted-slave", Subject::Node(ix), "");
         // The promotion has ended the claim of a restored node.
         let report = g.nodes.get_mut(&ix).and_then(|n| n.report.as_mut());
-        if report.is_some_and(|report| std::mem::take(&mut report.status.is_restored)) {
+        if let Some(report) = report.filter(|report| report.status.standing == Standing::Restored) {
+            report.status.standing = Standing::Regular;
             let more = "its data replaces that of the group";
             self.event(g, Level::Warning, "+restored", Subject::Node(ix), more);
         }

@@ -1,6 +1,6 @@
 //! Fences the witnesses of a group together with its nodes. Their replies take the place of a data node that is missing.
 
-use super::pick::Candidate;
+use super::candidates::Candidate;
 use super::{Failover, Kind, Phase};
 use crate::Sentinel;
 use crate::group::{Group, PeerIx};
@@ -52,7 +52,7 @@ impl Failover {
     pub(super) fn leaves_alone(&self, chosen: &NodeStatus, answers: &[Candidate<'_>]) -> bool {
         let follows = |other: &NodeStatus| {
             let is_stopping = self.kind == Kind::Handover && other.priority != 0;
-            other.voting && !other.is_starting && !other.cannot_save() && !is_stopping
+            other.voting && !other.readiness.is_loading() && !other.cannot_save() && !is_stopping
         };
         let mut others = chosen.members.iter().flatten().filter(|id| **id != chosen.node_id);
         !chosen.witnesses.is_empty()

@@ -4,14 +4,12 @@
 //! Being the primary is a property of the group (`primary`), not of a node: a switch changes one field, and
 //! the links, detectors and reports of all nodes stay valid.
 
-mod history;
 mod identity;
 mod info;
 mod node;
 mod peer;
 mod shared;
 
-pub(crate) use history::History;
 use identity::Alias;
 pub(crate) use info::{NodeInfo, Role};
 pub(crate) use node::{DataNode, NodeIx, Report};
@@ -20,6 +18,7 @@ pub(crate) use peer::{Peer, PeerIx};
 use crate::conf::GroupSettings;
 use crate::election::{Ballot, Candidacy};
 use crate::failover::{DiskFailure, Failover, Repoint};
+use crate::guesses::History;
 use crate::links::Addr;
 use crate::peers::{Exclusions, Majorities};
 use crate::timing;

@@ -1,7 +1,8 @@
 //! Adds the nodes that the primary, the members of quorum commit and other sentinels list, and removes replicas.
 
-use super::{is_foreign_member, takes_part};
+use super::takes_part;
 use crate::group::{Group, NodeIx, PeerIx, Role};
+use crate::guesses::is_foreign_member;
 use crate::links::{Addr, Awaiting};
 use crate::peers::usable;
 use crate::{Level, Sentinel, Subject};

@@ -5,7 +5,7 @@
 
 use crate::Sentinel;
 use crate::group::{DataNode, Group, NodeIx};
-use tanist_protocol::{LinkState, NodeRole, NodeStatus};
+use tanist_protocol::{LinkState, NodeRole, NodeStatus, Standing};
 use tanist_types::Epoch;
 
 /// A restored node is ahead of the primary by more epochs than this, and wins even after its claim has ended (B6). It
@@ -15,23 +15,30 @@ const RESTORE_GAP: u64 = 1 << 16;
 /// Returns whether an operator has promoted the node, although the `primary` has kept its role.
 fn is_stray(n: &DataNode, primary: &NodeStatus) -> bool {
     // A newcomer or a former primary cannot win anyway, and the latter may be needed for a majority.
-    let Some(status) = n.status_of_run().filter(|status| !status.is_newcomer) else { return false };
+    let Some(status) = n.status_of_run().filter(|status| !status.standing.is_blank()) else { return false };
     let Some(ahead) = status.accepted.0.checked_sub(primary.accepted.0) else { return false };
     // After a restart, only its epoch shows the promotion.
     let has_led = status.role == NodeRole::Primary || status.role == NodeRole::Idle && ahead > 0;
     // A primary that has restarted may have been down at that time.
     let has_continued = primary.ex_primary.is_some() || n.placement.promoted_while_up;
-    let is_unelected = status.promised.leader.is_none() && !status.is_restored && ahead < RESTORE_GAP;
-    has_led && is_unelected && has_continued && primary.role == NodeRole::Primary && !primary.is_newcomer
+    let is_unelected =
+        status.promised.leader.is_none() && status.standing != Standing::Restored && ahead < RESTORE_GAP;
+    has_led
+        && is_unelected
+        && has_continued
+        && primary.role == NodeRole::Primary
+        && !primary.standing.is_blank()
 }
 
 /// Returns whether the node has a later epoch than the `primary` only because Redis and Valkey have none. Their sentinels leave
 /// such a node behind when they undo its promotion, and so does a primary that starts on their files.
 fn is_left_behind(g: &Group, n: &DataNode, primary: &NodeStatus) -> bool {
-    let Some(status) = n.status_of_run().filter(|status| !status.is_restored) else { return false };
+    let Some(status) = n.status_of_run().filter(|status| status.standing != Standing::Restored) else {
+        return false;
+    };
     // One that has restarted may have lost the files with the later epoch.
     let has_continued =
-        primary.role == NodeRole::Primary && primary.ex_primary.is_some() && !primary.is_newcomer;
+        primary.role == NodeRole::Primary && primary.ex_primary.is_some() && !primary.standing.is_blank();
     let (ahead, chosen_in) = (status.accepted.0.saturating_sub(primary.accepted.0), Epoch(g.config_epoch.0));
     let is_refused =
         status.role == NodeRole::Replica && status.link != LinkState::Up && n.follows(g.primary());

@@ -12,13 +12,13 @@ mod repair;
 
 pub(crate) use busy::BusyScript;
 pub(crate) use detector::{Detector, Evidence};
-use foreign::record_place;
-pub(crate) use foreign::{has_our_leader, is_foreign_member, takes_part};
+pub(crate) use foreign::takes_part;
 pub(crate) use heartbeat::Heartbeat;
 pub(crate) use repair::Placement;
 
 use crate::failover::{Reconf, epoch_of_primary};
 use crate::group::{DataNode, Group, NodeInfo, NodeIx, Report, Role};
+use crate::guesses::record_place;
 use crate::links::{Awaiting, LinkRole};
 use crate::{Level, Sentinel, Subject, timing};
 use tanist_protocol::{

@@ -5,9 +5,8 @@
 //! sentinels has recently announced the same configuration, else for longer than hellos need to arrive.
 
 use super::claims::{Claim, claim_of};
-use super::foreign::is_foreign_primary;
-use super::is_foreign_member;
 use crate::group::{DataNode, Group, NodeIx, Role};
+use crate::guesses::{is_foreign_member, is_foreign_primary};
 use crate::{Level, Sentinel, Subject, timing};
 use std::time::Duration;
 use tanist_protocol::NodeStatus;
@@ -26,7 +25,7 @@ pub(crate) struct Placement {
     /// When it was last reconfigured by a repair.
     fixed_at: Option<Mono>,
     /// The replication id that it has received from a server outside of the group.
-    pub(super) outside_log: Option<tanist_types::ReplId>,
+    pub(crate) outside_log: Option<tanist_types::ReplId>,
     /// When it was last logged as a node of another group.
     pub(super) foreign_logged: Option<Mono>,
 }
@@ -143,13 +142,13 @@ impl Sentinel {
         let now = self.now.mono;
         let has_lasted =
             |since: Option<Mono>| since.is_some_and(|at| now.since(at) >= timing::EPOCH_AHEAD_LIMIT);
-        let is_restored = |n: &DataNode| {
+        let has_claim = |n: &DataNode| {
             claim_of(g, n) == Some(Claim::Valid)
                 && n.may_respond()
                 && g.is_tanist()
                 && !is_foreign_member(g, n, self.me)
         };
-        g.nodes.values().any(|n| has_lasted(n.placement.stranded_since) || is_restored(n))
+        g.nodes.values().any(|n| has_lasted(n.placement.stranded_since) || has_claim(n))
             || has_lasted(g.outage.witness_ahead_since) && g.primary_is_up(now)
     }
 

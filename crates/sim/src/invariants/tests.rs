@@ -22,7 +22,7 @@ fn node_status(role: NodeRole, of: u64, promised: u64, leader: u64, accepted: u6
         ex_primary: None,
         members: 0,
         is_member: false,
-        is_newcomer: false,
+        standing: Default::default(),
         is_starting: false,
         is_unsaved: false,
         is_state_pending: false,

@@ -673,7 +673,7 @@ fn describe(task: &FileTask) -> String {
 /// data.
 fn drop_group(durable: &mut PersistentState) {
     if durable.role == DurableRole::Primary {
-        durable.had_replicas = false;
+        durable.service = tanist_replication::Service::Clients;
         durable.group = None;
         durable.accepted = Epoch::ZERO;
     }

@@ -86,7 +86,7 @@ impl Steward {
         let Some(quorum) = self.quorum else { return Ok(()) };
         let (_, mut node) = local_node::find(self.this.port, &self.node_account)?;
         let own = Report::read(&self.this, &mut node)?;
-        if own.status.is_starting {
+        if own.status.readiness.is_loading() {
             return Ok(());
         }
         if own.status.members.is_some() {

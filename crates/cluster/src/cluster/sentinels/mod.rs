@@ -217,7 +217,8 @@ impl Cluster {
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn watches(&self, shard: &Shard) -> bool {
         // CL7: an old file may lack the node that has the later data.
-        let is_map_current = || if self.member.has_shared { self.is_confirmed() } else { self.is_informed() };
+        let is_map_current =
+            || if self.member.needs_confirmed_map { self.is_confirmed() } else { self.is_informed() };
         let needs_election =
             || self.sentinels.request.is_some() || !self.member.is_primary && is_map_current();
         shard.voters().any(|id| id == self.map.own.id) && (shard.voters().count() > 1 || needs_election())

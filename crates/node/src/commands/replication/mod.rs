@@ -10,7 +10,7 @@ pub(crate) mod wait;
 
 use crate::commands::prelude::*;
 use crate::output::LogLevel;
-use crate::replication::Membership;
+use crate::replication::{Founding, Membership};
 use tanist_replication::{
     Address, LinkId, PsyncReply, PsyncRequest, Replconf, Role, SyncRequest, parse_psync,
 };
@@ -221,8 +221,8 @@ fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let info = &mut ctx.node.repl.replicas.links.link(link, ip, ctx.now.mono).info;
     match info.replconf(args).map_err(|bad| Error::new(bad.0))? {
         Replconf::Stored => {
-            if info.group_of.len() > 1 {
-                ctx.node.repl.election.note_sought();
+            if info.group_of.len() > 1 && ctx.node.repl.election.standing().is_blank() {
+                ctx.node.repl.copy.founding = Founding::Sought;
             }
             ctx.reply().ok();
         }

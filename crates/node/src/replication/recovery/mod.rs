@@ -85,10 +85,10 @@ impl Repl {
         // After the loss of the state file, the configuration can still decide.
         let is_declared =
             self.settings.is_declared_primary && stored.role == tanist_replication::DurableRole::Idle;
-        let is_unlimited = stored.majority || is_replaced || stored.has_outdated_files && !is_declared;
+        let is_unlimited = stored.majority || is_replaced || stored.standing.is_behind() && !is_declared;
         let timeout = (seconds > 0 && !is_unlimited).then(|| super::secs(seconds));
         let mut recovery = Recovery::new(election.durable(), (&log.lineage, log.end()), timeout, now.mono);
-        if let Some(primary) = configured.clone().filter(|_| !self.is_watched()) {
+        if let Some(primary) = configured.clone().filter(|_| !self.election.durable().is_watched()) {
             recovery.prefer_configured(primary);
         }
         let search = Some(Box::new(Search {
@@ -101,11 +101,6 @@ impl Repl {
             hellos: BTreeMap::new(),
         }));
         self.role = Role::Recovering(Recovering { search, ..Recovering::default() });
-    }
-
-    /// Returns whether sentinels have monitored this node.
-    pub(crate) fn is_watched(&self) -> bool {
-        self.belongs_to_group() || !self.election.durable().peers.sentinels().is_empty()
     }
 
     /// Sends the due questions. Returns the decision if there is one.
@@ -178,7 +173,7 @@ impl Repl {
     /// Returns the configured primary, once, unless it is a replica of this node.
     pub(crate) fn take_configured_primary(&mut self, now: Now, outs: &mut Outputs) -> Option<Address> {
         // Without sentinels the search gets here only if it is one.
-        let (is_watched, was_elected) = (self.is_watched(), self.belongs_to_group());
+        let (is_watched, was_elected) = (self.election.durable().is_watched(), self.belongs_to_group());
         let search = self.role.search_mut()?;
         let primary = search.configured.take()?;
         // An election does not rewrite the configuration file, and that address may belong to another group by now.
@@ -301,7 +296,7 @@ impl Repl {
             _ if self.stored_shard().is_some() => {
                 "Start the other nodes of its shard. To restore a backup, see 'tanist restore --help'."
             }
-            Membership::None if self.election.durable().has_outdated_files => {
+            Membership::None if self.election.durable().standing.is_behind() => {
                 "Its files are outdated or damaged, so others may have more. Start the other nodes, or make it the primary with \
                  the data it has now by 'REPLICAOF NO ONE'."
             }

@@ -5,7 +5,7 @@ use crate::input::Peer;
 use crate::log::Log;
 use crate::output::Outputs;
 use crate::replication::recovery::peer_password;
-use crate::replication::{Repl, Source};
+use crate::replication::{Author, Repl, Source};
 use tanist_config::ServerConfig;
 use tanist_replication::{AttachKind, Handshake, LinkFault, PrimaryState, PsyncRequest, Sender};
 use tanist_types::{LogPos, Now};
@@ -84,7 +84,7 @@ impl Repl {
         let pos = log.end();
         let needs_snapshot =
             self.copy.needs_full_resync || self.copy.stalls.is_stalled() || self.must_replace_data(log);
-        let request = if needs_snapshot || pos == LogPos::ZERO && !self.copy.is_inherited {
+        let request = if needs_snapshot || pos == LogPos::ZERO && self.copy.author == Author::ThisProcess {
             PsyncRequest::Full
         } else {
             PsyncRequest::From { id, pos }

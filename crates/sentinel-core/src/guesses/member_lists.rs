@@ -1,0 +1,24 @@
+//! Recognises by the lists of members that quorum commit was founded anew.
+
+use std::collections::BTreeSet;
+use tanist_protocol::NodeStatus;
+use tanist_types::{Epoch, NodeId};
+
+/// Returns whether `other` shows that this `majority` of the members of `node` is not a majority of the group. Lists that
+/// follow each other have overlapping majorities, so one of the two logs was founded anew.
+pub(crate) fn is_superseded_by(node: &NodeStatus, other: &NodeStatus, majority: &BTreeSet<NodeId>) -> bool {
+    let (Some(own), Some(theirs)) = (&node.members, &other.members) else { return false };
+    let can_do_without = theirs.iter().filter(|id| !majority.contains(id)).count() > theirs.len() / 2;
+    let is_later = other.log_end > node.log_end;
+    let is_related = theirs.iter().any(|id| own.contains(id));
+    if own.len() != 1 {
+        // A stranger must not stop the elections of this group.
+        return can_do_without && is_later && is_related;
+    }
+    // A sole member cannot have missed an epoch of its group, so its files are an old copy. After a crash, its own log
+    // can have an epoch that its state file lacks.
+    let has_missed_epoch = is_related && is_later && other.log_end.epoch > node.accepted;
+    // A node that has lost its files founds a group in epoch zero, whose length says nothing.
+    let is_second_founder = node.log_end.epoch == Epoch::ZERO && theirs.len() > 1 && !is_related;
+    has_missed_epoch || can_do_without && (is_later || is_second_founder)
+}
