@@ -1057,7 +1057,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__restore)
-            opts="-h --config --ignore-slots --tls --cacert --cert --key --any-host --help"
+            opts="-h --config --ignore-slots --new-group --replace-group --tls --cacert --cert --key --any-host --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

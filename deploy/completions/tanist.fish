@@ -361,6 +361,8 @@ complete -c tanist -n "__fish_tanist_using_subcommand restore" -l cacert -d 'Cer
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l ignore-slots -d 'In a cluster, also restore a backup that lacks slots of the shard. That deletes their keys'
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l new-group -d 'Take the node out of its group and begin a new one, as for the test of a backup or with a clone of a host'
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l replace-group -d 'Replace the data of the node\'s group without a question'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'

@@ -465,6 +465,8 @@ _arguments "${_arguments_options[@]}" : \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--ignore-slots[In a cluster, also restore a backup that lacks slots of the shard. That deletes their keys]' \
+'--new-group[Take the node out of its group and begin a new one, as for the test of a backup or with a clone of a host]' \
+'--replace-group[Replace the data of the node'\''s group without a question]' \
 '--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \

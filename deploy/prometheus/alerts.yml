@@ -99,6 +99,13 @@ groups:
         annotations:
           summary: "Replica {{ $labels.instance }} has no connection to its primary"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#replicadisconnected
+      - alert: ReplicaRefusesPrimary
+        expr: tanist_refuses_primary == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Replica {{ $labels.instance }} keeps data that its primary lacks, and waits for an operator"
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#replicarefusesprimary
       - alert: ReplicaCannotApply
         expr: tanist_apply_stopped == 1 or increase(tanist_apply_failures_total[10m]) > 0
         labels: { severity: critical }

@@ -93,6 +93,14 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 3m
         exp_samples: [{ labels: '{alertname="ReplicaDisconnected"}', value: 1 }]
+  - name: ReplicaRefusesPrimary
+    interval: 1m
+    input_series:
+      - { series: 'tanist_refuses_primary{instance="n1"}', values: '1x10' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 3m
+        exp_samples: [{ labels: '{alertname="ReplicaRefusesPrimary"}', value: 1 }]
   - name: ReplicaCannotApply
     interval: 1m
     input_series:

@@ -204,6 +204,16 @@ def sentinel_is_suspended_three_times(case):
     case.wait("its scrape", lambda: case.series("tanist_sentinel_tilts_total", "", ">= 3 and redis_sentinel_tilt == 0"))
 
 
+@fires("ReplicaRefusesPrimary")
+def replica_is_sent_to_another_server(case):
+    (_, replica), [sentinel] = case.start(2, 1)
+    other = case.node()
+    case.wait("the seal", lambda: "tanist_group_sealed:1" in replica.call("INFO", "replication"))
+    yield
+    sentinel.kill()
+    replica.call("TANIST", "FOLLOW", "mymaster", 0, "127.0.0.1", other.port, "-")
+
+
 @fires("ReplicaCannotApply", "RepeatedFullSync")
 def replica_lacks_a_command(case):
     primary = case.node("rename-command APPEND EXTEND")

@@ -59,7 +59,7 @@ impl Report {
         let s = &self.status;
         let has_log = s.log_end.pos.0 > 0 || s.accepted.0 > 0 || s.members.is_some();
         // A member without data files still has its record of the others.
-        self.has_data || has_log || !s.standing.is_blank() || !s.processes.is_empty() || s.has_foreign_primary
+        self.has_data || has_log || !s.standing.is_blank() || !s.processes.is_empty() || s.objection.is_some()
     }
 
     /// Whether the node is a replica of the one at this address.

@@ -14,6 +14,7 @@ pub mod failover;
 pub mod founding;
 pub mod health;
 pub mod host;
+mod identity;
 pub mod join;
 pub mod leave;
 pub mod local_node;

@@ -52,6 +52,12 @@ impl ServerConfig {
         if self.port == 0 { self.tls_port } else { self.port }
     }
 
+    /// Returns whether the node stores its data by itself, in the append-only file or at save points.
+    #[must_use]
+    pub fn has_persistence(&self) -> bool {
+        self.appendonly || !self.save.is_empty()
+    }
+
     /// Sets a directive like the first line of its name in a file.
     ///
     /// # Errors

@@ -68,6 +68,7 @@ pub fn node(info: &str, config: Config, slow_log: SlowLog) -> String {
     errors(lines(), &mut text);
     replication(lines(), &field, &mut text);
     stalls(&field, &mut text);
+    identity(&field, &mut text);
     set_aside(&field, &mut text);
     throttle(&field, &mut text);
     text.finish()
@@ -221,6 +222,21 @@ fn stalls<'i>(field: &impl Fn(&str) -> &'i str, text: &mut Text) {
         let stopped = gauge("tanist_apply_stopped", "1 while the replica cannot apply an entry of the log.");
         text.put(stopped, &[], u8::from(field("tanist_apply_state") != "ok"));
         text.put(counter("tanist_apply_failures_total", "Entries that could not be applied."), &[], failures);
+    }
+}
+
+fn identity<'i>(field: &impl Fn(&str) -> &'i str, text: &mut Text) {
+    if let Some(is_sealed) = number(field("tanist_group_sealed")) {
+        text.put(
+            gauge("tanist_group_sealed", "1 if the node is bound to the id of its group."),
+            &[],
+            is_sealed,
+        );
+        let refuses = gauge(
+            "tanist_refuses_primary",
+            "1 while the replica keeps its data instead of copying its primary.",
+        );
+        text.put(refuses, &[], u8::from(!field("tanist_refusal").is_empty()));
     }
 }
 

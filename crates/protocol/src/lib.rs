@@ -30,6 +30,7 @@ macro_rules! words {
 
 mod address;
 mod hello;
+mod identity;
 pub mod info;
 mod push;
 mod reply;
@@ -43,6 +44,7 @@ mod witness;
 
 pub use address::Address;
 pub use hello::{HELLO_CHANNEL, Hello};
+pub use identity::{Generation, Identity, Kinship, Objection, Seal};
 pub use push::{STATE_CHANNEL, StateChange, StatePush};
 pub use reply::{Preparation, Promise, Refusal};
 pub use request::{

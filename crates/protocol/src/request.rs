@@ -1,8 +1,8 @@
 //! The subcommands of `TANIST`, which sentinels, tools and restarted nodes send to a node.
 
-use crate::{Address, WitnessRecord};
+use crate::{Address, Identity, WitnessRecord};
 use std::time::Duration;
-use tanist_types::{Epoch, Id, LogEnd, LogPos, NodeId, RunId};
+use tanist_types::{Epoch, GroupId, Id, LogEnd, LogPos, NodeId, RunId};
 
 /// A request. The first argument of most is the name of the group.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -16,6 +16,8 @@ pub enum Request {
     Heartbeat,
     /// `POLICY <group> <policy>`: sets the rule by which the sentinels choose a primary.
     Policy(String, PickPolicy),
+    /// `SEAL <group-id>`: all nodes of the group have this id.
+    Seal(GroupId),
     /// `FORGET <node>`: removes a member of quorum commit.
     Forget(NodeId),
     /// `FORGET <host> <port>`: removes a replica or sentinel from those that the node asks for its role after a restart.
@@ -51,13 +53,15 @@ words! {
     }
 }
 
-/// `FENCE <group> <epoch> <leader> 0`. The last argument is reserved.
+/// `FENCE <group> <epoch> <leader> <identity>|0`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct FenceRequest {
     pub group: String,
     pub epoch: Epoch,
     pub leader: RunId,
+    /// The identity that the leader has stored. Earlier versions send none, and ignore it.
+    pub identity: Option<Identity>,
 }
 
 /// `PREPARE <group> <epoch> <leader> <milliseconds> [TARGET]`.
@@ -133,7 +137,14 @@ impl Request {
             Request::ForgetPeer(at) => tanist!["FORGET", at.host, at.port],
             Request::Restore(None) => tanist!["RESTORE"],
             Request::Restore(Some(from)) => tanist!["RESTORE", "FROM", from.host, from.port],
-            Request::Fence(r) => tanist!["FENCE", r.group, r.epoch, r.leader, 0],
+            Request::Seal(id) => tanist!["SEAL", id],
+            Request::Fence(r) => tanist![
+                "FENCE",
+                r.group,
+                r.epoch,
+                r.leader,
+                r.identity.map_or("0".into(), |id| id.to_string())
+            ],
             Request::Prepare(r) => tanist!["PREPARE", r.group, r.epoch, r.leader, r.time.as_millis()],
             Request::Promote(r) => {
                 tanist!["PROMOTE", r.group, r.epoch, r.leader, r.node, r.run, r.log_end.epoch, r.log_end.pos]
@@ -177,8 +188,12 @@ impl Request {
             (b"RESTORE", [from, host, port]) if from.eq_ignore_ascii_case(b"from") => {
                 Request::Restore(Some(Address::from_arguments(host, port)?))
             }
-            (b"FENCE", [g, e, l, _]) => {
-                Request::Fence(FenceRequest { group: group(g)?, epoch: epoch(e)?, leader: run(l)? })
+            (b"SEAL", [id]) => {
+                Request::Seal(GroupId::parse(id).map_err(|_| BadRequest::Invalid("group id"))?)
+            }
+            (b"FENCE", [g, e, l, identity]) => {
+                let identity = std::str::from_utf8(identity).ok().and_then(Identity::parse);
+                Request::Fence(FenceRequest { group: group(g)?, epoch: epoch(e)?, leader: run(l)?, identity })
             }
             (b"PREPARE", [g, e, l, ms, rest @ ..]) => {
                 let (target, group, epoch, leader) = (flag(rest, b"target")?, group(g)?, epoch(e)?, run(l)?);

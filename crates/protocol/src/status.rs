@@ -1,6 +1,6 @@
 //! A node's state in its group: the reply to `TANIST STATUS` and `TANIST FENCE`, a map of strings.
 
-use crate::{Address, Promise, Readiness, Standing};
+use crate::{Address, Identity, Objection, Promise, Readiness, Standing};
 use std::time::Duration;
 use tanist_resp::{Reply, Value};
 use tanist_types::{BootCount, Epoch, LogEnd, LogPos, NodeId, ReplId, RunId, Sighting, WitnessId};
@@ -89,8 +89,13 @@ pub struct NodeStatus {
     pub processes: Vec<Sighting>,
     /// As the primary it requests a switchover.
     pub requests_handover: bool,
-    /// As a replica it has found a node of another group at the address of its primary.
-    pub has_foreign_primary: bool,
+    /// Why it refuses to copy the node at the address of its primary.
+    pub objection: Option<Objection>,
+    pub identity: Option<Identity>,
+    /// Its replicas before it restarted, while it has no role.
+    pub former_replicas: Vec<Address>,
+    /// It has no persistence.
+    pub is_volatile: bool,
     /// The condition of its disk; `None` for older versions.
     pub disk: Option<DiskCondition>,
     /// It refuses writes because of its disk.
@@ -123,7 +128,8 @@ impl NodeStatus {
             && ends.any(|(id, end)| Some(id) == other.history && other.log_end.pos <= end)
     }
 
-    /// Whether quorum commit was turned off after the end of this log: half of its members continue it without.
+    /// Whether quorum commit was turned off after the end of this log: a later generation continues it without, or half of
+    /// its members do.
     #[must_use]
     pub fn has_missed_end_of_quorum(&self, others: &[&NodeStatus]) -> bool {
         let Some(members) = &self.members else { return false };
@@ -135,7 +141,12 @@ impl NodeStatus {
                 |other: &NodeStatus| !other.standing.is_blank() && other.log_end.epoch > self.log_end.epoch;
             reports.any(|other| !other.quorum_commit && (other.continues(self) || is_later(other)))
         };
-        2 * members.iter().filter(has_ended).count() >= members.len()
+        let has_replaced = |other: &&NodeStatus| {
+            let is_later =
+                self.identity.zip(other.identity).is_some_and(|(own, it)| it.replaces(own.generation));
+            is_later && !other.quorum_commit && other.continues(self)
+        };
+        others.iter().any(has_replaced) || 2 * members.iter().filter(has_ended).count() >= members.len()
     }
 
     /// F5: whether this reply to a fence counts for no majority. A node that has not received the policy yet replies
@@ -176,7 +187,7 @@ impl NodeStatus {
             ("isolated", flag(self.is_isolated)),
             ("processes", list(&self.processes)),
             ("handover", flag(self.requests_handover)),
-            ("foreign-primary", flag(self.has_foreign_primary)),
+            ("foreign-primary", flag(self.objection == Some(Objection::Foreign))),
             ("restored", flag(self.standing == Standing::Restored)),
             ("disk", self.disk.map(DiskCondition::word).and_then(text)),
             ("misconf", flag(self.is_misconf)),
@@ -189,6 +200,14 @@ impl NodeStatus {
             ("earlier-replids", list(&earlier).filter(|ids| !ids.is_empty())),
             ("dropped", self.dropped.and_then(text)),
             ("seeks-witnesses", flag(true).filter(|_| self.seeks_witnesses)),
+            ("identity", self.identity.and_then(text)),
+            (
+                "objection",
+                self.objection.filter(|why| *why != Objection::Foreign).map(Objection::word).and_then(text),
+            ),
+            ("lapsed", flag(true).filter(|_| self.standing == Standing::Lapsed)),
+            ("former-replicas", list(&self.former_replicas).filter(|all| !all.is_empty())),
+            ("volatile", flag(true).filter(|_| self.is_volatile)),
         ];
         let present = || fields.iter().filter_map(|(name, value)| Some([*name, value.as_deref()?]));
         reply.map(present().count());
@@ -240,12 +259,21 @@ impl NodeStatus {
             is_isolated: flag("isolated"),
             processes: list("processes").filter_map(Sighting::parse).collect(),
             requests_handover: flag("handover"),
-            has_foreign_primary: flag("foreign-primary"),
+            objection: text("objection")
+                .and_then(Objection::parse)
+                .or(flag("foreign-primary").then_some(Objection::Foreign)),
+            identity: text("identity").and_then(Identity::parse),
+            former_replicas: list("former-replicas")
+                .filter_map(|at| at.rsplit_once(':'))
+                .filter_map(|(host, port)| Address::from_fields(host, port))
+                .collect(),
+            is_volatile: flag("volatile"),
 
             disk: text("disk").map(|word| DiskCondition::parse(word).unwrap_or(DiskCondition::StateFailed)),
             is_misconf: flag("misconf"),
             standing: match flag("restored") {
                 true => Standing::Restored,
+                false if flag("lapsed") => Standing::Lapsed,
                 false => Standing::with_defects(flag("newcomer"), flag("outdated")),
             },
             readiness: Readiness::new(flag("starting"), flag("incomplete")),

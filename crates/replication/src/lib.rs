@@ -5,6 +5,7 @@
 //! - [`PrimaryLink`] is the replica's side, from the connection attempt to the stream.
 //! - [`Rule`] is a condition on acknowledged positions, such as that of `WAIT`.
 //! - [`Members`] are the nodes that count for quorum commit; the [`Roster`] has their last known processes.
+//! - [`Terms`] decide whether a replica may take a log.
 //! - [`Recovery`] finds the role of a restarted node.
 //! - [`ElectionState`] holds promises, accepted epochs and the right to vote; [`encode_state`] encodes its persistent
 //!   part.
@@ -19,6 +20,7 @@ mod blocks;
 mod election;
 mod lease;
 mod lineage;
+mod mark;
 mod members;
 mod own_snapshots;
 mod pace;
@@ -30,6 +32,7 @@ mod replica_link;
 mod replicas;
 mod roster;
 mod state_file;
+mod terms;
 mod transfer;
 mod wait_rule;
 mod wire;
@@ -43,6 +46,7 @@ pub use election::{
 };
 pub use lease::Leases;
 pub use lineage::{BadLineage, Lineage, LogEnd, MAX_SEGMENTS, Relation, Segment};
+pub use mark::Mark;
 pub use members::{BadMembers, Member, Members, MembersEntry, Reached};
 pub use own_snapshots::OwnSnapshots;
 pub use peers::{KnownSentinel, Peers};
@@ -61,6 +65,8 @@ pub use replicas::{
 };
 pub use roster::{LastKnown, Roster};
 pub use state_file::{StateFileError, decode_state, encode_state};
+pub use tanist_protocol::{Identity, Seal};
+pub use terms::{Offer, Terms};
 pub use transfer::Spill;
 pub use wait_rule::{Acked, Count, Local, Rule, enough_replicas, good_replicas};
 pub use wire::{

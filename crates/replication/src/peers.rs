@@ -75,6 +75,11 @@ impl Peers {
         self.replicas.len() >= MAX_PEERS && !self.replicas.contains(replica)
     }
 
+    /// The replicas that have not missed a write because they had disconnected.
+    pub fn present_replicas(&self) -> impl Iterator<Item = &Address> {
+        self.replicas.iter().filter(|address| !self.departed.contains(address))
+    }
+
     pub(crate) fn departed(&self) -> &[Address] {
         &self.departed
     }

@@ -1,7 +1,10 @@
 //! The options of `REPLCONF`, in which a replica describes itself: their encoding and their parser.
 
+use crate::mark::Mark;
 use crate::primary_link::Handshake;
+use crate::terms::Terms;
 use crate::wire::Ack;
+use tanist_protocol::Identity;
 use tanist_resp::Args;
 use tanist_types::{BootCount, Epoch, LogPos, NodeId, RunId};
 
@@ -87,10 +90,8 @@ pub struct ReplicaInfo {
     pub id: Option<TanistId>,
     /// Its promised and accepted epochs.
     pub epochs: Option<(Epoch, Epoch)>,
-    /// It accepts only the log of a group with one of these nodes; any log if there are none.
-    pub group_of: Vec<NodeId>,
-    /// It gives up entries only for a primary of a later epoch than this.
-    pub kept_epoch: Option<Epoch>,
+    /// What it requires of the log.
+    pub terms: Terms,
 }
 
 /// Result of a `REPLCONF` command.
@@ -113,7 +114,7 @@ pub(crate) fn replconf_commands(h: &Handshake) -> Vec<Vec<String>> {
     macro_rules! replconf {
         ($($word:expr),*) => { vec!["REPLCONF".to_owned(), $($word.to_string()),*] };
     }
-    let group_of: Vec<String> = h.group_of.iter().map(NodeId::to_string).collect();
+    let group_of: Vec<String> = h.terms.group_of.iter().map(NodeId::to_string).collect();
     let commands = [
         Some(replconf!["listening-port", h.port]),
         h.announce_ip.as_ref().map(|ip| replconf!["ip-address", ip]),
@@ -133,7 +134,9 @@ pub(crate) fn replconf_commands(h: &Handshake) -> Vec<Vec<String>> {
         Some(replconf!["tanist-id", h.group.as_deref().unwrap_or("-"), h.node, h.run, h.boot.0]),
         Some(replconf!["tanist-pos", h.epochs.0, h.epochs.1]),
         (!group_of.is_empty()).then(|| replconf!["tanist-group-of", group_of.join("+")]),
-        h.kept_epoch.map(|epoch| replconf!["tanist-keeps", epoch]),
+        h.terms.kept_epoch.map(|epoch| replconf!["tanist-keeps", epoch]),
+        h.terms.identity.map(|identity| replconf!["tanist-identity", identity]),
+        h.terms.mark.map(|mark| replconf!["tanist-mark", mark]),
         h.restore.then(|| replconf!["tanist-restore", 1]),
     ];
     commands.into_iter().flatten().collect()
@@ -167,8 +170,12 @@ impl ReplicaInfo {
                 }
                 b"rdb-filter-only" => info.filter = filter(value)?,
                 b"tanist-restore" => info.restores = number::<u8>(value)? == 1,
-                b"tanist-group-of" => info.group_of = node_ids(value)?,
-                b"tanist-keeps" => info.kept_epoch = Some(Epoch(number(value)?)),
+                b"tanist-group-of" => info.terms.group_of = node_ids(value)?,
+                b"tanist-keeps" => info.terms.kept_epoch = Some(Epoch(number(value)?)),
+                b"tanist-identity" => {
+                    info.terms.identity = Some(Identity::parse(text(value)?).ok_or_else(syntax)?)
+                }
+                b"tanist-mark" => info.terms.mark = Some(Mark::parse(text(value)?).ok_or_else(syntax)?),
                 b"getack" => return Ok(Replconf::GetAck),
                 b"ack" => return ack(value, more).map(Replconf::Ack),
                 b"tanist-id" => {
@@ -367,8 +374,7 @@ mod tests {
             epochs: (Epoch(7), Epoch(5)),
             request: crate::PsyncRequest::Full,
             restore: true,
-            group_of: vec![node; 2],
-            kept_epoch: Some(Epoch(3)),
+            terms: Terms { group_of: vec![node; 2], kept_epoch: Some(Epoch(3)), ..Terms::default() },
         };
         let mut info = ReplicaInfo::default();
         for words in replconf_commands(&sent) {
@@ -376,8 +382,11 @@ mod tests {
         }
         assert!(info.eof && info.psync2 && info.tanist && info.restores);
         assert_eq!((info.port, info.ip, info.version), (Some(6380), sent.announce_ip, Some([7, 2, 4])));
-        assert_eq!(info.kept_epoch, sent.kept_epoch);
-        assert_eq!((info.id, info.epochs, info.group_of), (Some(id), Some(sent.epochs), sent.group_of));
+        assert_eq!(info.terms.kept_epoch, sent.terms.kept_epoch);
+        assert_eq!(
+            (info.id, info.epochs, info.terms.group_of),
+            (Some(id), Some(sent.epochs), sent.terms.group_of)
+        );
     }
 
     #[test]

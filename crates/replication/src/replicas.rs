@@ -14,6 +14,7 @@ use crate::wait_rule::Acked;
 use crate::wire::{self, Ack, Marker, PrimaryState, PsyncRequest, Sender};
 use std::collections::BTreeMap;
 use std::time::Duration;
+use tanist_protocol::Identity;
 use tanist_types::{Epoch, LogPos, Mono, NodeId, ReplId, Rng};
 
 /// Settings of the primary's side.
@@ -76,6 +77,8 @@ pub struct Served<'a> {
     pub sender: Sender,
     /// Its id.
     pub node: Option<NodeId>,
+    /// The identity of its data.
+    pub identity: Option<Identity>,
     /// Replication ids of the log.
     pub lineage: &'a Lineage,
     /// Entries of the log.
@@ -235,7 +238,7 @@ impl Replicas {
         now: Mono,
         out: &mut Vec<u8>,
     ) -> SyncDecision {
-        let Served { epoch, sender, node, lineage, backlog } = log;
+        let Served { epoch, sender, node, identity, lineage, backlog } = log;
         self.supersede_links_before(id);
         let link = self.links.entry(id).or_insert_with(|| ReplicaLink::new(String::new(), now));
         // R1: a replica that has promised a higher epoch must not follow this node.
@@ -256,7 +259,8 @@ impl Replicas {
                     }
                     Relation::Prefix if backlog.holds(pos) => {
                         let end = backlog.end();
-                        let primary = link.info.tanist.then_some(PrimaryState { epoch, sender, node, end });
+                        let primary =
+                            link.info.tanist.then_some(PrimaryState { epoch, sender, node, identity, end });
                         wire::put_continue(out, lineage.current().id, link.info.psync2, primary);
                         link.state = State::Online { cursor: pos };
                         link.acked.last_seen = now;
@@ -356,7 +360,7 @@ impl Replicas {
         needs: SnapshotNeeds,
         rng: &mut Rng,
     ) -> (SnapshotFilter, Vec<(LinkId, Vec<u8>)>) {
-        let Served { epoch, sender, node, lineage, backlog } = log;
+        let Served { epoch, sender, node, identity, lineage, backlog } = log;
         let at = backlog.end();
         let mut first_bytes = Vec::new();
         let first = self.links.values().find(|link| link.awaits_snapshot());
@@ -374,7 +378,8 @@ impl Replicas {
             }
             let mut line = Vec::new();
             if !link.plain_sync {
-                let primary = link.info.tanist.then_some(PrimaryState { epoch, sender, node, end: at });
+                let primary =
+                    link.info.tanist.then_some(PrimaryState { epoch, sender, node, identity, end: at });
                 wire::put_full_sync(&mut line, lineage.current().id, at, primary);
             }
             first_bytes.push((id, line));

@@ -42,6 +42,7 @@ impl Fixture {
     fn psync(&mut self, id: LinkId, request: PsyncRequest, now: Mono) -> (SyncDecision, Vec<u8>) {
         let mut out = Vec::new();
         let log = Served {
+            identity: None,
             sender: crate::Sender::Primary,
             node: None,
             epoch: Epoch(3),
@@ -58,6 +59,7 @@ impl Fixture {
 
     fn begin(&mut self) -> Vec<(LinkId, Vec<u8>)> {
         let log = Served {
+            identity: None,
             sender: crate::Sender::Primary,
             node: None,
             epoch: Epoch(3),
@@ -89,8 +91,13 @@ fn replica_with_log_prefix_gets_a_partial_resync() {
     w.replconf(A, "REPLCONF capa psync2 capa tanist");
     let (attached, line) = w.psync(A, w.from(4), at(0));
     assert_eq!(attached, SyncDecision::Partial);
-    let primary =
-        Some(PrimaryState { sender: crate::Sender::Primary, node: None, epoch: Epoch(3), end: LogPos(10) });
+    let primary = Some(PrimaryState {
+        identity: None,
+        sender: crate::Sender::Primary,
+        node: None,
+        epoch: Epoch(3),
+        end: LogPos(10),
+    });
     let id = Some(w.lineage.current().id);
     assert_eq!(parse_psync_reply(line.trim_ascii_end()), wire::PsyncReply::Continue { id, primary });
     assert_eq!(w.fill_output(A), Ok("456789".into()));
@@ -377,6 +384,7 @@ fn sync_clients_need_not_acknowledge() {
     for (id, plain) in [(A, true), (B, false)] {
         w.replconf(id, "REPLCONF capa eof");
         let log = Served {
+            identity: None,
             sender: crate::Sender::Primary,
             node: None,
             epoch: Epoch(3),

@@ -11,12 +11,14 @@ use crate::election::{
     UnloggedChanges,
 };
 use crate::lineage::{Lineage, LogEnd};
+use crate::mark::Mark;
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::{KnownSentinel, Peers};
 use crate::roster::Roster;
 use crc_fast::{CrcAlgorithm, checksum};
 use std::fmt::Write;
 use std::str::FromStr;
+use tanist_protocol::Identity;
 use tanist_types::{BootCount, Epoch, LogPos};
 
 const HEADER: &str = "tanist-state 2";
@@ -106,6 +108,7 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
                 None => Ok(()),
             };
         }
+        Some(Restoration::Offered(id)) => text.push_str(&format!("restore {id}\nrestore-offered {id}\n")),
         Some(Restoration::Began(id)) => text.push_str(&format!("restore {id}\n")),
         None => {}
     }
@@ -136,6 +139,12 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
     }
     if state.standing.is_behind() {
         text.push_str("outdated yes\n");
+    }
+    if let Some(identity) = state.identity {
+        let _ = writeln!(text, "identity {identity}");
+    }
+    if let Some(mark) = state.mark {
+        let _ = writeln!(text, "mark {mark}");
     }
     for replica in state.peers.departed() {
         let _ = writeln!(text, "departed {}", encode_address(replica));
@@ -205,6 +214,8 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
         standing: Standing::Regular,
         resync: None,
         former_members: None,
+        identity: None,
+        mark: None,
     };
     if head == HEADER_V1 {
         return Ok(durable);
@@ -253,6 +264,13 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
             }
             Some(("port", port)) => durable.ports.push(parse(("port", port))?),
             Some(("restore", id)) => durable.restoration = Some(Restoration::Began(parse(("restore", id))?)),
+            Some(("restore-offered", value)) => {
+                durable.restoration = Some(Restoration::Offered(parse(("restore-offered", value))?))
+            }
+            Some(("identity", value)) => {
+                durable.identity = Some(parse_with(("identity", value), Identity::parse)?)
+            }
+            Some(("mark", value)) => durable.mark = Some(parse_with(("mark", value), Mark::parse)?),
             Some(("flushed-end", value)) => durable.file_end = Some(LogPos(parse(("flushed-end", value))?)),
             _ => {}
         }
@@ -407,6 +425,10 @@ mod tests {
         durable.snapshots = OwnSnapshots::new(Some(vec![0, u64::MAX]));
         durable.majority = true;
         durable.standing = Standing::Damaged;
+        let identity = Identity::new(tanist_types::GroupId::random(&mut rng), tanist_protocol::Seal::Sealed);
+        durable.identity = Some(identity);
+        durable.mark =
+            Some(Mark { generation: identity.generation, history: ReplId::random(&mut rng), pos: LogPos(7) });
         durable.resync = Some((durable.lineage.current().id, LogPos(7)));
         let member = crate::Member { id: durable.node, address: Some(address("h")) };
         durable.former_members = Some(crate::Members::founded_by(member, None));
@@ -509,6 +531,8 @@ mod tests {
             standing: Standing::Regular,
             resync: None,
             former_members: None,
+            identity: None,
+            mark: None,
             ..stored
         };
         assert_eq!(decode_state(old.as_bytes()), Ok(expected));

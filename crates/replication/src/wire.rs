@@ -2,6 +2,7 @@
 //!
 //! Redis' one-based `PSYNC` offset exists only here: elsewhere a position is the number of bytes before it.
 
+use tanist_protocol::{Identity, Objection};
 use tanist_resp::encode_command;
 use tanist_types::{Epoch, LogPos, NodeId, ReplId};
 
@@ -38,6 +39,8 @@ pub struct PrimaryState {
     pub sender: Sender,
     /// Its id. Older versions send none.
     pub node: Option<NodeId>,
+    /// The identity of its data. Older versions send none.
+    pub identity: Option<Identity>,
 }
 
 /// The role of the node that sends the log.
@@ -74,8 +77,8 @@ pub enum PsyncReply {
     Fenced(Epoch),
     /// The replica runs with a copy of a member's files (rule B4).
     Cloned,
-    /// The replica is a member of another group (rule R8).
-    Foreign,
+    /// The log does not meet the [`Terms`](crate::Terms) of the replica.
+    Unfit(Objection),
     /// Temporary refusal: the primary is loading, or its own link is down.
     NotNow(String),
     /// Any other error or an invalid reply.
@@ -85,8 +88,6 @@ pub enum PsyncReply {
 impl PsyncReply {
     /// The error that is parsed as [`PsyncReply::Cloned`].
     pub const CLONED: &'static str = "CLONED another process has used this node id";
-    /// The error that is parsed as [`PsyncReply::Foreign`].
-    pub const FOREIGN: &'static str = "FOREIGN this node does not belong to that group";
     /// The error of a replica without a link to its primary; parsed as [`PsyncReply::NotNow`].
     pub const NO_LINK: &'static str = "NOMASTERLINK Can't SYNC while not connected with my master";
 }
@@ -138,7 +139,7 @@ pub(crate) fn put_fenced(out: &mut Vec<u8>, promised: Epoch) {
 }
 
 fn put_primary_state(out: &mut Vec<u8>, primary: Option<PrimaryState>) {
-    if let Some(PrimaryState { epoch, end, sender, node }) = primary {
+    if let Some(PrimaryState { epoch, end, sender, node, identity }) = primary {
         let role = match sender {
             Sender::Primary => " primary",
             Sender::Replica => " replica",
@@ -148,6 +149,9 @@ fn put_primary_state(out: &mut Vec<u8>, primary: Option<PrimaryState>) {
         if let Some(node) = node.filter(|_| sender != Sender::Unknown) {
             out.push(b' ');
             out.extend_from_slice(&node.hex());
+            if let Some(identity) = identity {
+                out.extend_from_slice(format!(" {identity}").as_bytes());
+            }
         }
     }
 }
@@ -172,7 +176,8 @@ pub fn parse_psync_reply(line: &[u8]) -> PsyncReply {
         },
         ["-FENCED", epoch, ..] => epoch.parse().map_or_else(|_| refused(), |e| PsyncReply::Fenced(Epoch(e))),
         ["-CLONED", ..] => PsyncReply::Cloned,
-        ["-FOREIGN", ..] => PsyncReply::Foreign,
+        ["-FOREIGN", ..] => PsyncReply::Unfit(Objection::Foreign),
+        ["-CONFLICT", ..] => PsyncReply::Unfit(Objection::Conflict),
         ["-NOMASTERLINK" | "-LOADING" | "-MASTERDOWN" | "-NOPRIMARYLINK", ..] => {
             PsyncReply::NotNow(text.into_owned())
         }
@@ -189,7 +194,14 @@ fn parse_primary_state(words: &[&str]) -> Option<PrimaryState> {
                 _ => Sender::Unknown,
             };
             let (epoch, end) = (Epoch(epoch.parse().ok()?), LogPos(end.parse().ok()?));
-            Some(PrimaryState { epoch, end, sender, node: rest.get(1).and_then(|id| id.parse().ok()) })
+            let identity = rest.get(2).and_then(|text| Identity::parse(text));
+            Some(PrimaryState {
+                epoch,
+                end,
+                sender,
+                identity,
+                node: rest.get(1).and_then(|id| id.parse().ok()),
+            })
         }
         _ => None,
     }
@@ -333,7 +345,13 @@ mod tests {
 
     #[test]
     fn psync_replies_round_trip() {
-        let oldest = PrimaryState { epoch: Epoch(4), end: LogPos(99), sender: Sender::Unknown, node: None };
+        let oldest = PrimaryState {
+            epoch: Epoch(4),
+            end: LogPos(99),
+            sender: Sender::Unknown,
+            node: None,
+            identity: None,
+        };
         let older = PrimaryState { sender: Sender::Primary, ..oldest };
         let current = PrimaryState { node: NodeId::parse(&id().hex()).ok(), ..older };
         for primary in [Some(oldest), Some(older), Some(current), None] {
@@ -357,8 +375,8 @@ mod tests {
         );
         let parse = |error| parse_psync_reply(format!("-{error}").as_bytes());
         assert_eq!(
-            [PsyncReply::CLONED, PsyncReply::FOREIGN].map(parse),
-            [PsyncReply::Cloned, PsyncReply::Foreign]
+            [PsyncReply::CLONED, Objection::Foreign.error()].map(parse),
+            [PsyncReply::Cloned, PsyncReply::Unfit(Objection::Foreign)]
         );
         assert!(matches!(parse(PsyncReply::NO_LINK), PsyncReply::NotNow(_)));
         for bad in

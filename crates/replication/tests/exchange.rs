@@ -133,6 +133,7 @@ impl World {
 
     fn served(store: &Store) -> Served<'_> {
         Served {
+            identity: None,
             sender: tanist_replication::Sender::Primary,
             node: None,
             epoch: Epoch(0),
@@ -302,8 +303,7 @@ fn handshake(r: &Replica) -> Handshake {
         epochs: (Epoch(0), Epoch(0)),
         request: PsyncRequest::From { id: r.store.lineage.current().id, pos: r.store.backlog.end() },
         restore: false,
-        group_of: Vec::new(),
-        kept_epoch: None,
+        terms: Default::default(),
     }
 }
 

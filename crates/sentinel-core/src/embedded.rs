@@ -5,7 +5,7 @@
 
 use crate::conf::LoadedGroup;
 use crate::failover::{Abort, Kind, Order};
-use crate::group::{Group, GroupId, NodeIx, PeerIx};
+use crate::group::{Group, GroupIx, NodeIx, PeerIx};
 use crate::links::{Addr, LinkRole};
 use crate::{Config, Level, LinkId, PersistId, ProcessInfo, Sentinel};
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ use std::time::Duration;
 use tanist_protocol::{Address, WitnessRecord};
 use tanist_types::{ConfigEpoch, Epoch, NodeId, Now, RunId};
 
-const GROUP: GroupId = GroupId(0);
+const GROUP: GroupIx = GroupIx(0);
 /// The port in addresses that consist of a node's id. Nothing connects to them.
 const NO_PORT: u16 = 1;
 /// The `failover-timeout`: how long a failed handover is not repeated.

@@ -52,7 +52,7 @@ pub use clients::Rate;
 use clients::{Sessions, acl::Acl};
 use conf::{Disk, Globals};
 use events::Subject;
-use group::{Group, GroupId};
+use group::{Group, GroupIx};
 use links::{Hosts, LinkRole};
 use scripts::Scripts;
 pub use scripts::unusable_script;
@@ -102,11 +102,11 @@ pub struct Sentinel {
     /// Highest election epoch seen.
     epoch: Epoch,
     /// Boxed, so that [`Sentinel::with_group`] moves only a pointer.
-    groups: BTreeMap<GroupId, Box<Group>>,
+    groups: BTreeMap<GroupIx, Box<Group>>,
     next_group: u32,
     /// By the name under which the nodes know their group.
     witnesses: BTreeMap<String, Witness>,
-    links: BTreeMap<LinkId, (GroupId, LinkRole)>,
+    links: BTreeMap<LinkId, (GroupIx, LinkRole)>,
     next_link: u64,
     sessions: Sessions,
     acl: Acl,
@@ -257,7 +257,7 @@ impl Sentinel {
     }
 
     /// Calls `f` with the sentinel and one of its groups. The group is not in the map while `f` runs.
-    fn with_group<R>(&mut self, id: GroupId, f: impl FnOnce(&mut Sentinel, &mut Group) -> R) -> Option<R> {
+    fn with_group<R>(&mut self, id: GroupIx, f: impl FnOnce(&mut Sentinel, &mut Group) -> R) -> Option<R> {
         let mut group = self.groups.remove(&id)?;
         let result = f(self, &mut group);
         self.groups.insert(id, group);
@@ -269,7 +269,7 @@ impl Sentinel {
         let mut next = self.groups.keys().next().copied();
         while let Some(id) = next {
             self.with_group(id, &mut f);
-            next = self.groups.range(GroupId(id.0 + 1)..).next().map(|(id, _)| *id);
+            next = self.groups.range(GroupIx(id.0 + 1)..).next().map(|(id, _)| *id);
         }
     }
 }

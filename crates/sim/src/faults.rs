@@ -253,7 +253,10 @@ impl World {
                 let sentinel = self.any_sentinel();
                 self.forget_witness(sentinel)
             }
-            FaultKind::Exchange => self.exchange_addresses(),
+            FaultKind::Exchange => {
+                let (a, b) = (self.any_node(), self.any_node());
+                self.exchange_addresses(a, b)
+            }
             FaultKind::Restore => self.restore(),
             FaultKind::Regenerate => {
                 self.regenerate_sentinel_files();

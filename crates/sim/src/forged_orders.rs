@@ -42,7 +42,12 @@ impl World {
             // Another leader in the promised epoch or an earlier one.
             wrong @ 0..3 => {
                 let epoch = promised.0 - u64::from(wrong == 2) * self.fault_rng.below(promised.0);
-                let request = FenceRequest { group: GROUP.into(), epoch: Epoch(epoch), leader: other_run };
+                let request = FenceRequest {
+                    group: GROUP.into(),
+                    epoch: Epoch(epoch),
+                    leader: other_run,
+                    identity: None,
+                };
                 self.order_as_impostor(node, &Request::Fence(request));
             }
             wrong => self.send_forged_promotion(node, wrong, other_run),

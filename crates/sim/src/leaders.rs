@@ -65,8 +65,12 @@ impl World {
             target: None,
             awaited: 0,
         };
-        let fence =
-            Request::Fence(FenceRequest { group: GROUP.into(), epoch: leader.epoch, leader: leader.id });
+        let fence = Request::Fence(FenceRequest {
+            group: GROUP.into(),
+            epoch: leader.epoch,
+            leader: leader.id,
+            identity: None,
+        });
         let number = self.leaders.all.len();
         self.leaders.all.push(leader);
         let misses_primary =

@@ -270,7 +270,12 @@ impl World {
         }
         // Only elections keep a newcomer from serving as the primary.
         let has_elections = self.plan.sentinels > 0 || self.plan.schedules > 0;
-        let is_blank = |s: &NodeStatus<'_>| has_elections && (s.standing.is_blank() || is_blank(s));
+        // Nodes that have lost their disks may have copied each other.
+        let sealed = self.nodes().find_map(|id| self.sealed_id(id));
+        let is_stranger =
+            |s: &NodeStatus<'_>| s.identity.zip(sealed).is_some_and(|(own, id)| own.group != id);
+        let is_blank =
+            |s: &NodeStatus<'_>| has_elections && (s.standing.is_blank() || is_blank(s) || is_stranger(s));
         // With quorum commit, a new node that has replaced a lost one does not count before the others have added it.
         // An operator may have turned it on.
         let commits = self.plan.settings.commits
@@ -426,7 +431,7 @@ impl World {
     }
 
     /// Returns the primary as seen by one sentinel.
-    fn view(&self, id: HostId) -> Option<HostId> {
+    pub(crate) fn view(&self, id: HostId) -> Option<HostId> {
         match &self.hosts.get(id)?.process {
             Some(Process::Sentinel(s)) => s.core.primary_of(GROUP).map(|(host, _)| HostId::at(&host)),
             _ => None,

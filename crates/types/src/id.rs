@@ -27,6 +27,9 @@ pub enum ShardKind {}
 /// Type parameter of [`WitnessId`].
 #[derive(Debug)]
 pub enum WitnessKind {}
+/// Type parameter of [`GroupId`].
+#[derive(Debug)]
+pub enum GroupKind {}
 
 /// Replication id: names one history of the replication log. Each promotion begins a new one.
 pub type ReplId = Id<ReplKind>;
@@ -38,6 +41,8 @@ pub type NodeId = Id<NodeKind>;
 pub type ShardId = Id<ShardKind>;
 /// Witness id: generated and stored together with the record of a witness, so that it is lost with it.
 pub type WitnessId = Id<WitnessKind>;
+/// Group id: names the nodes that share one data set, independent of their addresses and of the name of the group.
+pub type GroupId = Id<GroupKind>;
 
 /// Number of starts of a node with its current state file.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]

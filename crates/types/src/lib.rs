@@ -14,7 +14,7 @@ mod slot_set;
 mod time;
 
 pub use epoch::{ConfigEpoch, Epoch, EpochOverflow};
-pub use id::{BadId, BootCount, Id, NodeId, ReplId, RunId, ShardId, WitnessId};
+pub use id::{BadId, BootCount, GroupId, Id, NodeId, ReplId, RunId, ShardId, WitnessId};
 pub use position::{ByteLen, DbIndex, LogEnd, LogPos};
 pub use rng::Rng;
 pub use sighting::Sighting;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::io;
 
+use crate::identity;
 use tanist_metrics::QuorumStatus;
 use tanist_metrics::status::{GroupStatus, MoveStatus, NodeStatus};
 use tanist_protocol::{DiskCondition, MAX_WITNESSES, info};
@@ -567,6 +568,7 @@ impl Survey {
         }
         findings.warnings.extend(self.open_slots());
         for (node, reading) in self.map.nodes().iter().filter_map(|node| Some((node, self.reading(node)?))) {
+            findings.missing.extend(identity::refusal(&node.address.to_string(), &reading.info));
             findings.missing.extend(reading.set_aside.refusal(&node.address.to_string()));
             findings.warnings.extend(reading.set_aside.warning(&node.address.to_string()));
         }

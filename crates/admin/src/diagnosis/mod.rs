@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::net::IpAddr;
 
+use crate::{identity, sentinels};
 use anyhow::{Context, Result};
 use tanist_protocol::{NodeStatus, info};
 use tanist_topology::Endpoint;
@@ -17,7 +18,6 @@ use tanist_topology::Endpoint;
 use crate::account::Account;
 use crate::client::{Client, Fields, Lookup, fields, items, text};
 use crate::remote::{connect, resolve};
-use crate::sentinels;
 use crate::set_aside::SetAside;
 use crate::suggest::Access;
 use logins::{Login, Rejection};
@@ -144,7 +144,7 @@ impl Members<'_> {
         match self.facts() {
             Ok(facts) => {
                 let mut warnings = differences::warnings(&facts);
-                warnings.extend(set_aside([&facts.primary].into_iter().chain(&facts.replicas)));
+                warnings.extend(warnings_of([&facts.primary].into_iter().chain(&facts.replicas), 0));
                 Findings { missing: rules::missing(&facts), warnings }
             }
             Err(e) => Findings { missing: vec![format!("{e:#}")], ..Findings::default() },
@@ -163,9 +163,13 @@ impl Members<'_> {
         test_logins(&mut nodes, self.node_account);
         let all: Vec<&Node> = nodes.iter().collect();
         let silent = self.silent_nodes + self.nodes.len() - nodes.len();
-        if let Some(lost) = rules::no_election(self.name, &all, silent) {
+        let mut sentinels: Vec<Sentinel> =
+            self.sentinels.iter().filter_map(|at| self.sentinel(at).ok()).collect();
+        let missing_id =
+            || sentinels.iter().find_map(|sentinel| identity::missing_id(self.name, &sentinel.primary));
+        if let Some(lost) = rules::no_election(self.name, &all, silent).or_else(missing_id) {
             let missing = [vec![disagreement, lost], rules::of_nodes(&all)].concat();
-            return Findings { missing, warnings: set_aside(&nodes) };
+            return Findings { missing, warnings: warnings_of(&nodes, silent) };
         }
         let mut missing =
             vec![remedy.map_or(disagreement.clone(), |remedy| format!("{disagreement}. {remedy}"))];
@@ -177,11 +181,9 @@ impl Members<'_> {
             missing.extend(rules::writes(primary, try_write(&mut client).as_deref(), self.access));
         }
         // A node that rejects the sentinels is never reconfigured.
-        let mut sentinels: Vec<Sentinel> =
-            self.sentinels.iter().filter_map(|at| self.sentinel(at).ok()).collect();
         self.test_sentinel_logins(&mut sentinels, &nodes);
         missing.extend(sentinels.iter().find_map(|sentinel| rules::sentinel_login(self.name, sentinel)));
-        Findings { missing, warnings: set_aside(&nodes) }
+        Findings { missing, warnings: warnings_of(&nodes, silent) }
     }
 
     fn facts(&self) -> Result<Facts> {
@@ -265,9 +267,16 @@ impl Members<'_> {
     }
 }
 
-/// Returns a warning for each node that has set data aside.
-fn set_aside<'n>(nodes: impl IntoIterator<Item = &'n Node>) -> Vec<String> {
-    nodes.into_iter().filter_map(|node| SetAside::of(&node.info).warning(&node.address)).collect()
+/// Returns the address and the `INFO` of each node.
+fn infos<'n>(nodes: impl IntoIterator<Item = &'n Node>) -> Vec<(&'n str, &'n Fields)> {
+    nodes.into_iter().map(|node| (node.address.as_str(), &node.info)).collect()
+}
+
+/// Returns the warnings about these nodes, beside which `silent` others have not replied.
+fn warnings_of<'n>(nodes: impl IntoIterator<Item = &'n Node>, silent: usize) -> Vec<String> {
+    let infos = infos(nodes);
+    let set_aside = infos.iter().filter_map(|(address, info)| SetAside::of(info).warning(address));
+    set_aside.chain(identity::unsealed(&infos, silent)).collect()
 }
 
 /// Sets [`Node::rejected_by`].

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use crate::identity;
 use tanist_metrics::QuorumStatus;
 use tanist_protocol::{DiskCondition, NodeRole, NodeStatus, Standing, info};
 
@@ -55,7 +56,15 @@ pub(super) fn of_nodes(nodes: &[&Node]) -> Vec<String> {
         .filter_map(|node| SetAside::of(&node.info).refusal(&node.address).or_else(|| disk(node)));
     let certificates = nodes.iter().filter_map(|node| certificate(node));
     let links = nodes.iter().filter_map(|node| plain_link(node, nodes).or_else(|| login(node, nodes)));
-    disks.chain(certificates).chain(links).chain(nodes.iter().filter_map(|node| renamed(node))).collect()
+    let infos = super::infos(nodes.iter().copied());
+    let refusals = infos.iter().filter_map(|(address, info)| identity::refusal(address, info));
+    refusals
+        .chain(identity::mixture(&infos))
+        .chain(disks)
+        .chain(certificates)
+        .chain(links)
+        .chain(nodes.iter().filter_map(|node| renamed(node)))
+        .collect()
 }
 
 /// Checks that a node that may be the primary could serve replicas and sentinels.

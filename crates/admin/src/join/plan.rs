@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use anyhow::{Result, bail};
+use tanist_protocol::Objection;
 use tanist_topology::{DEFAULT_NAME, Endpoint};
 
 use super::login::Login;
@@ -398,7 +399,8 @@ fn require_fit_primary(
 ) -> Result<()> {
     let ahead = nodes.iter().filter(|(_, state)| state.has_data && !own.has_writes_of(state));
     let ahead = ahead.max_by_key(|(_, state)| (state.end.offset, state.follows.is_none()));
-    let refusing = nodes.iter().find(|(_, state)| state.has_data && state.has_foreign_primary);
+    let refusing =
+        nodes.iter().find(|(_, state)| state.has_data && state.objection == Some(Objection::Foreign));
     if let Some((replica, _)) = refusing.filter(|_| own.has_replicas && own.follows.is_none()) {
         bail!(
             "the node on this host has begun a new group, and {replica} has the data of an earlier one. To keep that data, stop \

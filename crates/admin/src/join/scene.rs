@@ -33,7 +33,7 @@ fn node(words: &[&str]) -> NodeState {
         match setting(word) {
             ("open", _) => state.is_open = true,
             ("new", _) => state.standing = tanist_protocol::Standing::Blank,
-            ("refuses", _) => state.has_foreign_primary = true,
+            ("refuses", _) => state.objection = Some(tanist_protocol::Objection::Foreign),
             ("idle", _) => state.is_idle = true,
             ("replicas", _) => state.has_replicas = true,
             ("unused", _) => state.has_unused_file = true,

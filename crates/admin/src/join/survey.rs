@@ -8,7 +8,7 @@ use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use anyhow::{Context, Error, Result, bail};
-use tanist_protocol::{NodeRole, Standing};
+use tanist_protocol::{NodeRole, Objection, Standing};
 use tanist_topology::Endpoint;
 
 use super::login::{self, Login, Logins};
@@ -45,8 +45,8 @@ pub(super) struct NodeState {
     /// Whether it needs no password.
     pub(super) is_open: bool,
     pub(super) standing: Standing,
-    /// Whether it refuses to copy the node at the address of its primary, which is not the one that it has followed.
-    pub(super) has_foreign_primary: bool,
+    /// Why it refuses to copy the node at the address of its primary.
+    pub(super) objection: Option<Objection>,
     /// Whether it has `replica-priority 0`, and so may have settings that do not suit a primary.
     pub(super) stays_replica: bool,
     /// The epoch that it has promised. It refuses a primary of an earlier one.
@@ -223,7 +223,7 @@ impl NodeState {
             stays_replica: info.text("slave_priority") == "0",
             standing: status.as_ref().map(|status| status.standing).unwrap_or_default(),
             promised: status.as_ref().map_or(0, |status| status.promised.epoch.0),
-            has_foreign_primary: status.is_some_and(|status| status.has_foreign_primary),
+            objection: status.and_then(|status| status.objection),
             end: Position {
                 id: info.text("master_replid").to_owned(),
                 offset: info.number("master_repl_offset"),

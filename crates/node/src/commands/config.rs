@@ -158,14 +158,7 @@ impl Node {
         self.repl.configure(&self.config, &mut self.log, now);
         self.commit.leases.configure(&self.config);
         if ends_quorum && self.repl.commits_by_quorum(&self.log) {
-            if !self.commit.quorum.has_settled_majority() {
-                outs.log(
-                    LogLevel::Warning,
-                    "Members that are down now still form a majority. Start them only while this node runs, or delete their \
-                     files first: they could otherwise elect one of them, without the writes from now on.",
-                );
-            }
-            self.set_members(None, outs);
+            self.end_quorum_commit(outs);
         }
         if self.config.replicate_users != self.clients.replicated_users.is_some() {
             // The end of the step logs it.

@@ -248,7 +248,7 @@ fn restriction(cluster: &ClusterState, command: &Command, args: Args<'_, '_>) ->
             })
         }),
         "swapdb" => Some(Error::fixed("ERR SWAPDB is not allowed in cluster mode")),
-        "tanist|restore" if args.len() == 2 => None,
+        "tanist|restore" => None,
         _ => Some(Error::new(format!("ERR {} not allowed in cluster mode.", command.full_name.replace('|', " ").to_uppercase()))),
     }
 }

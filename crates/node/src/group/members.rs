@@ -46,6 +46,9 @@ impl Node {
             }
         }
         self.repl.update_roster(&mut self.log);
+        if self.pings_replicas() {
+            self.repl.log_mark(&mut self.log, now.mono);
+        }
         if self.commit.quorum.refresh(
             self.repl.copies(&self.log),
             self.config.quorum_commit_witnesses,
@@ -158,10 +161,33 @@ impl Node {
     /// An operator has accepted the loss of what other members have: this node founds the group again, and the others
     /// join it.
     pub(crate) fn found_again(&mut self, outs: &mut Outputs) {
-        let known = self.log.members();
+        let known = self.log.members().cloned();
         if known.is_some() || self.config.quorum_commit {
-            let members = Members::founded_by(self.copies().own_membership(), known);
-            self.set_members(Some(members), outs);
+            self.become_sole_member(known.as_ref(), outs);
+        }
+    }
+
+    /// ID4: replaces the `former` members by this node alone. That gives up what only they have, so a generation begins.
+    pub(crate) fn become_sole_member(&mut self, former: Option<&Members>, outs: &mut Outputs) {
+        self.repl.election.begin_generation(&mut self.rng);
+        self.set_members(Some(Members::founded_by(self.copies().own_membership(), former)), outs);
+    }
+
+    /// Turns quorum commit off. ID4: members that miss that could elect one of them, so a generation begins.
+    pub(crate) fn end_quorum_commit(&mut self, outs: &mut Outputs) {
+        let generation = self.repl.election.begin_logged_generation(&mut self.rng);
+        // The sentinels of a cluster do not store it.
+        if (generation.is_none() || self.cluster.is_some()) && !self.commit.quorum.has_settled_majority() {
+            outs.log(
+                LogLevel::Warning,
+                "Members that are down now still form a majority. Start them only while this node runs, or delete their \
+                 files first: they could otherwise elect one of them, without the writes from now on.",
+            );
+        }
+        self.set_members(None, outs);
+        if let Some(entry) = generation {
+            self.log.append(&entry);
+            self.repl.publish_role(&self.log, &self.clients, outs);
         }
     }
 

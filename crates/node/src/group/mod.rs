@@ -163,6 +163,7 @@ impl Node {
                 Granted::Fence(grant) => self.answer_fence(grant, now, outs),
                 Granted::Promote { id, epoch, force, alone } => {
                     self.repl.end_claim();
+                    self.repl.election.settle_restore();
                     self.change_role(NewRole::Primary(epoch), None, now, outs);
                     if let Some(primary) = self.repl.role.primary_mut() {
                         primary.handover.is_stand_in = self.config.replica_priority == 0;

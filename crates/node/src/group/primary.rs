@@ -144,6 +144,7 @@ impl Node {
             }
             Incoming::Continue { id, primary } => {
                 self.repl.attach(up, &self.log, primary, AttachKind::Partial)?;
+                self.repl.take_identity(up);
                 self.continue_stream(up, id, now, outs);
             }
             Incoming::FullSync { id, pos, primary } => {

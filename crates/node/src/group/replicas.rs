@@ -66,6 +66,9 @@ impl Node {
         if !self.repl.replicas.note_ack(link, ack, &self.log, now, outs) {
             return;
         }
+        if !was_online {
+            self.repl.repeat_mark(&self.log);
+        }
         if ack.lease.is_some() {
             self.commit.leases.note_ack(link, ack, self.repl.copies(&self.log));
         }

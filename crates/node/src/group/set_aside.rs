@@ -18,7 +18,7 @@ impl Node {
     }
 
     fn sets_aside(&self) -> bool {
-        self.config.set_aside && (self.config.appendonly || !self.config.save.is_empty())
+        self.config.set_aside && self.config.has_persistence()
     }
 
     fn has_data(&self) -> bool {

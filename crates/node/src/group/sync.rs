@@ -171,6 +171,7 @@ impl Node {
         }
         let had_members = self.repl.latest_members(&self.log).is_some();
         self.log.lineage = lineage;
+        self.repl.take_identity(up);
         self.repl.election.note_new_log(self.log.lineage.current().id, self.log.end());
         // A former replica may lack the members, and then the state file has the later list.
         let stays_bound = up.copies_back() && self.repl.latest_members(&self.log).is_some();

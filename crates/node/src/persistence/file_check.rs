@@ -4,6 +4,7 @@ use crate::error::Error;
 use crate::node::Node;
 use crate::output::{Output, Outputs};
 use crate::snapshot::{Census, LoadError, Loader, SnapshotPoint, Statistics};
+use tanist_replication::Lineage;
 use tanist_resp::Args;
 use tanist_types::{LogPos, Now};
 
@@ -52,7 +53,8 @@ impl Node {
         loaded.slots.ledger.iter().for_each(|text| census.coverage.note_entry(text));
         loaded.slots.covered.iter().for_each(|text| census.coverage.note_covered(text));
         let libraries = loaded.functions.len();
-        Ok(Census { version, libraries, log: loaded.log, empty: loaded.empty, bytes, ..*census })
+        let members = loaded.lineage.and_then(|text| text.parse::<Lineage>().ok()?.members().cloned());
+        Ok(Census { members, version, libraries, log: loaded.log, empty: loaded.empty, bytes, ..*census })
     }
 
     /// Compares a snapshot with this lineage and position with the node's log.

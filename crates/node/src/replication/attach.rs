@@ -43,8 +43,15 @@ impl Repl {
     /// What this node can send to replicas.
     pub(crate) fn served<'a>(&self, log: &'a Log) -> Served<'a> {
         let sender = if self.is_replica() { Sender::Replica } else { Sender::Primary };
-        let node = Some(self.election.durable().node);
-        Served { epoch: self.election.epoch(), sender, node, lineage: &log.lineage, backlog: &log.backlog }
+        let (node, identity) = (Some(self.election.durable().node), self.election.durable().identity);
+        Served {
+            epoch: self.election.epoch(),
+            sender,
+            node,
+            identity,
+            lineage: &log.lineage,
+            backlog: &log.backlog,
+        }
     }
 
     /// Removes the link of a closed session. Returns whether it was one of a replica.

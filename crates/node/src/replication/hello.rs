@@ -26,8 +26,12 @@ impl Repl {
         self.note_named_primary(hello.run_id, hello.primary.clone(), session, now.mono);
         let (address, group) = (hello.addr.clone(), hello.group.clone());
         self.note_sentinel(KnownSentinel { id: hello.run_id, address, group }, now);
-        // A primary that was replaced while it was cut off receives the address of its successor.
-        if !self.is_replica() && !self.election.durable().peers.replicas().contains(&hello.primary) {
+        // A primary that was replaced while it was cut off receives the address of its successor, and a restored one that of
+        // its predecessor.
+        if !self.is_replica()
+            && !self.claims_group()
+            && !self.election.durable().peers.replicas().contains(&hello.primary)
+        {
             self.election.note_own_address(&hello.primary);
         }
     }

@@ -1,7 +1,7 @@
 //! How far quorum commit binds a node, by all that it has stored: after a restart its log may lack the members, and its
 //! state file may not be the one that belongs to its log.
 //!
-//! Rules (`docs/internals/invariants.md`): B5, B7, M3, T6.
+//! Rules (`docs/internals/invariants.md`): B5, B13, M3, T6.
 
 use super::{Repl, Upstream};
 use crate::commit::Commit;
@@ -158,7 +158,7 @@ impl Repl {
             || self.copy.loaded_file == super::LoadedFile::AppendOnly && log.end().0 == 0
     }
 
-    /// B7: whether this node would found a second group beside one whose members take it for their primary.
+    /// B13: whether this node would found a second group beside one whose members take it for their primary.
     pub(crate) fn is_sought(&self, log: &Log) -> bool {
         self.copy.founding == Founding::Sought && self.election.standing().is_blank() && !log.has_members()
     }

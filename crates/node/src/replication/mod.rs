@@ -10,7 +10,8 @@
 //! - `local_copy`: how far the data can be trusted; `stall`: entries that cannot be applied; `backoff`: pauses between
 //!   full resyncs that fail; `durability`: what counts for a majority; `restore`: backups.
 //! - `start`: the role and the standing after a start.
-//! - `membership`: how far quorum commit binds this node; `foreign`: nodes of other groups.
+//! - `membership`: how far quorum commit binds this node; `terms`: whose log it accepts; `marks`: what it has
+//!   seen committed.
 //! - `state_file`: writes the persistent state; `disk`: whether the files can be written.
 //! - `node_status`: the current state; `report`: `INFO`, and state changes published to sentinels.
 
@@ -21,11 +22,11 @@ mod disk;
 mod downstream;
 mod durability;
 mod failover;
-mod foreign;
 mod former_members;
 mod handover;
 mod hello;
 pub(crate) mod local_copy;
+mod marks;
 mod membership;
 mod node_status;
 mod peers;
@@ -37,6 +38,7 @@ mod stall;
 mod start;
 mod state_file;
 mod sync;
+mod terms;
 mod throttle;
 mod upstream;
 mod wait;
@@ -44,8 +46,8 @@ mod wait;
 pub(crate) use attach::ip_of;
 pub(crate) use downstream::SnapshotSource;
 pub(crate) use failover::{CatchUp, FailoverStep, TakeOver};
-pub(crate) use foreign::Source;
 pub(crate) use local_copy::{Author, Founding, LoadedFile, SavedLog};
+pub(crate) use marks::Marks;
 pub(crate) use membership::Membership;
 pub use node_status::{NodeStatus, QuorumStatus};
 pub(crate) use recovery::{POSITION, is_question};
@@ -54,6 +56,7 @@ pub(crate) use role::{Hold, Primary, Recovering, Replica, Role};
 pub(crate) use stall::Stalls;
 pub(crate) use start::{Configured, ShardAtStart, Start, StartFacts, StartRole};
 pub(crate) use sync::{Dataset, FullSync, LoadPlan, SyncStart};
+pub(crate) use terms::Source;
 pub(crate) use upstream::{HeldBy, Purpose, TakeOverRequest, Upstream, attach_request, attempt_of};
 pub(crate) use wait::{Waiter, Waiters, write_count};
 

@@ -6,7 +6,7 @@ use super::recovery::Search;
 use crate::commit::Commit;
 use crate::log::Log;
 use tanist_config::ServerConfig;
-use tanist_protocol::{LinkState, NodeRole, Readiness, Standing};
+use tanist_protocol::{Identity, LinkState, NodeRole, Objection, Readiness, Standing};
 use tanist_replication::{Address, Lineage, LogEnd, Members, Promise, Role};
 use tanist_types::{Epoch, LogPos, Mono, NodeId, ReplId, RunId};
 
@@ -39,6 +39,10 @@ pub struct NodeStatus<'a> {
     pub is_member: bool,
     /// How its data relates to that of its group.
     pub standing: Standing,
+    /// The group and the generation of its data.
+    pub identity: Option<&'a Identity>,
+    /// Why it refuses the node at the address of its primary.
+    pub objection: Option<Objection>,
     /// Whether it still loads its files. It serves no client then, and its role is not final.
     pub is_starting: bool,
     /// Whether the last write of its state file has failed.
@@ -87,7 +91,9 @@ impl Repl {
             ex_primary: self.election.ex_primary(),
             members: log.members().map_or(0, |members| members.nodes().len()),
             is_member: log.members().is_some_and(|members| members.contains(durable.node)),
-            standing: if self.claims_group() { Standing::Restored } else { self.election.standing() },
+            standing: self.standing(),
+            identity: durable.identity.as_ref(),
+            objection: self.objection(),
             is_starting: log.is_starting,
             is_unsaved: self.disk.state_error.is_some(),
             is_state_pending: self.state_is_pending(),
@@ -156,7 +162,15 @@ impl Repl {
             is_isolated: self.is_isolated(log, commit),
             processes: durable.roster.0.iter().map(|known| known.process).collect(),
             requests_handover: self.requests_handover(log),
-            has_foreign_primary: self.has_foreign_primary(),
+            objection: s.objection,
+            identity: durable.identity,
+            former_replicas: durable
+                .peers
+                .present_replicas()
+                .filter(|_| self.is_resuming())
+                .cloned()
+                .collect(),
+            is_volatile: !config.has_persistence(),
 
             disk: Some(self.disk.condition()),
             is_misconf: self.disk.refuses_writes,

@@ -8,15 +8,17 @@ use crate::output::Outputs;
 use std::fmt::Write;
 use tanist_config::ServerConfig;
 use tanist_protocol::info::{Member, MemberState};
-use tanist_protocol::{Address, DiskCondition, LinkState, NodeRole, STATE_CHANNEL, StateChange, StatePush};
+use tanist_protocol::{
+    Address, DiskCondition, LinkState, NodeRole, Objection, STATE_CHANNEL, StateChange, StatePush,
+};
 use tanist_text::line::{ListValue, OneLine};
 use tanist_types::{LogPos, Now};
 
 /// The state that was last published to sentinels.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) struct LastReport {
-    /// Its state, and whether it leads to a foreign node.
-    link: Option<(LinkState, bool)>,
+    /// Its state, and why the other node is refused.
+    link: Option<(LinkState, Option<Objection>)>,
     role: Option<NodeRole>,
     /// Number of online replicas and the sum of their link ids: enough to detect a change.
     online: (usize, u64),
@@ -99,6 +101,14 @@ impl Repl {
         line("tanist_role", &self.reported_role().word());
         line("tanist_epoch", &self.election.epoch());
         line("tanist_promised_epoch", &self.election.durable().promised.epoch);
+        if let Some(identity) = self.election.durable().identity {
+            line("tanist_group_id", &identity.group);
+            line("tanist_group_sealed", &u8::from(identity.is_sealed()));
+            line("tanist_generation", &identity.generation);
+        }
+        if let Some(objection) = self.objection() {
+            line("tanist_refusal", &objection.word());
+        }
         let earlier: Vec<_> = log.lineage.segments().iter().rev().skip(1).map(|s| s.id.to_string()).collect();
         if earlier.len() > 1 {
             line("tanist_earlier_replids", &earlier.join(","));
@@ -222,7 +232,7 @@ impl Repl {
 
     /// Returns the state whose changes are published.
     fn report(&self, log: &Log, commit: &Commit) -> LastReport {
-        let link = Some((self.link_status(), self.has_foreign_primary()));
+        let link = Some((self.link_status(), self.objection()));
         let links = self.replicas.links.online();
         let online = links.fold((0, 0u64), |(n, sum), (id, _)| (n + 1, sum.wrapping_add(id.0)));
         let role = Some(self.reported_role());

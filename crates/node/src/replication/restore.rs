@@ -10,7 +10,7 @@ use crate::log::Log;
 use crate::output::{LogLevel, Outputs};
 use std::time::Duration;
 use tanist_config::ServerConfig;
-use tanist_replication::{DurableRole, Restoration, RestoreSource};
+use tanist_replication::{DurableRole, Restoration, RestoreSource, Standing};
 use tanist_types::{Epoch, LogPos, Mono, NodeId, Now};
 
 /// Time for which a restored node claims to be the primary of its sentinels. Addresses are reused, so a claim without
@@ -32,7 +32,7 @@ pub(crate) struct Restore {
     /// Until then sentinels elect this node, and cannot make it a replica.
     claim: Option<Mono>,
     /// The members before the restore. They accept the log of this node, although it does not list them (R8).
-    former_members: Vec<NodeId>,
+    pub(super) former_members: Vec<NodeId>,
     pub(super) patience: Patience,
 }
 
@@ -101,7 +101,7 @@ impl Repl {
             found: match self.copy.loaded_file {
                 LoadedFile::Snapshot(sum) if stored.snapshots.is_backup(sum) => Found::Backup,
                 LoadedFile::Snapshot(_) | LoadedFile::AppendOnly => Found::Files,
-                LoadedFile::None if !config.appendonly && config.save.is_empty() => Found::NothingStored,
+                LoadedFile::None if !config.has_persistence() => Found::NothingStored,
                 LoadedFile::None if !config.appendonly && !has_saved => Found::NothingSaved,
                 LoadedFile::None => Found::Missing,
             },
@@ -120,10 +120,10 @@ impl Repl {
             stored.members().is_some_and(|list| list.contains(stored.node) && !list.is_only(stored.node));
         let is_known = |id| stored.lineage.segments().iter().any(|segment| segment.id == id);
         let segments = log.lineage.segments();
-        let is_foreign = segments.iter().rposition(|segment| is_known(segment.id)).is_none_or(|common| {
+        let is_unrelated = segments.iter().rposition(|segment| is_known(segment.id)).is_none_or(|common| {
             segments[common..].windows(2).any(|pair| Restoration::lies_between(pair[0].epoch, pair[1].epoch))
         });
-        is_member && log.end() > LogPos::ZERO && is_foreign
+        is_member && log.end() > LogPos::ZERO && is_unrelated
     }
 
     /// Follows the directives that decide which files the next start reads.
@@ -207,25 +207,37 @@ impl Repl {
         self.restore.claim.is_some()
     }
 
+    /// Returns how the data of this node relates to that of its group.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(crate) fn standing(&self) -> Standing {
+        match self.election.standing() {
+            _ if self.claims_group() => Standing::Restored,
+            Standing::Regular if self.election.offers_restore() => Standing::Lapsed,
+            other => other,
+        }
+    }
+
     /// Ends what is over. A replica with the restored data may be elected and accept writes, which a claim must not
     /// override.
     pub(crate) fn track_restore(&mut self, now: Now) {
-        let Some(until) = self.restore.claim else {
-            if !self.is_replica() || self.is_fresh_replica() {
-                self.restore.files = Files::Own;
-            }
+        if self.claims_group() || !self.is_replica() || self.is_fresh_replica() {
+            self.restore.files = Files::Own;
+        }
+        self.restore.claim.take_if(|until| *until <= now.mono);
+        if !self.election.offers_restore() {
             return;
-        };
-        self.restore.files = Files::Own;
+        }
         // With quorum commit, sentinels elect only among members.
-        let takes_any =
-            self.restore.former_members.is_empty() || self.election.durable().peers.sentinels().is_empty();
+        let takes_any = !self.claims_group()
+            || self.restore.former_members.is_empty()
+            || self.election.durable().peers.sentinels().is_empty();
         let is_copied = self.replicas.links.online().map(|(_, link)| &link.info).any(|info| {
             info.keeps_data()
                 && (takes_any || info.id.as_ref().is_some_and(|id| self.is_former_member(id.node)))
         });
-        if is_copied || until <= now.mono {
+        if is_copied || self.is_fresh_replica() {
             self.end_claim();
+            self.election.settle_restore();
         }
     }
 
@@ -233,7 +245,7 @@ impl Repl {
     /// backup. No group relies on its promise, which would keep it from following any primary.
     pub(crate) fn is_restored_alone(&self, log: &Log) -> bool {
         let stored = self.election.durable();
-        matches!(stored.restoration, Some(Restoration::Began(_)))
+        stored.restoration.and_then(Restoration::history).is_some()
             && stored.promised.epoch > Epoch::ZERO
             && stored.promised.leader.is_none()
             && stored.group.is_none()
@@ -247,7 +259,7 @@ impl Repl {
     }
 
     /// Whether a node was a member when this one restored the group.
-    pub(super) fn is_former_member(&self, node: NodeId) -> bool {
+    fn is_former_member(&self, node: NodeId) -> bool {
         self.restore.former_members.contains(&node)
     }
 }

@@ -4,6 +4,7 @@
 
 use super::failover::{CatchUp, TakeOver};
 use super::handover::Handover;
+use super::marks::Marks;
 use super::recovery::Search;
 use super::upstream::Upstream;
 use super::wait::Waiters;
@@ -49,6 +50,7 @@ pub(crate) struct Primary {
     /// Writes are held for a `FAILOVER`.
     pub(crate) failover: Option<CatchUp>,
     pub(crate) handover: Handover,
+    pub(crate) marks: Marks,
 }
 
 /// Writes are held until a time, or until they are resumed.

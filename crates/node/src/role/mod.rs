@@ -18,7 +18,8 @@ use crate::commit::Witnesses;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::{
-    Founding, Primary, Purpose, Recovering, Replica, Role, TakeOver, TakeOverRequest, Upstream, Waiters,
+    Founding, Marks, Primary, Purpose, Recovering, Replica, Role, TakeOver, TakeOverRequest, Upstream,
+    Waiters,
 };
 use std::time::Duration;
 use tanist_replication::{Address, Fidelity};
@@ -128,7 +129,8 @@ impl Node {
     /// T2: starts a new segment of the log with a marker. From now on this node accepts writes and serves replicas.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn lead(&mut self, epoch: Epoch, waiters: Waiters, now: Now, outs: &mut Outputs) {
-        self.repl.role = Role::Primary(Primary { waiters, ..Primary::default() });
+        self.repl.role =
+            Role::Primary(Primary { waiters, marks: Marks::after(&self.log), ..Primary::default() });
         self.log.takes_effects = true;
         self.repl.copy.note_current();
         self.release_erased_files(&self.log.lineage.clone(), self.log.end(), outs);

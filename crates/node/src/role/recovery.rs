@@ -4,7 +4,7 @@ use super::NewRole;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::Upstream;
-use tanist_replication::{Address, Members, Reason, Verdict};
+use tanist_replication::{Address, Reason, Verdict};
 use tanist_types::Now;
 
 impl Node {
@@ -62,7 +62,7 @@ impl Node {
         let (level, why) = match reason {
             Reason::Sentinels => (LogLevel::Notice, "a majority of the sentinels names this node"),
             Reason::Replicas | Reason::Configuration => {
-                (LogLevel::Notice, "its former replicas have nothing newer")
+                (LogLevel::Notice, "its former replicas can send nothing newer")
             }
             Reason::Alone => (LogLevel::Notice, "no other node has its data"),
             Reason::Timeout => (
@@ -78,14 +78,14 @@ impl Node {
         // The files of a single member may be older than its list, or have its former id.
         let own = self.copies().own_membership();
         if members.is_some() && !self.log.members().is_some_and(|listed| listed.is_only(own.id)) {
-            self.set_members(Some(Members::founded_by(own, members.as_ref())), outs);
+            self.become_sole_member(members.as_ref(), outs);
             self.adopt_group_setting();
         }
     }
 
     fn follow_found(&mut self, primary: Address, why: &str, now: Now, outs: &mut Outputs) {
         outs.log(LogLevel::Notice, format!("This node follows {primary}: {why}"));
-        self.repl.election.follow_manually(&primary);
+        self.repl.election.set_primary(&primary);
         self.change_role(NewRole::Replica(primary), None, now, outs);
     }
 

@@ -5,7 +5,7 @@ use crate::clients::session::SessionId;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::Source;
-use tanist_replication::{Address, Members};
+use tanist_replication::Address;
 use tanist_types::{Epoch, LogPos, NodeId, Now};
 
 impl Node {
@@ -44,11 +44,9 @@ impl Node {
         let epoch = self.repl.election.restore(self.log.end_with_epoch().epoch, commits_by_quorum);
         self.change_role(NewRole::Primary(epoch), by, now, outs);
         self.repl.election.note_restored(self.log.lineage.current().id);
+        self.repl.election.begin_generation(&mut self.rng);
         if commits_by_quorum {
-            self.set_members(
-                Some(Members::founded_by(self.copies().own_membership(), former.as_ref())),
-                outs,
-            );
+            self.become_sole_member(former.as_ref(), outs);
             self.adopt_group_setting();
         }
         let end = self.log.end();
@@ -79,6 +77,11 @@ impl Node {
     pub(crate) fn restore_from(&mut self, primary: Address, by: SessionId, now: Now, outs: &mut Outputs) {
         self.repl.election.follow_manually(&primary);
         self.change_role(NewRole::Replica(primary.clone()), Some(by), now, outs);
+        self.copy_as_new_node(&primary, outs);
+    }
+
+    /// Gives up the id and the promises of this replica, and accepts any log from its `primary`.
+    pub(crate) fn copy_as_new_node(&mut self, primary: &Address, outs: &mut Outputs) {
         self.identity.node_id = self.repl.election.start_over(self.log.end_with_epoch(), &mut self.rng);
         let id = self.identity.node_id;
         outs.log(

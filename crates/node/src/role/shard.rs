@@ -205,6 +205,7 @@ impl Node {
         }
         if is_replica || !place.is_alone {
             self.repl.election.join_group(&group);
+            self.repl.take_identity_of_shard(place.shard);
         }
         if !is_replica && !place.is_alone && !self.is_replica() {
             self.begin_log_of_data();

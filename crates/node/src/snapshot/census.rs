@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use tanist_cluster::Coverage;
 use tanist_keyspace::{Expiry, Keyspace, StrValue};
 use tanist_rdb::RdbVersion;
+use tanist_replication::Members;
 use tanist_types::{DbIndex, LogPos, ReplId};
 
 /// Contents of a snapshot.
@@ -24,6 +25,8 @@ pub struct Census {
     pub libraries: usize,
     /// Replication id and log position, if it has them.
     pub log: Option<(ReplId, LogPos)>,
+    /// The members of quorum commit at that position.
+    pub members: Option<Members>,
     /// The slots that it has.
     pub coverage: Coverage,
     /// Its length in bytes.

@@ -31,7 +31,7 @@ impl ElectionState {
         log_end: LogEnd,
         id: RequestId,
     ) -> Result<(), Refusal> {
-        if let Some(PrimaryState { epoch, end, sender, .. }) = primary {
+        if let Some(PrimaryState { epoch, end, sender, identity, .. }) = primary {
             let promised = self.durable.promised;
             if epoch < promised.epoch {
                 return Err(Refusal::Fenced(promised));
@@ -44,6 +44,12 @@ impl ElectionState {
                 self.durable.promised = super::Promise { epoch, leader: None };
             }
             self.durable.accepted = self.durable.accepted.max(epoch);
+            // ID4: the generation is durable before anything of it is acknowledged. Another group id comes only with its data.
+            if identity
+                .is_some_and(|source| sender == Sender::Primary && self.identity_in(source.group).is_some())
+            {
+                self.copy_identity(identity);
+            }
             // B11: the election of a member with its former data would undo the restore.
             let is_superseded = kind != AttachKind::Partial
                 && sender == Sender::Primary

@@ -51,6 +51,11 @@ impl ElectionState {
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn fence(&mut self, request: &FenceRequest, id: RequestId) -> Result<(), Refusal> {
         self.check_group(&request.group)?;
+        if let Some((own, known)) = self.durable.identity.zip(request.identity)
+            && own.excludes(known.group)
+        {
+            return Err(Refusal::WrongGroup(own.group.to_string()));
+        }
         let new = Promise { epoch: request.epoch, leader: Some(request.leader) };
         let promised = self.durable.promised;
         if new == promised && self.durable.accepted < request.epoch {
@@ -64,6 +69,7 @@ impl ElectionState {
             return Err(Refusal::Jump(request.epoch));
         }
         self.durable.promised = new;
+        self.identity_of_leader = request.identity;
         self.durable.group = Some(request.group.clone());
         self.durable.role = DurableRole::Idle;
         self.leave_role();

@@ -49,10 +49,13 @@ impl ElectionState {
     /// Follows this primary on an operator's command. Leaves the group.
     pub fn follow_manually(&mut self, primary: &Address) {
         self.durable.group = None;
+        // `tanist leave` names port 0. The node may then begin another group, which needs an id of its own.
+        self.durable.identity.take_if(|_| primary.port == 0);
         self.set_primary(primary);
     }
 
-    fn set_primary(&mut self, primary: &Address) {
+    /// Follows this primary, and stays in the group. So the next start does not take an old `replicaof` line for an order.
+    pub fn set_primary(&mut self, primary: &Address) {
         let role = DurableRole::Replica(primary.clone());
         self.leave_role();
         self.prepared = None;

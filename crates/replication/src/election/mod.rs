@@ -11,6 +11,7 @@ mod attach;
 mod durability;
 mod fence;
 mod follow;
+mod identity;
 mod origin;
 mod prepare;
 mod promote;
@@ -31,12 +32,14 @@ pub use unlogged::{Fidelity, UnloggedChanges};
 
 use crate::lease::Grants;
 use crate::lineage::{Lineage, LogEnd};
+use crate::mark::Mark;
 use crate::members::Members;
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::Peers;
 use crate::roster::Roster;
 use durability::Durability;
 use prepare::Prepared;
+use tanist_protocol::Identity;
 use tanist_types::{BootCount, Epoch, LogPos, NodeId, ReplId, RunId};
 
 /// A log whose end is at least this contains everything that the node ever acknowledged.
@@ -130,6 +133,10 @@ pub struct PersistentState {
     pub resync: Option<(ReplId, LogPos)>,
     /// B11: the members before its last restore, until enough of them have the restored data.
     pub former_members: Option<Members>,
+    /// ID1: the group and the generation of its data.
+    pub identity: Option<Identity>,
+    /// ID5: the last write that it has seen committed.
+    pub mark: Option<Mark>,
 }
 
 /// The current role.
@@ -204,6 +211,8 @@ pub struct ElectionState {
     source: Fidelity,
     /// B7: the process began without a record of other nodes, which makes it blank until it shares its log.
     initial: Standing,
+    /// The identity that the last fence has named.
+    identity_of_leader: Option<Identity>,
     /// The newest state.
     pub(crate) newest: PersistId,
     /// The newest state returned by [`take_write`](Self::take_write).

@@ -2,6 +2,7 @@
 
 use super::{ElectionState, PersistentState, Restoration, Standing};
 use crate::lineage::{Lineage, Relation};
+use tanist_protocol::Seal;
 use tanist_types::{Epoch, LogPos, ReplId};
 
 impl PersistentState {
@@ -13,7 +14,8 @@ impl PersistentState {
         // A replica may have stored the lineage before it received the marker that lowers it.
         let epoch = if known.epoch > self.accepted { Epoch::ZERO } else { known.epoch };
         // No group begins with members. A node that has lost its state file keeps their epoch, by which they recognise it.
-        loaded.members().is_none().then_some(epoch)
+        // One that has given up a restore has stored a lower one.
+        (loaded.members().is_none() || known.epoch < loaded.current().epoch).then_some(epoch)
     }
 
     /// R4: returns whether a log continues the stored one with an epoch that is not accepted yet, because the data files were
@@ -54,6 +56,8 @@ impl ElectionState {
     /// must not decide about its role after a restart.
     pub fn leave_group(&mut self) {
         self.durable.peers = crate::peers::Peers::default();
+        // ID1: the id belongs to the data, which stays until another log has arrived.
+        self.durable.identity = self.durable.identity.map(|identity| identity.with_seal(Seal::Proposed));
         self.changed();
         self.lower_standing(Standing::Blank);
     }

@@ -18,9 +18,20 @@ pub enum Restoration {
     Requested(Option<RestoreSource>),
     /// The restored data continues under this replication id. Entries of earlier ids are given up.
     Began(ReplId),
+    /// The same, before the node has been elected or copied.
+    Offered(ReplId),
 }
 
 impl Restoration {
+    /// Returns the replication id under which the restored data continues, once it does.
+    #[must_use]
+    pub fn history(self) -> Option<ReplId> {
+        match self {
+            Restoration::Requested(_) => None,
+            Restoration::Began(id) | Restoration::Offered(id) => Some(id),
+        }
+    }
+
     /// Whether a log that continues from epoch `from` in epoch `to` may have been restored in between.
     #[must_use]
     pub fn lies_between(from: Epoch, to: Epoch) -> bool {
@@ -91,15 +102,29 @@ impl ElectionState {
     /// may lack the restore too, so an append-only file, which keeps acknowledged writes, must also lack the skipped epochs.
     #[must_use]
     pub fn precedes_restore(&self, loaded: &Lineage, is_snapshot: bool) -> bool {
-        let Some(Restoration::Began(id)) = self.durable.restoration else { return false };
+        let Some(id) = self.durable.restoration.and_then(Restoration::history) else { return false };
         let skipped = self.durable.accepted.0.saturating_sub(loaded.current().epoch.0);
         loaded.segments().iter().all(|segment| segment.id != id) && (is_snapshot || skipped >= SKIPPED_EPOCHS)
     }
 
     /// Records the replication id under which the restored data continues.
     pub fn note_restored(&mut self, id: ReplId) {
-        self.durable.restoration = Some(Restoration::Began(id));
+        self.durable.restoration = Some(Restoration::Offered(id));
         self.changed();
+    }
+
+    /// Returns whether this node has restored data that no group has taken.
+    #[must_use]
+    pub fn offers_restore(&self) -> bool {
+        matches!(self.durable.restoration, Some(Restoration::Offered(_)))
+    }
+
+    /// Records that the group has taken the restored data, or has replaced it.
+    pub fn settle_restore(&mut self) {
+        if let Some(Restoration::Offered(id)) = self.durable.restoration {
+            self.durable.restoration = Some(Restoration::Began(id));
+            self.changed();
+        }
     }
 
     /// B11: records the members whose copies a restore waits for, or that it no longer waits.

@@ -17,7 +17,7 @@ impl ElectionState {
     pub fn quit_group(&mut self, log_end: LogEnd, rng: &mut Rng) -> NodeId {
         (self.role, self.prepared) = (Role::Idle, None);
         let state = &mut self.durable;
-        (state.group, state.role, state.followed) = (None, DurableRole::Idle, None);
+        (state.group, state.role, state.followed, state.identity) = (None, DurableRole::Idle, None, None);
         (state.service, state.standing, state.resync) = (Service::Clients, Standing::Blank, None);
         self.start_over(log_end, rng)
     }

@@ -45,6 +45,8 @@ impl PersistentState {
             standing: Standing::Regular,
             resync: None,
             former_members: None,
+            identity: None,
+            mark: None,
         }
     }
 
@@ -116,6 +118,7 @@ impl ElectionState {
             role,
             ex_primary: None,
             resumed: false,
+            identity_of_leader: None,
             source: super::Fidelity::Exact,
             newest: PersistId(1),
             handed_out: PersistId(0),

@@ -41,7 +41,7 @@ impl World {
     }
 
     fn request(&self, epoch: u64, leader: RunId) -> FenceRequest {
-        FenceRequest { group: GROUP.into(), epoch: Epoch(epoch), leader }
+        FenceRequest { group: GROUP.into(), epoch: Epoch(epoch), leader, identity: None }
     }
 
     fn fence(&mut self, epoch: u64, leader: RunId) -> Result<(), Refusal> {
@@ -93,6 +93,7 @@ impl World {
 
     fn attach(&mut self, epoch: u64, end: u64, kind: AttachKind) -> Result<(), Refusal> {
         let primary = Some(PrimaryState {
+            identity: None,
             sender: crate::Sender::Primary,
             node: None,
             epoch: Epoch(epoch),
@@ -726,7 +727,7 @@ fn restarted_replica_follows_its_last_primary() {
 fn fence_of_another_group_is_refused() {
     let mut w = World::new();
     w.fence(5, w.run_a).unwrap();
-    let request = FenceRequest { group: "other".into(), epoch: Epoch(9), leader: w.run_a };
+    let request = FenceRequest { group: "other".into(), epoch: Epoch(9), leader: w.run_a, identity: None };
     assert_eq!(w.election.fence(&request, RequestId(1)), Err(Refusal::WrongGroup(GROUP.into())));
     assert_eq!(w.election.durable().promised.epoch, Epoch(5));
 }

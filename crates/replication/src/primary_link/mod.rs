@@ -16,10 +16,12 @@
 #[cfg(test)]
 mod tests;
 
+use crate::terms::Terms;
 use crate::wire::{self, Ack, PrimaryState, PsyncReply, PsyncRequest};
 use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::time::Duration;
+use tanist_protocol::Objection;
 use tanist_resp::encode_command;
 use tanist_text::lossless;
 use tanist_types::{BootCount, Epoch, Mono, NodeId, RunId};
@@ -51,10 +53,8 @@ pub struct Handshake {
     pub request: PsyncRequest,
     /// The other node is a former replica that sends back what this node lost in a restart.
     pub restore: bool,
-    /// The other node must be one of these, or have one of them as a member. Empty if any node may send the log.
-    pub group_of: Vec<NodeId>,
-    /// A primary of this or an earlier epoch must have the whole log of this node (R9).
-    pub kept_epoch: Option<Epoch>,
+    /// What this node requires of the log.
+    pub terms: Terms,
 }
 
 /// State of the link, named after the event that it waits for.
@@ -149,12 +149,9 @@ pub enum LinkFault {
     /// The primary has seen another process with this node's id.
     #[error("the files of this node are a copy of a member's, or an older version of its own")]
     Cloned,
-    /// The node at the primary's address belongs to another group, or to none.
-    #[error(
-        "it does not belong to this node's group, or has lost its files; TANIST RESTORE FROM <host> <port> copies it \
-         anyway"
-    )]
-    Foreign,
+    /// The log does not meet the terms of this node.
+    #[error("it {}", .0.cause())]
+    Unfit(Objection),
     /// The primary sent invalid data.
     #[error("protocol error: the primary sent {0}")]
     Protocol(&'static str),
@@ -484,7 +481,7 @@ impl PrimaryLink {
             }
             PsyncReply::Fenced(epoch) => incoming.push(Incoming::Failed(LinkFault::Fenced(epoch))),
             PsyncReply::Cloned => incoming.push(Incoming::Failed(LinkFault::Cloned)),
-            PsyncReply::Foreign => incoming.push(Incoming::Failed(LinkFault::Foreign)),
+            PsyncReply::Unfit(why) => incoming.push(Incoming::Failed(LinkFault::Unfit(why))),
             PsyncReply::NotNow(text) => incoming.push(Incoming::Failed(LinkFault::NotNow(text))),
             PsyncReply::Refused(text) if self.may_sync && line.starts_with(b"-ERR") => {
                 self.state = State::SnapshotHead;

@@ -24,8 +24,7 @@ fn handshake(password: &str) -> Handshake {
         epochs: (Epoch(5), Epoch(4)),
         request: PsyncRequest::From { id: id(), pos: LogPos(10) },
         restore: false,
-        group_of: Vec::new(),
-        kept_epoch: None,
+        terms: Default::default(),
     }
 }
 

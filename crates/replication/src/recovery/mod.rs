@@ -227,7 +227,7 @@ impl Recovery {
         recovery.learn(&stored.lineage);
         recovery.learn(loaded);
         // B6: replicas that still have the data from before a restore must not bring it back.
-        if let Some(Restoration::Began(restored)) = stored.restoration {
+        if let Some(restored) = stored.restoration.and_then(Restoration::history) {
             let given_up = recovery.histories.iter().position(|id| *id == restored);
             recovery.histories.drain(..given_up.unwrap_or(0));
             recovery.restored = given_up.map(|_| restored);

@@ -2,7 +2,7 @@
 
 use super::{Call, Done, Outcome, show};
 use crate::failover::Abort;
-use crate::group::{DataNode, Group, GroupId, NodeIx, Peer, PeerIx};
+use crate::group::{DataNode, Group, GroupIx, NodeIx, Peer, PeerIx};
 use crate::links::Addr;
 use crate::peers::Exclusions;
 use crate::{Level, Sentinel, Subject, conf};
@@ -46,10 +46,10 @@ impl Sentinel {
     }
 
     /// Replies with the address of a primary. Replies with null if this sentinel has been without a majority
-    /// for too long: another primary may have been elected.
+    /// for too long, so that another primary may have been elected, or if the address leads to another group's data.
     pub(crate) fn cmd_get_addr(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         match self.group_named(&call.text(2)) {
-            Some(g) if !self.is_view_stale(g) => {
+            Some(g) if !self.is_view_stale(g) && !self.has_stranger_as_primary(g) => {
                 let addr = &g.primary().addr;
                 r.array(2);
                 r.bulk_str(&addr.shown(self.globals.announce_hostnames));
@@ -154,7 +154,7 @@ impl Sentinel {
     }
 
     /// Stops monitoring a group. Returns its name.
-    pub(crate) fn remove_group(&mut self, id: GroupId) -> Option<String> {
+    pub(crate) fn remove_group(&mut self, id: GroupIx) -> Option<String> {
         let g = self.groups.remove(&id)?;
         self.witnesses.remove(&g.name);
         self.event(&g, Level::Warning, "-monitor", Subject::Group, "");
@@ -164,7 +164,7 @@ impl Sentinel {
 
     pub(crate) fn cmd_sentinel_reset(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         let pattern = &call.args[2];
-        let ids: Vec<GroupId> = self
+        let ids: Vec<GroupIx> = self
             .groups
             .values()
             .filter(|g| glob::matches(pattern, g.name.as_bytes()))
@@ -184,6 +184,9 @@ impl Sentinel {
     /// discovered through the primary, and sentinels through the nodes; so reachable ones are kept while the
     /// primary is down or being replaced.
     fn reset_group(&mut self, g: &mut Group) {
+        if !g.has_node_with_id() {
+            self.store_identity(g, None);
+        }
         let keep = g.primary().detector.down() || g.failover.is_some();
         self.abort_failover(g, Abort::Reset);
         let is_removed = |n: &&DataNode| !(keep && n.is_reachable());

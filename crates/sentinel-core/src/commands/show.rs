@@ -103,6 +103,11 @@ impl Sentinel {
         if g.settings.stale_view != STALE_VIEW {
             f.push(("stale-view-timeout", g.settings.stale_view.as_millis().to_string()));
         }
+        if let Some(own) =
+            g.identity.sealed().filter(|_| self.has_stranger_as_primary(g) && !g.has_node_with_id())
+        {
+            f.push(("missing-group-id", own.group.to_string()));
+        }
         if !g.exclusions.is_empty() {
             f.push(("excluded", g.exclusions.to_string()));
         }

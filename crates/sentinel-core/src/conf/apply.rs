@@ -1,13 +1,13 @@
 //! Converts the lines of the file to settings and state. Settings that concern all groups come first, then
 //! the groups, then their settings: the order of the lines does not matter.
 
-use super::file::{EXCLUSIONS, File, KNOWN_LOG, Line, WITNESS, canonical};
+use super::file::{EXCLUSIONS, File, IDENTITY, KNOWN_LOG, Line, WITNESS, canonical};
 use super::{BadConfig, GroupSettings, Loaded, LoadedGroup, server_directives, users};
 use crate::links::Addr;
 use crate::timing::Timing;
 use std::time::Duration;
 use tanist_config::LoadError;
-use tanist_protocol::{PickPolicy, WitnessRecord};
+use tanist_protocol::{Identity, PickPolicy, WitnessRecord};
 use tanist_types::{ConfigEpoch, Epoch};
 
 /// Applies the whole file.
@@ -58,6 +58,10 @@ fn apply_note(loaded: &mut Loaded, line: &Line) {
     let is_own = |id: &String| loaded.globals.id.is_some_and(|own| id.parse() == Ok(own));
     match values {
         [ids] if name == KNOWN_LOG => g.history = ids.parse().unwrap_or_default(),
+        [text, more @ ..] if name == IDENTITY => {
+            g.identity = Identity::parse(text).filter(Identity::is_sealed);
+            g.is_cache = more.first().is_some_and(|word| word == "cache");
+        }
         [ids] if name == EXCLUSIONS => g.exclusions = ids.parse().unwrap_or_default(),
         // WI4: an included file is never written, and a copied one has the record of another sentinel.
         [id, record] if name == WITNESS && is_own(id) && !line.included => {

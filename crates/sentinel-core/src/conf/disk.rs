@@ -13,7 +13,7 @@
 //! If the file is not writable at all, votes are kept in memory: see `election/unwritable.rs`.
 
 use crate::election::VoteStore;
-use crate::group::{Group, GroupId};
+use crate::group::{Group, GroupIx};
 use crate::{Level, Output, PersistId, Sentinel, SessionId, timing};
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -30,7 +30,7 @@ enum QueuedReply {
     /// The reply to a request for a vote.
     Vote {
         session: SessionId,
-        group: GroupId,
+        group: GroupIx,
         down: bool,
         granted: Vote,
     },
@@ -277,7 +277,7 @@ impl Sentinel {
 
     /// Revokes a vote that could not be saved; it has not been sent to anyone. Our own vote stays, because it
     /// only counts when durable. Returns the last durable vote.
-    fn revoke_vote(&mut self, group: GroupId, granted: Vote) -> Vote {
+    fn revoke_vote(&mut self, group: GroupIx, granted: Vote) -> Vote {
         let Some(g) = self.groups.get_mut(&group) else { return Vote::default() };
         let kept = g.ballot.durable;
         if g.ballot.vote == granted && granted != kept && granted.leader != Some(self.me) {

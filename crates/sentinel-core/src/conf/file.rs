@@ -94,6 +94,8 @@ pub(crate) const NOTE: &str = "#tanist ";
 
 /// Name of the note with the [`History`](crate::guesses::History) of a group.
 pub(crate) const KNOWN_LOG: &str = "known-log";
+/// Name of the note with the sealed identity of a group.
+pub(crate) const IDENTITY: &str = "identity";
 
 /// Name of the note with the [`Exclusions`](crate::peers::Exclusions) of a group.
 pub(crate) const EXCLUSIONS: &str = "excluded";
@@ -251,7 +253,7 @@ fn parse_lines(text: &str, included: bool, file: Option<&str>) -> Result<Vec<Lin
         let file = file.map(str::to_owned);
         let trimmed = text.trim();
         let note = trimmed.strip_prefix(NOTE).and_then(|words| split(words).ok());
-        let is_note = |name: &String| [KNOWN_LOG, EXCLUSIONS, WITNESS].contains(&name.as_str());
+        let is_note = |name: &String| [KNOWN_LOG, IDENTITY, EXCLUSIONS, WITNESS].contains(&name.as_str());
         let note = note.filter(|words| words.first().is_some_and(is_note));
         let mut line = Line { number: i + 1, text: text.to_owned(), words: Vec::new(), note, included, file };
         if !trimmed.is_empty() && !trimmed.starts_with('#') {

@@ -15,15 +15,16 @@ pub(crate) use file::{File, canonical};
 pub(crate) use settings::{Globals, GroupSettings, STALE_VIEW};
 pub(crate) use users::{FileUsers, UserSource};
 
-use crate::group::{Group, GroupId};
+use crate::group::{Group, GroupIx};
 use crate::guesses::History;
 use crate::links::Addr;
+use crate::monitor::KnownIdentity;
 use crate::peers::Exclusions;
 use crate::timing::Timing;
 use crate::{Level, Sentinel, Subject};
 use std::fmt;
 use tanist_config::IncludeReader;
-use tanist_protocol::WitnessRecord;
+use tanist_protocol::{Identity, WitnessRecord};
 use tanist_types::{ConfigEpoch, Epoch, RunId};
 
 /// An invalid line of the configuration.
@@ -72,6 +73,8 @@ pub(crate) struct LoadedGroup {
     pub(crate) config_epoch: ConfigEpoch,
     pub(crate) leader_epoch: Epoch,
     pub(crate) history: History,
+    pub(crate) identity: Option<Identity>,
+    pub(crate) is_cache: bool,
     pub(crate) exclusions: Exclusions,
     pub(crate) witness: Option<WitnessRecord>,
     pub(crate) replicas: Vec<Addr>,
@@ -91,6 +94,8 @@ impl LoadedGroup {
             config_epoch,
             leader_epoch,
             history,
+            identity: None,
+            is_cache: false,
             exclusions: Exclusions::default(),
             witness: None,
             replicas,
@@ -208,11 +213,13 @@ impl Sentinel {
     /// Starts to monitor a group.
     pub(crate) fn adopt_group(&mut self, loaded: LoadedGroup) {
         let now = self.now.mono;
-        let id = GroupId(self.next_group);
+        let id = GroupIx(self.next_group);
         self.next_group += 1;
         let mut g = Group::new(id, &loaded.name, loaded.addr, loaded.settings, now);
         g.config_epoch = loaded.config_epoch;
         g.history = loaded.history;
+        g.is_cache = loaded.is_cache;
+        g.identity = loaded.identity.map_or(KnownIdentity::None, KnownIdentity::Sealed);
         g.exclusions = loaded.exclusions;
         g.ballot.vote.epoch = loaded.leader_epoch;
         g.ballot.durable = g.ballot.vote;

@@ -1,6 +1,6 @@
 //! Renders settings and state as statements of the file, in Redis' order and spelling.
 
-use super::file::{EXCLUSIONS, KNOWN_LOG, NOTE, WITNESS, WantedStatement};
+use super::file::{EXCLUSIONS, IDENTITY, KNOWN_LOG, NOTE, WITNESS, WantedStatement};
 use super::{Globals, STALE_VIEW};
 use crate::Sentinel;
 use crate::group::Group;
@@ -88,6 +88,10 @@ impl Sentinel {
         setting(true, "leader-epoch", &g.ballot.vote.epoch.to_string());
         if !g.history.is_empty() {
             out.add_line(NOTE.trim_end(), true, 2, &[KNOWN_LOG, name, &g.history.to_string()]);
+        }
+        if let Some(identity) = g.identity.sealed() {
+            let kind = if g.is_cache { "cache" } else { "stored" };
+            out.add_line(NOTE.trim_end(), true, 2, &[IDENTITY, name, &identity.to_string(), kind]);
         }
         if !g.exclusions.is_empty() {
             out.add_line(NOTE.trim_end(), true, 2, &[EXCLUSIONS, name, &g.exclusions.to_string()]);

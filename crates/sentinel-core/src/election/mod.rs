@@ -17,7 +17,7 @@ pub(crate) use voter::Ballot;
 
 use crate::failover::{Abort, Failover, Kind, OwnVote, Phase};
 use crate::group::Group;
-use crate::guesses::is_foreign_member;
+use crate::monitor::is_left_out;
 use crate::{Level, Output, PersistId, Sentinel, Subject, timing};
 use epochs::{common_epoch, private_epoch};
 use std::time::Duration;
@@ -39,7 +39,7 @@ impl Sentinel {
     /// and the leader does nothing before it is counted; so the others need not wait for our disk.
     pub(crate) fn start_election(&mut self, g: &mut Group, kind: Kind) {
         // Nodes reject an epoch that is not later than the one they have promised.
-        let ours = g.nodes.values().filter(|n| !is_foreign_member(g, n, self.me));
+        let ours = g.nodes.values().filter(|n| !is_left_out(g, n, self.me));
         let promised = ours.filter_map(|n| Some(n.report.as_ref()?.status.promised.epoch));
         let promised = promised.filter(|p| self.epoch.may_jump_to(*p)).max().unwrap_or(Epoch::ZERO);
         let floor = self.epoch.max(g.ballot.vote.epoch).max(Epoch(g.config_epoch.0)).max(promised);

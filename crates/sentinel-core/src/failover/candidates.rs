@@ -4,7 +4,7 @@ use super::witnesses::Witnesses;
 use crate::group::NodeIx;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use tanist_protocol::{NodeStatus, PickPolicy, Standing};
+use tanist_protocol::{Identity, NodeStatus, PickPolicy, Standing};
 
 /// A node that replied.
 #[derive(Clone, Copy, Debug)]
@@ -40,6 +40,8 @@ pub(super) struct Rules<'a> {
     pub(super) witnesses: Witnesses<'a>,
     /// The primary that is being replaced.
     pub(super) primary: Option<NodeIx>,
+    /// The identity that the leader has stored.
+    pub(super) identity: Option<Identity>,
     /// The nodes that count, but are chosen only for data that the others lack.
     pub(super) barred: Vec<NodeIx>,
 }
@@ -54,6 +56,7 @@ impl Rules<'_> {
             absent: Vec::new(),
             witnesses: Witnesses::Replied(&[]),
             primary: None,
+            identity: None,
             barred: Vec::new(),
         }
     }
@@ -63,7 +66,7 @@ impl Rules<'_> {
     pub(super) fn admits(&self, candidate: &Candidate<'_>) -> bool {
         let status = candidate.status;
         let has_standing = match status.standing {
-            Standing::Regular | Standing::Restored => true,
+            Standing::Regular | Standing::Restored | Standing::Lapsed => true,
             Standing::Behind | Standing::Blank | Standing::Damaged => self.is_complete,
         };
         has_standing

@@ -75,7 +75,10 @@ pub(crate) mod tests {
             standing: Default::default(),
             readiness: Default::default(),
             heard: None,
-            has_foreign_primary: false,
+            objection: None,
+            identity: None,
+            former_replicas: Vec::new(),
+            is_volatile: false,
             boot: BootCount(1),
             processes: Vec::new(),
         }

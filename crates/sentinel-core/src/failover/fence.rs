@@ -37,7 +37,12 @@ impl Sentinel {
         let Some(epoch) = g.failover.as_ref().map(|f| f.epoch) else { return asked };
         let names = self.names_for_nodes(g);
         for n in g.nodes.values_mut().filter(|n| n.cmd.is_up() && !n.is_redis() && ours.contains(&n.ix)) {
-            let request = FenceRequest { group: names[&n.ix].clone(), epoch, leader: self.me };
+            let request = FenceRequest {
+                group: names[&n.ix].clone(),
+                epoch,
+                leader: self.me,
+                identity: g.identity.sealed(),
+            };
             if self.request(&mut n.cmd, &Request::Fence(request), Awaiting::Fence(epoch)) {
                 asked.insert(n.ix, None);
             }
@@ -98,7 +103,7 @@ impl Sentinel {
         if value.as_error().is_some_and(|error| self.await_lease(g, ix, epoch, error)) {
             return;
         }
-        let status = NodeStatus::parse(value);
+        let status = self.read_status(g, ix, value);
         if status.is_none() {
             let line = format!("{} rejected FENCE: {value:?}", self.describe(g, Subject::Node(ix)));
             self.log(Level::Verbose, line);
@@ -277,6 +282,9 @@ impl Sentinel {
         let is_safe = choice.is_some() && rules.policy == PickPolicy::Majority;
         let choice = choice.or_else(|| pick_any(candidates).filter(is_allowed).map(|c| c.ix))?;
         let chosen = candidates.iter().find(|c| c.ix == choice)?.status;
+        if g.awaits_former_replicas(self.now.mono) && !accepts_loss && chosen.standing != Standing::Restored {
+            return None;
+        }
         // With quorum commit, the entries that such a choice lacks were not acknowledged.
         if is_safe && chosen.members.is_some() {
             return Some(choice);
@@ -312,6 +320,7 @@ impl Sentinel {
             policy: g.pick_policy(),
             quorum: g.fence_quorum(),
             primary: Some(g.primary),
+            identity: g.identity.sealed(),
             is_complete: candidates.len() == g.nodes.len(),
             absent: absent.filter_map(|n| Some(&n.report.as_ref()?.status)).collect(),
         }

@@ -4,7 +4,7 @@ use super::candidates::{Candidate, Rules};
 use super::compare::{dominates, rules_out};
 use crate::guesses::is_superseded_by;
 use std::collections::BTreeSet;
-use tanist_protocol::NodeStatus;
+use tanist_protocol::{Identity, NodeStatus};
 use tanist_types::NodeId;
 
 /// Returns whether that holds for the log of `node`. The majority is one of the members in that log, or else of the nodes.
@@ -26,6 +26,14 @@ pub(super) fn has_acknowledged_writes(
             |v: &&Candidate<'_>| (v.ix == node.ix || !v.status.standing.is_blank()) && !omits_it(v.status);
         return !is_excluded && covered.filter(counts).count() >= rules.quorum;
     };
+    // ID4: the members of a replaced generation are still a majority of their own list.
+    let is_replaced = |known: Identity| {
+        own.log_end.epoch < known.generation.epoch
+            || own.identity.is_some_and(|it| known.replaces(it.generation))
+    };
+    if rules.identity.is_some_and(is_replaced) {
+        return false;
+    }
     let is_member =
         |s: &NodeStatus| members.contains(&s.node_id) && !answers.iter().any(|v| rules_out(v.status, s));
     let covered: BTreeSet<NodeId> =

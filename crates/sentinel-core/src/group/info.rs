@@ -2,7 +2,7 @@
 
 use crate::links::Addr;
 use tanist_protocol::info::{Member, end_of_snapshot, field, is_replica};
-use tanist_protocol::{DiskCondition, NodeRole};
+use tanist_protocol::{DiskCondition, Identity, NodeRole};
 use tanist_types::{NodeId, ReplId, RunId};
 
 /// The role in `INFO`.
@@ -53,20 +53,23 @@ pub(crate) struct NodeInfo {
     pub(crate) tanist_version: Option<String>,
     /// Only on Tanist nodes.
     pub(crate) tanist_role: Option<NodeRole>,
+    pub(crate) identity: Option<Identity>,
+    /// The number of members of quorum commit.
+    pub(crate) member_count: usize,
     /// The members of quorum commit that have an address.
     pub(crate) members: Vec<(NodeId, Addr)>,
 }
 
 impl NodeInfo {
     /// Returns the values that apply without a reply.
-    pub(super) fn unknown() -> NodeInfo {
+    pub(crate) fn unknown() -> NodeInfo {
         NodeInfo { priority: 100, announced: true, link_down_secs: -1, ..NodeInfo::default() }
     }
 
     /// Parses an `INFO` reply.
     pub(crate) fn parse(text: &str) -> NodeInfo {
         let mut info = NodeInfo::unknown();
-        let (mut host, mut port) = (None, None);
+        let (mut host, mut port, mut identity) = (None, None, Vec::new());
         // Most lines can be skipped by their first byte.
         let may_matter =
             |line: &&str| matches!(line.bytes().next(), Some(b'a' | b'd' | b'l' | b'm' | b'r' | b's' | b't'));
@@ -90,6 +93,10 @@ impl NodeInfo {
                 }
                 "aof_last_write_status" if value == "err" => info.disk = DiskCondition::AppendOnlyFailed,
                 "tanist_version" => info.tanist_version = Some(value.to_owned()),
+                "tanist_group_id" | "tanist_group_sealed" | "tanist_generation" => {
+                    identity.push((name, value))
+                }
+                "tanist_quorum_members" => info.member_count = value.parse().unwrap_or(0),
                 "tanist_role" => info.tanist_role = NodeRole::parse(value),
                 _ if name.starts_with(Member::FIELD) => info.members.extend(parse_member(value)),
                 _ if name.starts_with("db") && value.starts_with("keys=") => info.has_keys = true,
@@ -97,6 +104,9 @@ impl NodeInfo {
                 _ => {}
             }
         }
+        info.identity = Identity::of_info(|name| {
+            identity.iter().find(|(found, _)| *found == name).map(|(_, value)| *value)
+        });
         if info.tanist_version.is_none() {
             info.loaded_offset = end_of_snapshot(|name| {
                 text.lines().filter_map(field).find_map(|(found, value)| (found == name).then_some(value))

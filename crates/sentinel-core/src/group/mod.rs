@@ -4,13 +4,13 @@
 //! Being the primary is a property of the group (`primary`), not of a node: a switch changes one field, and
 //! the links, detectors and reports of all nodes stay valid.
 
-mod identity;
+mod aliases;
 mod info;
 mod node;
 mod peer;
 mod shared;
 
-use identity::Alias;
+use aliases::Alias;
 pub(crate) use info::{NodeInfo, Role};
 pub(crate) use node::{DataNode, NodeIx, Report};
 pub(crate) use peer::{Peer, PeerIx};
@@ -20,6 +20,7 @@ use crate::election::{Ballot, Candidacy};
 use crate::failover::{DiskFailure, Failover, Repoint};
 use crate::guesses::History;
 use crate::links::Addr;
+use crate::monitor::KnownIdentity;
 use crate::peers::{Exclusions, Majorities};
 use crate::timing;
 use std::collections::BTreeMap;
@@ -30,17 +31,20 @@ use tanist_types::{ConfigEpoch, LogEnd, Mono, RunId};
 
 /// Id of a group, in order of creation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub(crate) struct GroupId(pub(crate) u32);
+pub(crate) struct GroupIx(pub(crate) u32);
 
 /// A monitored group.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Group {
-    pub(crate) id: GroupId,
+    pub(crate) id: GroupIx,
     pub(crate) name: String,
     pub(crate) settings: GroupSettings,
     pub(crate) config_epoch: ConfigEpoch,
     pub(crate) primary: NodeIx,
     pub(crate) history: History,
+    pub(crate) identity: KnownIdentity,
+    /// Whether no node with that identity has persistence.
+    pub(crate) is_cache: bool,
     pub(crate) nodes: BTreeMap<NodeIx, DataNode>,
     pub(crate) peers: BTreeMap<PeerIx, Peer>,
     pub(crate) exclusions: Exclusions,
@@ -82,13 +86,15 @@ pub(crate) struct Outage {
     pub(crate) quorum_commit_at: Option<LogEnd>,
     /// Set while it refuses writes because of its disk.
     pub(crate) disk_failure: Option<DiskFailure>,
+    /// When this sentinel, which had no record of the group, found it without a role. It may have been replaced long ago.
+    pub(crate) found_idle_at: Option<Mono>,
     /// Whether a failed failover has left fenced nodes behind, which need another one.
     pub(crate) unfinished: bool,
 }
 
 impl Group {
     /// Creates a group with only its primary.
-    pub(crate) fn new(id: GroupId, name: &str, primary: Addr, settings: GroupSettings, now: Mono) -> Group {
+    pub(crate) fn new(id: GroupIx, name: &str, primary: Addr, settings: GroupSettings, now: Mono) -> Group {
         let ix = NodeIx(0);
         Group {
             id,
@@ -97,6 +103,8 @@ impl Group {
             config_epoch: ConfigEpoch(0),
             primary: ix,
             history: History::default(),
+            identity: KnownIdentity::None,
+            is_cache: false,
             nodes: BTreeMap::from([(ix, DataNode::new(ix, primary, now))]),
             peers: BTreeMap::new(),
             exclusions: Exclusions::default(),

@@ -2,7 +2,7 @@
 
 use super::{Alias, NodeInfo};
 use crate::links::{Addr, Link};
-use crate::monitor::{BusyScript, Detector, Evidence, Heartbeat, Placement};
+use crate::monitor::{BusyScript, Detector, Evidence, Foreign, Heartbeat, Placement};
 use tanist_protocol::{NodeRole, NodeStatus};
 use tanist_types::{Mono, NodeId, RunId};
 
@@ -28,6 +28,10 @@ pub(crate) struct DataNode {
     pub(crate) confirmed_node: Option<NodeId>,
     /// The id under which a list of members, which may be outdated, has named this address.
     pub(crate) listed_as: Option<NodeId>,
+    /// Set if the node that last replied at this address belongs to another group. It then counts as absent.
+    pub(crate) foreign: Option<Foreign>,
+    /// The last run that has reported the sealed id of the group.
+    pub(crate) run_with_id: Option<RunId>,
     /// Connection for commands.
     pub(crate) cmd: Link,
     pub(crate) sub: Subscription,
@@ -94,6 +98,8 @@ impl DataNode {
             linked_run: None,
             confirmed_node: None,
             listed_as: None,
+            foreign: None,
+            run_with_id: None,
             cmd: Link::new(now),
             sub: Subscription { link: Link::new(now), last_message: now, has_state: false },
             detector: Detector::new(now),

@@ -3,7 +3,7 @@
 //! A request for a vote contains the address of the primary, not the name of the group. Therefore these
 //! groups also share their votes: the latest one counts for all. Only one of them runs a failover at a time.
 
-use super::{DataNode, Group, GroupId, NodeIx};
+use super::{DataNode, Group, GroupIx, NodeIx};
 use crate::Sentinel;
 use crate::failover::Abort;
 use crate::links::Addr;
@@ -23,7 +23,7 @@ impl Sentinel {
     }
 
     /// Returns the ids of the other groups that have the same primary as `g`.
-    pub(crate) fn ids_sharing(&self, g: &Group) -> Vec<GroupId> {
+    pub(crate) fn ids_sharing(&self, g: &Group) -> Vec<GroupIx> {
         self.groups_with_same_primary(g).map(|h| h.id).collect()
     }
 
@@ -39,7 +39,7 @@ impl Sentinel {
     }
 
     /// Returns the groups whose primary is at `addr`; the one with the latest vote comes first.
-    pub(crate) fn groups_at(&self, addr: &Addr) -> Vec<GroupId> {
+    pub(crate) fn groups_at(&self, addr: &Addr) -> Vec<GroupIx> {
         let mut found: Vec<&Group> =
             self.groups.values().map(Box::as_ref).filter(|g| g.primary().is_at(addr)).collect();
         found.sort_by_key(|g| std::cmp::Reverse(g.ballot.vote.epoch));
@@ -47,7 +47,7 @@ impl Sentinel {
     }
 
     /// Switches these groups to the node at `addr`, which replaced their primary in this epoch.
-    pub(crate) fn switch_sharing(&mut self, ids: &[GroupId], addr: &Addr, epoch: ConfigEpoch) {
+    pub(crate) fn switch_sharing(&mut self, ids: &[GroupIx], addr: &Addr, epoch: ConfigEpoch) {
         for id in ids {
             self.with_group(*id, |s, g| {
                 if epoch <= g.config_epoch || g.primary().is_at(addr) {

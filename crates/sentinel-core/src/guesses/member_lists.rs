@@ -1,4 +1,4 @@
-//! Recognises by the lists of members that quorum commit was founded anew.
+//! Recognises by the lists of members that quorum commit was founded anew (rule B13).
 
 use std::collections::BTreeSet;
 use tanist_protocol::NodeStatus;
@@ -8,6 +8,10 @@ use tanist_types::{Epoch, NodeId};
 /// follow each other have overlapping majorities, so one of the two logs was founded anew.
 pub(crate) fn is_superseded_by(node: &NodeStatus, other: &NodeStatus, majority: &BTreeSet<NodeId>) -> bool {
     let (Some(own), Some(theirs)) = (&node.members, &other.members) else { return false };
+    // Its state file shows that it has given its log up, as after a restore that has lapsed.
+    if other.standing.is_blank() && other.identity.is_some() && !theirs.contains(&other.node_id) {
+        return false;
+    }
     let can_do_without = theirs.iter().filter(|id| !majority.contains(id)).count() > theirs.len() / 2;
     let is_later = other.log_end > node.log_end;
     let is_related = theirs.iter().any(|id| own.contains(id));

@@ -1,7 +1,7 @@
 //! Detects nodes and sentinels of another deployment whose group has the same name. Addresses are reused, and
 //! two sets of sentinels then see each other's nodes.
 //!
-//! The protocol cannot tell two groups of the same name apart, so only clear cases are left alone, and
+//! Without ids, two groups of the same name look alike, so only clear cases are left alone, and
 //! logged:
 //! - a hello from an unknown sentinel about an unknown primary;
 //! - such a hello about a replica or a newcomer, while our primary works;

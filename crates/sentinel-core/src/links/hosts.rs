@@ -4,7 +4,7 @@
 //! Names are only looked up if `resolve-hostnames` is on. A name that an instance is connected by needs no lookup.
 
 use super::Addr;
-use crate::group::{Group, GroupId, NodeIx};
+use crate::group::{Group, GroupIx, NodeIx};
 use crate::peers::Hello;
 use crate::{Output, Sentinel, timing};
 use std::collections::BTreeMap;
@@ -26,7 +26,7 @@ struct Host {
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct Hosts {
     known: BTreeMap<String, Host>,
-    waiting: Vec<(GroupId, Hello)>,
+    waiting: Vec<(GroupIx, Hello)>,
 }
 
 impl Sentinel {

@@ -39,7 +39,7 @@ impl Sentinel {
         let until = self.now.mono + timing::SCRIPT_KILL;
         let script = g.settings.command("SCRIPT");
         let Some(n) = g.nodes.get_mut(&ix) else { return };
-        if n.script != BusyScript::Running || !n.detector.down() {
+        if n.script != BusyScript::Running || !n.detector.down() || n.foreign.is_some() {
             return;
         }
         if !self.send(&mut n.cmd, &[script, "KILL"], Awaiting::ScriptKill) {

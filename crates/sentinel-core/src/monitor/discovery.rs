@@ -101,12 +101,20 @@ impl Sentinel {
     pub(crate) fn replicas_listed(&mut self, g: &mut Group, list: &Value) {
         let address = |replica: &Value| {
             let text = |name| replica.field(name)?.as_str();
-            usable(&Address::from_fields(text("ip")?, text("port")?)?)
+            Address::from_fields(text("ip")?, text("port")?)
         };
         if g.primary().detector.down() {
-            for addr in list.as_items().into_iter().flatten().filter_map(address) {
-                self.discover(g, addr);
-            }
+            self.discover_all(
+                g,
+                &list.as_items().into_iter().flatten().filter_map(address).collect::<Vec<_>>(),
+            );
+        }
+    }
+
+    /// Adds replicas at these addresses.
+    pub(super) fn discover_all(&mut self, g: &mut Group, addresses: &[Address]) {
+        for addr in addresses.iter().filter_map(usable) {
+            self.discover(g, addr);
         }
     }
 

@@ -1,29 +1,137 @@
-//! Leaves the nodes and sentinels of other groups out, and logs them.
+//! Leaves the nodes and sentinels of other groups out, and logs them (rule ID3).
 
-use super::Evidence;
+use super::{Evidence, KnownIdentity};
 use crate::failover::rules_out;
-use crate::group::{DataNode, Group, NodeIx};
+use crate::group::{DataNode, Group, NodeInfo, NodeIx};
 use crate::guesses::{has_log_of_stranger, is_foreign_member};
-use crate::peers::Hello;
+use crate::peers::{Hello, parse_hello};
 use crate::{Level, Sentinel, Subject, timing};
+use tanist_protocol::{Identity, Kinship, NodeStatus, Objection, Standing};
+use tanist_resp::Value;
 use tanist_types::RunId;
+
+/// A node with another group id.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Foreign {
+    identity: Identity,
+    /// One of our sentinels monitors it as a node of our group.
+    has_our_sentinel: bool,
+}
+
+impl Foreign {
+    /// Returns whether its group may be ours, founded again after the loss of all files.
+    pub(super) fn may_be_successor(self) -> bool {
+        !self.identity.is_sealed() || self.has_our_sentinel
+    }
+}
+
+impl Group {
+    /// Records whether a hello on a foreign node is from one of our sentinels.
+    pub(super) fn note_hello_on_foreign_node(&mut self, ix: NodeIx, payload: &[u8]) {
+        let is_ours = parse_hello(payload)
+            .is_some_and(|hello| hello.group == self.name && self.peer_by_id(&hello.run_id).is_some());
+        if let Some(foreign) = self.nodes.get_mut(&ix).and_then(|n| n.foreign.as_mut()) {
+            foreign.has_our_sentinel |= is_ours;
+        }
+    }
+}
 
 /// Returns whether a node takes part in a failover. `me` is this sentinel.
 pub(crate) fn takes_part(g: &Group, n: &DataNode, me: RunId) -> bool {
-    !is_foreign_member(g, n, me) && !has_log_of_stranger(g, n, me)
+    !is_left_out(g, n, me) && !has_log_of_stranger(g, n, me)
+}
+
+/// Returns whether the epoch and the log of a node mean nothing here: it is foreign, or its restore has lapsed while the
+/// primary works (B6).
+pub(crate) fn is_left_out(g: &Group, n: &DataNode, me: RunId) -> bool {
+    n.foreign.is_some()
+        || is_foreign_member(g, n, me)
+        || n.has_lapsed() && n.ix != g.primary && !g.primary().detector.down()
+}
+
+impl DataNode {
+    /// Returns whether hellos are exchanged through this node. Those through a foreign one would merge two sets of sentinels.
+    pub(crate) fn carries_hellos(&self, identity: KnownIdentity) -> bool {
+        identity.sealed().is_none() || self.connected_run().is_some()
+    }
+
+    /// Returns whether it has restored data that the group has not taken in time.
+    pub(crate) fn has_lapsed(&self) -> bool {
+        self.status_of_run().is_some_and(|status| status.standing == Standing::Lapsed)
+    }
+
+    /// Returns whether it takes the node at the address of its primary for one of another group.
+    pub(super) fn rejects_primary(&self) -> bool {
+        self.status_of_run().is_some_and(|status| status.objection == Some(Objection::Foreign))
+    }
 }
 
 impl Sentinel {
-    /// B7: marks the primary as down for as long as a newcomer has its address, so that no replica is made to copy it.
+    /// Compares the node with this `INFO` with the group.
+    pub(super) fn kinship_by_info(&self, g: &Group, info: &NodeInfo) -> Kinship {
+        let leads_others =
+            !info.replicas.is_empty() && info.replicas.iter().all(|at| g.node_at(at).is_none());
+        match self.kinship(g, info.identity, info.member_count) {
+            // As our replica, it would erase the data of all these too.
+            Kinship::Stranger if leads_others => Kinship::Foreign,
+            other => other,
+        }
+    }
+
+    /// Lets the address of a foreign node count as down, and keeps nothing of its `INFO` that could be taken for ours.
+    pub(super) fn leave_alone(&mut self, g: &mut Group, ix: NodeIx, info: NodeInfo) {
+        let Some((n, other)) = g.nodes.get_mut(&ix).zip(info.identity) else { return };
+        let known = n.foreign.filter(|known| known.identity == other);
+        (n.foreign, n.run_id) = (known.or(Some(Foreign { identity: other, has_our_sentinel: false })), None);
+        n.info = NodeInfo { tanist_version: info.tanist_version, ..NodeInfo::unknown() };
+        n.detector.set_evidence(None);
+        n.report.take_if(|report| report.status.identity.is_some_and(|it| it.group == other.group));
+        let name = if info.primary.is_none() { "+foreign-master" } else { "+foreign-slave" };
+        self.report_foreign_node(g, ix, name, &format!("it has the group id {}", other.group));
+        self.update_node_state(g, ix);
+        self.review_identity(g);
+    }
+
+    /// Parses the status of a node. Returns `None` for a foreign one. A stranger is blank, whatever it reports.
+    pub(crate) fn read_status(&self, g: &Group, ix: NodeIx, value: &Value) -> Option<NodeStatus> {
+        let (mut status, n) = (NodeStatus::parse(value)?, g.nodes.get(&ix)?);
+        match self.kinship(g, status.identity, status.members.as_ref().map_or(0, Vec::len)) {
+            Kinship::Foreign => return None,
+            // An operator has let it copy another server.
+            Kinship::Stranger if ix == g.primary && n.run_with_id == Some(status.run_id) => {}
+            Kinship::Stranger => status.standing = status.standing.and(Standing::Blank),
+            Kinship::Same | Kinship::Unknown => {}
+        }
+        n.foreign.is_none().then_some(status)
+    }
+
+    /// Returns whether the node at the address of the primary is known to have other data than that of the group.
+    pub(crate) fn has_stranger_as_primary(&self, g: &Group) -> bool {
+        let primary = g.primary();
+        primary.foreign.is_some()
+            || g.identity.sealed().is_some() && primary.detector.evidence() == Some(Evidence::Replaced)
+    }
+
+    /// B7: marks the primary as down while a node without the group's data has its address, so that no replica is made to copy it.
     pub(crate) fn check_replaced_primary(&mut self, g: &mut Group) {
         let primary = g.primary();
-        let Some(status) = primary.status_of_run() else { return };
-        let is_refused = |n: &DataNode| n.status_of_run().is_some_and(|s| s.has_foreign_primary);
-        let is_other = primary.confirmed_node.is_some_and(|id| id != status.node_id);
-        // R9: so does an old copy of the primary.
-        let is_copy = |n: &DataNode| is_refused(n) && n.status_of_run().is_some_and(|s| rules_out(s, status));
-        let is_replaced =
-            g.replicas().any(|n| status.standing.is_blank() && (is_other || is_refused(n)) || is_copy(n));
+        let is_replaced = match primary.status_of_run() {
+            Some(status) => {
+                let is_other = primary.confirmed_node.is_some_and(|id| id != status.node_id)
+                    || self.kinship(g, status.identity, 0) != Kinship::Same;
+                // R9: an old copy of the primary does not have it either.
+                let is_copy = |n: &DataNode| {
+                    n.rejects_primary() && n.status_of_run().is_some_and(|s| rules_out(s, status))
+                };
+                g.replicas()
+                    .any(|n| status.standing.is_blank() && (is_other || n.rejects_primary()) || is_copy(n))
+            }
+            None if primary.is_redis() => {
+                g.identity.sealed().is_some()
+                    && g.replicas().any(|n| n.follows(primary) && n.rejects_primary())
+            }
+            None => return,
+        };
         let evidence = match (is_replaced, primary.detector.evidence()) {
             (true, None | Some(Evidence::Rebooted { .. })) => Some(Evidence::Replaced),
             (false, Some(Evidence::Replaced)) => None,

@@ -5,12 +5,17 @@
 
 use crate::Sentinel;
 use crate::group::{DataNode, Group, NodeIx};
+use crate::guesses::has_epoch_of_restore;
 use tanist_protocol::{LinkState, NodeRole, NodeStatus, Standing};
 use tanist_types::Epoch;
 
-/// A restored node is ahead of the primary by more epochs than this, and wins even after its claim has ended (B6). It
-/// skips sixteen times as many, but counts them from its own epoch, which may be an old one.
-const RESTORE_GAP: u64 = 1 << 16;
+/// Returns whether the log of `node` comes from a restore that the `primary` lacks. It wins even after its claim has ended (B6).
+fn has_overridden(node: &NodeStatus, primary: &NodeStatus) -> bool {
+    match node.identity.zip(primary.identity) {
+        Some((own, other)) => own.generation != other.generation && !other.replaces(own.generation),
+        None => has_epoch_of_restore(node, primary),
+    }
+}
 
 /// Returns whether an operator has promoted the node, although the `primary` has kept its role.
 fn is_stray(n: &DataNode, primary: &NodeStatus) -> bool {
@@ -21,8 +26,9 @@ fn is_stray(n: &DataNode, primary: &NodeStatus) -> bool {
     let has_led = status.role == NodeRole::Primary || status.role == NodeRole::Idle && ahead > 0;
     // A primary that has restarted may have been down at that time.
     let has_continued = primary.ex_primary.is_some() || n.placement.promoted_while_up;
-    let is_unelected =
-        status.promised.leader.is_none() && status.standing != Standing::Restored && ahead < RESTORE_GAP;
+    let is_unelected = status.promised.leader.is_none()
+        && status.standing != Standing::Restored
+        && !has_overridden(status, primary);
     has_led
         && is_unelected
         && has_continued
@@ -44,7 +50,8 @@ fn is_left_behind(g: &Group, n: &DataNode, primary: &NodeStatus) -> bool {
         status.role == NodeRole::Replica && status.link != LinkState::Up && n.follows(g.primary());
     // So has one in epoch zero whose replica has the epoch in which the sentinels chose it.
     let had_no_epoch = primary.accepted > Epoch::ZERO || status.accepted != chosen_in;
-    let is_outdated = status.accepted < chosen_in || is_refused && had_no_epoch && ahead < RESTORE_GAP;
+    let is_outdated =
+        status.accepted < chosen_in || is_refused && had_no_epoch && !has_overridden(status, primary);
     has_continued && ahead > 0 && is_outdated && status.members.is_none()
 }
 

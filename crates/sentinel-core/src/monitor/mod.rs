@@ -7,13 +7,15 @@ mod discovery;
 mod foreign;
 mod forks;
 mod heartbeat;
+mod identity;
 mod real_primary;
 mod repair;
 
 pub(crate) use busy::BusyScript;
 pub(crate) use detector::{Detector, Evidence};
-pub(crate) use foreign::takes_part;
+pub(crate) use foreign::{Foreign, is_left_out, takes_part};
 pub(crate) use heartbeat::Heartbeat;
+pub(crate) use identity::KnownIdentity;
 pub(crate) use repair::Placement;
 
 use crate::failover::{Reconf, epoch_of_primary};
@@ -22,7 +24,8 @@ use crate::guesses::record_place;
 use crate::links::{Awaiting, LinkRole};
 use crate::{Level, Sentinel, Subject, timing};
 use tanist_protocol::{
-    DiskCondition, HELLO_CHANNEL, NodeRole, NodeStatus, PickPolicy, Request, STATE_CHANNEL, StateChange,
+    DiskCondition, HELLO_CHANNEL, Kinship, NodeRole, NodeStatus, PickPolicy, Request, STATE_CHANNEL,
+    Standing, StateChange,
 };
 use tanist_resp::Value;
 use tanist_types::{ConfigEpoch, Epoch, Mono};
@@ -148,7 +151,8 @@ impl Sentinel {
             && now.since(n.placement.role_since) > replica_timeout;
         let deposed = replica && !self.has_other_primary(g);
         let Some(n) = g.nodes.get_mut(&ix) else { return };
-        let down = deposed || n.heartbeat.is_silent() || n.detector.is_down(now, down_after);
+        let down =
+            deposed || n.foreign.is_some() || n.heartbeat.is_silent() || n.detector.is_down(now, down_after);
         if is_primary && down && !n.detector.down() && self.find_successor(g) {
             return;
         }
@@ -179,10 +183,14 @@ impl Sentinel {
         let Some(text) = value.as_str() else { return };
         let now = self.now.mono;
         let info = NodeInfo::parse(text);
-        let is_primary = ix == g.primary;
+        let (is_primary, kinship) = (ix == g.primary, self.kinship_by_info(g, &info));
         let Some(n) = g.nodes.get_mut(&ix) else { return };
         n.poll.text = text.to_owned();
         n.poll.answered = Some(now);
+        if kinship == Kinship::Foreign {
+            return self.leave_alone(g, ix, info);
+        }
+        let was_foreign = n.foreign.take().is_some();
         let before = std::mem::replace(&mut n.info, info);
         let configured = if is_primary { Role::Primary } else { Role::Replica };
         let (old_role, new_role) = (before.role.unwrap_or(configured), n.info.role.unwrap_or(configured));
@@ -217,7 +225,7 @@ impl Sentinel {
         if wants_push {
             self.subscribe_node(g, ix, STATE_CHANNEL);
         }
-        if wants_push || may_refuse_writes && !g.has_failed_disk() {
+        if wants_push || was_foreign && tanist || may_refuse_writes && !g.has_failed_disk() {
             self.ask_status(g, ix);
         }
         if let Some(n) = g.nodes.get_mut(&ix).filter(|n| n.is_gone()) {
@@ -232,13 +240,14 @@ impl Sentinel {
             let more = format!("new reported role is {}", new_role.word());
             self.event(g, Level::Verbose, name, Subject::Node(ix), &more);
         }
-        if new_role == Role::Primary && is_primary {
+        if new_role == Role::Primary && is_primary && kinship != Kinship::Stranger {
             self.record_log(g);
             self.discover_replicas(g);
         }
         self.record_outside_log(g, ix);
         self.discover_members(g, ix);
         record_place(g, ix);
+        self.review_identity(g);
         self.check_idle_primary(g, ix);
         self.update_node_state(g, ix);
         self.check_returned_primary(g);
@@ -299,7 +308,8 @@ impl Sentinel {
 
     fn status_arrived(&mut self, g: &mut Group, ix: NodeIx, value: &Value) {
         let at = self.now.mono;
-        let Some(status) = NodeStatus::parse(value) else { return };
+        let Some(status) = self.read_status(g, ix, value) else { return };
+        self.identity_reported(g, ix, &status);
         let role = status.role;
         let majority = self.picks_by_majority(g) || status.quorum_commit;
         let Some(n) = g.nodes.get_mut(&ix) else { return };
@@ -348,6 +358,13 @@ impl Sentinel {
     fn adopt_epoch_of_primary(&mut self, g: &mut Group) {
         let epoch = epoch_of_primary(g);
         let known = Epoch(g.config_epoch.0);
+        // The epoch of a stranger or of a lapsed restore would outrank the elections of the other sentinels.
+        let is_outside = |s: &NodeStatus| {
+            s.standing == Standing::Lapsed || self.kinship(g, s.identity, 0) == Kinship::Stranger
+        };
+        if g.primary().status_of_run().is_some_and(is_outside) {
+            return;
+        }
         if g.failover.is_some() || epoch <= known || !known.may_jump_to(epoch) {
             return;
         }
@@ -377,7 +394,8 @@ impl Sentinel {
         }
         let Some(payload) = payload.as_bytes() else { return };
         match channel.as_str() {
-            Some(HELLO_CHANNEL) => self.hello_payload_received(g, payload),
+            Some(HELLO_CHANNEL) if n.carries_hellos(g.identity) => self.hello_payload_received(g, payload),
+            Some(HELLO_CHANNEL) => g.note_hello_on_foreign_node(ix, payload),
             Some(STATE_CHANNEL) => {
                 if let Some(change) = StateChange::of_push(payload) {
                     self.state_pushed(g, ix, change);

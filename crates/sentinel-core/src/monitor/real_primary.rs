@@ -9,6 +9,7 @@ use crate::group::{DataNode, Group, NodeIx, Role};
 use crate::links::Addr;
 use crate::{Level, Sentinel, Subject, timing};
 use std::time::Duration;
+use tanist_protocol::Kinship;
 
 /// The end of the chain of replicas that begins at the configured primary.
 #[derive(Clone, PartialEq, Debug)]
@@ -155,8 +156,12 @@ impl Sentinel {
         }
         let connected = || g.replicas().filter(|n| n.connected_run().is_some() && !self.is_leaving(n.ix));
         let follows = |n: &DataNode, p: &DataNode| n.info.link_up && is_replica(n) && n.follows(p);
-        let is_primary =
-            |n: &&DataNode| n.info.role == Some(Role::Primary) && !n.is_idle() && is_current(g, n.ix);
+        let is_primary = |n: &&DataNode| {
+            n.info.role == Some(Role::Primary)
+                && !n.is_idle()
+                && is_current(g, n.ix)
+                && self.kinship(g, n.info.identity, 0) != Kinship::Stranger
+        };
         let primaries: Vec<&DataNode> = connected().filter(is_primary).collect();
         let followed = primaries.iter().find(|p| connected().any(|n| follows(n, p)));
         // B7: a replica that has lost its disk starts as a primary, too.

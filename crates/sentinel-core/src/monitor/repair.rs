@@ -5,6 +5,7 @@
 //! sentinels has recently announced the same configuration, else for longer than hellos need to arrive.
 
 use super::claims::{Claim, claim_of};
+use super::is_left_out;
 use crate::group::{DataNode, Group, NodeIx, Role};
 use crate::guesses::{is_foreign_member, is_foreign_primary};
 use crate::{Level, Sentinel, Subject, timing};
@@ -53,13 +54,13 @@ enum Misplaced {
     Primary,
     /// It follows another node.
     WrongPrimary,
-    /// It is idle, or does not recognise its primary: it waits for an assignment.
+    /// It is idle, does not recognise its primary, or has a lapsed restore: it waits for an assignment.
     Idle,
 }
 
 fn misplaced(g: &Group, n: &DataNode) -> Option<Misplaced> {
     let role = n.info.role?;
-    if n.is_idle() || n.status_of_run().is_some_and(|s| s.has_foreign_primary) {
+    if n.is_idle() || n.rejects_primary() || n.has_lapsed() {
         return Some(Misplaced::Idle);
     }
     if role == Role::Primary {
@@ -164,7 +165,7 @@ impl Sentinel {
         let is_isolated = fresh(g.primary()).is_some_and(|s| s.is_isolated) && g.can_do_without_primary();
         let primary = g.primary;
         let foreign: Vec<NodeIx> =
-            g.nodes.values().filter(|n| is_foreign_member(g, n, self.me)).map(|n| n.ix).collect();
+            g.nodes.values().filter(|n| is_left_out(g, n, self.me)).map(|n| n.ix).collect();
         for n in g.nodes.values_mut() {
             let promised = fresh(n).map(|s| s.promised.epoch);
             let is_ours = !foreign.contains(&n.ix);

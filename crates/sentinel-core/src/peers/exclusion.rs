@@ -5,7 +5,7 @@
 //! its hellos and its requests for votes. The rejected sentinel then stops monitoring the group. A sentinel that has never met
 //! that host gets the id from the operator, through `SENTINEL SET <group> excluded`.
 
-use crate::group::{Group, GroupId, PeerIx};
+use crate::group::{Group, GroupIx, PeerIx};
 use crate::{Level, Sentinel, Subject, timing};
 use std::fmt;
 use std::str::FromStr;
@@ -84,7 +84,7 @@ impl Sentinel {
 
     /// Stops monitoring a group whose sentinels have excluded this one. Without other groups, it continues under a new id,
     /// so that an operator can add it to the group again.
-    pub(crate) fn leave_excluded(&mut self, id: GroupId) {
+    pub(crate) fn leave_excluded(&mut self, id: GroupIx) {
         let Some(name) = self.remove_group(id) else { return };
         self.disk.mark_critical();
         self.log(Level::Warning, format!("This sentinel was removed from {name}, and stops monitoring it"));

@@ -11,8 +11,7 @@ pub(crate) use exclusion::{EXCLUDED, Exclusions, is_exclusion};
 pub(crate) use hello::{Hello, parse_hello, usable};
 pub(crate) use majority::Majorities;
 
-use crate::failover::Abort;
-use crate::failover::Failover;
+use crate::failover::{Abort, Failover};
 use crate::group::{Group, PeerIx};
 use crate::links::{Addr, Awaiting, LinkRole};
 use crate::monitor::is_sign_of_life;
@@ -100,7 +99,7 @@ impl Sentinel {
         // A paused Redis or Valkey primary would hold the message, and with it the commands that demote it.
         let paused =
             (!g.is_tanist() && g.failover.as_ref().is_some_and(Failover::has_paused)).then_some(g.primary);
-        for n in g.nodes.values_mut().filter(|n| Some(n.ix) != paused) {
+        for n in g.nodes.values_mut().filter(|n| Some(n.ix) != paused && n.carries_hellos(g.identity)) {
             self.send(&mut n.cmd, &[publish, HELLO_CHANNEL, &text], Awaiting::Published);
         }
     }
@@ -132,7 +131,11 @@ impl Sentinel {
         if !(self.locate(g, &mut hello.addr) & self.locate(g, &mut hello.primary)) {
             return self.hold_hello(g, hello);
         }
-        if self.is_foreign_hello(g, &hello) {
+        // Until the failover, our own sentinels name the address of the primary, even if a foreign node has it.
+        let is_ours = |ix| ix == g.primary && g.peer_by_id(&hello.run_id).is_some();
+        let names_foreign =
+            g.node_at(&hello.primary).is_some_and(|ix| g.nodes[&ix].foreign.is_some() && !is_ours(ix));
+        if names_foreign || self.is_foreign_hello(g, &hello) {
             return self.report_foreign_hello(g, &hello);
         }
         let Some(ix) = self.find_or_add_peer(g, &hello) else { return };

@@ -4,6 +4,7 @@
 
 mod append_only;
 mod slots;
+mod target;
 
 use std::fs::{self, File};
 use std::io::{self, Seek as _};
@@ -17,9 +18,7 @@ use tanist_admin::client::TlsOptions;
 use tanist_admin::output::{print_result, print_stderr};
 use tanist_cluster::Coverage;
 use tanist_config::{CommandLine, ServerConfig};
-use tanist_replication::{
-    DurableRole, PersistentState, Restoration, RestoreSource, decode_state, encode_state,
-};
+use tanist_replication::{Members, PersistentState, Restoration, RestoreSource, decode_state, encode_state};
 use tanist_runtime::durable::{
     self, Access, AtomicFile, FileSystem as _, Lock, Os, run_blocking, temporary_beside,
 };
@@ -31,6 +30,7 @@ use tanist_types::Rng;
 
 use append_only::AppendOnlyFile;
 use slots::Shard;
+use target::{Target, reach};
 
 /// Replace the data of a group by a backup
 ///
@@ -47,6 +47,8 @@ pub(crate) struct Restore {
     /// In a cluster, also restore a backup that lacks slots of the shard. That deletes their keys
     #[arg(long)]
     ignore_slots: bool,
+    #[command(flatten)]
+    target: Target,
     #[command(flatten)]
     tls: TlsOptions,
     /// The options that the node is started with, such as --dir and --port
@@ -127,6 +129,11 @@ impl Restore {
             let is_own = |path: &Path| fs::canonicalize(path).ok() == fs::canonicalize(&snapshot).ok();
             shard.require_covered(&coverage, self.backup.as_deref().is_none_or(is_own))?;
         }
+        self.target.confirm(
+            stored_state(state)?.as_ref(),
+            backup.as_ref().and_then(|backup| backup.members.as_ref()),
+            &config,
+        )?;
         // All checks have passed. The changes begin here.
         run_blocking(StateFile::find(&Os, &dir, &config)).context("cannot find or rename the state file")?;
         if let Some(backup) = backup {
@@ -141,14 +148,14 @@ impl Restore {
                 give_to_owner(path, &dir)?;
             }
         }
-        let requested =
-            request(state, identity).with_context(|| format!("cannot write {}", state.display()))?;
+        let requested = request(state, identity, &self.target)
+            .with_context(|| format!("cannot write {}", state.display()))?;
         give_to_owner(state, &dir)?;
         print_result(format_args!(
-            "Now start the node with port {port} and directory {}. It becomes the primary, and the data of {} replaces \
-             that of its group.",
+            "Now start the node with port {port} and directory {}. It becomes the primary, and the data of {} {}.",
             dir.display(),
-            source.display()
+            source.display(),
+            self.target.effect()
         ))?;
         print_result(reach(&requested, &config))?;
         if self.backup.is_none() && !config.appendonly && log.identify().is_some() {
@@ -207,6 +214,7 @@ struct Snapshot<'a> {
     /// The number of databases that a node needs for it.
     databases: u32,
     coverage: Coverage,
+    members: Option<Members>,
 }
 
 impl Snapshot<'_> {
@@ -244,7 +252,7 @@ impl Snapshot<'_> {
             .with_context(|| format!("cannot read {} again", path.display()))?;
         let identity = RestoreSource::Snapshot(Some(u64::from_le_bytes(checksum)).filter(|sum| *sum != 0));
         let databases = census.databases.keys().last().map_or(0, |db| u32::from(db.0) + 1);
-        Ok(Snapshot { path, file, identity, databases, coverage: census.coverage })
+        Ok(Snapshot { path, file, identity, databases, coverage: census.coverage, members: census.members })
     }
 }
 
@@ -281,46 +289,15 @@ fn set_aside(path: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Returns a sentence that names the group whose data the node will replace, as far as its files show it.
-fn reach(state: &PersistentState, config: &ServerConfig) -> String {
-    const FOR_A_TEST: &str = "If you only want to test the backup, do not start this node: use one with an empty directory, \
-        another port and no replicaof line.";
-    let map = lossless::path(&config.dir).join(lossless::path(&config.cluster_config_file));
-    let nodes =
-        fs::read_to_string(&map).map_or(0, |text| text.lines().filter(|line| line.contains('@')).count());
-    if config.cluster_enabled && nodes > 1 {
-        return format!(
-            "That group is its shard in the cluster of {nodes} nodes in {}. If you only want to test the backup, delete that \
-             file and the .state file: otherwise this node replaces the original one as soon as that stops.",
-            map.display()
-        );
-    }
-    let sentinels = state.peers.sentinels();
-    if let Some(first) = sentinels.first() {
-        let all: Vec<String> = sentinels.iter().map(|sentinel| sentinel.address.to_string()).collect();
-        return format!("That group is {}, with the sentinels {}. {FOR_A_TEST}", first.group, all.join(", "));
-    }
-    match (&state.role, state.peers.replicas().first(), &config.replicaof) {
-        (DurableRole::Replica(primary), ..) => format!("The node was a replica of {primary}. {FOR_A_TEST}"),
-        (_, Some(replica), _) => format!("The node was the primary of {replica}. {FOR_A_TEST}"),
-        (.., Some(primary)) => format!(
-            "Its configuration names the primary {} {}. If you only want to test the backup, delete that replicaof line: \
-             otherwise the node joins that group at its second start.",
-            primary.host, primary.port
-        ),
-        _ => "Its files name no other node or sentinel.".to_owned(),
-    }
-}
-
 /// Returns `None` for a state file that is missing or damaged.
 fn stored_state(path: &Path) -> io::Result<Option<PersistentState>> {
     Ok(durable::read(path, u64::MAX)?.and_then(|bytes| decode_state(&bytes).ok()))
 }
 
-/// Writes the request into the state file, and returns the new state. A missing or damaged file is that of a new node.
-fn request(path: &Path, source: RestoreSource) -> io::Result<PersistentState> {
+/// Writes the request into the state file, and returns the new state.
+fn request(path: &Path, source: RestoreSource, target: &Target) -> io::Result<PersistentState> {
     let mut rng = Rng::from_seed(tanist_runtime::seed::seed()?);
-    let stored = stored_state(path)?.unwrap_or_else(|| PersistentState::fresh(&mut rng));
+    let stored = target.state(stored_state(path)?, &mut rng);
     let state =
         PersistentState { restoration: Some(Restoration::Requested(Some(source))), created: None, ..stored };
     durable::write(path, &encode_state(&state)).map(|()| state)

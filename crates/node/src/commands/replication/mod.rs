@@ -11,6 +11,7 @@ pub(crate) mod wait;
 use crate::commands::prelude::*;
 use crate::output::LogLevel;
 use crate::replication::{Founding, Membership};
+use tanist_protocol::Objection;
 use tanist_replication::{
     Address, LinkId, PsyncReply, PsyncRequest, Replconf, Role, SyncRequest, parse_psync,
 };
@@ -81,6 +82,9 @@ pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("tanist|policy", 4, Family::Server, tanist::from_sentinel, &[TANIST])
         .since("7.2.0")
         .about("Sets the rule by which the sentinels choose a primary.", "O(1)"),
+    TableEntry::new("tanist|seal", 3, Family::Server, tanist::from_sentinel, &[TANIST])
+        .since("7.2.0")
+        .about("Binds this node to the group id that all nodes of its group have.", "O(1)"),
     TableEntry::new("tanist|fence", 6, Family::Server, tanist::from_sentinel, &[TANIST])
         .since("7.2.0")
         .about("Promises an epoch to the leader of an election.", PER_CLIENT),
@@ -180,10 +184,13 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
     if lacks_log || ctx.node.repl.copy.stalls.has_partial_entry() {
         return Err(Error::fixed(PsyncReply::NO_LINK));
     }
-    if ctx.node.repl.is_foreign_replica(link, request.request, &ctx.node.log) || is_of_other_shard(ctx, link)
-    {
-        return Err(Error::fixed(PsyncReply::FOREIGN));
+    if is_of_other_shard(ctx, link) {
+        return Err(Error::fixed(Objection::Foreign.error()));
     }
+    let node = &mut *ctx.node;
+    node.repl
+        .check_terms(link, request.request, &node.log, &mut node.rng, ctx.outs)
+        .map_err(|why| Error::fixed(why.error()))?;
     if ctx.node.repl.replicas.links.get(link).is_some_and(|link| ctx.node.is_forgotten_replica(&link.info)) {
         return Err(Error::fixed("ERR this node's cluster does not list the replica; CLUSTER MEET adds it"));
     }
@@ -221,7 +228,7 @@ fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let info = &mut ctx.node.repl.replicas.links.link(link, ip, ctx.now.mono).info;
     match info.replconf(args).map_err(|bad| Error::new(bad.0))? {
         Replconf::Stored => {
-            if info.group_of.len() > 1 && ctx.node.repl.election.standing().is_blank() {
+            if info.terms.group_of.len() > 1 && ctx.node.repl.election.standing().is_blank() {
                 ctx.node.repl.copy.founding = Founding::Sought;
             }
             ctx.reply().ok();

@@ -119,6 +119,13 @@ pub(super) fn restore(ctx: &mut Ctx<'_>, from: Option<Address>) -> Outcome {
             }
             ctx.node.restore(Some(ctx.session.id), ctx.now, ctx.outs);
         }
+        // The map names the primary, so the command only ends a refusal of that one.
+        Some(primary) if ctx.node.cluster.is_some() => {
+            if !ctx.node.repl.is_following(&primary) || ctx.node.repl.objection().is_none() {
+                return Err(Error::fixed("ERR TANIST RESTORE not allowed in cluster mode."));
+            }
+            ctx.node.copy_as_new_node(&primary, ctx.outs);
+        }
         Some(primary) => ctx.node.restore_from(primary, ctx.session.id, ctx.now, ctx.outs),
     }
     ctx.reply().ok();

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tanist_cluster::Ticket;
 use tanist_protocol::{
     Address, FenceRequest, FollowRequest, PickPolicy, Preparation, PrepareRequest, PromoteRequest, Refusal,
-    Request, STATE_CHANNEL, WitnessCall, WitnessRecord,
+    Request, STATE_CHANNEL, Standing, WitnessCall, WitnessRecord,
 };
 use tanist_replication::RequestId;
 use tanist_types::{NodeId, ShardId};
@@ -30,7 +30,7 @@ pub(super) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
             ("RESTORE", "Make this node the primary, and replace the data of its group with its own."),
             ("RESTORE FROM <host> <port>", "Copy the restored primary at this address, as a new node."),
             (
-                "FENCE, FOLLOW, HEARTBEAT, LOGIN, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, RESUME, WITNESS",
+                "FENCE, FOLLOW, HEARTBEAT, LOGIN, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, RESUME, SEAL, WITNESS",
                 "Only sentinels send these.",
             ),
         ],
@@ -99,6 +99,8 @@ pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             ctx.node.repl.election.set_majority(policy == PickPolicy::Majority);
             ctx.reply().ok();
         }
+        Request::Seal(group) if ctx.node.repl.election.seal(group) => ctx.reply().ok(),
+        Request::Seal(_) => return Err(Error::fixed("ERR this node has another group id")),
         Request::Forget(id) => forget(ctx, id)?,
         Request::ForgetPeer(address) => {
             ctx.node.repl.forget_peer(&address, ctx.outs);
@@ -201,16 +203,24 @@ fn promote(ctx: &mut Ctx<'_>, request: &PromoteRequest) -> Outcome {
     }
     let (log_end, id) = (ctx.node.log.end_with_epoch(), RequestId(ctx.session.id.0));
     ctx.node.repl.election.promote(request, log_end, id).map_err(refused)?;
+    let is_override = request.force || ctx.node.repl.election.offers_restore();
+    ctx.node.repl.election.inherit_identity(is_override, &mut ctx.node.rng);
     await_state_file(ctx);
     Ok(())
 }
 
-fn follow(ctx: &mut Ctx<'_>, request: FollowRequest) -> Outcome {
+fn follow(ctx: &mut Ctx<'_>, mut request: FollowRequest) -> Outcome {
     let id = RequestId(ctx.session.id.0);
     // B6: an election in which this node was fenced has settled the claim, also if it has chosen another node.
     let has_claim = ctx.node.repl.claims_group();
     if has_claim && ctx.node.repl.election.durable().promised.leader.is_none() {
         return Err(super::replicaof::RESTORED);
+    }
+    // So has a working primary once the claim has lapsed. No other node relies on the epochs that the restore has skipped.
+    let has_lapsed = ctx.node.repl.standing() == Standing::Lapsed;
+    let promised = ctx.node.repl.election.durable().promised;
+    if has_lapsed && promised.leader.is_none() {
+        request.epoch = request.epoch.max(promised.epoch);
     }
     let is_declared = ctx.node.repl.settings.is_declared_primary && !ctx.node.log.has_members();
     let election = &mut ctx.node.repl.election;
@@ -218,8 +228,11 @@ fn follow(ctx: &mut Ctx<'_>, request: FollowRequest) -> Outcome {
         if is_declared { election.follow_if_declared(&request, id) } else { election.follow(&request, id) };
     result.map_err(refused)?;
     ctx.node.follow_named(request.primary, ctx.session.id, ctx.now, ctx.outs);
-    if has_claim {
+    if has_claim || has_lapsed {
+        // ID5: it stays in its group, and keeps the writes that it has committed since.
+        let identity = ctx.node.repl.election.durable().identity;
         ctx.node.abandon_restore("the sentinels have elected another node since the restore", ctx.outs);
+        ctx.node.repl.election.set_identity(identity);
     }
     if let Some(elected) = request.node {
         ctx.node.repl.accept_source(Source::Elected(elected));

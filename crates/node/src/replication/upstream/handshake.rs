@@ -7,6 +7,7 @@ use crate::output::Outputs;
 use crate::replication::recovery::peer_password;
 use crate::replication::{Author, Repl, Source};
 use tanist_config::ServerConfig;
+use tanist_protocol::Objection;
 use tanist_replication::{AttachKind, Handshake, LinkFault, PrimaryState, PsyncRequest, Sender};
 use tanist_types::{LogPos, Now};
 
@@ -102,8 +103,7 @@ impl Repl {
             epochs: (durable.promised.epoch, durable.accepted),
             request,
             restore: false,
-            group_of: self.expected_nodes(log),
-            kept_epoch: self.kept_epoch(log),
+            terms: self.terms(log),
         }
     }
 
@@ -121,9 +121,9 @@ impl Repl {
             || self.stored_shard().is_some()
             || self.election.durable().followed.is_some();
         if primary.is_none() && up.source != Source::Any && needs_tanist {
-            return Err(LinkFault::Foreign);
+            return Err(LinkFault::Unfit(Objection::Foreign));
         }
-        up.is_foreign = false;
+        up.objection = None;
         let log_end = log.end_with_epoch();
         let promised = self.election.durable().promised.epoch;
         // R7: a replica may lack what a majority has, so its data does not return this node's vote.

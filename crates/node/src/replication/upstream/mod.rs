@@ -9,8 +9,8 @@ mod handshake;
 mod retry;
 mod stream;
 
-use super::foreign::Source;
 use super::sync::FullSync;
+use super::terms::Source;
 use super::{Repl, ShardRecord};
 use crate::clients::session::Session;
 use crate::log::apply::Applier;
@@ -20,6 +20,7 @@ use retry::Retry;
 use std::time::Duration;
 use stream::Unapplied;
 use tanist_config::ServerConfig;
+use tanist_protocol::Objection;
 use tanist_replication::{Address, LinkAction, LinkFault, PrimaryLink, PrimaryState, RequestId, Sender};
 use tanist_types::{Mono, Now};
 
@@ -45,9 +46,9 @@ pub(crate) struct Upstream {
     pub(crate) address: Address,
     pub(crate) link: PrimaryLink,
     pub(crate) purpose: Purpose,
-    /// Whose log is accepted, and whether the last reply to `PSYNC` came from another node.
+    /// Whose log is accepted, and why the last one was not.
     pub(super) source: Source,
-    pub(super) is_foreign: bool,
+    pub(super) objection: Option<Objection>,
     connection: Option<Connection>,
     applier: Applier,
     acks: Acks,
@@ -108,7 +109,7 @@ impl Upstream {
             link: PrimaryLink::new(super::secs(config.repl_timeout), now.mono),
             purpose: Purpose::Follow,
             source: Source::Group,
-            is_foreign: false,
+            objection: None,
             connection: None,
             applier: Applier::new(true, now),
             acks: Acks::default(),

@@ -4,6 +4,7 @@ use super::{Purpose, TakeOverRequest};
 use crate::output::{LogLevel, Outputs};
 use crate::replication::Repl;
 use crate::replication::backoff::Backoff;
+use tanist_protocol::Objection;
 use tanist_replication::{LinkFault, Restoration};
 use tanist_types::{Mono, Now};
 
@@ -58,8 +59,10 @@ impl Repl {
         self.note_interrupted_load();
         let up = self.role.upstream_mut()?;
         let stored = self.election.durable();
-        let remedy = match stored.restoration {
-            Some(Restoration::Began(_)) if fault == LinkFault::Fenced(stored.promised.epoch) => format!(
+        let has_restored = stored.restoration.and_then(Restoration::history).is_some();
+        let remedy = match fault {
+            LinkFault::Unfit(why) => format!(". {}", why.remedy(&up.address.host, up.address.port)),
+            LinkFault::Fenced(epoch) if epoch == stored.promised.epoch && has_restored => format!(
                 ". This node has restored a backup. To discard its data and copy the primary, send it 'TANIST RESTORE \
                  FROM {} {}'",
                 up.address.host, up.address.port
@@ -67,8 +70,14 @@ impl Repl {
             _ => String::new(),
         };
         outs.log(LogLevel::Warning, format!("Link to primary {}: {fault}{remedy}", up.address));
-        up.is_foreign |= fault == LinkFault::Foreign;
         match fault {
+            LinkFault::Unfit(why) => {
+                up.objection = Some(why);
+                // Clients must not read two histories of one group.
+                if why == Objection::Conflict {
+                    self.copy.currency.withhold();
+                }
+            }
             // The next snapshot may be as unusable here as the entry.
             LinkFault::Unsupported(_) | LinkFault::Snapshot(_) | LinkFault::Storage(_)
                 if self.copy.stalls.is_stalled() =>

@@ -2,6 +2,7 @@
 
 mod edits;
 mod held_output;
+mod identity;
 mod restarts;
 mod restore;
 mod set_aside;

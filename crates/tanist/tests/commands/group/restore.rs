@@ -16,7 +16,7 @@ use super::{GROUP, Group, NEW_HOST, PASSWORD, SENTINELS, tanist, text};
 
 impl Group {
     /// Takes a backup on the first of these nodes in which `k` is `saved`, and then changes that key.
-    fn back_up(&self, nodes: &[usize]) -> PathBuf {
+    pub(super) fn back_up(&self, nodes: &[usize]) -> PathBuf {
         self.set(nodes, "k", "saved");
         assert_eq!(self.call(nodes[0], "SAVE"), "OK");
         let backup = self.dir.join("backup.rdb");

@@ -1,8 +1,11 @@
 //! The stage `mixups`: two groups of the same name share a network, and operators mix up their addresses and files, and
 //! override their elections.
 //!
-//! These mistakes may lose writes and leave a group without a primary. The stage checks that no node deletes the last copy
-//! of a write (W35).
+//! Each run begins with one mistake whose right outcome is known (`single`, W36). Random ones follow, which may lose writes
+//! and leave a group without a primary. No node may delete the last copy of a write then (W35), or change its group unless
+//! an operator moves it (W37).
+
+mod single;
 
 use crate::client::GROUP;
 use crate::clock::ms;
@@ -11,8 +14,10 @@ use crate::faults::ActiveFault;
 use crate::net::HostId;
 use crate::plan::{FaultKind, Plan};
 use crate::world::{Failure, NODE_PORT, World};
+use single::Mistake;
+use std::collections::BTreeMap;
 use tanist_replication::{PersistentState, Restoration, decode_state, encode_state};
-use tanist_types::Rng;
+use tanist_types::{GroupId, NodeId, Rng};
 
 /// Turns a plan into that of the stage. Each run has only some of the mistakes.
 pub(crate) fn plan(plan: &mut Plan) {
@@ -24,9 +29,13 @@ pub(crate) fn plan(plan: &mut Plan) {
     (plan.work.confirming, plan.work.wait, plan.work.think) = (false, 0, ms(30));
     (plan.faults.every, plan.faults.at_once) = (ms(800), 4);
     let settings = &mut plan.settings;
-    settings.commits = rng.chance(1, 2);
+    let needs_commits = Mistake::of(plan.seed).needs_commits();
+    settings.commits = needs_commits.unwrap_or_else(|| rng.chance(1, 2));
     (settings.majority, settings.resumes) = (settings.commits, !settings.commits);
     (settings.save, settings.fsync) = [("1 1", ""), ("", "everysec"), ("", "always")][rng.below(3) as usize];
+    if needs_commits == Some(true) {
+        (settings.save, settings.fsync) = ("", "always");
+    }
     let mistakes = [Exchange, Wipe, Rollback, LoseState, Regenerate, Restore, AcceptLoss, ReplicaOf];
     plan.faults.kinds = vec![Kill, Power, Isolate, mistakes[plan.seed as usize % mistakes.len()]];
     plan.faults.kinds.extend(mistakes.into_iter().filter(|_| rng.chance(1, 2)));
@@ -46,13 +55,40 @@ impl World {
         self.run_for(ms(2_000))?;
         self.hosts.ids().collect::<Vec<_>>().into_iter().for_each(|id| self.start(id));
         self.run_for(ms(3_000))?;
+        self.make_single_mistake()?;
+        let before = self.sealed_ids();
         self.run_with_faults()?;
-        self.run_for(ms(10_000))
+        self.run_for(ms(10_000))?;
+        let may_move = self
+            .plan
+            .faults
+            .kinds
+            .iter()
+            .any(|kind| matches!(kind, FaultKind::ReplicaOf | FaultKind::Restore));
+        match self
+            .sealed_ids()
+            .iter()
+            .find(|(node, id)| !may_move && before.get(node).is_some_and(|own| own != *id))
+        {
+            Some((node, _)) => Err(Failure { what: format!("W37: the node {node} has changed its group") }),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the sealed group ids of the running nodes.
+    fn sealed_ids(&self) -> BTreeMap<NodeId, GroupId> {
+        self.nodes()
+            .filter_map(|id| Some((self.node(id)?.quorum_status().node, self.sealed_id(id)?)))
+            .collect()
+    }
+
+    /// Returns the group id of a running node, if it is sealed.
+    pub(crate) fn sealed_id(&self, id: HostId) -> Option<GroupId> {
+        self.node_status(id)?.identity.filter(|identity| identity.is_sealed()).map(|identity| identity.group)
     }
 
     /// Stops two data nodes, and gives each the address of the other one.
-    pub(crate) fn exchange_addresses(&mut self) -> Option<ActiveFault> {
-        let (a, b) = (self.any_node(), self.any_node());
+    pub(crate) fn exchange_addresses(&mut self, a: HostId, b: HostId) -> Option<ActiveFault> {
         self.trace.line(self.now, format_args!("OPERATOR exchanges the addresses of {a} and {b}"));
         for id in [a, b] {
             self.stop_for_a_while(id, StopKind::Process);

@@ -1,0 +1,121 @@
+//! ID1, ID2, ID4, ID5: how a node gets and changes its identity, and stores its mark.
+
+use super::ElectionState;
+use crate::mark::Mark;
+use tanist_protocol::{Identity, Seal};
+use tanist_resp::encode_command;
+use tanist_types::{GroupId, Rng};
+
+/// Begins the argument of the `PING` that begins a generation within an epoch. Redis replicas ignore it.
+const PREFIX: &str = "TANIST-IDENTITY:";
+
+impl ElectionState {
+    /// Returns the identity if it is sealed.
+    #[must_use]
+    pub fn sealed_identity(&self) -> Option<Identity> {
+        self.durable.identity.filter(Identity::is_sealed)
+    }
+
+    /// Replaces the identity.
+    pub fn set_identity(&mut self, identity: Option<Identity>) {
+        if std::mem::replace(&mut self.durable.identity, identity) != identity {
+            self.changed();
+        }
+    }
+
+    /// Draws a group id unless this node has one. Returns its identity.
+    pub fn propose_identity(&mut self, rng: &mut Rng) -> Identity {
+        let identity =
+            self.durable.identity.unwrap_or_else(|| Identity::new(GroupId::random(rng), Seal::Proposed));
+        self.set_identity(Some(identity));
+        identity
+    }
+
+    /// Seals the id of this node if it is `group`. Returns whether it is.
+    pub fn seal(&mut self, group: GroupId) -> bool {
+        let Some(own) = self.identity_in(group) else { return false };
+        self.set_identity(Some(own.with_seal(Seal::Sealed)));
+        true
+    }
+
+    /// Takes a sealed identity. A node that has its group id already keeps its own generation.
+    pub fn join_identity(&mut self, sealed: Identity) {
+        if !self.seal(sealed.group) {
+            self.set_identity(Some(sealed));
+        }
+    }
+
+    /// Takes the identity of the node whose log this one has now. The seal is not passed on: a replica without sentinels must
+    /// keep following whatever is at the address of its primary.
+    pub fn copy_identity(&mut self, source: Option<Identity>) {
+        let seal = |source: &Identity| self.identity_in(source.group).map_or(Seal::Proposed, |own| own.seal);
+        self.set_identity(source.map(|source| source.with_seal(seal(&source))));
+    }
+
+    /// ID4: begins a generation in the accepted epoch, unless this node has done that already.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub fn begin_generation(&mut self, rng: &mut Rng) {
+        let mut identity = self.propose_identity(rng);
+        if identity.generation.tag == 0 || identity.generation.epoch != self.durable.accepted {
+            identity.begin_generation(self.durable.accepted, rng);
+            self.set_identity(Some(identity));
+        }
+    }
+
+    /// ID4: begins a generation although the replicas stay connected. Returns the log entry for them, or `None` if the id is not
+    /// sealed.
+    pub fn begin_logged_generation(&mut self, rng: &mut Rng) -> Option<Vec<u8>> {
+        let (mut identity, mut entry) = (self.sealed_identity()?, Vec::new());
+        identity.begin_generation(self.durable.accepted, rng);
+        self.set_identity(Some(identity));
+        encode_command(&mut entry, &[b"PING", format!("{PREFIX}{identity}").as_bytes()]);
+        Some(entry)
+    }
+
+    /// Applies the argument of a `PING` if it is such an entry. The handshake may have brought a later generation already.
+    pub fn apply_generation(&mut self, argument: &[u8]) {
+        let logged = argument
+            .strip_prefix(PREFIX.as_bytes())
+            .and_then(|text| Identity::parse(std::str::from_utf8(text).ok()?));
+        if logged
+            .is_some_and(|new| self.identity_in(new.group).is_some_and(|own| new.replaces(own.generation)))
+        {
+            self.copy_identity(logged);
+        }
+    }
+
+    /// ID4: lets the generation that this node has begun also replace those of `other`, which it may have missed.
+    pub fn supersede(&mut self, other: &Identity) {
+        if let Some(mut own) = self.identity_in(other.group) {
+            own.supersede(other);
+            self.set_identity(Some(own));
+        }
+    }
+
+    /// Takes the identity of the leader whose promotion this node has just accepted, in the same write of the state file. An
+    /// override begins a generation.
+    pub fn inherit_identity(&mut self, is_override: bool, rng: &mut Rng) {
+        let known = self.identity_of_leader.take();
+        known.into_iter().for_each(|known| self.join_identity(known));
+        if is_override {
+            self.begin_generation(rng);
+            known.iter().for_each(|known| self.supersede(known));
+        }
+    }
+
+    /// ID5: replaces the mark. It is stored with the next change, because the append-only file has it too.
+    pub fn set_mark(&mut self, mark: Mark) {
+        self.durable.mark = Some(mark);
+    }
+
+    /// Stores the mark, because a rewrite removes it from the append-only file.
+    pub fn store_mark(&mut self) {
+        if self.durable.mark.is_some() {
+            self.changed();
+        }
+    }
+
+    pub(super) fn identity_in(&self, group: GroupId) -> Option<Identity> {
+        self.durable.identity.filter(|own| own.group == group)
+    }
+}

@@ -1,0 +1,55 @@
+//! The mark: a position up to which a node has seen the log committed (rule ID5 in `docs/internals/invariants.md`).
+//!
+//! Elections never remove a committed entry, so a primary that lacks the mark proves a fault, such as an old image of a disk.
+
+use crate::lineage::Lineage;
+use std::fmt;
+use tanist_protocol::Generation;
+use tanist_resp::encode_command;
+use tanist_types::{LogPos, ReplId};
+
+/// Begins the argument of the `PING` with a mark. Redis replicas ignore it.
+const PREFIX: &str = "TANIST-COMMITTED:";
+
+/// The end of a committed entry.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Mark {
+    /// The generation in which it was committed.
+    pub generation: Generation,
+    /// Its replication id.
+    pub history: ReplId,
+    /// Its end.
+    pub pos: LogPos,
+}
+
+impl Mark {
+    /// Returns whether the log with this lineage and end has the entry; `None` if the lineage does not go back that far.
+    #[must_use]
+    pub fn is_in(&self, lineage: &Lineage, end: LogPos) -> Option<bool> {
+        lineage.segment_before(self.pos).map(|segment| segment.id == self.history && self.pos <= end)
+    }
+
+    /// Appends the mark as a log entry.
+    pub fn put(&self, out: &mut Vec<u8>) {
+        encode_command(out, &[b"PING", format!("{PREFIX}{self}").as_bytes()]);
+    }
+
+    /// Parses the argument of a `PING`; `None` if it is not a mark.
+    #[must_use]
+    pub fn parse_entry(argument: &[u8]) -> Option<Mark> {
+        Mark::parse(std::str::from_utf8(argument.strip_prefix(PREFIX.as_bytes())?).ok()?)
+    }
+
+    /// Parses `generation:history:position`.
+    pub(crate) fn parse(text: &str) -> Option<Mark> {
+        let mut fields = text.split(':');
+        let (generation, history) = (Generation::parse(fields.next()?)?, fields.next()?.parse().ok()?);
+        Some(Mark { generation, history, pos: LogPos(fields.next()?.parse().ok()?) })
+    }
+}
+
+impl fmt::Display for Mark {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}:{}", self.generation, self.history, self.pos)
+    }
+}

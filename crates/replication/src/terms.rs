@@ -1,0 +1,161 @@
+//! The one comparison before each resync: whether a replica may take the log of another node.
+//!
+//! The replica sends its [`Terms`] in the handshake, and the other node checks them in the step in which it handles `PSYNC`. So
+//! neither log changes in between, and a refused replica causes no snapshot. What an accepted log lacks is set aside (R10).
+//!
+//! Rules (`docs/internals/invariants.md`): ID3, ID5, R8, R9.
+
+use crate::lineage::{Lineage, Relation};
+use crate::mark::Mark;
+use crate::wire::PsyncRequest;
+use tanist_protocol::{Identity, Objection};
+use tanist_types::{Epoch, LogPos, NodeId};
+
+/// What a replica requires of a log. The default accepts any.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Terms {
+    /// ID3: its sealed identity.
+    pub identity: Option<Identity>,
+    /// ID5: the last write that it has seen committed.
+    pub mark: Option<Mark>,
+    /// R8: the other node must be one of these, or have one as a member. Empty for any node. Without quorum commit, the first one
+    /// is the node that it has followed.
+    pub group_of: Vec<NodeId>,
+    /// R9: a primary of this or an earlier epoch must have its whole log.
+    pub kept_epoch: Option<Epoch>,
+}
+
+/// The node that would send the log.
+#[derive(Clone, Copy, Debug)]
+#[allow(missing_docs)]
+pub struct Offer<'a> {
+    pub node: NodeId,
+    pub identity: Option<Identity>,
+    /// The epoch in which it is the primary or follows one.
+    pub epoch: Epoch,
+    pub lineage: &'a Lineage,
+    pub end: LogPos,
+    /// The members before its restore.
+    pub former_members: &'a [NodeId],
+}
+
+impl Terms {
+    /// Compares the replica that has sent these terms and this request with the other node.
+    ///
+    /// # Errors
+    /// If the replica must keep its data.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub fn check(&self, request: PsyncRequest, offer: &Offer<'_>) -> Result<(), Objection> {
+        let is_unknown = !self.group_of.is_empty() && !self.names_node_of(offer);
+        let is_old_copy = self.kept_epoch >= Some(offer.epoch)
+            && offer.relation(request).is_some_and(|to| to != Relation::Prefix);
+        if self.is_of_other_group(offer) || is_unknown || is_old_copy {
+            return Err(Objection::Foreign);
+        }
+        let is_given_up = |mark: &Mark| offer.identity.is_some_and(|it| it.replaces(mark.generation));
+        match self.mark.filter(|mark| !is_given_up(mark)) {
+            Some(mark) if mark.is_in(offer.lineage, offer.end) == Some(false) => Err(Objection::Conflict),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns whether the two have a node or the replica's replication id in common, whatever their group ids are.
+    #[must_use]
+    pub fn is_related(&self, request: PsyncRequest, offer: &Offer<'_>) -> bool {
+        offer.has_member_among(&self.group_of)
+            || offer.relation(request).is_some_and(|to| to != Relation::Unknown)
+    }
+
+    fn is_of_other_group(&self, offer: &Offer<'_>) -> bool {
+        match (self.identity, offer.identity) {
+            (None, _) => false,
+            (Some(own), Some(other)) if own.group == other.group || other.is_sealed() => {
+                other.excludes(own.group)
+            }
+            (_, Some(other)) if other.is_unbound_override() => false,
+            // As in Redis, the replicas of a primary follow it when an operator has it copy another server.
+            _ => self.group_of.first() != Some(&offer.node),
+        }
+    }
+
+    fn names_node_of(&self, offer: &Offer<'_>) -> bool {
+        self.group_of.contains(&offer.node) || offer.has_member_among(&self.group_of)
+    }
+}
+
+impl Offer<'_> {
+    /// Returns how the replica's log relates to this one, if its request names a position.
+    fn relation(&self, request: PsyncRequest) -> Option<Relation> {
+        let PsyncRequest::From { id, pos } = request else { return None };
+        Some(self.lineage.relation(id, pos, self.end))
+    }
+
+    /// Returns whether one of these nodes, other than this one, is or was among its members.
+    fn has_member_among(&self, nodes: &[NodeId]) -> bool {
+        let is_member = |id: &NodeId| {
+            self.former_members.contains(id) || self.lineage.members().is_some_and(|all| all.contains(*id))
+        };
+        nodes.iter().any(|id| *id != self.node && is_member(id))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tanist_protocol::{Generation, Seal};
+    use tanist_types::{Id, Rng};
+
+    fn id<K>(byte: u8) -> Id<K> {
+        Id::from_bytes([byte; 20])
+    }
+
+    /// The other node has the replication id 1 from position 10 to 100, and 2 from there to 200.
+    fn check(terms: &Terms, identity: Option<Identity>) -> Option<Objection> {
+        let mut lineage = Lineage::new(id(1), Epoch(1), LogPos(10));
+        lineage.start_segment(id(2), Epoch(2), LogPos(100));
+        let offer = Offer {
+            node: id(9),
+            identity,
+            epoch: Epoch(2),
+            lineage: &lineage,
+            end: LogPos(200),
+            former_members: &[],
+        };
+        terms.check(PsyncRequest::From { id: id(1), pos: LogPos(150) }, &offer).err()
+    }
+
+    #[test]
+    fn sealed_replica_refuses_another_group_even_if_its_sentinels_name_the_node() {
+        let of = |group, seal| Some(Identity::new(id(group), seal));
+        let named = Terms { identity: of(1, Seal::Sealed), group_of: vec![id(8), id(9)], ..Terms::default() };
+        assert_eq!(check(&named, of(1, Seal::Proposed)), None);
+        for other in [None, of(2, Seal::Proposed), of(2, Seal::Sealed)] {
+            assert_eq!(check(&named, other), Some(Objection::Foreign));
+            assert_eq!(check(&Terms::default(), other), None);
+        }
+        let followed = Terms { group_of: vec![id(9)], ..named };
+        assert_eq!(check(&followed, of(2, Seal::Proposed)), None);
+        assert_eq!(check(&followed, of(2, Seal::Sealed)), Some(Objection::Foreign));
+    }
+
+    #[test]
+    fn missing_committed_write_is_a_conflict_unless_an_override_has_given_it_up() {
+        let first = Identity::new(id(1), Seal::Sealed);
+        let mut second = first;
+        second.begin_generation(Epoch(2), &mut Rng::from_seed(1));
+        let conflicts = |generation: Generation, history, pos, other| {
+            let mark = Mark { generation, history: id(history), pos: LogPos(pos) };
+            assert_eq!(Mark::parse(&mark.to_string()), Some(mark));
+            check(&Terms { identity: Some(first), mark: Some(mark), ..Terms::default() }, Some(other))
+                == Some(Objection::Conflict)
+        };
+        // The last mark is older than the lineage.
+        for (history, pos, is_missing) in
+            [(1, 100, false), (1, 101, true), (2, 200, false), (2, 201, true), (3, 50, true), (3, 10, false)]
+        {
+            assert_eq!(conflicts(first.generation, history, pos, first), is_missing);
+            assert_eq!(conflicts(second.generation, history, pos, first), is_missing);
+            assert!(!conflicts(first.generation, history, pos, second));
+        }
+    }
+}
