@@ -211,3 +211,23 @@ def leftover_option_names_the_former_server(site):
     node.stop()
     node.start()
     recoverable([redis, node], [], early, later)
+
+
+def former_primary_restarts_twice_with_an_old_replicaof_line(site):
+    (a, *others), sentinels, early = site.group()
+    crash(a)
+    former = agree(others, sentinels)
+    (last,) = set(others) - {former}
+    crash(former)
+    agree([last], sentinels)
+    theirs = write(site.node(host=a.host), "theirs")
+    # It finds the primary by asking its sentinels, and gets no order from them.
+    cut(sentinels, [former], PORT)
+    start(former)
+    later = write(last, "later", [former])
+    former.stop()
+    start(former)
+    assert former.info()["master_host"] == last.host
+    assert not happens(lambda: has(former, theirs))
+    heal()
+    prevented(others, sentinels, early, later)

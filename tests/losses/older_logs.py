@@ -1,7 +1,7 @@
 """A node with an older log becomes the primary, and the node with the newer log returns."""
 
 from checks import agree, has, offer, prevented, recoverable, until, write
-from servers import SNAPSHOTS, DiskImage, crash, cut, heal, start
+from servers import SNAPSHOTS, DiskImage, crash, cut, heal, replica_of, start
 
 
 def primary_is_cut_off_with_its_clients(site):
@@ -131,6 +131,23 @@ def _forget_committed_writes(site, prepare):
 
 def member_returns_as_an_old_disk_image(site):
     _forget_committed_writes(site, lambda member: DiskImage(member).put_back)
+
+
+def majority_returns_as_old_images_to_a_member_that_has_only_copied_the_writes(site):
+    (a, b, c), sentinels, early = site.group(quorum_commit=True)
+    images = [DiskImage(a), DiskImage(c)]
+    b.wipe(replica_of(a))
+    later = write(a, "later", [c])
+    b.start()
+    until("its mark", lambda: any("\nmark " in path.read_text() for path in b.data.glob("tanist-*.state")))
+    crash(*sentinels, a, b, c)
+    for image in images:
+        image.put_back()
+    start(a, c, *sentinels)
+    third = write(agree([a, c], sentinels), "third")
+    b.start()
+    until("the conflict", lambda: b.info().get("tanist_refusal") == "conflict")
+    recoverable([a, b, c], sentinels, early, later, third)
 
 
 def member_loses_the_end_of_its_append_only_file(site):

@@ -77,6 +77,12 @@ def node_of_an_abandoned_restore_restarts(site):
     third = write(a, "third")
     c.start()
     prevented([a, b, c], sentinels, later, third)
+    # Its files still have the epoch of the restore, which must not keep the others from an election.
+    crash(*sentinels)
+    for node in (c, b, a):
+        node.stop()
+    start(c, b, a, *sentinels)
+    prevented([a, b, c], sentinels, later, third)
     recoverable([a, b, c], sentinels, alone)
 
 

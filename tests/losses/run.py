@@ -23,13 +23,14 @@ import empty_nodes
 import mixed_groups
 import older_logs
 import overrides
+import procedures
 import shards
 from lab.processes import SKIPPED, Machine, isolate_network, skip
 from servers import Site
 
 SCENARIOS = {
     name: function
-    for module in (addresses, empty_nodes, overrides, older_logs, shards, mixed_groups)
+    for module in (addresses, empty_nodes, overrides, older_logs, shards, mixed_groups, procedures)
     for name, function in vars(module).items()
     if inspect.isfunction(function) and function.__module__ == module.__name__ and not name.startswith("_")
 }

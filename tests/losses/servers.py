@@ -200,10 +200,11 @@ def crash(*servers):
         server.process.wait()
 
 
-def cut(side, other):
-    """Drops all packets between two lists of servers or addresses. The clients of the test still reach both."""
+def cut(side, other, port=None):
+    """Drops the packets between two lists of servers or addresses, or only those to a port. The test still reaches both."""
+    drop = f"tcp dport {port} drop" if port else "drop"
     one, two = (", ".join(getattr(server, "host", server) for server in servers) for servers in (side, other))
-    rules = f"ip saddr {{ {one} }} ip daddr {{ {two} }} drop\nip saddr {{ {two} }} ip daddr {{ {one} }} drop"
+    rules = f"ip saddr {{ {one} }} ip daddr {{ {two} }} {drop}\nip saddr {{ {two} }} ip daddr {{ {one} }} {drop}"
     run("nft", "-f", "-", input=f"table ip cut {{\nchain input {{\ntype filter hook input priority 0\n{rules}\n}}\n}}\n")
 
 

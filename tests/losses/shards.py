@@ -82,19 +82,35 @@ def forgotten_primary_keeps_acknowledging(site):
     recoverable([a, b, c], [], early, later, third)
 
 
-def directory_of_a_primary_is_from_before_its_replicas(site):
+def _stopped_shard_with_old_directory(site):
     a, early = _founder(site)
     image = DiskImage(a)
     b, c = _add_replicas(site, a)
     later = write(a, "later", [b, c])
     crash(b, c, a)
     image.put_back()
+    return (a, b, c), early, later
+
+
+def directory_of_a_primary_is_from_before_its_replicas(site):
+    (a, b, c), early, later = _stopped_shard_with_old_directory(site)
     a.start()
     third = write(a, "third")
     assert not has(a, later)
     start(b, c)
     agree([b, c]).order("CLUSTER", "MEET", a.host, PORT)
     recoverable([a, b, c], [], early, later, third)
+
+
+def replica_is_told_to_copy_a_primary_with_an_old_directory(site):
+    (a, b, _), early, later = _stopped_shard_with_old_directory(site)
+    start(a, b)
+    until("the refusal", lambda: b.info().get("tanist_refusal") == "foreign")
+    b.order("TANIST", "RESTORE", "FROM", a.host, PORT)
+    until("the copy", lambda: b.info()["master_link_status"] == "up")
+    # The old map of the primary lacks its replica.
+    b.order("CLUSTER", "MEET", a.host, PORT)
+    recoverable([a, b], [], early, later)
 
 
 def primary_restarts_with_an_append_only_file_that_was_turned_off(site):

@@ -53,6 +53,7 @@ class Upgrade:
             for host in others:
                 self.upgrade_host(host)
         self.check_members(self.new)
+        self.check_ids()
         count = self.writers.check()
         # The replicas must have these writes too.
         self.agreed_digests()
@@ -110,6 +111,17 @@ class Upgrade:
             return info.get("tanist_quorum_members") == str(len(shard)) and (len(shard) > 2 or has_witnesses)
 
         wait("all members and witnesses of quorum commit", lambda: all(map(has_all_voters, self.shards)), TIMEOUT)
+
+    def check_ids(self):
+        """Checks that the nodes of each shard get one sealed id, and that no two shards have the same."""
+
+        def ids(shard):
+            return {info["tanist_group_id"] if info.get("tanist_group_sealed") == "1" else None for info in map(replication, shard)}
+
+        wait("a sealed id on each node", lambda: all(None not in ids(shard) for shard in self.shards), TIMEOUT)
+        found = [ids(shard) for shard in self.shards]
+        require("number of ids in each shard", [len(of_shard) for of_shard in found], [1] * len(found))
+        require("number of different ids", len(set.union(*found)), len(found))
 
     def agreed_digests(self):
         return self.agreed("DEBUG", "DIGEST")

@@ -147,6 +147,9 @@ pub(super) const PARTS: &[Part] = &[
         STORED_DATA,
         isolated("from d5c4a2f", "tests/released/upgrade.py $BUILT/d5c4a2f/tanist $TESTED/tanist"),
     ]),
+    full("losses", &[
+        isolated("mistakes of operators", "tests/losses/run.py $TESTED/tanist"),
+    ]),
     full("cluster", &[OPERATORS, HANGING_DISKS]),
     full("redis", &[
         listens("drill", "$TESTED/tanist drill crash --rate 500 --server-bin redis-server --sentinel-bin redis-sentinel"),
