@@ -133,7 +133,6 @@ impl Sentinel {
                 {
                     self.request(&mut n.cmd, &Request::Seal(own.group), Awaiting::Ignored);
                 }
-                self.note_persistence(g, status);
                 // ID4: a restore counts once the group has taken it.
                 let leads = ix == g.primary
                     && status.role == NodeRole::Primary
@@ -144,17 +143,21 @@ impl Sentinel {
             }
             _ => {}
         }
+        if g.identity.sealed().is_some_and(|own| own.group == reported.group) {
+            self.note_persistence(g, ix, status);
+        }
         if ix == g.primary && g.outage.found_idle_at.is_some() {
             self.discover_all(g, &status.former_replicas);
         }
     }
 
     /// Records whether the group is a cache, after this status of one of its nodes.
-    fn note_persistence(&mut self, g: &mut Group, status: &NodeStatus) {
+    fn note_persistence(&mut self, g: &mut Group, ix: NodeIx, status: &NodeStatus) {
         let keeps_nothing = |s: &NodeStatus| s.is_volatile && !s.quorum_commit;
         let is_cache = keeps_nothing(status)
             && g.nodes
                 .values()
+                .filter(|n| n.ix != ix)
                 .all(|n| n.report.as_ref().map_or(g.is_cache, |report| keeps_nothing(&report.status)));
         if std::mem::replace(&mut g.is_cache, is_cache) != is_cache && self.embedded.is_none() {
             self.disk.mark();
