@@ -168,7 +168,8 @@ def isolated_sentinel_is_ordered_to_fail_over(site):
     third = write(c, "third")
     assert is_primary(a.info())
     heal()
-    recoverable([a, b, c], sentinels, early, later, third)
+    prevented([a, b, c], sentinels, early, third)
+    recoverable([a, b, c], sentinels, later)
 
 
 def forgotten_hosts_elect_among_themselves(site):

@@ -143,6 +143,8 @@ pub(crate) const DISK_TIMEOUT: Duration = ms(1_000);
 /// How long a sentinel without a record of its votes does not vote after its start. Longer than an election,
 /// which takes one second here and ten in Redis.
 pub(crate) const ABSTENTION: Duration = ms(11_000);
+/// Time to reach a primary that another sentinel has promoted beyond a partition, unless `down-after-milliseconds` is less.
+pub(crate) const ADOPTION_TIMEOUT: Duration = ms(2_000);
 /// Delays before the attempts to open a link.
 pub(crate) const RECONNECT: [Duration; 6] = [ms(0), ms(20), ms(50), ms(100), ms(200), ms(500)];
 /// A connection that ends sooner does not show that the instance works.

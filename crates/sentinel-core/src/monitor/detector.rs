@@ -103,6 +103,12 @@ impl Detector {
         }
     }
 
+    /// Gives a silent instance at least `more` time to respond, up to `down_after`.
+    pub(crate) fn extend(&mut self, more: Duration, down_after: Duration, now: Mono) {
+        self.unanswered_since =
+            self.unanswered_since.map(|since| since.max(now - down_after.saturating_sub(more)));
+    }
+
     /// Our process woke up `late`: subtracts that time from the instance's silence.
     pub(crate) fn discount_delay(&mut self, late: Duration, now: Mono) {
         self.unanswered_since = self.unanswered_since.map(|since| (since + late).min(now));

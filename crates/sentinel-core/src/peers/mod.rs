@@ -15,7 +15,7 @@ use crate::failover::{Abort, Failover};
 use crate::group::{Group, PeerIx};
 use crate::links::{Addr, Awaiting, LinkRole};
 use crate::monitor::is_sign_of_life;
-use crate::{Level, Sentinel, Subject};
+use crate::{Level, Sentinel, Subject, timing};
 use tanist_protocol::HELLO_CHANNEL;
 use tanist_resp::Value;
 use tanist_types::Epoch;
@@ -152,6 +152,10 @@ impl Sentinel {
             if !g.primary().is_at(&hello.primary) {
                 self.event(g, Level::Warning, "+config-update-from", Subject::Peer(ix), "");
                 self.abort_failover(g, Abort::Superseded);
+                // After a partition, the hello can arrive before the link to the new primary is up again.
+                if let Some(n) = g.node_at(&hello.primary).and_then(|ix| g.nodes.get_mut(&ix)) {
+                    n.detector.extend(timing::ADOPTION_TIMEOUT, g.settings.down_after, self.now.mono);
+                }
                 self.switch_to(g, &hello.primary, false);
             } else if g.is_odown() {
                 g.outage.reelected_at = Some(self.now.mono);
