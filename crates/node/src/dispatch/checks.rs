@@ -450,7 +450,9 @@ impl Node {
         if self.log.file.would_mislead_start() && !is_failing && command.full_name == "config|rewrite" {
             return true;
         }
-        let awaits_rewrite = self.log.awaits_rewrite(&self.config) && self.log.rewrites.failures == 0;
+        let is_only_in_memory = self.log.lacks_base() && self.repl.replicas.links.online().next().is_none();
+        let awaits_rewrite =
+            (is_only_in_memory || self.log.awaits_rewrite(&self.config)) && self.log.rewrites.failures == 0;
         let is_held = (awaits_rewrite || self.repl.awaits_copies()) && !self.is_replica();
         if (self.log.holds_writes() || is_held) && traits.may_write() {
             return true;

@@ -69,6 +69,10 @@ impl Node {
         if !was_online {
             self.repl.repeat_mark(&self.log);
         }
+        // Writes have waited for a rewrite or a second copy.
+        if (is_new || !was_online) && self.log.lacks_base() {
+            outs.release_paused();
+        }
         if ack.lease.is_some() {
             self.commit.leases.note_ack(link, ack, self.repl.copies(&self.log));
         }

@@ -305,6 +305,11 @@ impl Log {
         self.file.gap.is_some() && config.appendfsync == AppendFsync::Always && !self.has_members()
     }
 
+    /// Whether a restart would load files that the present data does not continue, as after a full resync.
+    pub(crate) fn lacks_base(&self) -> bool {
+        matches!(self.file.gap, Some(Gap::NoBase(_)))
+    }
+
     /// Why writes are refused.
     pub(crate) fn write_failure(&self, config: &ServerConfig) -> Option<&str> {
         // No start can load the entries after a gap. Writes that need no sync outlast a few failures, but not any number.

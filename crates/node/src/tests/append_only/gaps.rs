@@ -12,6 +12,36 @@ pub(super) fn loaded(files: &Files, line: &str) -> String {
 }
 
 #[test]
+fn node_without_replicas_holds_writes_until_replaced_data_has_a_base() {
+    for appendfsync in [AppendFsync::EverySec, AppendFsync::No] {
+        let (mut w, mut files, c) = start(appendfsync);
+        w.node.restart_file(w.now, &mut w.outs);
+        assert_eq!(w.raw(c, b"SET a 1\r\n"), (Vec::new(), Next::Wait));
+        wait(&mut w, &mut files);
+        w.run_settled(&mut files, c, "SET a 1");
+        assert_eq!(loaded(&files, "GET a"), "1");
+    }
+}
+
+/// Connects a replica that has the whole log.
+fn add_replica(w: &mut World) {
+    w.node.log.backlog.activate();
+    let (link, end) = (w.connect(), w.node.log.end().0);
+    w.raw(link, format!("PSYNC {} {}\r\n", w.node.log.lineage.current().id, end + 1).as_bytes());
+    w.raw(link, format!("REPLCONF ACK {end}\r\n").as_bytes());
+}
+
+#[test]
+fn replica_ends_the_wait_for_a_base() {
+    let (mut w, _, c) = start(AppendFsync::EverySec);
+    w.node.restart_file(w.now, &mut w.outs);
+    assert_eq!(w.raw(c, b"SET a 1\r\n"), (Vec::new(), Next::Wait));
+    add_replica(&mut w);
+    assert_eq!(w.node.clients.sessions.get_mut(c).unwrap().waiting, None);
+    assert_eq!(w.run(c, "SET a 1"), "OK");
+}
+
+#[test]
 fn always_holds_writes_but_not_reads_until_replaced_data_has_a_base() {
     let (mut w, mut files, c) = start(AppendFsync::Always);
     w.run_settled(&mut files, c, "SET a 1");
@@ -43,6 +73,7 @@ fn read_of_a_waiting_write_waits_for_the_missing_base() {
 fn transaction_that_turns_on_always_waits_for_the_missing_base() {
     let (mut w, mut files, c) = start(AppendFsync::EverySec);
     w.node.restart_file(w.now, &mut w.outs);
+    add_replica(&mut w);
     w.run_all(c, &["MULTI", "CONFIG SET appendfsync always", "SET a 1"]);
     assert!(w.replies(c, "EXEC").is_empty());
     wait(&mut w, &mut files);
