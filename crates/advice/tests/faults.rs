@@ -1141,6 +1141,22 @@ fn replica_at_the_position_of_its_primary_must_have_all_keys() {
 }
 
 #[test]
+fn replica_in_conflict_gets_the_remedy_of_its_objection() {
+    let mut group = files(&["port 1", "port 2; replicaof 127.0.0.1 1"]).unwrap();
+    group.nodes[1].state = reporting("tanist_refusal", "conflict");
+    group.is_running = true;
+    group.compare_members();
+    assert_eq!(group.nodes[1].lapse, Some(Lapse::Foreign));
+    let needs = Requirements::default();
+    let findings = examine(&group, &needs, &Capacity::estimate(&needs)).findings;
+    let found = findings.iter().find(|found| found.rule == "node-down").unwrap();
+    assert!(
+        found.evidence.contains("seen committed") && found.fix.contains("TANIST RESTORE FROM"),
+        "{found:?}"
+    );
+}
+
+#[test]
 fn measured_lag_adds_to_the_loss_of_a_cut_and_of_a_power_failure() {
     let mut group = topology("abc; +min-replicas-to-write 1; +appendonly yes");
     let mut state = reporting("slave0", "ip=b,port=6379,state=online,offset=0,lag=0").unwrap();

@@ -161,6 +161,13 @@ pub enum Kinship {
 }
 
 impl Kinship {
+    /// Compares two nodes. The result is [`Kinship::Unknown`] unless both have a sealed id.
+    #[must_use]
+    pub fn between(one: Option<Identity>, other: Option<Identity>) -> Kinship {
+        let [one, other] = [one, other].map(|node| node.filter(Identity::is_sealed));
+        other.map_or(Kinship::Unknown, |other| Kinship::of(one, 0, other.group))
+    }
+
     /// Compares a node that has this identity, and this number of members of quorum commit, with `group`.
     #[must_use]
     pub fn of(node: Option<Identity>, members: usize, group: GroupId) -> Kinship {

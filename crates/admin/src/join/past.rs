@@ -1,6 +1,7 @@
 //! Decides whether the node of this host may become a replica, which replaces its data, and what it must discard first.
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
+use tanist_protocol::Kinship;
 use tanist_topology::Endpoint;
 
 use super::plan::{Origin, Plan};
@@ -31,9 +32,20 @@ impl Past {
             return Ok(Past::Identity);
         }
         if follows.as_ref().is_some_and(|at| plan.is_in_group(at, survey)) {
+            if let Some(objection) = own.objection.filter(|_| *has_data && own.is_replica_of(&plan.primary)) {
+                ensure!(
+                    may_discard,
+                    "the node on this host keeps its data, because the primary {} {}. This may be the last copy: make a \
+                     backup of it. Use --discard-data if it is not needed",
+                    plan.primary,
+                    objection.cause()
+                );
+                return Ok(Past::Identity);
+            }
             // The address proves nothing: a reinstalled host may have begun a new group there.
             let copies_it = own.is_replica_of(&plan.primary) && (own.is_linked || own.is_syncing);
-            if !has_data || copies_it || primary.is_none_or(|primary| own.shares_log_with(primary)) {
+            let is_of_group = |primary| own.kinship(primary) == Kinship::Same || own.shares_log_with(primary);
+            if !has_data || copies_it || primary.is_none_or(is_of_group) {
                 return Ok(Past::Nothing);
             }
             if !may_discard {
@@ -186,6 +198,10 @@ mod tests {
             ("3 of=2 log=a linked; 2 of=1 log=a; 1 log=new", None, Identity),
             // It follows a listed node that is not in the group.
             ("3 of=2 log=b; 2 log=b; 1 log=a; view 1 seen", None, Identity),
+            // Sealed ids decide: after several failovers, and for a group that has begun with a backup of the other one.
+            ("3 of=1 log=a group=1; 1 log=c group=1", Some(Nothing), Nothing),
+            ("3 of=1 log=a group=1; 1 log=b after=a group=2", None, Identity),
+            ("3 of=1 log=a group=1 conflict; 1 log=b after=a group=1", None, Identity),
             // It has left.
             ("3 left=1 log=a; 1 log=c after=a replicas", Some(Identity), Identity),
             ("3 left=2 log=a; 2 of=1 log=a; 1 log=a", Some(Identity), Identity),

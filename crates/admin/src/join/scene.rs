@@ -34,6 +34,10 @@ fn node(words: &[&str]) -> NodeState {
             ("open", _) => state.is_open = true,
             ("new", _) => state.standing = tanist_protocol::Standing::Blank,
             ("refuses", _) => state.objection = Some(tanist_protocol::Objection::Foreign),
+            ("conflict", _) => state.objection = Some(tanist_protocol::Objection::Conflict),
+            ("group", digit) => {
+                state.identity = tanist_protocol::Identity::parse(&format!("{}:sealed:0.0", digit.repeat(40)))
+            }
             ("idle", _) => state.is_idle = true,
             ("replicas", _) => state.has_replicas = true,
             ("unused", _) => state.has_unused_file = true,

@@ -8,7 +8,7 @@ use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use anyhow::{Context, Error, Result, bail};
-use tanist_protocol::{NodeRole, Objection, Standing};
+use tanist_protocol::{Identity, Kinship, NodeRole, Objection, Standing};
 use tanist_topology::Endpoint;
 
 use super::login::{self, Login, Logins};
@@ -45,6 +45,7 @@ pub(super) struct NodeState {
     /// Whether it needs no password.
     pub(super) is_open: bool,
     pub(super) standing: Standing,
+    pub(super) identity: Option<Identity>,
     /// Why it refuses to copy the node at the address of its primary.
     pub(super) objection: Option<Objection>,
     /// Whether it has `replica-priority 0`, and so may have settings that do not suit a primary.
@@ -223,6 +224,7 @@ impl NodeState {
             stays_replica: info.text("slave_priority") == "0",
             standing: status.as_ref().map(|status| status.standing).unwrap_or_default(),
             promised: status.as_ref().map_or(0, |status| status.promised.epoch.0),
+            identity: status.as_ref().and_then(|status| status.identity),
             objection: status.and_then(|status| status.objection),
             end: Position {
                 id: info.text("master_replid").to_owned(),
@@ -249,16 +251,26 @@ impl NodeState {
         self.follows.as_ref().is_some_and(|at| host::is_same_member(at, primary))
     }
 
-    /// Whether its log is a part or a branch of the other node's log, at most one promotion ago.
-    pub(super) fn shares_log_with(&self, other: &NodeState) -> bool {
-        [&other.end, &other.previous_end].iter().any(|end| end.id == self.end.id)
+    pub(super) fn kinship(&self, other: &NodeState) -> Kinship {
+        Kinship::between(self.identity, other.identity)
     }
 
-    /// Whether the two logs have a common beginning, as far as the nodes remember.
+    /// Whether its log is a part or a branch of the other node's log, at most one promotion ago, and not of another group.
+    pub(super) fn shares_log_with(&self, other: &NodeState) -> bool {
+        self.kinship(other) != Kinship::Foreign
+            && [&other.end, &other.previous_end].iter().any(|end| end.id == self.end.id)
+    }
+
+    /// Whether the two are of one group. Without sealed ids, their logs must have a common beginning.
     pub(super) fn is_related_to(&self, other: &NodeState) -> bool {
-        self.shares_log_with(other)
-            || other.shares_log_with(self)
-            || self.starts.iter().any(|own| other.starts.iter().any(|start| start.id == own.id))
+        match self.kinship(other) {
+            Kinship::Unknown => {
+                self.shares_log_with(other)
+                    || other.shares_log_with(self)
+                    || self.starts.iter().any(|own| other.starts.iter().any(|start| start.id == own.id))
+            }
+            kinship => kinship == Kinship::Same,
+        }
     }
 
     /// Whether its log contains the whole log of the other node.

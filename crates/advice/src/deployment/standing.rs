@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use tanist_protocol::{DiskCondition, info};
+use tanist_protocol::{DiskCondition, Identity, Kinship, Objection, info};
 
 use super::{Deployment, Fields, Node, NodeState};
 use crate::outcome::Loss;
@@ -115,6 +115,17 @@ impl Deployment {
     }
 }
 
+impl Fields {
+    fn identity(&self) -> Option<Identity> {
+        Identity::of_info(|name| self.0.get(name).map(String::as_str))
+    }
+
+    /// Returns why the replica with this `INFO` keeps its data instead of copying its primary.
+    pub(crate) fn objection(&self) -> Option<Objection> {
+        Objection::parse(self.text("tanist_refusal"))
+    }
+}
+
 /// Whether the log of a primary contains that of a replica.
 fn is_prefix(replica: &Fields, primary: &Fields) -> bool {
     [("master_replid", "master_repl_offset"), ("master_replid2", "second_repl_offset")].iter().any(
@@ -131,6 +142,10 @@ fn lapse(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<Lapse
         return Some(Lapse::Primary);
     }
     let theirs = primary.state.as_ref().map(|state| &state.info);
+    let kinship = Kinship::between(own.identity(), theirs.and_then(Fields::identity));
+    if own.objection().is_some() || kinship == Kinship::Foreign {
+        return Some(Lapse::Foreign);
+    }
     if own.text("master_link_status") != "up" {
         // Redis reports offset 1 before its first sync.
         let has_log = own.total("keys") > 0 || own.number("master_repl_offset") > 1;

@@ -103,6 +103,14 @@ fn node_down(case: &Case<'_>, found: &mut Found) {
         .iter()
         .filter(|node| node.lapse != Some(Lapse::Primary) && !is_hidden(case, node))
     {
+        if let Some(NodeState { info, .. }) = &node.state
+            && let Some(objection) = info.objection()
+        {
+            let evidence = format!("it keeps its data, because its primary {}", objection.cause());
+            let remedy = objection.remedy(info.text("master_host"), info.text("master_port"));
+            found.at(&node.member, Critical, evidence, Fix::Text(remedy + ".")).guards_data = true;
+            continue;
+        }
         let lapse = node.lapse.map(|lapse| format!("it {}", lapse.text()));
         // A replica that serves only reads may be meant not to count.
         let is_intended = matches!(node.lapse, Some(Lapse::Chained | Lapse::Outsider | Lapse::Altered))
