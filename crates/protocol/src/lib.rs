@@ -29,6 +29,7 @@ macro_rules! words {
 }
 
 mod address;
+pub mod guesses;
 mod hello;
 mod identity;
 pub mod info;

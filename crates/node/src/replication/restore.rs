@@ -119,10 +119,8 @@ impl Repl {
         let is_member =
             stored.members().is_some_and(|list| list.contains(stored.node) && !list.is_only(stored.node));
         let is_known = |id| stored.lineage.segments().iter().any(|segment| segment.id == id);
-        let segments = log.lineage.segments();
-        let is_unrelated = segments.iter().rposition(|segment| is_known(segment.id)).is_none_or(|common| {
-            segments[common..].windows(2).any(|pair| Restoration::lies_between(pair[0].epoch, pair[1].epoch))
-        });
+        let is_unrelated = !log.lineage.segments().iter().any(|segment| is_known(segment.id))
+            || stored.was_restored_elsewhere(&log.lineage);
         is_member && log.end() > LogPos::ZERO && is_unrelated
     }
 

@@ -22,8 +22,8 @@ use crate::replication::{
     Waiters,
 };
 use std::time::Duration;
-use tanist_replication::{Address, Fidelity};
-use tanist_types::{Epoch, Now, ReplId};
+use tanist_replication::{Address, Fidelity, Restoration};
+use tanist_types::{Epoch, Now, ReplId, Rng};
 
 /// Maximum time that clients wait for the address of the new primary.
 const PRIMARY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -33,6 +33,8 @@ const PRIMARY_TIMEOUT: Duration = Duration::from_secs(60);
 pub(crate) enum NewRole {
     /// The primary of this epoch.
     Primary(Epoch),
+    /// The same, with restored data.
+    Restored(Epoch),
     /// A replica of this primary.
     Replica(Address),
     /// A replica of this node, which is asked to take over (`FAILOVER`). Until it has, the clients stay.
@@ -44,7 +46,8 @@ pub(crate) enum NewRole {
 impl Node {
     /// Ends the current role and begins another one. `by` is the session that has requested it, which stays open.
     pub(crate) fn change_role(&mut self, new: NewRole, by: Option<SessionId>, now: Now, outs: &mut Outputs) {
-        let epoch = if let NewRole::Primary(epoch) = new { Some(epoch) } else { None };
+        let epoch =
+            if let NewRole::Primary(epoch) | NewRole::Restored(epoch) = new { Some(epoch) } else { None };
         let (was_primary, is_promoted) = (!self.is_replica(), epoch.is_some());
         if !is_promoted && !matches!(new, NewRole::HandOver(_)) {
             self.cancel_failover(by, now, outs);
@@ -89,7 +92,8 @@ impl Node {
 
         // The new role begins.
         match new {
-            NewRole::Primary(epoch) => self.lead(epoch, waiters, now, outs),
+            NewRole::Primary(epoch) => self.lead(epoch, ReplId::random, waiters, now, outs),
+            NewRole::Restored(epoch) => self.lead(epoch, Restoration::new_history, waiters, now, outs),
             NewRole::Replica(primary) => {
                 let upstream = Some(self.follow(primary, now, outs));
                 self.repl.role = Role::Replica(Replica { upstream, take_over: None, awaits_primary: None });
@@ -128,7 +132,14 @@ impl Node {
 
     /// T2: starts a new segment of the log with a marker. From now on this node accepts writes and serves replicas.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    fn lead(&mut self, epoch: Epoch, waiters: Waiters, now: Now, outs: &mut Outputs) {
+    fn lead(
+        &mut self,
+        epoch: Epoch,
+        draw_id: fn(&mut Rng) -> ReplId,
+        waiters: Waiters,
+        now: Now,
+        outs: &mut Outputs,
+    ) {
         self.repl.role =
             Role::Primary(Primary { waiters, marks: Marks::after(&self.log), ..Primary::default() });
         self.log.takes_effects = true;
@@ -148,7 +159,7 @@ impl Node {
             self.restart_file(now, outs);
         }
 
-        let id = ReplId::random(&mut self.rng);
+        let id = draw_id(&mut self.rng);
         self.log.begin_segment(id, epoch);
         self.log.backlog.activate();
         self.log.append_marker(self.repl.election.durable().group.as_deref());

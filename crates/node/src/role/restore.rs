@@ -42,7 +42,7 @@ impl Node {
         self.stats.dirty_since_save += (keys as u64).max(1);
         self.save_new_data(now);
         let epoch = self.repl.election.restore(self.log.end_with_epoch().epoch, commits_by_quorum);
-        self.change_role(NewRole::Primary(epoch), by, now, outs);
+        self.change_role(NewRole::Restored(epoch), by, now, outs);
         self.repl.election.note_restored(self.log.lineage.current().id);
         self.repl.election.begin_generation(&mut self.rng);
         if commits_by_quorum {

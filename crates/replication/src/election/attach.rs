@@ -1,8 +1,9 @@
 //! R1, R5, R6, B11: accepts the stream of a primary.
 
-use super::{AckFloor, ElectionState, Pending, Refusal, RequestId, Restoration};
+use super::{AckFloor, ElectionState, Pending, Refusal, RequestId};
 use crate::lineage::LogEnd;
 use crate::wire::{PrimaryState, Sender};
+use tanist_protocol::guesses::suggests_restore;
 use tanist_types::Epoch;
 
 /// How the node continues with a primary.
@@ -44,17 +45,20 @@ impl ElectionState {
                 self.durable.promised = super::Promise { epoch, leader: None };
             }
             self.durable.accepted = self.durable.accepted.max(epoch);
+            let of_group = identity.and_then(|source| Some((self.identity_in(source.group)?, source)));
+            let is_overridden = match of_group {
+                Some((own, source)) => own.generation != source.generation,
+                None => suggests_restore(log_end.epoch, epoch),
+            };
             // ID4: the generation is durable before anything of it is acknowledged. Another group id comes only with its data.
-            if identity
-                .is_some_and(|source| sender == Sender::Primary && self.identity_in(source.group).is_some())
-            {
+            if of_group.is_some() && sender == Sender::Primary {
                 self.copy_identity(identity);
             }
-            // B11: the election of a member with its former data would undo the restore.
+            // B11: the election of a member with its former data would undo the override.
             let is_superseded = kind != AttachKind::Partial
                 && sender == Sender::Primary
                 && self.durable.members().is_some()
-                && Restoration::may_replace(log_end.epoch, epoch);
+                && is_overridden;
             if is_superseded {
                 // B3 would return the vote at the next start.
                 self.stop_relying_on_disk();

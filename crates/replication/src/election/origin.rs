@@ -1,6 +1,6 @@
 //! B7: whether the log of a node has anything in common with that of another node.
 
-use super::{ElectionState, PersistentState, Restoration, Standing};
+use super::{ElectionState, PersistentState, Standing};
 use crate::lineage::{Lineage, Relation};
 use tanist_protocol::Seal;
 use tanist_types::{Epoch, LogPos, ReplId};
@@ -90,7 +90,7 @@ impl ElectionState {
         let stored = &self.durable.lineage;
         // The state file may lack the last promotions. A copy that was restored elsewhere has left the log earlier.
         let is_newer = loaded.relation(stored.current().id, self.durable.end, end) == Relation::Prefix
-            && !Restoration::lies_between(stored.current().epoch, loaded.current().epoch);
+            && !self.durable.was_restored_elsewhere(loaded);
         // Earlier versions did not store the lineage of a first sync.
         let is_stored = self.durable.end > LogPos::ZERO || self.durable.followed.is_some();
         (is_stored || end == LogPos::ZERO) && !is_newer && !stored.continues(loaded, end, LogPos(u64::MAX))
@@ -110,6 +110,20 @@ mod tests {
             start: LogPos(start),
         };
         Lineage::from_segments(segments.iter().map(segment).collect()).unwrap()
+    }
+
+    #[test]
+    fn sealed_node_recognises_a_restore_by_its_replication_id_and_not_by_its_epoch() {
+        let rng = &mut Rng::from_seed(9);
+        let identity = Some(tanist_protocol::Identity::new(tanist_types::GroupId::random(rng), Seal::Sealed));
+        let mut stored = PersistentState { identity, ..PersistentState::fresh(rng) };
+        let mut loaded = stored.lineage.clone();
+        loaded.start_segment(ReplId::random(rng), Epoch(1 << 29), LogPos(50));
+        assert!(!stored.was_restored_elsewhere(&loaded));
+        loaded.start_segment(crate::Restoration::new_history(rng), Epoch(1 << 29), LogPos(60));
+        assert!(stored.was_restored_elsewhere(&loaded));
+        stored.lineage = loaded.clone();
+        assert!(!stored.was_restored_elsewhere(&loaded));
     }
 
     #[test]

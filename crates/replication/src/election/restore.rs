@@ -1,14 +1,14 @@
 //! B6: an operator makes one node's data that of the whole group, or has a node give up its past for such data.
 
 use super::{AckFloor, DurableRole, ElectionState, PersistentState, Promise, Role};
-use crate::lineage::{Lineage, LogEnd};
+use crate::lineage::{Lineage, LogEnd, Segment};
 use crate::members::Members;
 use crate::roster::Roster;
+use tanist_protocol::guesses::{SKIPPED_EPOCHS, suggests_restore};
 use tanist_types::{Epoch, NodeId, ReplId, Rng};
 
-/// Epochs that a restore skips, because the group may have used them since the backup. Sentinels use epochs in blocks
-/// of 2^16, and a new node accepts none above [`Epoch::MAX_JUMP`].
-const SKIPPED_EPOCHS: u64 = 1 << 20;
+/// Ends the replication id that a restore begins. Data files have no generation, but all versions store their replication ids.
+const SUFFIX: [u8; 6] = [0xff; 6];
 
 /// The last restore of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -32,16 +32,13 @@ impl Restoration {
         }
     }
 
-    /// Whether a log that continues from epoch `from` in epoch `to` may have been restored in between.
+    /// Draws the replication id under which restored data continues.
     #[must_use]
-    pub fn lies_between(from: Epoch, to: Epoch) -> bool {
-        to.0.saturating_sub(from.0) >= SKIPPED_EPOCHS
-    }
-
-    /// Whether the log of epoch `to` may come from a restore that replaces a log of epoch `from`. The restored node may have
-    /// missed the last epochs of that log, so the distance can be smaller than within one log.
-    pub(super) fn may_replace(from: Epoch, to: Epoch) -> bool {
-        to.0.saturating_sub(from.0) >= SKIPPED_EPOCHS / 2
+    pub fn new_history(rng: &mut Rng) -> ReplId {
+        let mut bytes = *ReplId::random(rng).as_bytes();
+        let start = bytes.len() - SUFFIX.len();
+        bytes[start..].copy_from_slice(&SUFFIX);
+        ReplId::from_bytes(bytes)
     }
 }
 
@@ -55,6 +52,18 @@ pub enum RestoreSource {
 }
 
 impl PersistentState {
+    /// Returns whether a loaded log has left the stored one through a restore, as that of a test host does.
+    #[must_use]
+    pub fn was_restored_elsewhere(&self, loaded: &Lineage) -> bool {
+        let is_known = |segment: &Segment| self.lineage.segments().iter().any(|own| own.id == segment.id);
+        let is_sealed = self.identity.is_some_and(|identity| identity.is_sealed());
+        let mut unknown = loaded.segments().windows(2).rev().take_while(|pair| !is_known(&pair[1]));
+        unknown.any(|pair| {
+            pair[1].id.as_bytes().ends_with(&SUFFIX)
+                || !is_sealed && suggests_restore(pair[0].epoch, pair[1].epoch)
+        })
+    }
+
     /// B11: whether a restore waits for the copies of the former members. Without sentinels, none of them is elected.
     #[inline]
     #[must_use]
@@ -99,12 +108,13 @@ impl ElectionState {
     }
 
     /// Whether a loaded log is from before this node's last restore, as the backup is until a snapshot replaces it. A later log
-    /// may lack the restore too, so an append-only file, which keeps acknowledged writes, must also lack the skipped epochs.
+    /// may lack the restore too, so an append-only file, which keeps acknowledged writes, must also end in an earlier epoch.
     #[must_use]
     pub fn precedes_restore(&self, loaded: &Lineage, is_snapshot: bool) -> bool {
         let Some(id) = self.durable.restoration.and_then(Restoration::history) else { return false };
-        let skipped = self.durable.accepted.0.saturating_sub(loaded.current().epoch.0);
-        loaded.segments().iter().all(|segment| segment.id != id) && (is_snapshot || skipped >= SKIPPED_EPOCHS)
+        let mut stored = self.durable.lineage.segments().iter();
+        let is_earlier = stored.any(|segment| segment.id == id && loaded.current().epoch < segment.epoch);
+        loaded.segments().iter().all(|segment| segment.id != id) && (is_snapshot || is_earlier)
     }
 
     /// Records the replication id under which the restored data continues.

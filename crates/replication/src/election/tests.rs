@@ -616,6 +616,31 @@ fn b11_former_files_do_not_return_the_vote_of_a_member_that_copies_restored_data
 }
 
 #[test]
+fn b11_generation_and_not_the_epoch_decides_whether_a_member_keeps_its_vote() {
+    use tanist_protocol::{Identity, Seal};
+    for (epoch, is_override) in [(1 << 29, false), (1, true)] {
+        let (mut w, rng) = (World::new(), &mut Rng::from_seed(4));
+        let member = crate::Member { id: w.election.durable().node, address: None };
+        w.lineage.set_members(Some(crate::Members::founded_by(member, None)));
+        let mut identity = Identity::new(tanist_types::GroupId::random(rng), Seal::Sealed);
+        w.election.set_identity(Some(identity));
+        w.on_disk();
+        if is_override {
+            identity.begin_generation(Epoch(epoch), rng);
+        }
+        let primary = PrimaryState {
+            epoch: Epoch(epoch),
+            end: LogPos(900),
+            sender: crate::Sender::Primary,
+            node: None,
+            identity: Some(identity),
+        };
+        w.election.attach(Some(primary), AttachKind::LoadAside, w.log_end(), RequestId(1)).unwrap();
+        assert_eq!(w.election.voting(w.log_end()), !is_override);
+    }
+}
+
+#[test]
 fn r6_vote_returns_at_the_primarys_end_of_the_attach() {
     let mut w = World::new();
     w.elect(5);

@@ -5,7 +5,7 @@
 
 use crate::Sentinel;
 use crate::group::{DataNode, Group, NodeIx};
-use crate::guesses::has_epoch_of_restore;
+use crate::guesses::suggests_restore;
 use tanist_protocol::{LinkState, NodeRole, NodeStatus, Standing};
 use tanist_types::Epoch;
 
@@ -13,7 +13,7 @@ use tanist_types::Epoch;
 fn has_overridden(node: &NodeStatus, primary: &NodeStatus) -> bool {
     match node.identity.zip(primary.identity) {
         Some((own, other)) => own.generation != other.generation && !other.replaces(own.generation),
-        None => has_epoch_of_restore(node, primary),
+        None => suggests_restore(primary.accepted, node.accepted),
     }
 }
 
