@@ -2,13 +2,14 @@
 
 use super::parse_int;
 use crate::prelude::*;
-use tanist_keyspace::{Cursor, Typed};
+use crate::scan_cursor::ScanCursor;
+use tanist_keyspace::Typed;
 use tanist_text::glob;
 
 /// Options of a scan.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ElementScan<'b> {
-    pub(crate) cursor: Cursor,
+    pub(crate) cursor: ScanCursor,
     pub(crate) count: usize,
     /// `NOVALUES`: return only the names.
     pub(crate) no_values: bool,
@@ -17,7 +18,11 @@ pub(crate) struct ElementScan<'b> {
 
 impl<'b> ElementScan<'b> {
     /// Parses the options from argument 3.
-    fn parse(cursor: Cursor, args: Args<'_, 'b>, may_omit_values: bool) -> Result<ElementScan<'b>, Error> {
+    fn parse(
+        cursor: ScanCursor,
+        args: Args<'_, 'b>,
+        may_omit_values: bool,
+    ) -> Result<ElementScan<'b>, Error> {
         let mut scan = ElementScan { cursor, count: 10, no_values: false, pattern: None };
         let mut i = 3;
         while let Some(word) = args.get(i) {
@@ -59,7 +64,7 @@ pub(crate) fn reply_scan<T: Typed>(
     may_omit_values: bool,
     walk: impl FnOnce(&T, &ElementScan<'_>, &mut Reply<'_>) -> (usize, u64),
 ) -> Outcome {
-    let cursor = super::generic::parse_cursor(args.at(2))?;
+    let cursor = ScanCursor::parse(args.at(2), ctx.data)?;
     let at = ctx.out.len();
     let next = ctx.view::<T, _>(args, 1, |found, reply| {
         let mark = reply.deferred();

@@ -33,6 +33,7 @@ mod lifetime;
 mod list;
 mod pop;
 mod prelude;
+mod scan_cursor;
 mod set;
 mod sorted_set;
 mod stream;

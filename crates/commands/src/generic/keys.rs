@@ -2,6 +2,7 @@
 
 use super::SUM_OF_SHARDS;
 use crate::prelude::*;
+use crate::scan_cursor::ScanCursor;
 use crate::values::type_name;
 use tanist_keyspace::Cursor;
 use tanist_text::glob;
@@ -120,7 +121,7 @@ impl KeyFilter<'_> {
 
 /// `SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]`. Deletes the expired keys that it finds.
 fn scan(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let cursor = parse_cursor(args.at(1))?;
+    let cursor = ScanCursor::parse(args.at(1), ctx.data)?;
     let (filter, count) = scan_options(args, &mut |_, _| Err(Error::SYNTAX))?;
     let now = ctx.expiry_now();
     let mut reply = Reply::new(ctx.out, ctx.caller.proto);
@@ -129,7 +130,7 @@ fn scan(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let mut replied = 0;
     let mut expired: Vec<Box<[u8]>> = Vec::new();
     let db = ctx.data.db(ctx.caller.db);
-    let next = db.scan(cursor, count, &mut |entry| {
+    let mut visit = |entry: tanist_keyspace::Entry<'_>| {
         if ctx.data.masks().hides(entry.key()) {
             return;
         }
@@ -138,27 +139,20 @@ fn scan(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         } else {
             replied += usize::from(filter.reply(entry, now, &mut reply));
         }
-    });
+    };
+    let next = cursor.advance(count, |position, count| db.scan(Cursor(position), count, &mut visit).0);
     reply.finish_array(mark, replied);
     // The cursor precedes the keys in the reply, but is known only now.
     let mut head = Vec::new();
     let mut first = Reply::new(&mut head, ctx.caller.proto);
     first.array(2);
-    first.bulk(itoa::Buffer::new().format(next.0).as_bytes());
+    first.bulk(itoa::Buffer::new().format(next).as_bytes());
     ctx.out.splice(keys_at..keys_at, head);
     for key in expired {
         let hash = ctx.data.hash(&key);
         ctx.expire_alone(&key, hash);
     }
     Ok(())
-}
-
-/// Parses a cursor like C's `strtoul`: a plus sign is allowed. More than 64 bits is an error.
-pub(crate) fn parse_cursor(text: &[u8]) -> Result<Cursor, Error> {
-    let digits = text.strip_prefix(b"+").unwrap_or(text);
-    let number = std::str::from_utf8(digits).ok().filter(|d| !d.starts_with('+'));
-    let number = number.and_then(|d| d.parse::<u64>().ok());
-    number.map(Cursor).ok_or(Error::new("ERR invalid cursor"))
 }
 
 /// Parses the options of `SCAN`, and passes any other one with its value to `other`. Returns the filter and the count.

@@ -8,8 +8,6 @@ mod object;
 mod rename;
 mod sort;
 
-pub(crate) use keys::parse_cursor;
-
 use crate::TableEntry;
 
 pub(crate) const FILES: &[&[TableEntry]] = &[

@@ -203,18 +203,20 @@ fn hscan(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let mut hidden = Vec::new();
     reply_scan(ctx, args, true, |hash: &Hash, scan, reply| {
         let (mut replies, mut digits) = (0, itoa::Buffer::new());
-        let next = hash.scan(scan.cursor.0, scan.count, &mut |pair| {
-            let field = pair.field.as_bytes(&mut digits);
-            if !pair.is_live(now) {
-                hidden.extend(removes_hidden.then(|| field.to_vec()));
-            } else if scan.matches(field) {
-                reply.bulk(field);
-                replies += 1;
-                if !scan.no_values {
-                    reply_element(reply, pair.value);
+        let next = scan.cursor.advance(scan.count, |position, count| {
+            hash.scan(position, count, &mut |pair| {
+                let field = pair.field.as_bytes(&mut digits);
+                if !pair.is_live(now) {
+                    hidden.extend(removes_hidden.then(|| field.to_vec()));
+                } else if scan.matches(field) {
+                    reply.bulk(field);
                     replies += 1;
+                    if !scan.no_values {
+                        reply_element(reply, pair.value);
+                        replies += 1;
+                    }
                 }
-            }
+            })
         });
         (replies, next)
     })?;

@@ -72,12 +72,14 @@ fn smembers(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 fn sscan(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     reply_scan(ctx, args, false, |set: &Set, scan, reply| {
         let (mut replies, mut digits) = (0, itoa::Buffer::new());
-        let next = set.scan(scan.cursor.0, scan.count, &mut |member| {
-            let member = member.as_bytes(&mut digits);
-            if scan.matches(member) {
-                reply.bulk(member);
-                replies += 1;
-            }
+        let next = scan.cursor.advance(scan.count, |position, count| {
+            set.scan(position, count, &mut |member| {
+                let member = member.as_bytes(&mut digits);
+                if scan.matches(member) {
+                    reply.bulk(member);
+                    replies += 1;
+                }
+            })
         });
         (replies, next)
     })

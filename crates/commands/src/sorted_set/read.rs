@@ -2,8 +2,8 @@
 
 use super::span::Span;
 use super::{Layout, WITHSCORES, begin_members, put_member};
-use crate::generic::parse_cursor;
 use crate::prelude::*;
+use crate::scan_cursor::ScanCursor;
 use crate::set::Picks;
 use tanist_keyspace::collections::{Encoding, SortedSet};
 use tanist_text::{double, glob};
@@ -232,7 +232,7 @@ fn zrandmember(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// `ZSCAN key cursor [MATCH pattern] [COUNT count] [NOSCORES]`
 fn zscan(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let cursor = parse_cursor(args.at(2))?.0;
+    let cursor = ScanCursor::parse(args.at(2), ctx.data)?;
     ctx.view::<SortedSet, _>(args, 1, |set, reply| {
         let Some(set) = set else {
             reply.array(2);
@@ -247,20 +247,22 @@ fn zscan(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         let mut elements = 0;
         let mut part = tanist_resp::Reply::new(&mut found, reply.proto());
         let mut digits = itoa::Buffer::new();
-        let next = set.scan(cursor, count, &mut |member, score| {
-            let name = member.value().as_bytes(&mut digits);
-            if pattern.is_none_or(|p| p == b"*" || glob::matches(p, name)) {
-                part.bulk(name);
-                elements += 1;
-                if scores {
-                    // As in Redis, scores of large sets have a different number format.
-                    match set.encoding() {
-                        Encoding::Skiplist => part.bulk(double::seventeen_digits(score).as_bytes()),
-                        _ => part.bulk(double::format(score).as_bytes()),
-                    }
+        let next = cursor.advance(count, |position, count| {
+            set.scan(position, count, &mut |member, score| {
+                let name = member.value().as_bytes(&mut digits);
+                if pattern.is_none_or(|p| p == b"*" || glob::matches(p, name)) {
+                    part.bulk(name);
                     elements += 1;
+                    if scores {
+                        // As in Redis, scores of large sets have a different number format.
+                        match set.encoding() {
+                            Encoding::Skiplist => part.bulk(double::seventeen_digits(score).as_bytes()),
+                            _ => part.bulk(double::format(score).as_bytes()),
+                        }
+                        elements += 1;
+                    }
                 }
-            }
+            })
         });
         reply.bulk(itoa::Buffer::new().format(next).as_bytes());
         reply.array(elements);

@@ -154,6 +154,29 @@ fn nodes_with_one_hash_seed_scan_alike() {
 }
 
 #[test]
+fn scan_that_continues_on_a_node_with_another_hash_seed_skips_nothing() {
+    let servers = ["a", "b"].map(|seed| start("server", &["--hash-seed", seed]));
+    let names: Vec<String> = (0..600).map(|i| format!("n{i}")).collect();
+    for (fill, element, scan) in [
+        ("MSET", "# 1", "SCAN"),
+        ("SADD s", "#", "SSCAN s"),
+        ("HSET h", "# 1", "HSCAN h"),
+        ("ZADD z", "1 #", "ZSCAN z"),
+    ] {
+        let elements: Vec<String> = names.iter().map(|name| element.replace('#', name)).collect();
+        for server in &servers {
+            server.call(&format!("{fill} {}", elements.join(" "))).unwrap();
+        }
+        let first = servers[0].call(&format!("{scan} 0 COUNT 300")).unwrap();
+        let cursor = first.split(' ').next().unwrap();
+        assert_ne!(cursor, "0");
+        let rest = servers[1].call(&format!("{scan} {cursor} COUNT 9999")).unwrap();
+        let seen: Vec<&str> = first.split(' ').chain(rest.split(' ')).collect();
+        assert!(names.iter().all(|name| seen.contains(&name.as_str())), "{scan}");
+    }
+}
+
+#[test]
 fn relaxed_version_check_reads_newer_snapshots_and_payloads() {
     let dir = directory("version");
     fs::write(dir.join("dump.rdb"), b"REDIS0015\xfe\0\0\x01k\x01v\xff\0\0\0\0\0\0\0\0").unwrap();
