@@ -71,7 +71,8 @@ impl Sentinel {
     pub(super) fn primary_fields(&self, g: &Group) -> Fields {
         let n = g.primary();
         let flags = [
-            (n.detector.down(), "s_down"),
+            // Some libraries find the primary by these flags.
+            (n.detector.down() || self.is_cut_off_with_primary(g), "s_down"),
             (g.is_odown(), "o_down"),
             (true, "master"),
             (!n.cmd.is_usable(), "disconnected"),

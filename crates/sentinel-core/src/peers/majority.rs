@@ -94,6 +94,15 @@ impl Sentinel {
         !limit.is_zero() && self.now.mono.since(g.majorities.sentinels_seen) > limit
     }
 
+    /// Returns whether neither this sentinel nor its primary reaches a majority. That node can serve no client, and the other
+    /// sentinels have probably replaced it.
+    pub(crate) fn is_cut_off_with_primary(&self, g: &Group) -> bool {
+        !g.settings.stale_view.is_zero()
+            && g.voters() > 1
+            && g.primary().status_of_run().is_some_and(|status| status.is_isolated)
+            && self.now.mono.since(g.majorities.sentinels_seen) > timing::CUT_OFF_TIMEOUT
+    }
+
     /// Updates when a majority of the sentinels was last reachable.
     fn update_majority_seen(&self, g: &mut Group) {
         let others = g.voters() / 2;

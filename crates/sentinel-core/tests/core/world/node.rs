@@ -56,6 +56,7 @@ pub(crate) struct Node {
     pub(crate) is_uninterrupted: bool,
     /// It has never shared a log with another node.
     pub(crate) is_newcomer: bool,
+    pub(crate) is_isolated: bool,
     /// Error reply to `PROMOTE`.
     pub(crate) refuses_promote: String,
     /// Addresses of its replicas.
@@ -114,6 +115,7 @@ impl Node {
             has_slow_disk: false,
             is_syncing: false,
             is_newcomer: false,
+            is_isolated: false,
             refuses_promote: String::new(),
             prepare: String::new(),
             refuses_auth: String::new(),
@@ -292,6 +294,7 @@ impl Node {
             ("group", if self.restored || self.unnamed { "" } else { "mymaster" }.into()),
             ("restored", u8::from(self.restored).to_string()),
             ("newcomer", u8::from(self.is_newcomer).to_string()),
+            ("isolated", u8::from(self.is_isolated).to_string()),
             ("role", role.into()),
             ("promised-epoch", self.promised.to_string()),
             ("promised-leader", self.leader.clone()),
