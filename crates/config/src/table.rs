@@ -319,6 +319,9 @@ directives! {
     /// Milliseconds for which the members of a group with quorum commit let their primary reply to reads without asking
     /// them; 0 for none. They take part in no election meanwhile.
     "quorum-commit-lease" [] quorum_commit_lease: u32 = 0, Int::new(0, 1000), Runtime, Active;
+    /// Milliseconds for which a primary without its majority lets commands wait, before it closes the connections of its clients;
+    /// 0 for an error at once.
+    "quorum-commit-wait" [] quorum_commit_wait: u32 = 0, Int::new(0, I32_MAX), Runtime, Active;
     /// Whether the primary of a group with quorum commit and two data nodes makes its sentinels witnesses, so that the group
     /// continues without one of the nodes.
     "quorum-commit-witnesses" [] quorum_commit_witnesses: bool = true, Bool, Runtime, Active;

@@ -10,7 +10,7 @@ const OWN_DEFAULT: [(&str, &str); 3] = [
 ];
 
 /// Directives that Valkey does not have.
-const OWN: [&str; 20] = [
+const OWN: [&str; 21] = [
     "cluster-silent-after",
     "config-relative-paths",
     "lua-memory-limit",
@@ -20,6 +20,7 @@ const OWN: [&str; 20] = [
     "quorum-commit",
     "quorum-commit-forming",
     "quorum-commit-lease",
+    "quorum-commit-wait",
     "quorum-commit-witnesses",
     "repl-redis-version",
     "repl-throttling-enabled",

@@ -25,6 +25,7 @@ mod sandbox;
 mod scripts;
 pub mod sha1;
 mod shared;
+mod sources;
 
 #[cfg(test)]
 mod tests;
@@ -36,3 +37,4 @@ pub use engine::{
 pub use flags::Flags;
 pub use library::{Function, Libraries, Library, Line, LoadError, Policy};
 pub use scripts::{Found, Scripts};
+pub use sources::Sources;

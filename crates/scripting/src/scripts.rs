@@ -7,6 +7,7 @@
 use crate::engine::{Engine, FunctionRef, Purpose, Versions};
 use crate::flags::{self, Flags};
 use crate::sha1;
+use crate::sources::Sources;
 use hashbrown::{DefaultHashBuilder, HashMap, HashTable};
 use std::hash::BuildHasher;
 
@@ -37,6 +38,8 @@ struct Script {
 /// All cached scripts and the Lua state that runs them.
 #[derive(Debug)]
 pub struct Scripts {
+    /// The scripts of the group. They count as cached, and are compiled at their first use.
+    pub replicated: Sources,
     engine: Option<Box<Engine>>,
     /// Whether a run has taken the state, see [`Scripts::take_engine`].
     engine_in_use: bool,
@@ -58,6 +61,7 @@ impl Scripts {
     #[must_use]
     pub fn new(versions: Versions) -> Scripts {
         Scripts {
+            replicated: Sources::default(),
             engine: None,
             engine_in_use: false,
             versions,
@@ -89,8 +93,17 @@ impl Scripts {
 
     /// Finds a script by its SHA-1 and marks it as used.
     pub fn find(&mut self, sha: &[u8; 20]) -> Option<Found> {
-        let slot = *self.by_sha.get(sha)?;
-        self.mark_used(slot)
+        if let Some(&slot) = self.by_sha.get(sha) {
+            return self.mark_used(slot);
+        }
+        let source = self.replicated.get(sha)?.to_vec();
+        self.load(&source, true).ok()
+    }
+
+    /// Adds a compiled script to those of the group. Returns its source if it was not among them.
+    pub fn replicate(&mut self, sha: &[u8; 20]) -> Option<&[u8]> {
+        let script = self.slots[*self.by_sha.get(sha)?].as_ref()?;
+        self.replicated.add(&script.body).then_some(&script.body)
     }
 
     /// Finds a script by its source and marks it as used; compiles it if it is new. `evaled`: loaded by
@@ -211,13 +224,15 @@ impl Scripts {
     /// Returns the source of a script.
     #[must_use]
     pub fn body(&self, sha: &[u8; 20]) -> Option<&[u8]> {
-        self.slots[*self.by_sha.get(sha)?].as_ref().map(|script| &*script.body)
+        let Some(&slot) = self.by_sha.get(sha) else { return self.replicated.get(sha) };
+        self.slots[slot].as_ref().map(|script| &*script.body)
     }
 
     /// Returns the flags of a script without marking it as used.
     #[must_use]
     pub fn flags(&self, sha: &[u8; 20]) -> Option<Flags> {
-        self.slots[*self.by_sha.get(sha)?].as_ref().and_then(|script| script.found.flags)
+        let Some(&slot) = self.by_sha.get(sha) else { return Flags::of_script(self.replicated.get(sha)?) };
+        self.slots[slot].as_ref().and_then(|script| script.found.flags)
     }
 
     /// Deletes all scripts and the Lua state with its data.
@@ -240,7 +255,7 @@ impl Scripts {
     /// Memory in bytes of the Lua state, and of the scripts outside of it.
     #[must_use]
     pub fn memory(&self) -> (usize, usize) {
-        (self.engine.as_ref().map_or(0, |engine| engine.memory()), self.bytes)
+        (self.engine.as_ref().map_or(0, |engine| engine.memory()), self.bytes + self.replicated.bytes())
     }
 
     /// The number of evicted scripts since the last reset.

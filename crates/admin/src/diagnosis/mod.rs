@@ -294,6 +294,10 @@ fn host_of(address: &str) -> Option<IpAddr> {
 /// already. Returns why it refuses.
 fn try_write(primary: &mut Client) -> Option<String> {
     let mut attempt = || -> io::Result<()> {
+        // With `quorum-commit-wait`, the write would get no reply.
+        if primary.info("replication")?.text("tanist_quorum_reached") == "0" {
+            return Err(io::Error::other("NOQUORUM"));
+        }
         // Without the transaction, the write would happen.
         if primary.call(&["MULTI"])?.is_ok() {
             primary.request(&["SET", "tanist:status", "", "XX"])?;

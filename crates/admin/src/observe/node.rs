@@ -250,7 +250,8 @@ impl NodeVisit {
 
     /// Looks for the keys of a job queue among a sample of each database, if the node could evict them.
     fn find_queue(&mut self) {
-        if !self.node.evicts() || self.state.info.text("role") != "master" {
+        let info = &self.state.info;
+        if !self.node.evicts() || info.text("role") != "master" || info.text("tanist_quorum_reached") == "0" {
             return;
         }
         let mut keys: Vec<String> = Vec::new();

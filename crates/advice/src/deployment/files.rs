@@ -140,12 +140,13 @@ impl MemberFile {
     /// Whether it has a line that Redis and Valkey would refuse.
     #[must_use]
     pub fn is_only_for_tanist(&self) -> bool {
-        const OWN: [&str; 18] = [
+        const OWN: [&str; 19] = [
             "lua-memory-limit",
             "metrics-port",
             "metrics-tls",
             "quorum-commit-forming",
             "quorum-commit-lease",
+            "quorum-commit-wait",
             "quorum-commit-witnesses",
             "repl-redis-version",
             "quorum-commit",

@@ -199,6 +199,9 @@ fn configuration(topology: &Topology, kind: Kind, index: usize, password: &str) 
             config.announce(&at.host, None);
         }
     }
+    if kind == Kind::Node && topology.quorum_commit && topology.shards == 0 {
+        config.set("quorum-commit-wait", "2000");
+    }
     match kind {
         Kind::Node if topology.shards > 0 => config.cluster_mode(&at.host, false),
         Kind::Node if index > 0 => config.announce(&at.host, None).follow(first),

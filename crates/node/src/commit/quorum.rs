@@ -205,6 +205,12 @@ impl<'a> Copies<'a> {
         id == self.own.node || self.last_seen(id).is_some_and(|at| now.since(at) < SILENCE)
     }
 
+    /// Whether a member is connected, but has not been heard for [`SILENCE`].
+    pub(crate) fn has_silent_member(&self, now: Mono) -> bool {
+        let mut members = self.members().into_iter().flat_map(Members::nodes);
+        members.any(|member| self.last_seen(member.id).is_some() && !self.is_present(member.id, now))
+    }
+
     /// The time of the last message of a connected replica.
     fn last_seen(&self, id: NodeId) -> Option<Mono> {
         let links = self.replicas.online().filter(|(_, link)| node_of(link) == Some(id));

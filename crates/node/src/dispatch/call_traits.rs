@@ -126,6 +126,17 @@ impl Node {
         {
             return CallTraits::of_script(command, declared_flags);
         }
+        if command.family == Family::Scripting
+            && matches!(command.full_name, "script|load" | "script|flush")
+            && self.logs_scripts()
+        {
+            // It waits like a write, so that the next primary has the script.
+            return CallTraits {
+                flags: command.flags.and(Flags::MAY_REPLICATE),
+                may_read: true,
+                ..CallTraits::of(command)
+            };
+        }
         if command.flags.has(Flags::ADMIN) && self.changes_replicated_users(command, args) {
             // On a primary it waits like a write, but no lack of replicas refuses it: it may repair their login.
             let logged = command.flags.without(Flags::LOADING).and(Flags::MAY_REPLICATE);

@@ -143,6 +143,14 @@ impl Node {
         if has_conditions && let Some(redirection) = self.redirection(session, traits) {
             return Verdict::Refuse(redirection);
         }
+        // A message would reach only the subscribers that have not left yet.
+        if has_conditions
+            && self.awaits_majority()
+            && !session.is_sentinel()
+            && (traits.uses_data() || traits.logs() && !traits.changes_users())
+        {
+            return Verdict::Hold;
+        }
         // Also commands that do not look up keys may reveal what is not committed.
         let reveals_log = has_conditions
             && !traits.uses_data()

@@ -54,7 +54,11 @@ impl Node {
             self.config.quorum_commit_witnesses,
             now.mono,
         ) {
-            outs.log(LogLevel::Warning, "The majority of the members is lost: commands for data are refused");
+            let fate = if self.awaits_majority() { "wait" } else { "are refused" };
+            outs.log(
+                LogLevel::Warning,
+                format!("The majority of the members is lost: commands for data {fate}"),
+            );
             self.commit.close_held_sessions();
         }
     }

@@ -12,6 +12,7 @@ mod disk;
 mod members;
 mod primary;
 mod replicas;
+mod scripts;
 mod set_aside;
 mod stall;
 mod sync;
@@ -27,6 +28,8 @@ use tanist_protocol::Hello;
 use tanist_replication::{FenceGrant, Granted, PersistId, RequestId};
 use tanist_resp::{Batch, Proto, Reply};
 use tanist_types::{Mono, Now};
+
+pub(crate) use scripts::ScriptUse;
 
 /// The log message of a primary whose data differs from its log.
 pub(crate) const UNLOGGED_CHANGES: &str =
@@ -74,6 +77,7 @@ impl Node {
             self.rewrite_if_due(now, outs);
         }
         self.tend_members(now, outs);
+        self.tend_waiting_clients(now, outs);
         self.end_forming();
         self.tend_users(outs);
         if self.repl.election.has_waiters() {

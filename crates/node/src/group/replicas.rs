@@ -158,6 +158,7 @@ impl Node {
             let stored_use = StoredUse::new(&self.config);
             let source = SnapshotSource {
                 covered: self.snapshot_coverage(),
+                scripts: self.snapshot_scripts(),
                 fidelity: self.repl.election.fidelity(),
                 data: &mut self.data,
                 functions,

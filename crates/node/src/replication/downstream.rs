@@ -64,6 +64,8 @@ pub(crate) struct SnapshotSource<'a> {
     pub(crate) data: &'a mut Keyspace,
     /// The code of the function libraries.
     pub(crate) functions: Vec<Vec<u8>>,
+    /// The scripts of the group, as the arguments of their entries in a log.
+    pub(crate) scripts: Vec<Vec<u8>>,
     /// The replicated users.
     pub(crate) users: Option<Vec<u8>>,
     /// The ledger of hand-overs.
@@ -254,6 +256,7 @@ impl Downstream {
         let SnapshotSource {
             data,
             functions,
+            scripts,
             users,
             ledger,
             covered,
@@ -302,6 +305,7 @@ impl Downstream {
             is_base: false,
             lineage: Some(log.lineage.to_string()),
             functions: if filter == SnapshotFilter::Nothing { Vec::new() } else { functions },
+            scripts,
             users,
             ledger,
             covered,
@@ -309,8 +313,15 @@ impl Downstream {
         };
         if filter != SnapshotFilter::All {
             // Without the keys, it is the data of no position. A node that loads it must not continue the log.
-            let head =
-                SnapshotInfo { log: None, lineage: None, users: None, ledger: None, covered: None, ..head };
+            let head = SnapshotInfo {
+                log: None,
+                lineage: None,
+                scripts: Vec::new(),
+                users: None,
+                ledger: None,
+                covered: None,
+                ..head
+            };
             self.links.feed_snapshot(&empty_snapshot(version, &head));
             self.links.complete_snapshot();
             return;

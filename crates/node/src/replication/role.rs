@@ -51,6 +51,8 @@ pub(crate) struct Primary {
     pub(crate) failover: Option<CatchUp>,
     pub(crate) handover: Handover,
     pub(crate) marks: Marks,
+    /// While commands wait for the majority: the time from which `quorum-commit-wait` counts.
+    pub(crate) clients_wait_since: Option<Mono>,
 }
 
 /// Writes are held until a time, or until they are resumed.

@@ -49,7 +49,7 @@ impl RdbFormat {
     }
 }
 
-/// Metadata of a snapshot. Commands are written with time, log position, libraries, users, ledger and slots only.
+/// Metadata of a snapshot. Commands are written with time, log position, libraries, scripts, users, ledger and slots only.
 #[derive(Clone, Debug)]
 pub(crate) struct SnapshotInfo {
     /// Time of its start.
@@ -64,6 +64,8 @@ pub(crate) struct SnapshotInfo {
     pub(crate) lineage: Option<String>,
     /// Source code of the function libraries.
     pub(crate) functions: Vec<Vec<u8>>,
+    /// The scripts of the group, as the arguments of their entries in a log.
+    pub(crate) scripts: Vec<Vec<u8>>,
     /// The replicated users, as the argument of their entry in a log.
     pub(crate) users: Option<Vec<u8>>,
     /// The ledger of the hand-overs of slots, in the same form.
@@ -120,7 +122,10 @@ impl Producer {
                 // Also at the beginning: that shows who wrote the file.
                 head.extend_from_slice(&position);
                 info.functions.iter().for_each(|code| put_library(code, &mut head));
-                info.users.iter().for_each(|users| encode_command(&mut head, &[b"PING", users]));
+                info.users
+                    .iter()
+                    .chain(&info.scripts)
+                    .for_each(|note| encode_command(&mut head, &[b"PING", note]));
                 info.ledger
                     .iter()
                     .for_each(|ledger| encode_command(&mut head, &[b"PING", ledger.as_bytes()]));

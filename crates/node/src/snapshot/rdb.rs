@@ -47,6 +47,9 @@ impl RdbEncoder {
         if let Some(lineage) = &info.lineage {
             writer.aux("tanist-lineage", Aux::Text(lineage.as_bytes()));
         }
+        for note in &info.scripts {
+            writer.aux("tanist-script", Aux::Text(note));
+        }
         if let Some(users) = &info.users {
             writer.aux("tanist-users", Aux::Text(users));
         }

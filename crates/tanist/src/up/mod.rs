@@ -291,6 +291,7 @@ impl Up {
         topology.directives.node.insert(0, "appendonly yes".to_owned());
         if self.server_bin.is_none() {
             topology.directives.node.insert(1, "replicate-users yes".to_owned());
+            topology.directives.node.insert(2, "quorum-commit-wait 2000".to_owned());
         }
         topology.directives.extend(self.directives());
         configuration::add_detection(

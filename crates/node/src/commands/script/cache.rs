@@ -3,6 +3,7 @@
 use super::{FLUSH_TYPE, flush_mode, kill, wrong_subcommand};
 use crate::clients::session::DebugMode;
 use crate::commands::prelude::*;
+use crate::group::ScriptUse;
 use tanist_scripting::{Purpose, sha1};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
@@ -40,6 +41,7 @@ pub(super) const COMMANDS: &[TableEntry] = &[
 /// `SCRIPT LOAD script`
 fn load(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let found = ctx.node.scripting.scripts.load(args.at(2), false).map_err(Error::new)?;
+    ctx.node.replicate_script(&found.sha, ScriptUse::Load);
     ctx.reply().bulk(&sha1::hex(&found.sha));
     Ok(())
 }
@@ -68,7 +70,7 @@ fn body<'c>(ctx: &'c Ctx<'_>, name: &[u8]) -> Option<&'c [u8]> {
 /// `SCRIPT FLUSH [SYNC | ASYNC]`
 fn flush(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     flush_mode(args.get(2), args.len() > 3, "ERR SCRIPT FLUSH only support SYNC|ASYNC option")?;
-    ctx.node.scripting.scripts.flush();
+    ctx.node.flush_scripts();
     ctx.reply().ok();
     Ok(())
 }

@@ -3,6 +3,7 @@
 use crate::clients::session::DebugMode;
 use crate::commands::prelude::*;
 use crate::dispatch::script::{debug, run};
+use crate::group::ScriptUse;
 use crate::scripting::{Rules, Script, ScriptSlots};
 use tanist_scripting::{Debugger, Engine, Flags as ScriptFlags, FunctionRef, Purpose, ScriptResponse, sha1};
 
@@ -102,6 +103,7 @@ fn run_text(
     let keys = count_keys(args, Error::NOT_AN_INTEGER)?;
     show_monitors(ctx, args);
     let found = ctx.node.scripting.scripts.load(args.at(1), true).map_err(Error::new)?;
+    ctx.node.replicate_script(&found.sha, ScriptUse::Eval);
     begin(ctx, args, keys, &script(found), read_only, debugger)
 }
 
@@ -116,6 +118,7 @@ fn by_sha(ctx: &mut Ctx<'_>, args: Args<'_, '_>, read_only: bool) -> Outcome {
     let keys = count_keys(args, Error::NOT_AN_INTEGER)?;
     show_monitors(ctx, args);
     let found = sha.and_then(|sha| ctx.node.scripting.scripts.find(&sha)).ok_or(Error::NO_SCRIPT)?;
+    ctx.node.replicate_script(&found.sha, ScriptUse::EvalSha);
     begin(ctx, args, keys, &script(found), read_only, &mut None)
 }
 

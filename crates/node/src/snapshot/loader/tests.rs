@@ -33,6 +33,7 @@ fn head() -> SnapshotInfo {
         lineage: None,
         functions: vec![b"code".to_vec()],
         users: None,
+        scripts: Vec::new(),
         ledger: None,
         covered: None,
         fidelity: Fidelity::Exact,

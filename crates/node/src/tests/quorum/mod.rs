@@ -1,6 +1,7 @@
 //! Quorum commit: a majority of the members has a write before the client gets the reply.
 
 mod client;
+mod continuity;
 mod expiry;
 mod features;
 mod foreign;

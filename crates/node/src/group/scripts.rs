@@ -1,0 +1,96 @@
+//! Passes the scripts of a primary on to its replicas and files, as notes that Redis, Valkey and earlier versions ignore.
+
+use crate::node::Node;
+use tanist_resp::encode_command;
+use tanist_scripting::Sources;
+
+/// Begins the argument of the `PING` that adds a script.
+const ADD: &[u8] = b"TANIST-SCRIPT:";
+/// The argument of the `PING` that removes all scripts.
+const FLUSH: &[u8] = b"TANIST-SCRIPT-FLUSH";
+
+/// The command in which a client has named a script.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum ScriptUse {
+    Load,
+    Eval,
+    EvalSha,
+}
+
+impl Node {
+    /// Returns whether this is a primary that has or had a Tanist replica, or is in a cluster.
+    pub(crate) fn logs_scripts(&self) -> bool {
+        !self.is_replica() && self.repl.election.durable().identity.is_some()
+    }
+
+    /// Makes a cached script one of the group's. While the log accepts no entry, that is left to the script's next use.
+    pub(crate) fn replicate_script(&mut self, sha: &[u8; 20], used_in: ScriptUse) {
+        let replicated = &self.scripting.scripts.replicated;
+        let is_due = match used_in {
+            // A standalone node sends it in the snapshot for its first replica.
+            ScriptUse::Load => true,
+            // Clients that embed values in their scripts must not fill the log, or displace the scripts of others.
+            ScriptUse::Eval => self.logs_scripts() && replicated.has_spare_capacity(),
+            ScriptUse::EvalSha => self.logs_scripts(),
+        };
+        if is_due
+            && replicated.get(sha).is_none()
+            && self.accepts_script_note()
+            && let Some(note) = self.scripting.scripts.replicate(sha).map(|source| [ADD, source].concat())
+        {
+            self.log_script_note(&note);
+        }
+    }
+
+    /// Removes all scripts of this node, and on a primary those of its group.
+    pub(crate) fn flush_scripts(&mut self) {
+        self.scripting.scripts.flush();
+        if self.accepts_script_note() {
+            self.log_script_note(FLUSH);
+        }
+    }
+
+    fn accepts_script_note(&self) -> bool {
+        // Without other members, the reply would wait until the append-only file works again.
+        self.pings_replicas()
+            && !self.is_loading()
+            && self.saving.reloading.is_none()
+            && (self.repl.needs_confirmation(&self.log) || !self.log.file.is_stalled())
+    }
+
+    fn log_script_note(&mut self, note: &[u8]) {
+        if self.logs_scripts() {
+            let mut entry = Vec::new();
+            encode_command(&mut entry, &[b"PING", note]);
+            self.log.append(&entry);
+        }
+    }
+
+    /// Applies the argument of a `PING` in the log, if it concerns scripts.
+    pub(crate) fn apply_script_note(&mut self, note: &[u8]) {
+        let replicated = &mut self.scripting.scripts.replicated;
+        if let Some(source) = note.strip_prefix(ADD) {
+            replicated.add(source);
+        } else if note == FLUSH {
+            *replicated = Sources::default();
+        }
+    }
+
+    /// Returns the notes for a snapshot. As in Redis, a standalone node stores no scripts.
+    pub(crate) fn snapshot_scripts(&self) -> Vec<Vec<u8>> {
+        let is_in_group = self.repl.election.durable().identity.is_some();
+        self.scripting
+            .scripts
+            .replicated
+            .iter()
+            .filter(|_| is_in_group)
+            .map(|source| [ADD, source].concat())
+            .collect()
+    }
+
+    /// Replaces the scripts of the group by those in the notes of a snapshot.
+    pub(crate) fn load_scripts(&mut self, notes: &[Vec<u8>]) {
+        self.scripting.scripts.replicated = Sources::default();
+        notes.iter().for_each(|note| self.apply_script_note(note));
+    }
+}
