@@ -499,3 +499,33 @@ fn proxy_chooses_the_only_group_and_reports_a_wrong_name() {
         assert!(line.ends_with(expected), "{line}");
     }
 }
+
+#[test]
+fn client_that_reconnects_through_the_proxy_finds_the_new_primary_and_its_script() {
+    let group = Group::start(3, "");
+    let mut command = group.command("proxy --bind 127.0.0.1 --port 0");
+    command.env("TANIST_SENTINELS", [0, 1, 2].map(|i| group.sentinel(i)).join(","));
+    let mut proxy = Process::spawn(command.stdout(Stdio::piped())).unwrap();
+    let mut lines = proxy.lines();
+    let address = lines.next().unwrap().rsplit(' ').next().unwrap().parse().unwrap();
+    let connect =
+        || tanist_admin::client::Client::connect(address, std::time::Duration::from_secs(60)).unwrap();
+    let mut client = connect();
+    let sha = client.request(&["SCRIPT", "LOAD", "return redis.call('INCR', 'n')"]).unwrap();
+    let sha = str::from_utf8(sha.as_bytes().unwrap()).unwrap();
+    for _ in 0..3 {
+        group.healthy(0);
+        std::thread::scope(|scope| {
+            scope.spawn(|| group.expect(&format!("failover --sentinel {}", group.sentinel(0)), 0, ""));
+            assert!(client.call(&["BLPOP", "nothing", "0"]).is_err(), "the former primary closes it");
+            client = connect();
+            client.request(&["EVALSHA", sha, "0"]).unwrap();
+        });
+    }
+
+    // The files have the script too.
+    group.expect("down", 0, "");
+    group.expect("up --detach", 0, "");
+    group.healthy(0);
+    (0..3).for_each(|i| assert_eq!(call(&group.node(i), &format!("SCRIPT EXISTS {sha}")), "1"));
+}

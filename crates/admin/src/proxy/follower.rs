@@ -1,0 +1,150 @@
+//! Asks all sentinels at once, each in a thread of its own, so that a lost one delays nothing.
+
+use std::convert::Infallible;
+use std::io;
+use std::sync::{Arc, OnceLock};
+use std::thread::{self, Thread};
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, bail};
+use tanist_topology::{DEFAULT_NAME, Endpoint};
+use tokio::sync::watch;
+
+use super::RETRY;
+use super::route::{Route, View};
+use crate::account::Account;
+use crate::client::{Client, Login, Lookup, fields};
+use crate::environment::Group;
+use crate::host;
+use crate::output::print_progress;
+use crate::sentinels::{self, OwnSentinel, PASSWORD_HINT};
+
+/// Maximum time between two requests to a sentinel.
+const POLL: Duration = Duration::from_millis(50);
+/// Minimum time, which applies while clients wait.
+const MIN_POLL: Duration = Duration::from_millis(2);
+
+/// What the threads and the connections share.
+pub(super) struct Follower {
+    pub(super) route: watch::Sender<Route>,
+    /// The primary of the route. Open connections watch this, because the route changes with each reply.
+    pub(super) primary: watch::Sender<Option<Endpoint>>,
+    /// The name of the group: the given one, or the one that a sentinel has listed.
+    name: OnceLock<String>,
+    password: Option<String>,
+    threads: OnceLock<Vec<Thread>>,
+}
+
+impl Follower {
+    pub(super) fn start(group: Group, name: Option<String>) -> Arc<Follower> {
+        let sentinels = group.sentinels_to_ask(OwnSentinel::OnDefaultPort);
+        let follower = Arc::new(Follower {
+            route: watch::Sender::new(Route::new(sentinels.len())),
+            primary: watch::Sender::new(None),
+            name: name.map_or_else(OnceLock::new, OnceLock::from),
+            password: group.sentinel_password,
+            threads: OnceLock::new(),
+        });
+        let threads = sentinels.into_iter().enumerate().map(|(index, sentinel)| {
+            let follower = Arc::clone(&follower);
+            thread::spawn(move || follower.run(index, &sentinel)).thread().clone()
+        });
+        follower.threads.get_or_init(|| threads.collect());
+        follower
+    }
+
+    /// Requests new views, because a client waits for them.
+    pub(super) fn refresh(&self) {
+        self.threads.get().into_iter().flatten().for_each(Thread::unpark);
+    }
+
+    /// Records an event of a connection, without a wakeup of the clients that wait.
+    pub(super) fn record(&self, event: impl FnOnce(&mut Route)) {
+        self.route.send_if_modified(|route| {
+            event(route);
+            false
+        });
+    }
+
+    /// Follows one sentinel. Each new failure is printed once.
+    fn run(&self, index: usize, sentinel: &Endpoint) {
+        let mut reported = String::new();
+        loop {
+            let Err(failure) =
+                self.follow(index, sentinel).map_err(|error| match error.downcast_ref::<io::Error>() {
+                    Some(cause) if cause.kind() == io::ErrorKind::PermissionDenied => {
+                        format!("{cause} {PASSWORD_HINT}")
+                    }
+                    _ => format!("{error:#}"),
+                });
+            if failure != reported {
+                print_progress(format_args!("sentinel {sentinel}: {failure}"));
+            }
+            reported = failure;
+            thread::sleep(RETRY);
+        }
+    }
+
+    fn follow(&self, index: usize, sentinel: &Endpoint) -> Result<Infallible> {
+        let mut client = sentinel.login(None)?;
+        sentinels::log_in(&mut client, &Account::with_password(self.password.as_deref()))?;
+        let (mut name, mut may_describe) = (self.choose_name(&mut client)?, true);
+        loop {
+            let view = ask(&mut client, &name, &mut may_describe)?;
+            let is_unknown = view.primary.is_none();
+            self.report(index, view);
+            if is_unknown {
+                name = self.choose_name(&mut client)?;
+            }
+            thread::sleep(MIN_POLL);
+            thread::park_timeout(POLL);
+        }
+    }
+
+    fn choose_name(&self, client: &mut Client) -> Result<String> {
+        let known = self.name.get().map(String::as_str);
+        let groups = match sentinels::groups(client) {
+            // The user may have only the permission to ask for the address.
+            Err(e) if e.to_string().starts_with("NOPERM") => {
+                return Ok(known.unwrap_or(DEFAULT_NAME).to_owned());
+            }
+            groups => groups?,
+        };
+        let name = sentinels::choose(&groups, known, |group| group.text("name") == DEFAULT_NAME)?;
+        // `tanist join` replaces the example of the packages, possibly under another name.
+        let is_example = name == DEFAULT_NAME
+            && groups.iter().any(|group| group.text("name") == name && host::is_loopback(group.text("ip")));
+        Ok(if is_example { name } else { self.name.get_or_init(|| name).clone() })
+    }
+
+    fn report(&self, index: usize, view: View) {
+        self.route.send_modify(|route| {
+            route.report(index, view);
+            if self.primary.borrow().as_ref() != route.primary() {
+                self.primary.send_replace(route.primary().cloned());
+                match route.primary() {
+                    Some(address) => print_progress(format_args!("the primary is {address}")),
+                    None => print_progress("the sentinels do not know the primary"),
+                }
+            }
+        });
+    }
+}
+
+/// Requests the view of a sentinel. Clears `may_describe` if its user lacks `SENTINEL MASTER`.
+fn ask(client: &mut Client, name: &str, may_describe: &mut bool) -> Result<View> {
+    let asked_at = Instant::now();
+    // In this order, a former primary never appears with the epoch of its successor.
+    let description = may_describe.then(|| client.call(&["SENTINEL", "MASTER", name])).transpose()?;
+    let address = client.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name])?;
+    if let Some(error) = address.as_error() {
+        bail!("{}", String::from_utf8_lossy(error));
+    }
+    *may_describe &=
+        !description.iter().filter_map(|reply| reply.as_error()).any(|error| error.starts_with(b"NOPERM"));
+    let (description, primary) =
+        (description.as_ref().map(fields).unwrap_or_default(), sentinels::named(&address));
+    let replacing = sentinels::endpoint(&description)
+        .filter(|_| description.text("flags").contains("failover_in_progress"));
+    Ok(View { asked_at, primary, epoch: description.number("config-epoch"), replacing })
+}
