@@ -1,0 +1,1 @@
+../losses/servers.py
