@@ -164,6 +164,10 @@ pub(super) const PARTS: &[Part] = &[
         isolated("libraries", "tests/compat/clients/run.py $TESTED/tanist-server --tanist $TESTED/tanist"),
         isolated("libraries with TLS", "tests/compat/clients/run.py $TESTED/tanist-server --tls"),
     ]),
+    full("applications", &[
+        isolated("default settings", "tests/applications/run.py $TESTED/tanist"),
+        isolated("settings of the manual", "tests/applications/run.py $TESTED/tanist --tuned --paths sentinel cluster --faults freeze lost --patience 0"),
+    ]),
     full("manual", &[
         // It also checks the options of the programs for developers.
         isolated("commands", "tests/manual/run.py $TESTED/tanist").after("debug"),
