@@ -27,8 +27,8 @@ def named(*applications):
 
 
 def has_helpful_settings(one):
-    """The manual names the two exceptions."""
-    return one.application != "redis-py-pubsub" and (one.application, one.path) != ("redis-py-transaction", "cluster")
+    """The manual names this exception."""
+    return one.application != "redis-py-pubsub"
 
 
 PROMISES = [
