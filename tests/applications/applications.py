@@ -42,6 +42,7 @@ class Application:
 
 
 APPLICATIONS = [
+    Application("bare", "socket", paths=("proxy",)),
     Application("redis-py", "redis-py"),
     Application("redis-py-url", "redis-py", paths=("proxy",)),
     Application("redis-py-transaction", "redis-py", lists=("", ":copy")),
@@ -65,6 +66,7 @@ NODE_CLUSTER = f"new (require('ioredis').Cluster)({HOSTS}.map((host) => ({{ host
 CELERY_SENTINELS = ";".join(f"sentinel://{host}:26379" for host in HOSTS)
 # Celery and Sidekiq have fixed keys, so each path has a database of its own.
 DEFAULTS = {
+    "socket": {"proxy": "import socket; connection = socket.create_connection(('127.0.0.1', 6380))"},
     "redis-py": {
         "sentinel": f"import redis; client = redis.Sentinel([(host, 26379) for host in {HOSTS}]).master_for('mymaster')",
         "proxy": "import redis; client = redis.Redis('127.0.0.1', 6380)",
@@ -122,6 +124,8 @@ def commands(library, names):
     """Returns the commands that run these applications of one library, by the role of the process."""
     python, _ = install()
     match library:
+        case "socket":
+            return {"all": [python, PROGRAMS / "bare.py"]}
         case "redis-py":
             return {"all": [python, PROGRAMS / "redis_py.py", *names]}
         case "ioredis" | "BullMQ":

@@ -30,7 +30,7 @@ def report_error(name, error):
     time.sleep(PAUSE)
 
 
-def call_repeatedly(name, call):
+def call_repeatedly(name, call, pause=time.sleep):
     for number in itertools.count():
         if is_signalled("stop"):
             return
@@ -40,7 +40,7 @@ def call_repeatedly(name, call):
             report_error(name, error)
         else:
             report(name, "accepted", number)
-            time.sleep(0 if is_signalled("burst") else PAUSE)
+            pause(0 if is_signalled("burst") else PAUSE)
 
 
 def consume(name, receive):
