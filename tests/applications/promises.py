@@ -14,8 +14,8 @@ def lacks_majority(one):
 
 
 def can_rejoin_majority(one):
-    """In a cluster, a subscriber of redis-py always reconnects to the same node, whatever that node replies."""
-    return lacks_majority(one) and (one.application, one.path, one.fault) != ("redis-py-pubsub", "cluster", "cut")
+    """A node of a cluster keeps its subscribers while it is cut off."""
+    return lacks_majority(one) and not (one.application.endswith("pubsub") and (one.path, one.fault) == ("cluster", "cut"))
 
 
 def uses_proxy(one):
