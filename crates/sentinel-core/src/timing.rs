@@ -148,6 +148,8 @@ pub(crate) const ADOPTION_TIMEOUT: Duration = ms(2_000);
 /// Time without a majority of the sentinels after which a primary without its own majority is no longer named. It is longer
 /// than the period of `PING`, and shorter than the time after which that primary disconnects its clients.
 pub(crate) const CUT_OFF_TIMEOUT: Duration = ms(1_250);
+/// Time after the last reply of those sentinels within which a primary that is cut off too has reported that.
+pub(crate) const ISOLATION_REPORT_TIMEOUT: Duration = ms(4_000);
 /// Delays before the attempts to open a link.
 pub(crate) const RECONNECT: [Duration; 6] = [ms(0), ms(20), ms(50), ms(100), ms(200), ms(500)];
 /// A connection that ends sooner does not show that the instance works.

@@ -3,6 +3,7 @@
 
 use crate::group::Group;
 use crate::{Level, Sentinel, timing};
+use tanist_protocol::NodeStatus;
 use tanist_types::Mono;
 
 /// When the majorities of a group were reachable.
@@ -97,10 +98,18 @@ impl Sentinel {
     /// Returns whether neither this sentinel nor its primary reaches a majority. That node can serve no client, and the other
     /// sentinels have probably replaced it.
     pub(crate) fn is_cut_off_with_primary(&self, g: &Group) -> bool {
+        let now = self.now.mono;
+        let silence = now.since(g.majorities.sentinels_seen);
+        let responding =
+            g.nodes.values().filter(|n| now.since(n.detector.last_ok()) <= timing::CUT_OFF_TIMEOUT);
+        // The clients that it disconnects can be here before its report.
+        let expects_report =
+            silence < timing::ISOLATION_REPORT_TIMEOUT && 2 * responding.count() <= g.nodes.len();
+        let is_isolated = |status: &NodeStatus| status.is_isolated || status.quorum_commit && expects_report;
         !g.settings.stale_view.is_zero()
             && g.voters() > 1
-            && g.primary().status_of_run().is_some_and(|status| status.is_isolated)
-            && self.now.mono.since(g.majorities.sentinels_seen) > timing::CUT_OFF_TIMEOUT
+            && silence > timing::CUT_OFF_TIMEOUT
+            && g.primary().status_of_run().is_some_and(is_isolated)
     }
 
     /// Updates when a majority of the sentinels was last reachable.
