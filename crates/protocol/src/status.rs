@@ -133,20 +133,20 @@ impl NodeStatus {
     #[must_use]
     pub fn has_missed_end_of_quorum(&self, others: &[&NodeStatus]) -> bool {
         let Some(members) = &self.members else { return false };
-        let has_ended = |id: &&NodeId| {
-            let mut reports =
-                others.iter().filter(|other| other.node_id == **id && !other.readiness.is_loading());
-            // The ids of earlier epochs are not reported.
-            let is_later =
-                |other: &NodeStatus| !other.standing.is_blank() && other.log_end.epoch > self.log_end.epoch;
-            reports.any(|other| !other.quorum_commit && (other.continues(self) || is_later(other)))
+        let without_quorum = || {
+            others.iter().filter(|other| {
+                // The ids of earlier epochs are not reported.
+                let is_later = !other.standing.is_blank() && other.log_end.epoch > self.log_end.epoch;
+                !other.quorum_commit && !other.readiness.is_loading() && (other.continues(self) || is_later)
+            })
         };
-        let has_replaced = |other: &&NodeStatus| {
-            let is_later =
-                self.identity.zip(other.identity).is_some_and(|(own, it)| it.replaces(own.generation));
-            is_later && !other.quorum_commit && other.continues(self)
+        let replaces = |it: Identity| {
+            self.identity.is_some_and(|own| it.group == own.group && it.replaces(own.generation))
         };
-        others.iter().any(has_replaced) || 2 * members.iter().filter(has_ended).count() >= members.len()
+        let has_ended = |id: &&NodeId| without_quorum().any(|other| other.node_id == **id);
+        without_quorum()
+            .any(|other| other.standing == Standing::Regular && other.identity.is_some_and(replaces))
+            || 2 * members.iter().filter(has_ended).count() >= members.len()
     }
 
     /// F5: whether this reply to a fence counts for no majority. A node that has not received the policy yet replies

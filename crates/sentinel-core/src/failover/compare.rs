@@ -44,6 +44,28 @@ pub(crate) mod tests {
         }
     }
 
+    #[test]
+    fn quorum_commit_has_ended_if_a_later_generation_was_elected_without_it() {
+        use tanist_protocol::{Identity, Seal, Standing};
+        let rng = &mut Rng::from_seed(1);
+        let [first, mut foreign] =
+            [(); 2].map(|()| Identity::new(tanist_types::GroupId::random(rng), Seal::Sealed));
+        let mut second = first;
+        second.begin_generation(tanist_types::Epoch(1), rng);
+        foreign.begin_generation(tanist_types::Epoch(1), rng);
+        let members = Some([1, 2, 3].map(|seed| status(seed, 0, 0).node_id).to_vec());
+        let stale = NodeStatus { members, quorum_commit: true, identity: Some(first), ..status(1, 1, 50) };
+        for (identity, standing, expected) in [
+            (second, Standing::Regular, true),
+            (first, Standing::Regular, false),
+            (foreign, Standing::Regular, false),
+            (second, Standing::Lapsed, false),
+        ] {
+            let other = NodeStatus { identity: Some(identity), standing, ..status(2, 2, 70) };
+            assert_eq!(stale.has_missed_end_of_quorum(&[&stale, &other]), expected);
+        }
+    }
+
     pub(crate) fn status(seed: u64, epoch: u64, offset: u64) -> NodeStatus {
         let mut rng = Rng::from_seed(seed);
         NodeStatus {
