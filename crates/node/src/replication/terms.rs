@@ -72,7 +72,8 @@ impl Repl {
         let identity = self.election.sealed_identity().filter(|_| !is_free);
         Terms {
             identity,
-            mark: identity.and(self.mark(log)),
+            // The mark of a replica that moves to another shard is about the log of its former one.
+            mark: identity.and(self.mark(log)).filter(|_| !self.election.standing().is_blank()),
             group_of,
             kept_epoch: keeps_log.then(|| log.end_with_epoch().epoch),
         }
