@@ -74,7 +74,7 @@ impl Proxy {
             let listener = listener.with_context(|| format!("cannot listen on port {}", self.port))?;
             print_progress(format_args!("listening on {}", listener.local_addr()?));
             let follower = Follower::start(group, name);
-let mut last_failure = None;
+            let mut last_failure = None;
             let mut signals = tanist_runtime::signals::Signals::listen()?;
             loop {
                 tokio::select! {
