@@ -44,7 +44,7 @@ def require_protected_sentinels(group):
 
 def require_saved_quorum_commit(group):
     for host in group.hosts:
-        lines = [line for line in group.run(host, FILES).splitlines() if line.startswith("quorum-commit")]
+        lines = [line for line in group.run(host, FILES).splitlines() if line.startswith("quorum-commit ")]
         assert lines == ["quorum-commit yes"], lines
 
 
