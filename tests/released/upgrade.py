@@ -128,13 +128,15 @@ class Upgrade:
 
     def agreed(self, *words):
         """Waits until the nodes of each shard give the same reply, which is not an error. Returns it for each shard."""
+        replies = {}
 
-        def is_agreed(shard):
+        def is_agreed(index, shard):
             first, *others = (node.call(*words) for node in shard)
+            replies[index] = first
             return first and first[0] != "-" and all(reply == first for reply in others)
 
-        wait(f"equal replies to {' '.join(words)}", lambda: all(map(is_agreed, self.shards)), TIMEOUT)
-        return [shard[0].call(*words) for shard in self.shards]
+        wait(f"equal replies to {' '.join(words)}", lambda: all(is_agreed(*one) for one in enumerate(self.shards)), TIMEOUT)
+        return list(replies.values())
 
 
 def run_case(name, old, new):
