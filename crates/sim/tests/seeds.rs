@@ -56,6 +56,8 @@ fn seeds_of_past_bugs_pass() {
     for seed in [12903, 57103, 42975] {
         assert_eq!(run_plan(Stage::QuorumShort.plan(seed), Tracing::Off).failure, None, "seed {seed}");
     }
+    // 2924: `ACCEPT-LOSS` on a wiped node begins a new group, which W37 must allow.
+    assert_eq!(run_plan(Stage::Mixups.plan(2924), Tracing::Off).failure, None);
     // 173: a primary that had just got its first replicas restarted without data, and they followed it.
     assert_eq!(run_plan(Stage::Flushes.plan(173), Tracing::Off).failure, None);
     // 25: the file lacked the hello messages of a first start, and the next start took that for damage.

@@ -65,11 +65,16 @@ impl World {
             .kinds
             .iter()
             .any(|kind| matches!(kind, FaultKind::ReplicaOf | FaultKind::Restore));
-        match self
-            .sealed_ids()
-            .iter()
-            .find(|(node, id)| !may_move && before.get(node).is_some_and(|own| own != *id))
-        {
+        // ID3: `ACCEPT-LOSS` on a wiped node, from sentinels that have lost the id too, begins a new group for the other nodes.
+        let identities = self.nodes().filter_map(|id| self.node_status(id)?.identity);
+        let founded: Vec<GroupId> = identities
+            .filter(|new| new.generation.tag != 0 && before.values().all(|id| *id != new.group))
+            .map(|new| new.group)
+            .collect();
+        let has_moved = |node: &NodeId, id: &GroupId| {
+            before.get(node).is_some_and(|own| own != id) && !founded.contains(id)
+        };
+        match self.sealed_ids().iter().find(|(node, id)| !may_move && has_moved(node, id)) {
             Some((node, _)) => Err(Failure { what: format!("W37: the node {node} has changed its group") }),
             None => Ok(()),
         }
