@@ -250,7 +250,8 @@ impl<'a> Switchover<'a> {
 /// Forces a failover if the primary is down, and returns whether it has begun. Without that option, a Tanist sentinel wants a
 /// replica that is still connected.
 fn replace_lost_primary(sentinel: &mut Client, group: &str) -> io::Result<bool> {
-    let is_down = fields(&sentinel.call(&["SENTINEL", "MASTER", group])?).text("flags").contains("s_down");
+    // A sentinel that is cut off together with a working primary sets the flag `s_down`, but not this field.
+    let is_down = fields(&sentinel.call(&["SENTINEL", "MASTER", group])?).contains_key("s-down-time");
     Ok(is_down && sentinel.call(&["SENTINEL", "FAILOVER", group, "FORCE"])?.is_ok())
 }
 
