@@ -20,6 +20,7 @@ mod targets {
     mod node_commands;
     mod node_restore;
     mod pack_bytes;
+    mod proxy_session;
     mod rdb_restore;
     mod rdb_snapshot;
     mod resp_batch;

@@ -9,7 +9,7 @@ use xtask::shell::{output, root};
 
 /// The modules from the bottom up. A module may name those of earlier layers and of its own.
 const LAYERS: &str = "command error keys values, host, location, start_settings, input, output, table, stats, clients, config_changes, \
-    cluster, migration, shutdown, snapshot, log, transfer, set_aside, commit, replication, scripting, memory, environment, \
+    cluster, migration, shutdown, snapshot, log, transfer, set_aside, proxied, commit, replication, scripting, memory, environment, \
     node role group persistence exit, context dispatch commands epilogue invariants shell lib tests";
 
 pub(crate) fn check() -> Result<()> {

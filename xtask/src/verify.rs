@@ -8,7 +8,7 @@ use anyhow::{Context, Result, bail};
 use xtask::shell::{cargo, output, root, step};
 
 /// Core crates: they make decisions and do no I/O.
-const CORES: [&str; 18] = [
+const CORES: [&str; 19] = [
     "text",
     "types",
     "acl",
@@ -27,6 +27,7 @@ const CORES: [&str; 18] = [
     "commands",
     "node",
     "sentinel-core",
+    "proxy-core",
 ];
 
 /// Crates for I/O, clocks and randomness. No core may depend on them, directly or indirectly.

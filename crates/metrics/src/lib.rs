@@ -8,12 +8,14 @@
 mod info;
 mod names;
 mod node;
+mod proxy;
 mod quorum;
 mod sentinel;
 pub mod status;
 mod text;
 
 pub use node::{Config, SlowLog, node};
+pub use proxy::{ProxyCounts, proxy};
 pub use quorum::{QuorumMember, QuorumStatus};
 pub use sentinel::{Failovers, Group, sentinel};
 

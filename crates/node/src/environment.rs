@@ -68,7 +68,9 @@ impl Environment for NodeEnvironment<'_> {
 
     fn insert_reply(&mut self, out: &mut Vec<u8>, string: SharedStr) {
         let replies = &mut self.clients.shared_replies;
-        let is_plain = self.session.reply_mode == ReplyMode::On && self.session.debug == DebugMode::Off;
+        let is_plain = self.session.reply_mode == ReplyMode::On
+            && self.session.debug == DebugMode::Off
+            && self.session.attachment.is_none();
         if replies.receiver == Some(self.session.id) && is_plain {
             replies.inserts.push(out, string.into());
         } else {
@@ -140,6 +142,9 @@ impl Environment for NodeEnvironment<'_> {
     }
 
     fn block(&mut self, again: Args<'_, '_>, keys: &mut dyn Iterator<Item = &[u8]>, wait: Wait) {
+        let elapsed =
+            self.session.attachment.as_ref().map(|attachment| attachment.blocked).unwrap_or_default();
+        let wait = Wait { until: wait.until.map(|until| until - elapsed), ..wait };
         let until = self.clients.blocking.wait((self.session.id, self.session.db), again, keys, wait);
         self.session.waiting = Some(Waiting::Blocked { until });
     }

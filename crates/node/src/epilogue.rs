@@ -41,6 +41,7 @@ impl Node {
             self.throttle_writers(now, outs);
         }
         self.output_removed_values(outs);
+        self.send_relayed(before, outs);
         self.clients.count_sent(outs, before, now.mono, &mut self.stats);
         self.follow_up(outs);
         let at = self.positions();

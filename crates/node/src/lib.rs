@@ -11,6 +11,7 @@
 //! - `config_changes`, `migration`, `shutdown`: the state of `CONFIG SET`, `MIGRATE` and `SHUTDOWN` while they wait.
 //! - `cluster`: the map of a cluster. `snapshot`: saving and loading. `log`: the replication log and the append-only file.
 //! - `transfer`: the keys of slots that move to another shard. `set_aside`: the writes that a full resync removes.
+//! - `proxied`: the replies and messages with which the clients of proxies continue after a failover.
 //! - `commit`: when output may leave. `replication`: the role, and the links to other nodes.
 //! - `scripting`: scripts, functions and suspended work. `memory`: expiry and eviction.
 //! - `environment`: what the data commands of `tanist-commands` can access.
@@ -42,6 +43,7 @@ mod migration;
 mod node;
 mod output;
 mod persistence;
+mod proxied;
 mod replication;
 mod role;
 mod scripting;

@@ -2,19 +2,19 @@
 //! for all other inputs.
 
 use crate::clients::Clients;
-use crate::clients::session::{Session, SessionId, SessionKind};
+use crate::clients::session::{Ending, Session, SessionId, SessionKind};
 use crate::cluster::ClusterState;
 use crate::commit::Commit;
 use crate::config_changes::ConfigChanges;
 use crate::context::Handler;
 use crate::host::HostInfo;
-use crate::input::Stopped;
-use crate::input::{Identity, Input, Peer, Stopwatch};
+use crate::input::{Identity, Input, Peer, Stopped, Stopwatch};
 use crate::log::Log;
 use crate::memory::Memory;
 use crate::memory::expiry::is_paused_for_expiry;
 use crate::migration::Migrations;
 use crate::output::{LogLevel, Output, Outputs};
+use crate::proxied::Proxied;
 use crate::replication::{Repl, is_question};
 use crate::scripting::Scripting;
 use crate::set_aside::SetAside;
@@ -31,6 +31,7 @@ use tanist_cluster::Work;
 use tanist_commands::usage::Usage;
 use tanist_config::ServerConfig;
 use tanist_keyspace::{KeyOrder, Keyspace};
+use tanist_protocol::session::{CHECKPOINT, Frame};
 use tanist_replication::LinkId;
 use tanist_resp::{Proto, ProtocolError, Reply};
 use tanist_types::{Mono, Now, Rng};
@@ -72,6 +73,7 @@ pub struct Node {
     pub(crate) scripting: Scripting,
     pub(crate) saving: Saving,
     pub(crate) set_aside: SetAside,
+    pub(crate) proxied: Proxied,
     /// Set while the snapshot file is being loaded.
     pub(crate) loading: Option<Loader>,
     pub(crate) migration: Migrations,
@@ -134,6 +136,7 @@ impl Node {
             scripting: Scripting::default(),
             saving: Saving::new(now),
             set_aside: SetAside::default(),
+            proxied: Proxied::default(),
             loading: None,
             migration: Migrations::default(),
             shutdown: Shutdowns::default(),
@@ -193,7 +196,8 @@ impl Node {
                 self.buffered(session, (unread, spare, unsent), now, outs);
             }
             Input::QueryBufferExceeded(id) => {
-                self.clients.query_buffer_exceeded(id, now.mono, &mut self.stats, outs)
+                self.clients.query_buffer_exceeded(id, now.mono, &mut self.stats, outs);
+                self.clients.sessions.get_mut(id).into_iter().for_each(|s| s.ending = Some(Ending::Now));
             }
             Input::Malformed(id, error) => return self.malformed(id, error, now, outs),
             Input::InputEnded(id) => return self.input_ended(id, now, outs),
@@ -300,6 +304,7 @@ impl Node {
                 self.stats.sample(now.mono);
                 self.stats.key_sizes.slice(&self.data, now.mono);
                 self.close_idle(due, now, outs);
+                self.tend_proxied(now.mono);
                 self.clients.enforce_client_memory(now.mono, &mut self.stats, outs);
                 self.clients.trim_table(0, self.config.tracking_table_max_keys, outs);
                 self.save_if_due(now, outs);
@@ -351,24 +356,36 @@ impl Node {
             self.commit.forget(&session, &self.clients.sessions);
             self.clients.memory.uncount(&session);
             self.clients.stop_tracking(id, session.tracking.take());
+            self.proxied.note_closed(&session, self.log.end());
             self.scripting.keep_session(session);
         }
     }
 
+    /// Closes a connection on purpose, so that no proxy resumes it.
+    pub(crate) fn disconnect(&mut self, id: SessionId, outs: &mut Outputs) {
+        self.clients.sessions.get_mut(id).into_iter().for_each(|session| session.ending = Some(Ending::Now));
+        self.closed(id);
+        outs.push(Output::Close { session: id, flush: false });
+    }
+
     /// Sends a protocol error and closes the connection, after its earlier output.
     fn malformed(&mut self, id: SessionId, error: ProtocolError, now: Now, outs: &mut Outputs) {
-        let Some(session) = self.clients.sessions.get_mut(id) else { return };
+        let Some(mut session) = self.clients.sessions.take(id) else { return };
         let first = outs.len();
         session.end_input();
-        self.clients.memory.note_shrunk(session, now.mono);
+        self.clients.memory.note_shrunk(&mut session, now.mono);
         self.stats.count_error("ERR");
         // A replica would read the error as part of the log.
         if session.kind != SessionKind::Replica {
             let (mut text, mut bytes) = (b"ERR ".to_vec(), Vec::new());
+            if session.attachment.is_some() {
+                self.detach(&mut session, Frame::Detached, &mut bytes);
+            }
             error.write_to(&mut text);
             Reply::new(&mut bytes, Proto::Resp2).error_bytes(&text);
             outs.send(id, bytes);
         }
+        self.clients.sessions.put_back(session);
         outs.push(Output::Close { session: id, flush: true });
         self.send_in_order(id, first, now, outs);
     }
@@ -409,20 +426,21 @@ impl Node {
         if timeout == 0 {
             return;
         }
-        let waits = self.clients.sessions.others().filter(|s| s.waiting.is_some() || !s.held.is_empty());
+        // An attached session gets checkpoints although it is idle.
+        let waits = self.clients.sessions.others().filter(|s| {
+            s.waiting.is_some() || s.held.bytes > s.attachment.as_ref().map_or(0, |_| CHECKPOINT)
+        });
         for id in waits.map(|s| s.id).collect::<Vec<_>>() {
             // The reply that ends a wait must not find its connection overdue.
             self.clients.sessions.get_mut(id).into_iter().for_each(|s| s.last_busy = now.mono);
         }
-        for s in self.clients.sessions.others() {
+        let is_idle = |s: &&Session| {
             let exempt = s.kind != SessionKind::Normal || s.monitor;
-            if !exempt && due.since(s.last_active.max(s.last_busy)) > Duration::from_secs(timeout) {
-                outs.log(
-                    LogLevel::Verbose,
-                    "Disconnecting a client that was idle for longer than 'timeout'.",
-                );
-                outs.push(Output::Close { session: s.id, flush: false });
-            }
+            !exempt && due.since(s.last_active.max(s.last_busy)) > Duration::from_secs(timeout)
+        };
+        for id in self.clients.sessions.others().filter(is_idle).map(|s| s.id).collect::<Vec<_>>() {
+            outs.log(LogLevel::Verbose, "Disconnecting a client that was idle for longer than 'timeout'.");
+            self.disconnect(id, outs);
         }
     }
 

@@ -339,6 +339,8 @@ pub enum Appender {
 #[derive(Debug, Default)]
 pub struct Outputs {
     items: Vec<Output>,
+    /// Bytes for the clients of proxies. They are put into frames before the step ends.
+    relayed: Vec<(SessionId, Bytes)>,
     /// Delayed commands may run now, because a component has changed its state.
     releases_paused: bool,
 }
@@ -361,6 +363,21 @@ impl Outputs {
     /// Adds bytes for a session.
     pub(crate) fn send(&mut self, session: SessionId, bytes: impl Into<Bytes>) {
         self.push(Output::Send { session, bytes: bytes.into() });
+    }
+
+    /// Adds bytes for an attached session.
+    pub(crate) fn relay(&mut self, session: SessionId, bytes: Bytes) {
+        self.relayed.push((session, bytes));
+    }
+
+    #[inline]
+    pub(crate) fn has_relayed(&self) -> bool {
+        !self.relayed.is_empty()
+    }
+
+    #[inline]
+    pub(crate) fn take_relayed(&mut self) -> Vec<(SessionId, Bytes)> {
+        std::mem::take(&mut self.relayed)
     }
 
     /// Adds a log line.
@@ -400,8 +417,14 @@ impl Outputs {
         self.items.split_off(first.min(self.items.len()))
     }
 
+    /// Removes and returns each [`Output::Resume`] from index `first` on.
+    pub(crate) fn take_resumptions(&mut self, first: usize) -> Vec<Output> {
+        self.items.extract_if(first.., |output| matches!(output, Output::Resume(_))).collect()
+    }
+
     /// Removes and returns all outputs in order, keeping the capacity.
     pub fn drain(&mut self) -> std::vec::Drain<'_, Output> {
+        debug_assert!(!self.has_relayed(), "a step has ended without `send_relayed`");
         self.items.drain(..)
     }
 

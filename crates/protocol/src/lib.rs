@@ -36,6 +36,7 @@ pub mod info;
 mod push;
 mod reply;
 mod request;
+pub mod session;
 mod standing;
 mod status;
 #[cfg(test)]

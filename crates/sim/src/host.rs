@@ -6,6 +6,7 @@ use crate::disk::Disk;
 use crate::net::{ConnId, HostId, Net, Side};
 use crate::node::NodeProcess;
 use crate::plan::DiskPlan;
+use crate::proxied::ProxyProcess;
 use crate::queue::Queue;
 use crate::sentinel::SentinelProcess;
 use crate::threads::Thread;
@@ -126,6 +127,7 @@ pub(crate) enum Process {
     Node(Box<NodeProcess>),
     Sentinel(Box<SentinelProcess>),
     Client(Box<Client>),
+    Proxy(Box<ProxyProcess>),
 }
 
 impl Process {
@@ -134,6 +136,7 @@ impl Process {
             Process::Node(p) => p.handle(input, ctx),
             Process::Sentinel(p) => p.handle(input, ctx),
             Process::Client(p) => p.handle(input, ctx),
+            Process::Proxy(p) => p.handle(input, ctx),
         }
     }
 
@@ -143,6 +146,7 @@ impl Process {
             Process::Node(p) => p.deadline(),
             Process::Sentinel(p) => p.deadline(),
             Process::Client(p) => p.deadline(),
+            Process::Proxy(p) => p.deadline(),
         }
     }
 }

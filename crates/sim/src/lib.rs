@@ -7,7 +7,7 @@
 //!
 //! - `plan`: derives everything from the seed.
 //! - `world`, `queue`: time and events; `net`, `disk`, `volume`, `clock`: parts of hosts.
-//! - `host`: a process and its access to the world; `node`, `sentinel`, `client`: the processes.
+//! - `host`: a process and its access to the world; `node`, `sentinel`, `client`, `proxied`: the processes.
 //! - `threads`, `calls`: run the server's file code on the simulated disk; `operators`: commands that concern files.
 //! - `faults`: injected faults; `leaders`: elections without sentinels; `starts`: operators who disturb starts;
 //!   `witnesses`: situations of a group with two data nodes; `shards`: the phases of a cluster's run;
@@ -36,6 +36,7 @@ mod node;
 mod operators;
 mod oracle;
 mod plan;
+mod proxied;
 mod queue;
 mod run;
 mod sentinel;

@@ -49,6 +49,8 @@ pub struct Plan {
     pub copies_snapshot: bool,
     /// The run begins with situations in which the rules of witnesses matter.
     pub tests_witnesses: bool,
+    /// Whether the clients are applications behind proxies.
+    pub has_proxies: bool,
     /// An operator moves slots between the shards while the faults are injected.
     pub moves_slots: bool,
     /// The sentinels may replace a primary without an injected fault, because a slow sync takes longer than they wait.
@@ -381,6 +383,7 @@ impl Plan {
             seeded_nodes: 0,
             copies_snapshot: false,
             tests_witnesses: false,
+            has_proxies: false,
             moves_slots: false,
             fails_over_early: false,
             mishap: None,

@@ -402,14 +402,20 @@ impl World {
 
     pub(crate) fn set_clients_stopped(&mut self, are_stopped: bool) {
         for host in self.hosts.all_mut() {
-            if let Some(Process::Client(c)) = &mut host.process {
-                c.stopped = are_stopped;
+            match &mut host.process {
+                Some(Process::Client(c)) => c.stopped = are_stopped,
+                Some(Process::Proxy(p)) => p.stopped = are_stopped,
+                _ => {}
             }
         }
     }
 
     pub(crate) fn clients_are_idle(&self) -> bool {
-        self.hosts.all().all(|h| !matches!(&h.process, Some(Process::Client(c)) if c.is_busy()))
+        self.hosts.all().all(|h| match &h.process {
+            Some(Process::Client(c)) => !c.is_busy(),
+            Some(Process::Proxy(p)) => !p.is_busy(),
+            _ => true,
+        })
     }
 
     /// Returns the core of a running data node.

@@ -72,6 +72,8 @@ pub enum Stage {
     Mishaps,
     /// Two groups get each other's addresses, lose disks and files, and are restored.
     Mixups,
+    /// Applications use proxies, and check each reply, while nodes fail and connections break.
+    Proxies,
 }
 
 impl Stage {
@@ -106,7 +108,8 @@ impl Stage {
             | Stage::Moves
             | Stage::MovesShort
             | Stage::Mishaps
-            | Stage::Mixups => {
+            | Stage::Mixups
+            | Stage::Proxies => {
                 vec![Kill, Pause, Isolate, Split, Pair, OneWay, Reset, Switchover, Force]
             }
             Stage::Blackouts => vec![Power, Power, Pause, Pair, OneWay, Force],
@@ -245,6 +248,7 @@ impl Stage {
             Stage::MovesShort => crate::moves::short::plan(&mut plan),
             Stage::Mishaps => crate::mishaps::plan(&mut plan),
             Stage::Mixups => crate::mixups::plan(&mut plan),
+            Stage::Proxies => crate::proxied::plan(&mut plan),
             Stage::QuorumShort => shorten(&mut plan),
             Stage::Files => {
                 shorten(&mut plan);

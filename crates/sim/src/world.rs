@@ -15,6 +15,7 @@ use crate::net::{Arrived, ConnId, HostId, Net, Segment, Side};
 use crate::node::{NodeProcess, VOTES_FILE};
 use crate::oracle::Oracle;
 use crate::plan::{FaultKind, MAX_LAG, Plan};
+use crate::proxied::ProxyProcess;
 use crate::queue::Queue;
 use crate::sentinel::{SentinelProcess, vote_in_file, witness_in};
 use crate::shards::Shards;
@@ -462,6 +463,7 @@ impl World {
                 &mut host.rng,
                 now,
             ))),
+            _ if plan.has_proxies => Process::Proxy(Box::new(ProxyProcess::new(plan))),
             _ => {
                 let sentinels = (index % plan.groups..plan.sentinels).step_by(plan.groups);
                 let sentinels = sentinels.map(|i| (HostId::sentinel(i).address(), SENTINEL_PORT));

@@ -36,6 +36,7 @@ fn seeds_pass_on_every_stage() {
         Stage::MovesShort,
         Stage::Mishaps,
         Stage::Mixups,
+        Stage::Proxies,
     ] {
         // Runs end early when too many nodes have lost their files.
         let seeds = match stage {

@@ -4,14 +4,18 @@ use std::convert::Infallible;
 use std::io;
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, Thread};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Result, bail};
+use tanist_protocol::Address;
+use tanist_proxy_core::{Route, View};
+use tanist_runtime::clock::Clock;
 use tanist_topology::{DEFAULT_NAME, Endpoint};
+use tanist_types::Mono;
 use tokio::sync::watch;
 
 use super::RETRY;
-use super::route::{Route, View};
+
 use crate::account::Account;
 use crate::client::{Client, Login, Lookup, fields};
 use crate::environment::Group;
@@ -23,12 +27,17 @@ use crate::sentinels::{self, OwnSentinel, PASSWORD_HINT};
 const POLL: Duration = Duration::from_millis(50);
 /// Minimum time, which applies while clients wait.
 const MIN_POLL: Duration = Duration::from_millis(2);
+/// Pause after a subscription has failed.
+const LISTEN_RETRY: Duration = Duration::from_secs(1);
+/// A subscription without events is renewed after this time, because its host may have been lost.
+const LISTEN_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// What the threads and the connections share.
 pub(super) struct Follower {
     pub(super) route: watch::Sender<Route>,
     /// The primary of the route. Open connections watch this, because the route changes with each reply.
-    pub(super) primary: watch::Sender<Option<Endpoint>>,
+    pub(super) primary: watch::Sender<Option<Address>>,
+    pub(super) clock: Clock,
     /// The name of the group: the given one, or the one that a sentinel has listed.
     name: OnceLock<String>,
     password: Option<String>,
@@ -41,16 +50,34 @@ impl Follower {
         let follower = Arc::new(Follower {
             route: watch::Sender::new(Route::new(sentinels.len())),
             primary: watch::Sender::new(None),
+            clock: Clock::start(),
             name: name.map_or_else(OnceLock::new, OnceLock::from),
             password: group.sentinel_password,
             threads: OnceLock::new(),
         });
         let threads = sentinels.into_iter().enumerate().map(|(index, sentinel)| {
-            let follower = Arc::clone(&follower);
+            let (listener, address, follower) =
+                (Arc::clone(&follower), sentinel.clone(), Arc::clone(&follower));
+            thread::spawn(move || {
+                loop {
+                    // Without the events, the next request finds the change.
+                    let Err(_) = listener.listen(&address);
+                    thread::sleep(LISTEN_RETRY);
+                }
+            });
             thread::spawn(move || follower.run(index, &sentinel)).thread().clone()
         });
         follower.threads.get_or_init(|| threads.collect());
         follower
+    }
+
+    /// Returns the name of the group, if its primary is known.
+    pub(super) fn served_group(&self) -> Option<&str> {
+        self.primary.borrow().is_some().then(|| self.name.get().map_or(DEFAULT_NAME, String::as_str))
+    }
+
+    pub(super) fn sentinels(&self) -> usize {
+        self.threads.get().map_or(0, Vec::len)
     }
 
     /// Requests new views, because a client waits for them.
@@ -85,12 +112,28 @@ impl Follower {
         }
     }
 
-    fn follow(&self, index: usize, sentinel: &Endpoint) -> Result<Infallible> {
+    fn connect(&self, sentinel: &Endpoint) -> Result<Client> {
         let mut client = sentinel.login(None)?;
         sentinels::log_in(&mut client, &Account::with_password(self.password.as_deref()))?;
+        Ok(client)
+    }
+
+    /// Requests new views whenever a sentinel announces a new primary. The clients of a silent one have no other sign.
+    fn listen(&self, sentinel: &Endpoint) -> Result<Infallible> {
+        let mut client = self.connect(sentinel)?;
+        client.call(&["SUBSCRIBE", "+switch-master", "+promoted-slave"])?;
+        client.set_timeout(Some(LISTEN_TIMEOUT))?;
+        loop {
+            client.read()?;
+            self.refresh();
+        }
+    }
+
+    fn follow(&self, index: usize, sentinel: &Endpoint) -> Result<Infallible> {
+        let mut client = self.connect(sentinel)?;
         let (mut name, mut may_describe) = (self.choose_name(&mut client)?, true);
         loop {
-            let view = ask(&mut client, &name, &mut may_describe)?;
+            let view = ask(&mut client, &name, &mut may_describe, self.clock.mono())?;
             let is_unknown = view.primary.is_none();
             self.report(index, view);
             if is_unknown {
@@ -123,7 +166,9 @@ impl Follower {
             if self.primary.borrow().as_ref() != route.primary() {
                 self.primary.send_replace(route.primary().cloned());
                 match route.primary() {
-                    Some(address) => print_progress(format_args!("the primary is {address}")),
+                    Some(Address { host, port }) => {
+                        print_progress(format_args!("the primary is {}", Endpoint::new(host, *port)))
+                    }
                     None => print_progress("the sentinels do not know the primary"),
                 }
             }
@@ -132,8 +177,7 @@ impl Follower {
 }
 
 /// Requests the view of a sentinel. Clears `may_describe` if its user lacks `SENTINEL MASTER`.
-fn ask(client: &mut Client, name: &str, may_describe: &mut bool) -> Result<View> {
-    let asked_at = Instant::now();
+fn ask(client: &mut Client, name: &str, may_describe: &mut bool, asked_at: Mono) -> Result<View> {
     // In this order, a former primary never appears with the epoch of its successor.
     let description = may_describe.then(|| client.call(&["SENTINEL", "MASTER", name])).transpose()?;
     let address = client.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name])?;
@@ -146,5 +190,13 @@ fn ask(client: &mut Client, name: &str, may_describe: &mut bool) -> Result<View>
         (description.as_ref().map(fields).unwrap_or_default(), sentinels::named(&address));
     let replacing = sentinels::endpoint(&description)
         .filter(|_| description.text("flags").contains("failover_in_progress"));
-    Ok(View { asked_at, primary, epoch: description.number("config-epoch"), replacing })
+    let [primary, replacing] =
+        [primary, replacing].map(|node| node.map(|Endpoint { host, port }| Address { host, port }));
+    Ok(View {
+        asked_at,
+        primary,
+        group: description.text("group-id").parse().ok(),
+        epoch: description.number("config-epoch"),
+        replacing,
+    })
 }

@@ -1,54 +1,66 @@
-//! `tanist proxy`: forwards connections to the primary, for clients that cannot use sentinels.
+//! `tanist proxy`: the shell of `tanist-proxy-core`.
 //!
-//! A thread for each sentinel reports its view (`follower`), `route` decides from these where connections go, and a task for
-//! each client copies its bytes (`forward`).
-//!
-//! Bytes are not changed, so a client can use TLS with the primary itself. Only with `--encrypt`, connections of clients that
-//! do not are encrypted here.
+//! Threads report the views of the sentinels (`follower`). Each client has a task (`clients`), which runs its `session`. If the
+//! client uses TLS with the node itself, or that keeps no sessions, the task only copies bytes (`plain`).
 
+mod clients;
+mod counts;
+mod dialer;
 mod follower;
-mod forward;
-mod route;
+mod options;
+mod plain;
+mod session;
 
-use std::net::Ipv4Addr;
+use std::convert::Infallible;
+use std::io;
+use std::os::unix::fs::FileTypeExt;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
-use clap::Args;
-use tokio::net::TcpListener;
-use tokio::time::sleep;
+use anyhow::{Context, Result, ensure};
+use rustix::process::{Resource, getrlimit};
+use rustls::ClientConfig;
+use tanist_config::ServerConfig;
+use tanist_protocol::Address;
+use tanist_runtime::http::{self, Page};
+use tanist_runtime::signals::Signals;
+use tanist_runtime::stream::Stream;
+use tanist_runtime::{listen, tls};
+use tanist_topology::Endpoint;
+use tokio::io::{AsyncWriteExt, copy, sink};
+use tokio::net::{TcpListener, TcpSocket, UnixListener};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
 
-use crate::client::{self, TlsOptions};
+use crate::client;
 use crate::environment::Group;
 use crate::output::print_progress;
+use counts::Counts;
 use follower::Follower;
+pub use options::Proxy;
 
 /// The limit of open files is raised for this many clients.
 const MIN_CLIENTS: u32 = 10_000;
+/// Number of connections that wait to be accepted.
+const BACKLOG: u32 = 4096;
 /// Pause after a connection has failed.
 const RETRY: Duration = Duration::from_millis(50);
+/// For how long a closed client may still send.
+const LINGER_TIMEOUT: Duration = Duration::from_secs(2);
+/// For how long running commands may delay the exit.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Forward connections to the primary, for clients without support for sentinels
-///
-/// The sentinels are taken from TANIST_SENTINELS, or the one on this host is asked. TANIST_SENTINEL_PASSWORD is their
-/// password, if clients need one.
-#[derive(Args, Debug)]
-pub struct Proxy {
-    /// Port to listen on
-    #[arg(long, default_value_t = 6380)]
-    port: u16,
-    /// Address to listen on
-    #[arg(long, default_value_t = Ipv4Addr::UNSPECIFIED.into())]
-    bind: std::net::IpAddr,
-    /// Name of the group [default: TANIST_GROUP, or the only group of the sentinels]
-    #[arg(long)]
-    name: Option<String>,
-    /// Connect to the primary with TLS for clients that do not use it. They need no certificate: use it with --bind 127.0.0.1
-    #[arg(long)]
-    encrypt: bool,
-    #[command(flatten)]
-    tls: TlsOptions,
+/// What all connections share.
+struct Shared {
+    follower: Arc<Follower>,
+    counts: Counts,
+    /// Number of clients for which the limit of open files suffices.
+    capacity: usize,
+    keeps_sessions: bool,
+    /// TLS with clients, and with nodes.
+    certificate: tls::Current,
+    encryption: Option<Arc<ClientConfig>>,
+    is_draining: watch::Sender<bool>,
 }
 
 impl Proxy {
@@ -56,44 +68,143 @@ impl Proxy {
     pub fn execute(&self) -> Result<()> {
         self.tls.apply()?;
         let group = Group::for_client()?;
-        anyhow::ensure!(
-            !group.is_cluster(),
-            "a cluster has no single primary; its clients must support clusters"
-        );
+        ensure!(!group.is_cluster(), "a cluster has no single primary; its clients must support clusters");
         group.use_tls()?;
-        let encryption = client::tls().filter(|_| self.encrypt);
-        if self.encrypt && encryption.is_none() {
-            bail!("--encrypt needs --tls, or the TANIST_TLS variables of containers");
-        }
-
-        let name = self.name.clone().or_else(|| group.given_name().map(str::to_owned));
-        let capacity = tanist_runtime::limits::add_files(0, 2 * MIN_CLIENTS) / 2;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         runtime.block_on(async {
-            let listener = TcpListener::bind((self.bind, self.port)).await;
-            let listener = listener.with_context(|| format!("cannot listen on port {}", self.port))?;
-            print_progress(format_args!("listening on {}", listener.local_addr()?));
-            let follower = Follower::start(group, name);
-            let mut last_failure = None;
-            let mut signals = tanist_runtime::signals::Signals::listen()?;
-            loop {
-                tokio::select! {
-                    accepted = listener.accept() => match accepted {
-                        Ok((client, _)) => {
-                            tokio::spawn(forward::serve(client, Arc::clone(&follower), encryption.clone()));
-                        }
-                        Err(error) => {
-                            if last_failure.replace(error.kind()) != Some(error.kind()) {
-                                print_progress(format_args!(
-                                    "cannot accept a client: {error}. For more than {capacity} clients, raise `ulimit -n`"
-                                ));
-                            }
-                            sleep(RETRY).await;
-                        }
-                    },
-                    _ = signals.stop() => return Ok(()),
-                }
+            let mut signals = Signals::listen()?;
+            let shared = self.serve(group, &mut signals).await?;
+            shared.is_draining.send_replace(true);
+            let began = Instant::now();
+            while shared.counts.sessions.get() + shared.counts.plain.get() > 0
+                && began.elapsed() < DRAIN_TIMEOUT
+            {
+                sleep(RETRY).await;
             }
+            Ok(())
         })
+    }
+
+    /// Accepts clients until a signal arrives.
+    async fn serve(&self, group: Group, signals: &mut Signals) -> Result<Arc<Shared>> {
+        let encryption = client::tls().filter(|_| self.encrypt);
+        ensure!(
+            encryption.is_some() == self.encrypt,
+            "--encrypt needs --tls, or the TANIST_TLS variables of containers"
+        );
+        let (config, certificate) = (self.as_server(), tls::Current::default());
+        certificate
+            .set(tls::load(&config).context("cannot use --server-cert, --server-key or --client-cacert")?);
+        let capacity = capacity();
+
+        let tcp = self.listen(self.port)?;
+        let [discovery, metrics] = [self.sentinel_port, self.metrics_port]
+            .map(|port| port.map(|port| self.listen(port)).transpose());
+        let (discovery, metrics, own) = (discovery?, metrics?, tcp.local_addr()?);
+        let Endpoint { host, port } = match &self.announce {
+            Some(text) => Endpoint::parse(text, own.port())?,
+            None => Endpoint::new("", own.port()),
+        };
+        let unix = self.unixsocket.as_ref().map(|_| listen_on_socket(&config)).transpose()?;
+        print_progress(format_args!("listening on {own}"));
+
+        let name = self.name.clone().or_else(|| group.given_name().map(str::to_owned));
+        let shared = Arc::new(Shared {
+            follower: Follower::start(group, name),
+            counts: Counts::default(),
+            capacity,
+            keeps_sessions: !self.no_sessions,
+            certificate,
+            encryption,
+            is_draining: watch::Sender::new(false),
+        });
+        if let Some(listener) = metrics {
+            let shared = Arc::clone(&shared);
+            http::serve(listener.into_std()?, None, move |path| shared.page(path))?;
+        }
+        let announced = Address { host, port };
+        tokio::select! {
+            _ = accept_all(Some(tcp), async |port| Ok(clients::serve_tcp(port.accept().await?.0, shared.clone()))) => {}
+            _ = accept_all(unix, async |socket| Ok(clients::serve_unix(socket.accept().await?.0, shared.clone()))) => {}
+            _ = accept_all(discovery, async |port| {
+                Ok(clients::serve_discovery(port.accept().await?.0, announced.clone(), shared.clone()))
+            }) => {}
+            _ = follow_certificate(&config, &shared.certificate) => {}
+            _ = signals.stop() => {}
+        }
+        Ok(shared)
+    }
+
+    fn listen(&self, port: u16) -> Result<TcpListener> {
+        let socket = if self.bind.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        socket.set_reuseaddr(true)?;
+        let listener = socket.bind((self.bind, port).into()).and_then(|()| socket.listen(BACKLOG));
+        listener.with_context(|| format!("cannot listen on port {port}"))
+    }
+}
+
+impl Shared {
+    /// Returns when the proxy begins to exit.
+    async fn drain(&self) {
+        drop(self.is_draining.subscribe().wait_for(|is| *is).await);
+    }
+
+    fn page(&self, path: &str) -> Option<Page> {
+        let has_primary = self.follower.route.borrow().is_confirmed(self.follower.clock.mono());
+        // A primary works without its sentinels, too.
+        let is_healthy = has_primary || self.counts.sessions.get() > self.counts.held.get();
+        match path {
+            "/metrics" => Some(Page::metrics(tanist_metrics::proxy(&self.counts.read(has_primary)))),
+            "/health" if *self.is_draining.borrow() => Some(Page::health(Err("the proxy is stopping"))),
+            "/health" => Some(Page::health(is_healthy.then_some(()).ok_or("no sentinel names a primary"))),
+            _ => None,
+        }
+    }
+}
+
+/// Closes the connection of a client. Input for a socket that is gone would reset it, which drops the replies on their way.
+async fn close(client: &mut Stream) -> io::Result<()> {
+    client.shutdown().await?;
+    timeout(LINGER_TIMEOUT, copy(client, &mut sink())).await?.map(drop)
+}
+
+/// Raises the limit of open files if it is low. Returns for how many clients it suffices.
+fn capacity() -> usize {
+    const OTHER_FILES: u64 = 64;
+    tanist_runtime::limits::add_files(0, 2 * MIN_CLIENTS);
+    getrlimit(Resource::Nofile)
+        .current
+        .map_or(usize::MAX, |files| files.saturating_sub(OTHER_FILES) as usize / 2)
+}
+
+fn listen_on_socket(config: &ServerConfig) -> Result<UnixListener> {
+    let path = &config.unixsocket;
+    let is_other_file = std::fs::metadata(path).is_ok_and(|file| !file.file_type().is_socket());
+    ensure!(!is_other_file, "{path} exists, and is not a socket");
+    ensure!(std::os::unix::net::UnixStream::connect(path).is_err(), "another program listens on {path}");
+    Ok(UnixListener::from_std(listen::unix_of(config)?)?)
+}
+
+/// Spawns a task for each client of a listener.
+async fn accept_all<L, T>(listener: Option<L>, accept: impl AsyncFn(&L) -> io::Result<T>) -> Infallible
+where
+    T: Future<Output = io::Result<()>> + Send + 'static,
+{
+    let Some(listener) = listener else { return std::future::pending().await };
+    let mut last_failure = None;
+    loop {
+        let Err(error) = accept(&listener).await.map(tokio::spawn) else { continue };
+        if last_failure.replace(error.kind()) != Some(error.kind()) {
+            print_progress(format_args!("cannot accept a client: {error}"));
+        }
+        sleep(RETRY).await;
+    }
+}
+
+async fn follow_certificate(config: &ServerConfig, current: &tls::Current) -> Infallible {
+    let mut watch = tls::Watch::new(config);
+    loop {
+        sleep(Duration::from_secs(1)).await;
+        watch.follow(config, current);
     }
 }

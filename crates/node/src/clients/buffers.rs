@@ -196,7 +196,8 @@ impl Clients {
                 stats.net_out += bytes.len() as u64;
                 if let Some(s) = self.sessions.get_mut(*session) {
                     s.bytes_out += bytes.len() as u64;
-                    if s.unsent == 0 {
+                    // An attached session gets checkpoints although it is idle.
+                    if s.unsent == 0 && s.attachment.is_none() {
                         s.last_busy = now;
                     }
                 }

@@ -5,9 +5,10 @@
 //! - `changed_keys`: keys whose changes are not in the log yet; `held`: output that waits for a commit.
 //! - `waiting`: clients whose command waits; `blocking`: those that wait for keys; `watch`: transactions and watched keys.
 //! - `pubsub`, `notify`: channels and keyspace events; `tracking`: client-side caching.
-//! - `http`: refuses web browsers.
+//! - `attachment`: the output for a proxy; `http`: refuses web browsers.
 
 pub(crate) mod acl;
+pub(crate) mod attachment;
 pub(crate) mod blocking;
 pub(crate) mod buffers;
 pub(crate) mod changed_keys;

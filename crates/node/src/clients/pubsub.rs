@@ -127,12 +127,13 @@ impl Clients {
         encode: impl Fn(Proto) -> Vec<u8>,
         outs: &mut Outputs,
     ) -> usize {
-        let (mut encoded, before) = ([None, None], outs.len());
+        let (mut encoded, mut receivers) = ([None, None], 0);
         for s in ids.iter().filter_map(|&id| self.sessions.get(id)).filter(|s| s.ending.is_none()) {
             let bytes = &mut encoded[usize::from(s.proto == Proto::Resp3)];
-            outs.send(s.id, bytes.get_or_insert_with(|| Bytes::from(encode(s.proto))).clone());
+            s.send(bytes.get_or_insert_with(|| Bytes::from(encode(s.proto))).clone(), outs);
+            receivers += 1;
         }
-        outs.len() - before
+        receivers
     }
 }
 

@@ -1,6 +1,7 @@
 //! Sessions: the state of client connections.
 
 use crate::clients::acl::User;
+use crate::clients::attachment::Attachment;
 use crate::clients::eviction::Counted;
 use crate::clients::grace::Grace;
 use crate::clients::held::HeldOutput;
@@ -10,7 +11,9 @@ use crate::clients::watch::{ExecStart, Multi, WatchedKey};
 use crate::command::Command;
 use crate::input::Peer;
 pub(crate) use crate::input::SessionId;
+use crate::output::Outputs;
 use crate::stats::command_log::Caller;
+use bytes::Bytes;
 use hashbrown::HashMap;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -67,7 +70,7 @@ pub(crate) enum DebugMode {
 pub(crate) enum Ending {
     /// When the replies so far are sent, which a client can delay for any time.
     AfterReplies,
-    /// At once, because it has exceeded a limit.
+    /// At once, because it has exceeded a limit or an operator has ended it.
     Now,
 }
 
@@ -159,6 +162,8 @@ pub(crate) struct Session {
     /// Output that waits in the reply gate.
     pub(crate) held: HeldOutput,
     pub(crate) grace: Grace,
+    /// Set if it is the connection of a proxy, which can continue it on another node.
+    pub(crate) attachment: Option<Box<Attachment>>,
 }
 
 impl Session {
@@ -218,6 +223,7 @@ impl Session {
             unsent: 0,
             held: HeldOutput::default(),
             grace: Grace::default(),
+            attachment: None,
         };
         session.become_default(user);
         session
@@ -246,6 +252,7 @@ impl Session {
     /// its connection stays open when the node's role changes.
     pub(crate) fn is_only_sentinel(&self) -> bool {
         !self.uses_data
+            && self.attachment.is_none()
             && self.is_sentinel()
             && self.channels.iter().all(|channel| SENTINEL_CHANNELS.contains(&&**channel))
             && self.patterns.is_empty()
@@ -264,6 +271,15 @@ impl Session {
     /// Whether the client has named itself as sentinels do. An operator who has asked for the status has not.
     pub(crate) fn has_name_of_sentinel(&self) -> bool {
         self.name.starts_with(tanist_protocol::SENTINEL_PREFIX.as_bytes())
+    }
+
+    /// Sends a message, or a reply after the end of its batch.
+    pub(crate) fn send(&self, bytes: impl Into<Bytes>, outs: &mut Outputs) {
+        match bytes.into() {
+            bytes if self.attachment.is_some() => outs.relay(self.id, bytes),
+            bytes if bytes.is_empty() => {}
+            bytes => outs.send(self.id, bytes),
+        }
     }
 
     pub(crate) fn close_after_reply(&mut self) {
@@ -324,6 +340,7 @@ impl Session {
             + names
             + prefixes
             + watched
+            + self.attachment.as_ref().map_or(0, |attachment| attachment.memory())
     }
 
     /// The part of [`Session::memory`] that it has because the node made it wait.

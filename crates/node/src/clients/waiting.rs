@@ -37,7 +37,7 @@ impl Clients {
         if let Some(s) = self.sessions.get_mut(id)
             && s.waiting.take().is_some()
         {
-            outs.send(id, reply.to_vec());
+            s.send(reply.to_vec(), outs);
             outs.push(Output::Resume(id));
         }
     }

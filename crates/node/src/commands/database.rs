@@ -80,7 +80,9 @@ fn flushall(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.node.clients.signal_all(None);
     let garbage = ctx.node.data.flush_all();
     ctx.discard(garbage);
-    let can_wait = !ctx.in_transaction && ctx.session.reply_mode == ReplyMode::On;
+    // The record for a proxy needs the reply at once. With quorum commit, that waits for the other members instead.
+    let is_recorded = ctx.session.attachment.is_some() && ctx.node.log.has_members();
+    let can_wait = !ctx.in_transaction && !is_recorded && ctx.session.reply_mode == ReplyMode::On;
     if can_wait && ctx.node.waits_for_empty_file(ctx.session.id) {
         ctx.session.waiting = Some(Waiting::Busy);
     } else {

@@ -3,6 +3,7 @@
 use crate::clients::pubsub::message;
 use crate::clients::session::{ReplyMode, SessionKind};
 use crate::commands::prelude::*;
+use crate::proxied::state::note_subscription;
 use tanist_protocol::HELLO_CHANNEL;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
@@ -133,6 +134,7 @@ fn subscribe_to(ctx: &mut Ctx<'_>, args: Args<'_, '_>, subscription: Subscriptio
             }
             _ => {}
         }
+        note_subscription(session, subscription as u8, name, args.get(0));
         confirm(ctx, subscription, kind, Some(name));
     }
     ctx.session.kind = SessionKind::Pubsub;
@@ -181,6 +183,7 @@ fn remove_subscription(ctx: &mut Ctx<'_>, subscription: Subscription, name: &[u8
         Subscription::Shard if session.shard_channels.remove(name) => pubsub.shard_unsubscribe(id, name),
         _ => {}
     }
+    note_subscription(session, subscription as u8, name, None);
 }
 
 fn confirm(ctx: &mut Ctx<'_>, subscription: Subscription, kind: &str, name: Option<&[u8]>) {

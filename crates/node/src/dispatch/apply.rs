@@ -153,7 +153,7 @@ impl Node {
             // Unlike other notes, this one can be part of a transaction.
             if let Some(note) = applier.note(kind, args) {
                 self.apply_users_entry(note, run.outs);
-                self.apply_script_note(note);
+                self.apply_note(note);
                 self.apply_ledger_entry(note, run.now, run.outs);
             }
             return Ok(());

@@ -84,11 +84,20 @@ impl Node {
         let waiting = session.waiting.take();
         let mut out = Vec::new();
         let mut run = Run::new(now, &mut out, outs, watch);
-        let ran = self.rerun_command(&mut run, &mut session, args.as_args());
+        let is_attached = session.attachment.is_some();
+        let ran = (!is_attached || self.serves_proxies())
+            && self.rerun_command(&mut run, &mut session, args.as_args());
         if !ran {
             session.waiting = waiting;
         }
         self.clients.end_retry(session, args, out, outs);
+        if is_attached
+            && !self.log.effects.is_empty()
+            && let Some(mut session) = self.clients.sessions.take(id)
+        {
+            self.seal_late_reply(&mut session, outs);
+            self.clients.sessions.put_back(session);
+        }
         if ran { Retry::Done } else { Retry::Deferred }
     }
 

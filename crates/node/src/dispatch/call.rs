@@ -51,6 +51,9 @@ impl Node {
             Handler::Node(f) => {
                 let result = Ctx { in_transaction, ..run.ctx(self, session, command) }.run(f, args);
                 self.after_node_command(run, command);
+                if session.attachment.is_some() && !session.in_script && result.0.is_ok() {
+                    crate::proxied::state::note_command(session, command, args, in_transaction);
+                }
                 result
             }
         };

@@ -339,6 +339,13 @@ impl Node {
         self.commit.observe(change);
     }
 
+    /// Lets the replies of the running batch wait until all entries so far are committed.
+    pub(super) fn observe_whole_log(&mut self) {
+        if self.repl.commits_by_quorum(&self.log) {
+            self.commit.observe(ANY_CHANGE);
+        }
+    }
+
     /// The end of the last change of the keys that a command refers to; the maximum if it may read others.
     fn last_change(&self, command: &Command, args: Args<'_, '_>) -> LogPos {
         // Functions are data too, but have no key. Administrative commands may show any part of the log.
@@ -481,7 +488,7 @@ impl Node {
     }
 
     /// Whether all commands for data must wait.
-    fn holds_reads(&self) -> bool {
+    pub(super) fn holds_reads(&self) -> bool {
         // With quorum commit a read needs entries too: for its confirmation, and to remove expired data.
         let reads_need_log = !self.is_replica() && self.repl.needs_confirmation(&self.log);
         reads_need_log && self.is_log_frozen() || self.config_changes.drains_until().is_some()

@@ -6,11 +6,12 @@
 //! removed and keys are evicted ([`memory`]), and blocked clients are served ([`blocked`]).
 //!
 //! [`apply`] runs the commands of a log, [`script`] those of scripts, and [`suspended`] continues scripts after a pause.
-//! [`users`] replicates users, and [`stranded`] checks reads while the append-only file fails.
+//! [`attached`] serves proxies, [`users`] replicates users, and [`stranded`] checks reads while the append-only file fails.
 //! In a cluster, [`routing`] checks the slots of commands, [`cluster`] connects the map with the rest, and
 //! [`moves`] the hand-overs of slots. [`reserve`] admits its sentinels beyond `maxclients`.
 
 mod apply;
+mod attached;
 mod blocked;
 mod call;
 mod call_traits;
@@ -226,7 +227,14 @@ impl Node {
                     self.clients.shared_replies.inserts.copy_into(run.out);
                 }
                 let args = batch.args(done, buf);
-                if !self.command(run, session, args, *prepared) {
+                let has_run = if session.attachment.is_some() {
+                    let gap = done.checked_sub(1).map_or(0, |previous| batch.byte_range(previous).end)
+                        ..batch.byte_range(done).start;
+                    self.attached_command(run, session, (&buf[gap], args), *prepared)
+                } else {
+                    self.command(run, session, args, *prepared)
+                };
+                if !has_run {
                     return BatchResult { done, next: Next::Wait };
                 }
                 done += 1;
@@ -254,6 +262,7 @@ impl Node {
     }
 
     /// Runs, queues or rejects one command. Returns `false` if it must wait and has not run.
+    #[inline(always)]
     fn command(
         &mut self,
         run: &mut Run<'_>,
@@ -323,7 +332,10 @@ impl Node {
                 || matches!(command.family, Family::Scripting | Family::Transactions)
         };
         if !self.log.effects.is_empty() || may_have_written() && self.log.takes_effects {
-            self.log.commit_effects();
+            // The entry of an attached session needs the reply, too.
+            if session.attachment.is_none() {
+                self.log.commit_effects();
+            }
             session.last_write = self.log.end();
         }
     }

@@ -12,6 +12,7 @@ use crate::replication::HeldBy;
 use crate::scripting::{Suspended, SuspendedWork};
 use crate::shutdown::Shutdown;
 use std::time::Duration;
+use tanist_protocol::session::Frame;
 use tanist_resp::Args;
 use tanist_types::Now;
 
@@ -46,8 +47,11 @@ impl Node {
         if let Some(next) = &mut self.scripting.suspended {
             // A later command of the same transaction was suspended.
             (next.discard_reply, next.held) = (discard_reply, held);
-            if !discard_reply && !is_closed {
-                outs.send(session.id, out);
+            match &mut session.attachment {
+                _ if discard_reply => {}
+                Some(attachment) => attachment.push(Frame::Data(&out)),
+                None if is_closed => {}
+                None => outs.send(session.id, out),
             }
             if is_closed {
                 next.closed_session = Some(session);
@@ -105,12 +109,16 @@ impl Node {
         &mut self,
         mut session: Box<Session>,
         is_closed: bool,
-        reply: Option<Vec<u8>>,
+        mut reply: Option<Vec<u8>>,
         held: Vec<(u64, Vec<u8>)>,
         now: Now,
         outs: &mut Outputs,
     ) {
         let has_changes = !self.log.effects.is_empty();
+        if session.attachment.is_some() {
+            session.send(reply.take().unwrap_or_default(), outs);
+            self.seal_late_reply(&mut session, outs);
+        }
         if has_changes {
             self.log.commit_effects();
             self.commit.note_late_changes();
@@ -123,6 +131,7 @@ impl Node {
             self.clients.sessions.put_back(session);
             // The replicas and the append-only file will not get these changes before the exit.
             if has_changes && self.shutdown.running.as_ref().is_some_and(Shutdown::has_ended_log) {
+                self.end_attachments(outs);
                 outs.push(Output::Close { session: id, flush: true });
             } else {
                 if let Some(bytes) = reply {

@@ -10,7 +10,7 @@ use crate::clients::session::{Session, SessionId};
 use crate::command::Command;
 use crate::error::Error;
 use crate::node::Node;
-use crate::output::{LogLevel, Output, Outputs};
+use crate::output::{LogLevel, Outputs};
 use tanist_resp::Args;
 use tanist_types::{DbIndex, LogPos};
 
@@ -164,8 +164,7 @@ impl Node {
             let mut ids: Vec<SessionId> = sessions.map(|session| session.id).collect();
             ids.sort_unstable();
             for session in ids {
-                self.closed(session);
-                outs.push(Output::Close { session, flush: false });
+                self.disconnect(session, outs);
             }
         }
     }

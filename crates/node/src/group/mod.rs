@@ -10,6 +10,7 @@
 
 mod disk;
 mod members;
+mod notes;
 mod primary;
 mod replicas;
 mod scripts;

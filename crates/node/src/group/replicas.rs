@@ -158,7 +158,7 @@ impl Node {
             let stored_use = StoredUse::new(&self.config);
             let source = SnapshotSource {
                 covered: self.snapshot_coverage(),
-                scripts: self.snapshot_scripts(),
+                notes: self.snapshot_notes(),
                 fidelity: self.repl.election.fidelity(),
                 data: &mut self.data,
                 functions,

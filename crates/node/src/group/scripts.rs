@@ -67,7 +67,7 @@ impl Node {
     }
 
     /// Applies the argument of a `PING` in the log, if it concerns scripts.
-    pub(crate) fn apply_script_note(&mut self, note: &[u8]) {
+    pub(super) fn apply_script_note(&mut self, note: &[u8]) {
         let replicated = &mut self.scripting.scripts.replicated;
         if let Some(source) = note.strip_prefix(ADD) {
             replicated.add(source);
@@ -76,21 +76,8 @@ impl Node {
         }
     }
 
-    /// Returns the notes for a snapshot. As in Redis, a standalone node stores no scripts.
-    pub(crate) fn snapshot_scripts(&self) -> Vec<Vec<u8>> {
-        let is_in_group = self.repl.election.durable().identity.is_some();
-        self.scripting
-            .scripts
-            .replicated
-            .iter()
-            .filter(|_| is_in_group)
-            .map(|source| [ADD, source].concat())
-            .collect()
-    }
-
-    /// Replaces the scripts of the group by those in the notes of a snapshot.
-    pub(crate) fn load_scripts(&mut self, notes: &[Vec<u8>]) {
-        self.scripting.scripts.replicated = Sources::default();
-        notes.iter().for_each(|note| self.apply_script_note(note));
+    /// Returns the notes for a snapshot.
+    pub(super) fn script_notes(&self) -> impl Iterator<Item = Vec<u8>> {
+        self.scripting.scripts.replicated.iter().map(|source| [ADD, source].concat())
     }
 }

@@ -160,7 +160,7 @@ impl Node {
         self.repl.replicas.abort_snapshot(&mut self.data, outs);
         outs.push(Output::Discard(self.data.replace(loaded.data)));
         self.load_ledger(&loaded.slots, now, outs);
-        self.load_scripts(&loaded.scripts);
+        self.load_notes(&loaded.notes);
         self.clients.mark_all_watchers();
         self.clients.sessions.discard_writes();
         self.clients.invalidate_all(outs);

@@ -10,6 +10,10 @@ use tanist_resp::{
 };
 use tanist_types::DbIndex;
 
+const MULTI: &[u8] = b"*1\r\n$5\r\nMULTI\r\n";
+const EXEC: &[u8] = b"*1\r\n$4\r\nEXEC\r\n";
+const NOTE: &[u8] = b"*2\r\n$4\r\nPING\r\n";
+
 /// Effects of the running command or transaction.
 #[derive(Debug, Default)]
 pub(crate) struct Effects {
@@ -77,6 +81,26 @@ impl Effects {
         encode_command(&mut self.bytes, args);
     }
 
+    /// Adds a `PING` whose argument `put` appends. Other servers ignore it.
+    pub(crate) fn add_note(&mut self, length: usize, put: impl FnOnce(&mut Vec<u8>)) {
+        self.count += 1;
+        self.bytes.extend_from_slice(NOTE);
+        Reply::new(&mut self.bytes, Proto::Resp2).bulk_header(length);
+        put(&mut self.bytes);
+        self.bytes.extend_from_slice(b"\r\n");
+    }
+
+    /// Returns the length of the entry with the effects so far, and with a note of this length.
+    pub(super) fn length_with_note(&self, selected: Option<DbIndex>, length: usize) -> usize {
+        let mut select = Vec::new();
+        self.first_db
+            .filter(|db| selected != Some(*db))
+            .into_iter()
+            .for_each(|db| encode_select(&mut select, db));
+        let note = NOTE.len() + "$\r\n\r\n".len() + itoa::Buffer::new().format(length).len() + length;
+        select.len() + MULTI.len() + self.bytes.len() + self.inserts.bytes() + note + EXEC.len()
+    }
+
     /// Leaves out all effects but removals, until [`Effects::record_all`].
     pub(crate) fn record_only_removals(&mut self) {
         self.recording = Recording::Removals;
@@ -122,11 +146,11 @@ impl Effects {
             append(Piece::Plain(&select));
         }
         if self.count > 1 {
-            append(Piece::Plain(b"*1\r\n$5\r\nMULTI\r\n"));
+            append(Piece::Plain(MULTI));
         }
         self.inserts.for_each_piece(&self.bytes, &mut append);
         if self.count > 1 {
-            append(Piece::Plain(b"*1\r\n$4\r\nEXEC\r\n"));
+            append(Piece::Plain(EXEC));
         }
         let end = self.last_db.or(selected);
         self.clear();

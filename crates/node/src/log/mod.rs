@@ -228,6 +228,11 @@ impl Log {
         }
     }
 
+    /// Returns where the entry that is being built will end, if a note of this length follows its effects.
+    pub(crate) fn end_with_note(&self, length: usize) -> LogPos {
+        LogPos(self.end().0 + self.effects.length_with_note(self.selected, length) as u64)
+    }
+
     /// Appends the collected effects as one entry.
     #[inline]
     pub(crate) fn commit_effects(&mut self) {

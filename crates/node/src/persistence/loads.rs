@@ -74,7 +74,7 @@ impl Node {
             lineage,
             stream_db,
             functions,
-            scripts,
+            notes,
             users,
             slots,
             keys,
@@ -91,7 +91,7 @@ impl Node {
         self.load_snapshot_users(users.as_deref(), outs);
         outs.push(Output::Discard(self.data.replace(data)));
         self.load_ledger(&slots, now, outs);
-        self.load_scripts(&scripts);
+        self.load_notes(&notes);
         self.note_loaded(keys, now, outs);
         self.cluster.iter_mut().for_each(|cluster| cluster.found.snapshot = true);
         self.stats.load_expired_keys = expired;
@@ -162,7 +162,7 @@ impl Node {
             self.load_snapshot_users(base.users.as_deref().filter(|_| load.is_start()), outs);
             if load.is_start() {
                 self.load_ledger(&base.slots, now, outs);
-                self.load_scripts(&base.scripts);
+                self.load_notes(&base.notes);
                 self.repl.election.note_source(base.fidelity);
             }
             if load.is_start()

@@ -32,7 +32,7 @@ impl Node {
             is_base,
             lineage: self.log.snapshot_lineage(),
             functions: self.library_codes(),
-            scripts: self.snapshot_scripts(),
+            notes: self.snapshot_notes(),
             users: self.snapshot_users(),
             ledger: self.snapshot_ledger(),
             covered: self.snapshot_coverage(),

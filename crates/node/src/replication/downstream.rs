@@ -64,8 +64,8 @@ pub(crate) struct SnapshotSource<'a> {
     pub(crate) data: &'a mut Keyspace,
     /// The code of the function libraries.
     pub(crate) functions: Vec<Vec<u8>>,
-    /// The scripts of the group, as the arguments of their entries in a log.
-    pub(crate) scripts: Vec<Vec<u8>>,
+    /// The scripts of the group and the replies for proxies, as the arguments of their entries in a log.
+    pub(crate) notes: Vec<Vec<u8>>,
     /// The replicated users.
     pub(crate) users: Option<Vec<u8>>,
     /// The ledger of hand-overs.
@@ -256,7 +256,7 @@ impl Downstream {
         let SnapshotSource {
             data,
             functions,
-            scripts,
+            notes,
             users,
             ledger,
             covered,
@@ -305,7 +305,7 @@ impl Downstream {
             is_base: false,
             lineage: Some(log.lineage.to_string()),
             functions: if filter == SnapshotFilter::Nothing { Vec::new() } else { functions },
-            scripts,
+            notes,
             users,
             ledger,
             covered,
@@ -316,7 +316,7 @@ impl Downstream {
             let head = SnapshotInfo {
                 log: None,
                 lineage: None,
-                scripts: Vec::new(),
+                notes: Vec::new(),
                 users: None,
                 ledger: None,
                 covered: None,

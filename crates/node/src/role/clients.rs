@@ -23,6 +23,15 @@ impl Node {
         self.close_clients(by, outs);
     }
 
+    /// PS3: closes the connections of all proxies, which continue on the next primary.
+    pub(crate) fn end_attachments(&mut self, outs: &mut Outputs) {
+        self.proxied.publications = Default::default();
+        for session in std::mem::take(&mut self.proxied.attached).into_values() {
+            self.closed(session);
+            outs.push(Output::Close { session, flush: false });
+        }
+    }
+
     /// Handles that the new primary is known: clients that follow redirections and have waited for its address get it.
     pub(super) fn primary_found(&mut self, now: Now, outs: &mut Outputs) {
         self.repl.role.stop_awaiting_primary();

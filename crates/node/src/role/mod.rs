@@ -53,6 +53,8 @@ impl Node {
             self.cancel_failover(by, now, outs);
         }
 
+        self.end_attachments(outs);
+
         // The old role ends. Its waiters stay only while the outcome of a `FAILOVER` is open.
         let mut waiters = Waiters::default();
         let mut awaits_primary = Some(now.mono + PRIMARY_TIMEOUT);

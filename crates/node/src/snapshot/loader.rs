@@ -94,8 +94,8 @@ pub(crate) struct Loaded {
     pub(crate) functions: Vec<Vec<u8>>,
     /// The replicated users, as the argument of their entry in a log.
     pub(crate) users: Option<Vec<u8>>,
-    /// The scripts of the group, as the arguments of their entries in a log.
-    pub(crate) scripts: Vec<Vec<u8>>,
+    /// The scripts of the group and the replies for proxies, as the arguments of their entries in a log.
+    pub(crate) notes: Vec<Vec<u8>>,
     pub(crate) slots: SlotFields,
     pub(crate) fidelity: Fidelity,
     pub(crate) keys: u64,
@@ -288,7 +288,7 @@ impl Loader {
                 stream_db: None,
                 functions: Vec::new(),
                 users: None,
-                scripts: Vec::new(),
+                notes: Vec::new(),
                 slots: SlotFields::default(),
                 fidelity: Fidelity::Exact,
                 keys: 0,
@@ -383,7 +383,7 @@ impl Loader {
                     b"tanist-slots" => self.loaded.slots.ledger = Some(value.to_vec()),
                     b"tanist-altered" => self.loaded.fidelity = Fidelity::Altered,
                     b"tanist-covered" => self.loaded.slots.covered = Some(value.to_vec()),
-                    b"tanist-script" => self.loaded.scripts.push(value.to_vec()),
+                    b"tanist-script" => self.loaded.notes.push(value.to_vec()),
                     b"tanist-users" => self.loaded.users = Some(value.to_vec()),
                     b"repl-offset" => {
                         self.repl_offset = number(value).and_then(|n| n.try_into().ok()).map(LogPos)

@@ -64,8 +64,8 @@ pub(crate) struct SnapshotInfo {
     pub(crate) lineage: Option<String>,
     /// Source code of the function libraries.
     pub(crate) functions: Vec<Vec<u8>>,
-    /// The scripts of the group, as the arguments of their entries in a log.
-    pub(crate) scripts: Vec<Vec<u8>>,
+    /// The scripts of the group and the replies for proxies, as the arguments of their entries in a log.
+    pub(crate) notes: Vec<Vec<u8>>,
     /// The replicated users, as the argument of their entry in a log.
     pub(crate) users: Option<Vec<u8>>,
     /// The ledger of the hand-overs of slots, in the same form.
@@ -124,7 +124,7 @@ impl Producer {
                 info.functions.iter().for_each(|code| put_library(code, &mut head));
                 info.users
                     .iter()
-                    .chain(&info.scripts)
+                    .chain(&info.notes)
                     .for_each(|note| encode_command(&mut head, &[b"PING", note]));
                 info.ledger
                     .iter()

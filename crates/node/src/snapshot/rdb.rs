@@ -47,7 +47,7 @@ impl RdbEncoder {
         if let Some(lineage) = &info.lineage {
             writer.aux("tanist-lineage", Aux::Text(lineage.as_bytes()));
         }
-        for note in &info.scripts {
+        for note in &info.notes {
             writer.aux("tanist-script", Aux::Text(note));
         }
         if let Some(users) = &info.users {

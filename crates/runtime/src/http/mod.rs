@@ -31,9 +31,13 @@ const MAX_REQUEST: usize = 16 * 1024;
 /// Time for a request and for its response.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
+const OK: &str = "200 OK";
+
 /// A response.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Page {
+    /// The code and the reason in the first line.
+    pub status: &'static str,
     /// Value of the header `Content-Type`.
     pub content_type: &'static str,
     #[allow(missing_docs)]
@@ -44,19 +48,28 @@ impl Page {
     /// Returns a page for Prometheus.
     #[must_use]
     pub fn metrics(body: String) -> Page {
-        Page { content_type: "text/plain; version=0.0.4; charset=utf-8", body }
+        Page { status: OK, content_type: "text/plain; version=0.0.4; charset=utf-8", body }
     }
 
     /// Returns a page for browsers.
     #[must_use]
     pub fn html(body: String) -> Page {
-        Page { content_type: "text/html; charset=utf-8", body }
+        Page { status: OK, content_type: "text/html; charset=utf-8", body }
+    }
+
+    /// Returns the result of a health check.
+    #[must_use]
+    pub fn health(result: Result<(), &str>) -> Page {
+        result.map_or_else(
+            |why| Page { status: "503 Service Unavailable", ..text(&format!("{why}\n")) },
+            |()| text("ok\n"),
+        )
     }
 
     /// Returns data for programs.
     #[must_use]
     pub fn json(body: String) -> Page {
-        Page { content_type: "application/json", body }
+        Page { status: OK, content_type: "application/json", body }
     }
 }
 
@@ -196,7 +209,7 @@ fn response(request: &[u8], page: &dyn Fn(&str) -> Option<Page>) -> String {
     let path = path.split('?').next().unwrap_or_default();
     let (status, page) = match method {
         b"GET" | b"HEAD" => match page(path) {
-            Some(page) => ("200 OK", page),
+            Some(page) => (page.status, page),
             None => ("404 Not Found", text("There is no such page.\n")),
         },
         _ => ("405 Method Not Allowed", text("Only GET is supported.\n")),
@@ -210,7 +223,7 @@ fn response(request: &[u8], page: &dyn Fn(&str) -> Option<Page>) -> String {
 }
 
 fn text(body: &str) -> Page {
-    Page { content_type: "text/plain; charset=utf-8", body: body.to_owned() }
+    Page { status: OK, content_type: "text/plain; charset=utf-8", body: body.to_owned() }
 }
 
 /// Reads up to the empty line after the headers.

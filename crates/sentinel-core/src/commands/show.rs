@@ -109,6 +109,7 @@ impl Sentinel {
         {
             f.push(("missing-group-id", own.group.to_string()));
         }
+        f.extend(g.identity.sealed().map(|own| ("group-id", own.group.to_string())));
         if !g.exclusions.is_empty() {
             f.push(("excluded", g.exclusions.to_string()));
         }

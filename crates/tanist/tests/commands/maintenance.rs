@@ -503,7 +503,7 @@ fn proxy_chooses_the_only_group_and_reports_a_wrong_name() {
 #[test]
 fn client_that_reconnects_through_the_proxy_finds_the_new_primary_and_its_script() {
     let group = Group::start(3, "");
-    let mut command = group.command("proxy --bind 127.0.0.1 --port 0");
+    let mut command = group.command("proxy --bind 127.0.0.1 --port 0 --no-sessions");
     command.env("TANIST_SENTINELS", [0, 1, 2].map(|i| group.sentinel(i)).join(","));
     let mut proxy = Process::spawn(command.stdout(Stdio::piped())).unwrap();
     let mut lines = proxy.lines();

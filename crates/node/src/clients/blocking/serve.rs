@@ -3,8 +3,7 @@
 use super::queues::{EntryId, QueueId};
 use super::{Blocking, Cost, WaitedType, Waiter};
 use crate::clients::Clients;
-use crate::clients::session::apply_reply_mode;
-use crate::clients::session::{ReplyMode, Session, SessionId};
+use crate::clients::session::{ReplyMode, Session, SessionId, apply_reply_mode};
 use crate::output::{Output, Outputs};
 use tanist_resp::OwnedArgs;
 use tanist_types::{DbIndex, Mono};
@@ -128,7 +127,7 @@ impl Clients {
             self.end_tracked_command(session, &mut pushes, outs);
         }
         if !pushes.is_empty() {
-            outs.send(session.id, pushes);
+            session.send(pushes, outs);
         }
     }
 
@@ -158,7 +157,5 @@ fn send_reply(session: &mut Session, mut reply: Vec<u8>, outs: &mut Outputs) {
     if session.reply_mode != ReplyMode::On {
         apply_reply_mode(session, &mut reply, 0);
     }
-    if !reply.is_empty() {
-        outs.send(session.id, reply);
-    }
+    session.send(reply, outs);
 }

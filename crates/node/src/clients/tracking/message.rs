@@ -3,7 +3,7 @@
 use tanist_resp::{Proto, Reply};
 
 /// Channel on which RESP2 clients receive them.
-const CHANNEL: &[u8] = b"__redis__:invalidate";
+pub(crate) const CHANNEL: &[u8] = b"__redis__:invalidate";
 
 /// Keys that clients must remove from their cache.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -10,7 +10,7 @@
 mod message;
 mod table;
 
-pub(crate) use message::InvalidKeys;
+pub(crate) use message::{CHANNEL, InvalidKeys};
 pub(crate) use table::Table;
 
 use crate::clients::Clients;
@@ -205,7 +205,7 @@ impl Clients {
             && let Some(s) = self.sessions.get_mut(id)
             && let Some(bytes) = broken(s, target)
         {
-            outs.send(id, bytes);
+            s.send(bytes, outs);
         }
     }
 
@@ -314,7 +314,7 @@ impl Clients {
 fn send(session: &Session, invalid: &InvalidKeys, redirected: bool, outs: &mut Outputs) {
     let bytes = invalid.message(session.proto, redirected, session.is_subscribed());
     if !bytes.is_empty() && session.ending.is_none() {
-        outs.send(session.id, bytes);
+        session.send(bytes, outs);
     }
 }
 

@@ -4,7 +4,7 @@ use crate::clients::acl::{DEFAULT, User, UserChange, Users, surroundings};
 use crate::clients::session::{Session, SessionId};
 use crate::commands::prelude::*;
 use crate::node::Node;
-use crate::output::{Output, Outputs};
+use crate::output::Outputs;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tanist_types::LogPos;
@@ -145,8 +145,7 @@ impl Node {
         for id in ids {
             let Some(session) = self.clients.sessions.get_mut(id) else { continue };
             if !adopt(session, self.clients.users.get(&session.user.name)) {
-                self.closed(id);
-                outs.push(Output::Close { session: id, flush: false });
+                self.disconnect(id, outs);
             }
         }
     }

@@ -4,7 +4,6 @@ use super::describe::{all, matching, session};
 use super::filter::{Filters, syntax};
 use crate::clients::session::SessionId;
 use crate::commands::prelude::*;
-use crate::output::Output;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("client|kill", -3, Family::Connection, kill, &[OPERATOR, NO_DATA])
@@ -114,8 +113,7 @@ fn close(ctx: &mut Ctx<'_>, id: SessionId) {
         ctx.node.reconnect_to_primary(ctx.now, ctx.outs);
         return;
     }
-    ctx.node.closed(id);
-    ctx.outs.push(Output::Close { session: id, flush: false });
+    ctx.node.disconnect(id, ctx.outs);
 }
 
 /// `CLIENT UNBLOCK id [TIMEOUT | ERROR]`. Only works on clients in a blocking command with a timeout.

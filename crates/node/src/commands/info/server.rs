@@ -83,6 +83,8 @@ pub(super) fn clients(from: &Source<'_>, f: &mut Fields) {
     f.put("tracking_clients", node.clients.tracking.clients);
     f.put("pubsub_clients", subscribed);
     f.put("watching_clients", watching);
+    f.put("tanist_proxied_clients", node.proxied.attached.len());
+    f.put("tanist_proxied_reply_bytes", node.proxied.records.memory());
     f.put("active_clients", active);
     f.put("clients_in_timeout_table", with_timeout);
     f.put("total_watched_keys", node.clients.watchers.len());

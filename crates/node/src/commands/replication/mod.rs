@@ -76,6 +76,12 @@ pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("tanist|probe", 3, Family::Server, tanist::execute, &[TANIST, NO_AUTH])
         .since("7.2.0")
         .about("Returns whether the process has this run id.", "O(1)"),
+    TableEntry::new("tanist|attach", -3, Family::Server, tanist::attach, &[TANIST, NO_AUTH, SKIP_SLOWLOG])
+        .since("7.2.0")
+        .about(
+            "Begins or resumes the session of a client of tanist proxy.",
+            "O(N) for N bytes of stored replies",
+        ),
     TableEntry::new("tanist|login", 5, Family::Server, tanist::login, &[TANIST, NO_AUTH])
         .since("7.2.0")
         .about("Identifies a sentinel of this node's shard.", "O(1)"),

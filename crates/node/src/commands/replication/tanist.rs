@@ -8,6 +8,7 @@ use crate::role::NewRole;
 use std::sync::Arc;
 use std::time::Duration;
 use tanist_cluster::Ticket;
+use tanist_protocol::session::Attach;
 use tanist_protocol::{
     Address, FenceRequest, FollowRequest, PickPolicy, Preparation, PrepareRequest, PromoteRequest, Refusal,
     Request, STATE_CHANNEL, Standing, WitnessCall, WitnessRecord,
@@ -29,12 +30,23 @@ pub(super) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
             ("FORGET <host> <port>", "Do not ask this replica or sentinel for the role after a restart."),
             ("RESTORE", "Make this node the primary, and replace the data of its group with its own."),
             ("RESTORE FROM <host> <port>", "Copy the restored primary at this address, as a new node."),
+            ("ATTACH", "Only proxies send this."),
             (
                 "FENCE, FOLLOW, HEARTBEAT, LOGIN, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, RESUME, SEAL, WITNESS",
                 "Only sentinels send these.",
             ),
         ],
     )
+}
+
+/// `TANIST ATTACH token [...]`. It needs no login, because the proxy has only the passwords that its client sends afterwards.
+pub(super) fn attach(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    let request = Attach::parse(args).ok_or(Error::SYNTAX)?;
+    if ctx.session.commands > 0 || ctx.session.is_primary() {
+        return Err(Error::fixed("ERR TANIST ATTACH must be the first command of a connection"));
+    }
+    ctx.node.attach(ctx.session, request, ctx.out, ctx.outs);
+    Ok(())
 }
 
 /// `TANIST LOGIN shard node ticket`: gives a sentinel of this node's shard the permissions that it needs.

@@ -33,7 +33,7 @@ fn head() -> SnapshotInfo {
         lineage: None,
         functions: vec![b"code".to_vec()],
         users: None,
-        scripts: Vec::new(),
+        notes: Vec::new(),
         ledger: None,
         covered: None,
         fidelity: Fidelity::Exact,

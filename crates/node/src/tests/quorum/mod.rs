@@ -7,6 +7,7 @@ mod features;
 mod foreign;
 mod handover;
 mod identity;
+mod proxied;
 mod restores;
 mod silence;
 mod starts;

@@ -1,0 +1,118 @@
+//! Decides how each new connection is served.
+
+use std::io;
+use std::os::fd::AsFd;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustix::net::{SendFlags, send};
+use tanist_protocol::Address;
+use tanist_proxy_core::Discovery;
+use tanist_resp::{Batch, Limits};
+use tanist_runtime::stream::{Connector, Stream};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpStream, UnixStream};
+use tokio::time::timeout;
+
+use super::counts::{Share, TOO_MANY};
+use super::dialer::{Dialer, is_loopback};
+use super::{Shared, plain, session};
+use crate::output::print_progress;
+
+/// Idle time before the first probe of a connection. A lost client is dropped after twice as long.
+const KEEPALIVE: Duration = Duration::from_secs(15);
+/// The same for a node, which sends each session a checkpoint more often.
+const NODE_KEEPALIVE: Duration = Duration::from_secs(6);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(30);
+
+pub(super) async fn serve_tcp(client: TcpStream, shared: Arc<Shared>) -> io::Result<()> {
+    let _counted = admit(&client, &shared)?;
+    let is_remote = !is_loopback(client.peer_addr()?.ip());
+    let entry = is_remote.then_some(client.local_addr()?.ip().to_canonical());
+    let client = accept(client, &shared).await?;
+    if let Stream::Tcp(socket) = &client
+        && uses_tls(socket).await?
+    {
+        let dialer = Dialer { connector: Connector { tls: None, ..connector(&shared) }, entry };
+        return Box::pin(plain::serve(client, Vec::new(), &dialer, &shared)).await;
+    }
+    serve(client, &Dialer { connector: connector(&shared), entry }, &shared).await
+}
+
+pub(super) async fn serve_unix(client: UnixStream, shared: Arc<Shared>) -> io::Result<()> {
+    let _counted = admit(&client, &shared)?;
+    serve(Stream::Unix(client), &Dialer { connector: connector(&shared), entry: None }, &shared).await
+}
+
+async fn serve(mut client: Stream, dialer: &Dialer, shared: &Shared) -> io::Result<()> {
+    let (follower, mut first) = (&shared.follower, Vec::new());
+    if shared.keeps_sessions && follower.route.borrow().may_keep_sessions(follower.clock.mono()) {
+        let Some(unsent) = session::serve(&mut client, dialer, shared).await? else { return Ok(()) };
+        follower.record(|route| route.note_no_sessions(follower.clock.mono()));
+        first = unsent;
+    }
+    Box::pin(plain::serve(client, first, dialer, shared)).await
+}
+
+/// Serves a client that asks for the primary. Without a host in `announced`, the reply has the one that it has reached.
+pub(super) async fn serve_discovery(
+    client: TcpStream,
+    mut announced: Address,
+    shared: Arc<Shared>,
+) -> io::Result<()> {
+    const MAX_REQUEST: usize = 64 << 10;
+    if announced.host.is_empty() {
+        announced.host = client.local_addr()?.ip().to_canonical().to_string();
+    }
+    let mut client = accept(client, &shared).await?;
+    let mut discovery = Discovery::new(announced, shared.follower.sentinels());
+    let (mut input, mut batch, mut is_open) = (Vec::new(), Batch::new(), true);
+    while is_open && input.len() < MAX_REQUEST && client.read_buf(&mut input).await? > 0 {
+        let parsed =
+            batch.parse(&input, &Limits::default(), usize::MAX).map_err(|_| io::ErrorKind::InvalidData)?;
+        let (group, mut out) = (shared.follower.served_group(), Vec::new());
+        is_open =
+            (0..parsed.commands).all(|index| discovery.reply(batch.args(index, &input), group, &mut out));
+        input.drain(..parsed.consumed);
+        client.write_all(&out).await?;
+        client.flush().await?;
+    }
+    Ok(())
+}
+
+/// Counts a client, unless its connection to a node would exceed the limit of open files.
+fn admit(client: impl AsFd, shared: &Shared) -> io::Result<Share<'_>> {
+    if shared.counts.clients.get() < shared.capacity {
+        return Ok(shared.counts.clients.enter());
+    }
+    if shared.counts.note_closed(TOO_MANY).is_power_of_two() {
+        print_progress(format_args!(
+            "refused a client. For more than {} clients, raise `ulimit -n`",
+            shared.capacity
+        ));
+    }
+    send(client, b"-ERR max number of clients reached\r\n", SendFlags::NOSIGNAL)?;
+    Err(io::ErrorKind::ConnectionRefused.into())
+}
+
+async fn accept(client: TcpStream, shared: &Shared) -> io::Result<Stream> {
+    tanist_runtime::tcp::configure(&client, KEEPALIVE)?;
+    let Some(tls) = shared.certificate.get() else { return Ok(Stream::Tcp(client)) };
+    let mut client = Stream::accept_tls(client, &tls);
+    timeout(HANDSHAKE_TIMEOUT, client.handshake()).await??;
+    Ok(client)
+}
+
+fn connector(shared: &Shared) -> Connector {
+    Connector { tls: shared.encryption.clone(), keepalive: NODE_KEEPALIVE, source: None }
+}
+
+/// Returns whether the first bytes of a client are a TLS handshake. No command begins like it.
+async fn uses_tls(client: &TcpStream) -> io::Result<bool> {
+    const HANDSHAKE: u8 = 0x16;
+    let mut first = [0];
+    match client.peek(&mut first).await? {
+        0 => Err(io::ErrorKind::UnexpectedEof.into()),
+        _ => Ok(first[0] == HANDSHAKE),
+    }
+}

@@ -1,0 +1,44 @@
+//! Opens connections to nodes on behalf of one client.
+
+use std::io;
+use std::net::IpAddr;
+
+use tanist_protocol::Address;
+use tanist_runtime::stream::{Connector, Stream};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::lookup_host;
+
+pub(super) struct Dialer {
+    pub(super) connector: Connector,
+    /// For a client on another host, the address at which it has reached the proxy.
+    pub(super) entry: Option<IpAddr>,
+}
+
+impl Dialer {
+    /// Connects to a node. That trusts a loopback address, as in protected mode, so the connection of a remote client comes from `entry`.
+    pub(super) async fn open(&self, node: &Address) -> io::Result<Stream> {
+        let (connector, host, port) = (&self.connector, node.host.as_str(), node.port);
+        let Some(entry) = self.entry else { return connector.connect(host, port).await };
+        let local: Vec<IpAddr> =
+            lookup_host((host, port)).await?.map(|at| at.ip()).filter(|ip| is_loopback(*ip)).collect();
+        if !is_loopback(entry) && local.iter().any(|ip| ip.is_ipv4() == entry.is_ipv4()) {
+            Connector { source: Some(entry), ..connector.clone() }.connect(host, port).await
+        } else if local.is_empty() || requires_password(connector.connect(host, port).await?).await? {
+            connector.connect(host, port).await
+        } else {
+            Err(io::ErrorKind::PermissionDenied.into())
+        }
+    }
+}
+
+pub(super) fn is_loopback(ip: IpAddr) -> bool {
+    ip.to_canonical().is_loopback() || ip.is_unspecified()
+}
+
+async fn requires_password(mut node: Stream) -> io::Result<bool> {
+    let mut reply = [0; 7];
+    node.write_all(b"PING\r\n").await?;
+    node.flush().await?;
+    node.read_exact(&mut reply).await?;
+    Ok(&reply == b"-NOAUTH")
+}

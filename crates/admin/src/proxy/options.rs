@@ -1,0 +1,84 @@
+//! The options of `tanist proxy`.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::num::ParseIntError;
+
+use clap::Args;
+use tanist_config::ServerConfig;
+use tanist_config::choice::TlsAuthClients;
+
+use crate::client::TlsOptions;
+
+/// Seconds between two checks for a renewed certificate.
+const RELOAD_SECONDS: u32 = 10;
+
+/// Give applications one address, and keep their connections through failovers
+///
+/// The sentinels are taken from TANIST_SENTINELS, or the one on this host is asked. TANIST_SENTINEL_PASSWORD is their
+/// password, if clients need one.
+#[derive(Args, Debug)]
+pub struct Proxy {
+    /// Port to listen on
+    #[arg(long, default_value_t = 6380)]
+    pub(super) port: u16,
+    /// Address to listen on
+    #[arg(long, default_value_t = Ipv4Addr::UNSPECIFIED.into())]
+    pub(super) bind: IpAddr,
+    /// Name of the group [default: TANIST_GROUP, or the only group of the sentinels]
+    #[arg(long)]
+    pub(super) name: Option<String>,
+    /// Also listen on this Unix socket
+    #[arg(long, value_name = "FILE")]
+    pub(super) unixsocket: Option<String>,
+    /// Permissions of that socket, such as 660 [default: by the umask]
+    #[arg(long, value_name = "MODE", requires = "unixsocket", value_parser = octal)]
+    unixsocketperm: Option<u32>,
+    /// Port on which clients that are configured for sentinels get the address of this proxy
+    #[arg(long, value_name = "PORT")]
+    pub(super) sentinel_port: Option<u16>,
+    /// The address that they get, as HOST or HOST:PORT [default: the host that they have reached]
+    #[arg(long, value_name = "ADDRESS", requires = "sentinel_port")]
+    pub(super) announce: Option<String>,
+    /// Port for /metrics and /health over HTTP
+    #[arg(long, value_name = "PORT")]
+    pub(super) metrics_port: Option<u16>,
+    /// Only copy bytes: nodes log no replies, and a failover closes the connections
+    #[arg(long)]
+    pub(super) no_sessions: bool,
+    /// Require TLS of clients, with this certificate. Without it, their TLS is passed through, and a failover closes it
+    #[arg(long, value_name = "FILE", requires = "server_key")]
+    server_cert: Option<String>,
+    /// Key of that certificate
+    #[arg(long, value_name = "FILE", requires = "server_cert")]
+    server_key: Option<String>,
+    /// Require certificates of clients, issued by these authorities
+    #[arg(long, value_name = "FILE", requires = "server_cert")]
+    client_cacert: Option<String>,
+    /// Connect to the primary with TLS. Clients then need no certificate: use it with --bind 127.0.0.1 or --client-cacert
+    #[arg(long)]
+    pub(super) encrypt: bool,
+    #[command(flatten)]
+    pub(super) tls: TlsOptions,
+}
+
+impl Proxy {
+    /// Returns the options for the Unix socket and for TLS as the directives of a server.
+    pub(super) fn as_server(&self) -> ServerConfig {
+        ServerConfig {
+            unixsocket: self.unixsocket.clone().unwrap_or_default(),
+            unixsocketperm: self.unixsocketperm.unwrap_or_default(),
+            tls_port: self.server_cert.as_ref().map_or(0, |_| self.port.max(1)),
+            tls_cert_file: self.server_cert.clone().unwrap_or_default(),
+            tls_key_file: self.server_key.clone().unwrap_or_default(),
+            tls_key_file_pass: std::env::var("TANIST_TLS_KEY_FILE_PASS").unwrap_or_default(),
+            tls_ca_cert_file: self.client_cacert.clone().unwrap_or_default(),
+            tls_auth_clients: self.client_cacert.as_ref().map_or(TlsAuthClients::No, |_| TlsAuthClients::Yes),
+            tls_auto_reload_interval: RELOAD_SECONDS,
+            ..ServerConfig::default()
+        }
+    }
+}
+
+fn octal(text: &str) -> Result<u32, ParseIntError> {
+    u32::from_str_radix(text, 8)
+}

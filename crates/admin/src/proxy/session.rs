@@ -1,0 +1,234 @@
+//! The shell of one [`Session`]: connects to each primary in turn, and moves the bytes of both sockets.
+
+use std::cell::RefCell;
+use std::future::poll_fn;
+use std::io;
+use std::pin::{Pin, pin};
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use tanist_protocol::Address;
+use tanist_protocol::session::Token;
+use tanist_proxy_core::{End, Interruption, Session};
+use tanist_runtime::stream::Stream;
+use tanist_types::Mono;
+use tokio::io::{AsyncWrite, AsyncWriteExt};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+use super::counts::{NO_PRIMARY, Share};
+use super::dialer::Dialer;
+use super::{Shared, close};
+use crate::output::print_progress;
+
+/// With so many bytes in all sessions, those with more than [`SMALL`] stop keeping what is on its way.
+const MAX_BUFFERED: usize = 64 << 20;
+const SMALL: usize = 16 << 10;
+/// The pause between two attempts grows by a tenth, within these limits. A new primary ends it.
+const MIN_PAUSE: Duration = Duration::from_millis(3);
+const MAX_PAUSE: Duration = Duration::from_millis(500);
+/// Time for one attempt to connect. The kernel would repeat it ever more rarely.
+const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
+
+thread_local! {
+    /// All connections read into one buffer, so that an idle one needs none.
+    static INPUT: RefCell<Vec<u8>> = RefCell::new(vec![0; 64 << 10]);
+}
+
+/// Why a connection to a node, or a wait for one, has ended.
+enum Break {
+    Node(Interruption),
+    Client(End),
+}
+
+const LOST: Break = Break::Node(Interruption::Lost);
+
+struct Relay<'a> {
+    session: Session,
+    client: &'a mut Stream,
+    shared: &'a Shared,
+    held: Share<'a>,
+    buffered: Share<'a>,
+    /// Number of connections on which a node has served it.
+    attachments: usize,
+    /// The proxy is about to exit.
+    is_draining: bool,
+}
+
+/// Serves a client until its session ends. If the primary keeps no sessions, returns the bytes that were read of the client.
+pub(super) async fn serve(
+    client: &mut Stream,
+    dialer: &Dialer,
+    shared: &Shared,
+) -> io::Result<Option<Vec<u8>>> {
+    let (mut token, counts) = ([0; 20], &shared.counts);
+    tanist_runtime::seed::fill(&mut token)?;
+    let session = Session::new(Token::from_bytes(token), shared.follower.clock.mono());
+    let (held, buffered, _counted) = (counts.held.enter(), counts.buffered.enter(), counts.sessions.enter());
+    let mut relay = Relay { session, client, shared, held, buffered, attachments: 0, is_draining: false };
+    let reason = match relay.run(dialer).await {
+        End::NeedsPlain => return Ok(Some(relay.session.unsent_requests().to_vec())),
+        End::Finished => None,
+        End::NoPrimary => Some(NO_PRIMARY),
+        End::Broken(why) => Some(why.word()),
+    };
+    if let Some((reason, count)) = reason.map(|reason| (reason, counts.note_closed(reason)))
+        && count.is_power_of_two()
+    {
+        print_progress(format_args!("closed a connection because of {reason} ({count} so far)"));
+    }
+    relay.client.write_all(relay.session.for_client()).await?;
+    drop(relay);
+    close(client).await.map(|()| None)
+}
+
+impl Relay<'_> {
+    async fn run(&mut self, dialer: &Dialer) -> End {
+        let (mut primary, mut pause) = (self.shared.follower.primary.subscribe(), Duration::ZERO);
+        loop {
+            let address = primary.borrow_and_update().clone();
+            let ended = tokio::select! {
+                biased;
+                Err(ended) = self.attempt(dialer, address.as_ref(), pause) => ended,
+                () = replacement(&mut primary, address.as_ref()) => LOST,
+            };
+            let was_served = self.session.deadline().is_none();
+            let result = match ended {
+                Break::Client(end) => Err(end),
+                Break::Node(why) => self.session.disconnected(why, self.now()),
+            };
+            if let Err(end) = result {
+                return end;
+            }
+            self.shared.follower.refresh();
+            let is_new = was_served || *primary.borrow() != address;
+            pause = if is_new { Duration::ZERO } else { (pause + pause / 10).clamp(MIN_PAUSE, MAX_PAUSE) };
+        }
+    }
+
+    /// Connects after a pause, and relays until that connection ends.
+    async fn attempt(
+        &mut self,
+        dialer: &Dialer,
+        address: Option<&Address>,
+        pause: Duration,
+    ) -> Result<(), Break> {
+        let dial = Box::pin(async {
+            if !pause.is_zero() {
+                sleep(pause).await;
+            }
+            timeout(DIAL_TIMEOUT, dialer.open(address?)).await.ok()?.ok()
+        });
+        let mut node = self.relay_during(None, dial).await?.ok_or(LOST)?;
+        self.session.connected(self.now());
+        // The pause before the first checkpoint counts as a wait for a primary.
+        let left = self.session.deadline().map_or(Duration::ZERO, |deadline| deadline.since(self.now()));
+        let served = poll_fn(|cx| match self.transfer(Some(&mut node), cx) {
+            Ok(()) if self.session.deadline().is_some() => Poll::Pending,
+            result => Poll::Ready(result),
+        });
+        timeout(left, served).await.map_err(|_| LOST)??;
+        self.attachments += 1;
+        if self.attachments > 1 {
+            self.shared.counts.resumed.increment();
+        }
+
+        self.relay_during(Some(&mut node), self.shared.drain()).await?;
+        self.is_draining = true;
+        self.relay_during(Some(&mut node), std::future::pending()).await
+    }
+
+    async fn relay_during<T>(
+        &mut self,
+        mut node: Option<&mut Stream>,
+        work: impl Future<Output = T>,
+    ) -> Result<T, Break> {
+        let mut work = pin!(work);
+        poll_fn(|cx| {
+            self.transfer(node.as_deref_mut(), cx)?;
+            work.as_mut().poll(cx).map(Ok)
+        })
+        .await
+    }
+
+    /// Moves bytes until all sockets would block.
+    fn transfer(&mut self, mut node: Option<&mut Stream>, cx: &mut Context<'_>) -> Result<(), Break> {
+        INPUT.with_borrow_mut(|input| {
+            loop {
+                let mut has_moved = self.read_client(input, cx)?;
+                // Before a node gets the commands that have waited, the end of the input shows whether their client has left.
+                if let Some(node) = node.as_deref_mut().filter(|_| self.session.is_attached() || !has_moved) {
+                    has_moved |= self.exchange_with_node(node, input, cx)?;
+                }
+                let written = write(self.client, self.session.for_client(), cx)
+                    .map_err(|_| Break::Client(End::Finished))?;
+                self.session.wrote_to_client(written);
+                if self.session.buffered() > SMALL && self.shared.counts.buffered.get() > MAX_BUFFERED {
+                    self.session.shed();
+                }
+                self.buffered.set(self.session.buffered());
+                self.held.set(self.session.deadline().is_some().into());
+                if !has_moved && written == 0 {
+                    return Ok(());
+                }
+            }
+        })
+    }
+
+    fn read_client(&mut self, input: &mut [u8], cx: &mut Context<'_>) -> Result<bool, Break> {
+        if !self.session.wants_requests(|| self.now()) {
+            return Ok(false);
+        }
+        let read = if self.is_draining && self.session.is_at_rest() {
+            Poll::Ready(Ok(0))
+        } else {
+            self.client.poll_read(cx, input)
+        };
+        match read {
+            Poll::Pending => return Ok(false),
+            Poll::Ready(Ok(0) | Err(_)) => self.session.client_ended(self.now()).map_err(Break::Client)?,
+            Poll::Ready(Ok(count)) => self.session.client_sent(&input[..count]),
+        }
+        Ok(true)
+    }
+
+    fn exchange_with_node(
+        &mut self,
+        node: &mut Stream,
+        input: &mut [u8],
+        cx: &mut Context<'_>,
+    ) -> Result<bool, Break> {
+        let written = write(node, self.session.for_node(), cx);
+        self.session.wrote_to_node(*written.as_ref().unwrap_or(&0));
+        if self.session.has_sent_all() {
+            // A failure shows when reading.
+            let _ = Pin::new(&mut *node).poll_shutdown(cx);
+        }
+        // Also after a failed write, because the node may have sent the reason.
+        match if self.session.wants_replies() { node.poll_read(cx, input) } else { Poll::Pending } {
+            Poll::Pending => written.map(|count| count > 0).map_err(|_| LOST),
+            Poll::Ready(Ok(0) | Err(_)) => Err(LOST),
+            Poll::Ready(Ok(count)) => {
+                self.session.node_sent(&input[..count], self.now()).map(|()| true).map_err(Break::Node)
+            }
+        }
+    }
+
+    fn now(&self) -> Mono {
+        self.shared.follower.clock.mono()
+    }
+}
+
+/// Returns when the sentinels name another primary. While they name none, a session stays with a node that serves it.
+async fn replacement(primary: &mut watch::Receiver<Option<Address>>, current: Option<&Address>) {
+    drop(primary.wait_for(|named| named.is_some() && named.as_ref() != current).await);
+}
+
+/// Writes as much as the socket accepts.
+fn write(stream: &mut Stream, bytes: &[u8], cx: &mut Context<'_>) -> io::Result<usize> {
+    let written = if bytes.is_empty() { Poll::Pending } else { stream.poll_write(cx, bytes)? };
+    if stream.has_unsent() {
+        let _ = stream.poll_flush(cx)?;
+    }
+    Ok(if let Poll::Ready(count) = written { count } else { 0 })
+}

@@ -1,0 +1,180 @@
+//! Attaches a session to this node, restores its connection, and ends attachments.
+
+use crate::clients::attachment::{Attachment, SessionKey, Stage};
+use crate::clients::pubsub::message;
+use crate::clients::session::Session;
+use crate::clients::tracking::InvalidKeys;
+use crate::dispatch::{Prepared, Run};
+use crate::node::Node;
+use crate::output::{Output, Outputs};
+use crate::proxied::state;
+use std::time::Duration;
+use tanist_protocol::session::{Attach, Continue, Frame, Rejection, Resume};
+use tanist_replication::Relation;
+use tanist_resp::Args;
+use tanist_types::LogPos;
+
+/// For so long, a resumed session waits for the replicas that `min-replicas-to-write` demands of a new primary.
+const REPLICAS_TIMEOUT: Duration = Duration::from_secs(3);
+
+impl Node {
+    /// Returns whether this is a working primary.
+    #[inline]
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(crate) fn serves_proxies(&self) -> bool {
+        let has_majority = self.commit.quorum.is_reached();
+        self.log.records_changes()
+            && !self.is_loading()
+            && if self.log.has_members() { has_majority } else { !self.repl.awaits_group(&self.log) }
+    }
+
+    /// `TANIST ATTACH`
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(crate) fn attach(
+        &mut self,
+        session: &mut Session,
+        request: Attach,
+        out: &mut Vec<u8>,
+        outs: &mut Outputs,
+    ) {
+        if let Err(why) = self.accepts_attachment(request.resume) {
+            return self.reject(session, why, out);
+        }
+        let (key, end) = (SessionKey::of(request.token), self.log.end());
+        // PS3: the former connection may have commands that are blocked, or still on their way.
+        if let Some(&former) = self.proxied.attached.get(&key) {
+            self.closed(former);
+            outs.push(Output::Close { session: former, flush: false });
+        }
+        // PS4: the next primary must come to the same result.
+        self.observe_whole_log();
+        self.proxied.records.begin_at(end);
+        let attachment = match request.resume.map(|resume| (resume, self.missed_output(key, &resume))) {
+            None => Attachment::new(key, Stage::Ready, 0),
+            Some((_, Err(why))) => return self.reject(session, why, out),
+            Some((resume, Ok(missed))) => {
+                out.extend_from_slice(&missed);
+                // `WAIT` must cover the writes on earlier connections.
+                session.last_write = end;
+                Attachment::new(key, Stage::Restoring, resume.received + missed.len() as u64)
+            }
+        };
+        Frame::Attached(self.log.lineage.current().id, end).put(out);
+        session.attachment = Some(Box::new(attachment));
+        self.proxied.attached.insert(key, session.id);
+    }
+
+    fn accepts_attachment(&self, resume: Option<Resume>) -> Result<(), Rejection> {
+        let is_alone = self.repl.election.durable().identity.is_none() || !self.log.backlog.active();
+        if self.cluster.is_some() || is_alone && !self.is_replica() && !self.is_loading() {
+            return Err(Rejection::Unsupported);
+        }
+        // A suspended script may be the session's own, whose record is still to come.
+        let must_wait = |resume: Resume| {
+            self.scripting.is_suspended()
+                || !self.repl.replicas.are_enough && resume.waited < REPLICAS_TIMEOUT
+        };
+        let is_available = self.serves_proxies() && !self.holds_reads() && !resume.is_some_and(must_wait);
+        is_available.then_some(()).ok_or(Rejection::Unavailable)
+    }
+
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    fn missed_output(&self, key: SessionKey, resume: &Resume) -> Result<Vec<u8>, Rejection> {
+        // PS7
+        if self.log.lineage.relation(resume.history, resume.position, self.log.end()) != Relation::Prefix {
+            return Err(Rejection::LostWrites);
+        }
+        let missed = self.proxied.records.missed(key, resume)?;
+        // While the disk fails, the gate would take these replies for those of reads.
+        let is_stranded = self.positions().rule.is_some_and(|rule| rule.stranded_from().is_some());
+        if is_stranded && !missed.is_empty() { Err(Rejection::Unavailable) } else { Ok(missed) }
+    }
+
+    /// Runs a command that restores the state of a connection, without a reply. Returns `false` if it must wait.
+    pub(super) fn restoring_command(
+        &mut self,
+        run: &mut Run<'_>,
+        session: &mut Session,
+        args: Args<'_, '_>,
+        prepared: Prepared,
+    ) -> bool {
+        if let Some(request) = Continue::parse(args) {
+            self.continue_session(session, request, run.out);
+            return true;
+        }
+        let command = self.resolve(args, prepared.index).ok().map(|(_, command)| command);
+        // An `EXEC` may have run the commands of a transaction before.
+        let is_refused = command.is_some_and(|command| !super::is_repeatable(command));
+        let start = run.out.len();
+        let has_run = is_refused || self.command(run, session, args, prepared);
+        self.log.commit_effects();
+        let has_failed = run.out.get(start) == Some(&b'-') && session.multi.is_none();
+        run.out.truncate(start);
+        if is_refused || has_failed {
+            self.reject(session, Rejection::LostState, run.out);
+        }
+        has_run
+    }
+
+    /// `TANIST CONTINUE`
+    fn continue_session(&mut self, session: &mut Session, request: Continue, out: &mut Vec<u8>) {
+        // It may have connected before the nodes got a password.
+        let lacks_login = request.modes & state::AUTHENTICATED != 0 && self.must_authenticate(session);
+        let Some(mut messages) = self.missed_messages(session, request.position).filter(|_| !lacks_login)
+        else {
+            return self.reject(session, Rejection::LostState, out);
+        };
+        if session.tracking.is_some() {
+            messages.extend(InvalidKeys::All.message(session.proto, false, false));
+        }
+        state::set_modes(session, request.modes);
+        if let Some(attachment) = &mut session.attachment {
+            (attachment.stage, attachment.repeated, attachment.blocked) =
+                (Stage::Ready, request.repeated, request.blocked);
+            attachment.push(Frame::Data(&messages));
+        }
+        if self.seal(session) {
+            self.observe_whole_log();
+        }
+        self.flush_attached(session, out);
+    }
+
+    /// PS8: returns the messages for a session's subscriptions from a position on, unless some may be missing.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    fn missed_messages(&mut self, session: &Session, from: LogPos) -> Option<Vec<u8>> {
+        if !session.is_subscribed() {
+            return Some(Vec::new());
+        }
+        if state::needs_unlogged_messages(session, self.clients.events != Default::default()) {
+            return None;
+        }
+        for missed in self.proxied.publications.since(from, &self.log.backlog, &self.table)? {
+            if !missed.is_for_shard {
+                self.clients.own_messages(session, &missed.channel, &missed.payload);
+            } else if session.shard_channels.contains(&missed.channel) {
+                self.clients.after_reply.extend(message(
+                    session.proto,
+                    "smessage",
+                    &missed.channel,
+                    &missed.payload,
+                ));
+            }
+        }
+        Some(std::mem::take(&mut self.clients.after_reply))
+    }
+
+    /// Closes the connection of the running session, and gives its proxy the reason.
+    pub(super) fn reject(&mut self, session: &mut Session, why: Rejection, out: &mut Vec<u8>) {
+        self.detach(session, Frame::Rejected(why), out);
+        session.close_after_reply();
+    }
+
+    /// Ends the attachment of a session with this `last` frame.
+    pub(crate) fn detach(&mut self, session: &mut Session, last: Frame<'_>, out: &mut Vec<u8>) {
+        if let Some(mut attachment) = session.attachment.take() {
+            self.proxied.attached.remove(&attachment.key);
+            attachment.flush(out);
+        }
+        last.put(out);
+    }
+}

@@ -1,0 +1,183 @@
+//! Ends the units of attached sessions with checkpoints, records those of writes in the log, and passes them to the shell.
+
+use crate::clients::attachment::Stage;
+use crate::clients::session::{Ending, Session, SessionId, Waiting};
+use crate::command::Flags;
+use crate::node::Node;
+use crate::output::Outputs;
+use crate::proxied::{Record, Round, state};
+use std::time::Duration;
+use tanist_protocol::session::{CHECKPOINT, Checkpoint, Frame, Progress};
+use tanist_types::{LogPos, Mono};
+
+/// Maximum time between two checkpoints of a session.
+const ROUND: Duration = Duration::from_secs(5);
+/// Subscribers get this many checkpoints while the backlog is filled once, because their next primary reads it from there.
+const CHECKPOINTS_PER_BACKLOG: u64 = 8;
+
+impl Node {
+    /// Appends the output that components have produced for attached sessions to their streams.
+    #[inline]
+    pub(super) fn collect_relayed(&mut self, mut running: Option<&mut Session>, outs: &mut Outputs) {
+        for (id, bytes) in outs.take_relayed() {
+            let running = running.as_deref_mut().filter(|session| session.id == id);
+            match running.or_else(|| self.clients.sessions.get_mut(id)).map(|session| &mut session.attachment)
+            {
+                Some(Some(attachment)) => {
+                    attachment.push(Frame::Data(&bytes));
+                    self.proxied.unsealed.push(id);
+                }
+                Some(None) => outs.send(id, bytes),
+                None => {}
+            }
+        }
+    }
+
+    /// Logs the effects of a command that has ended after its batch, with its reply.
+    pub(crate) fn seal_late_reply(&mut self, session: &mut Session, outs: &mut Outputs) {
+        self.collect_relayed(Some(session), outs);
+        self.seal(session);
+        self.proxied.unsealed.push(session.id);
+    }
+
+    /// Ends the current unit of a session unless a reply is incomplete, and logs the effects of its command. Returns whether the
+    /// unit reveals the whole log.
+    pub(super) fn seal(&mut self, session: &mut Session) -> bool {
+        let Some(stage) = session.attachment.as_ref().map(|attachment| attachment.stage) else {
+            return false;
+        };
+        let progress = match (session.waiting, stage) {
+            (Some(Waiting::Busy | Waiting::Suspended), _) | (_, Stage::Leaving | Stage::Restoring) => None,
+            (Some(Waiting::Blocked { .. }), _) | (_, Stage::Ready) => Some(Progress::None),
+            (_, Stage::LoggingIn) => Some(Progress::LoggedIn),
+            (_, Stage::Running) if session.multi.is_some() => Some(Progress::Queued),
+            (_, Stage::Running) => Some(Progress::Answered),
+        };
+        let has_effects = !self.log.effects.is_empty();
+        // A read or a blocked command has removed expired data, or done something else that it can repeat.
+        let is_write = has_effects
+            && progress != Some(Progress::None)
+            && !session.last_command.is_some_and(|command| command.flags.has(Flags::READONLY));
+        let (modes, reveals_log) = (state::modes(session), is_write || session.is_subscribed());
+        let checkpoint = progress.map(|progress| Checkpoint { progress, modes, position: LogPos::ZERO });
+        if is_write {
+            self.record_reply(session, checkpoint);
+        }
+        if has_effects {
+            self.log.commit_effects();
+            session.last_write = self.log.end();
+        }
+        let Some((attachment, checkpoint)) = session.attachment.as_deref_mut().zip(checkpoint) else {
+            return reveals_log;
+        };
+        if !is_write {
+            // With quorum commit, this output may leave before the end of the log is committed.
+            let is_early = self.log.has_members() && !reveals_log;
+            let position = if is_early { self.commit.revealed().unwrap_or_default() } else { self.log.end() };
+            attachment.push(Frame::Checkpoint(Checkpoint { position, ..checkpoint }));
+        }
+        if checkpoint.progress != Progress::None {
+            attachment.stage = Stage::Ready;
+        }
+        reveals_log
+    }
+
+    /// PS1: ends the unit of a write, and adds it to the entry that is being built. Without a checkpoint, the reply is incomplete.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    fn record_reply(&mut self, session: &mut Session, checkpoint: Option<Checkpoint>) {
+        let Some(attachment) = session.attachment.as_deref_mut() else { return };
+        let length = checkpoint.and(attachment.unrecorded()).map_or(0, |bytes| bytes.len() + CHECKPOINT);
+        let position = self.log.end_with_note(Record::HEAD + length);
+        if let Some(checkpoint) = checkpoint {
+            attachment.push(Frame::Checkpoint(Checkpoint { position, ..checkpoint }));
+        }
+        // The proxy can get beyond an incomplete reply only by receiving the rest.
+        let end = attachment.end() + u64::from(checkpoint.is_none());
+        let record = Record {
+            key: attachment.key,
+            position,
+            confirmed: attachment.confirmed(),
+            end,
+            bytes: attachment.last(length),
+        };
+        self.log.effects.add_note(Record::HEAD + length, |note| record.put(note));
+        self.proxied.records.add(record);
+        attachment.note_recorded();
+    }
+
+    /// Appends the new frames of a session to `out`.
+    pub(super) fn flush_attached(&mut self, session: &mut Session, out: &mut Vec<u8>) {
+        let only_listens = session.is_subscribed() && !session.uses_data;
+        let Some(attachment) = session.attachment.as_deref_mut() else { return };
+        if attachment.stage == Stage::Leaving || session.ending == Some(Ending::AfterReplies) {
+            return self.detach(session, Frame::Detached, out);
+        }
+        attachment.flush(out);
+        if only_listens {
+            attachment.trim_idle();
+        }
+    }
+
+    /// Sends what attached sessions have got outside of their batches. Called at the end of a step, whose outputs begin at `before`.
+    #[inline]
+    pub(crate) fn send_relayed(&mut self, before: usize, outs: &mut Outputs) {
+        if !self.proxied.attached.is_empty() || outs.has_relayed() {
+            self.send_units(before, outs);
+        }
+    }
+
+    fn send_units(&mut self, before: usize, outs: &mut Outputs) {
+        if !self.serves_proxies() {
+            self.end_attachments(outs);
+        }
+        self.collect_relayed(None, outs);
+        // The messages of a suspended script have no position yet.
+        if self.proxied.unsealed.is_empty() || self.scripting.has_unlogged_effects() {
+            return;
+        }
+        let mut ids = std::mem::take(&mut self.proxied.unsealed);
+        ids.sort_unstable();
+        ids.dedup();
+        // The replies to the rest of a batch must follow these units.
+        let resumptions = outs.take_resumptions(before);
+        for id in ids {
+            let Some(mut session) = self.clients.sessions.take(id) else { continue };
+            let mut out = Vec::new();
+            self.seal(&mut session);
+            self.flush_attached(&mut session, &mut out);
+            self.clients.sessions.put_back(session);
+            if !out.is_empty() {
+                outs.send(id, out);
+            }
+        }
+        resumptions.into_iter().for_each(|output| outs.push(output));
+    }
+
+    /// Removes old records, and keeps the positions of idle sessions recent.
+    pub(crate) fn tend_proxied(&mut self, now: Mono) {
+        if self.is_loading() {
+            return;
+        }
+        let (position, last) = (self.log.end(), self.proxied.last_round);
+        self.proxied.records.expire(position, now, self.saving.scale);
+        // A new replica has no earlier entries.
+        let replicas = self.repl.replicas.links.online().count();
+        let is_for_all = now.since(last.at) >= ROUND || replicas > last.replicas;
+        self.proxied.last_round.replicas = replicas;
+        if is_for_all {
+            self.proxied.publications = Default::default();
+        } else if position.0.abs_diff(last.position.0) <= self.log.backlog.size().0 / CHECKPOINTS_PER_BACKLOG
+        {
+            return;
+        }
+        self.proxied.last_round = Round { at: if is_for_all { now } else { last.at }, position, replicas };
+        let is_due = |id: &SessionId| {
+            let Some(session) = self.clients.sessions.get_mut(*id) else { return false };
+            if now.since(session.last_active) >= ROUND && session.waiting.is_none() {
+                session.attachment.iter_mut().for_each(|attachment| attachment.trim_idle());
+            }
+            is_for_all || session.is_subscribed()
+        };
+        self.proxied.unsealed.extend(self.proxied.attached.values().copied().filter(is_due));
+    }
+}

@@ -1,0 +1,232 @@
+//! The replies that a proxy may not have received. Each write of its clients logs them in its own entry, so a node that has the
+//! write has its reply.
+//!
+//! A node forgets old records by itself. PS5: it then raises its horizon, so that a missing record is never taken for a command
+//! that has not run.
+
+use crate::clients::attachment::SessionKey;
+use hashbrown::HashMap;
+use std::collections::VecDeque;
+use std::time::Duration;
+use tanist_protocol::session::{Rejection, Resume};
+use tanist_types::{LogPos, Mono};
+
+/// Begin the arguments of `PING` that contain a record, and the horizon of a snapshot.
+const RECORD: &[u8] = b"TANIST-R:";
+const HORIZON: &[u8] = b"TANIST-HORIZON:";
+/// Records are kept for one to two times this long. A proxy gives up after half of it.
+const RETENTION: Duration = Duration::from_secs(60);
+/// Maximum memory in bytes for one session, and for all.
+const MAX_SESSION: usize = 4 << 20;
+const MAX_MEMORY: usize = 64 << 20;
+
+/// The part of a session's stream that ends with the reply to a write.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Record<'a> {
+    pub(crate) key: SessionKey,
+    /// The end of the entry with the write.
+    pub(crate) position: LogPos,
+    /// The proxy has the stream up to this offset.
+    pub(crate) confirmed: u64,
+    /// The offset after the reply.
+    pub(crate) end: u64,
+    /// The bytes before that offset. Empty if the reply is not recorded.
+    pub(crate) bytes: &'a [u8],
+}
+
+impl<'a> Record<'a> {
+    /// Length of a note without its `bytes`.
+    pub(crate) const HEAD: usize = RECORD.len() + size_of::<SessionKey>() + 3 * size_of::<u64>();
+
+    /// Appends the note.
+    pub(crate) fn put(&self, out: &mut Vec<u8>) {
+        out.extend_from_slice(RECORD);
+        out.extend_from_slice(&self.key.0);
+        out.extend_from_slice(
+            [self.position.0, self.confirmed, self.end].map(u64::to_le_bytes).as_flattened(),
+        );
+        out.extend_from_slice(self.bytes);
+    }
+
+    fn parse(note: &'a [u8]) -> Option<Record<'a>> {
+        let (key, mut bytes) = note.strip_prefix(RECORD)?.split_first_chunk()?;
+        let mut number = || Some(u64::from_le_bytes(bytes.split_off(..8)?.try_into().ok()?));
+        let (position, confirmed, end) = (LogPos(number()?), number()?, number()?);
+        (bytes.len() as u64 <= end).then_some(Record {
+            key: SessionKey(*key),
+            position,
+            confirmed,
+            end,
+            bytes,
+        })
+    }
+}
+
+/// The records of one session, joined.
+#[derive(Debug, Default)]
+struct Stored {
+    position: LogPos,
+    /// As in [`Record`], or [`Stored::CLOSED`].
+    end: u64,
+    bytes: VecDeque<u8>,
+}
+
+impl Stored {
+    /// No proxy reaches this offset.
+    const CLOSED: u64 = u64::MAX;
+}
+
+/// The records of all sessions.
+#[derive(Debug, Default)]
+pub(crate) struct Records {
+    sessions: HashMap<SessionKey, Stored>,
+    /// Capacity of their bytes.
+    allocated: usize,
+    /// A session without a record has logged nothing after this position. `None` until the position of loaded data is known.
+    horizon: Option<LogPos>,
+    /// At this time, the records up to this position are removed.
+    next_expiry: (Mono, LogPos),
+}
+
+impl Records {
+    /// Applies the argument of a `PING`, if it concerns sessions. The log so far ends at `end`.
+    pub(crate) fn apply(&mut self, note: &[u8], end: LogPos) {
+        if let Some(record) = Record::parse(note) {
+            self.begin_at(end);
+            self.add(record);
+        } else if let Some(text) = note.strip_prefix(HORIZON) {
+            self.horizon = str::from_utf8(text).ok().and_then(|text| text.parse().ok()).map(LogPos);
+        }
+    }
+
+    /// Records that no later entry of a log that ends at `end` will be missed.
+    pub(crate) fn begin_at(&mut self, end: LogPos) {
+        self.horizon.get_or_insert(end);
+    }
+
+    pub(crate) fn add(&mut self, record: Record<'_>) {
+        let stored = self.sessions.entry(record.key).or_default();
+        self.allocated -= stored.bytes.capacity();
+        let is_adjacent = stored.end == record.end - record.bytes.len() as u64;
+        let unconfirmed = if is_adjacent { stored.end.saturating_sub(record.confirmed) } else { 0 };
+        let kept = unconfirmed.min(MAX_SESSION.saturating_sub(record.bytes.len()) as u64) as usize;
+        stored.bytes.drain(..stored.bytes.len().saturating_sub(kept));
+        stored.bytes.extend(record.bytes);
+        stored.bytes.shrink_to((4 * stored.bytes.len()).max(1024));
+        (stored.position, stored.end) = (record.position, record.end);
+        self.allocated += stored.bytes.capacity();
+        while self.memory() > MAX_MEMORY {
+            let mut positions: Vec<LogPos> = self.sessions.values().map(|stored| stored.position).collect();
+            self.forget(*positions.select_nth_unstable(self.sessions.len() / 4).1);
+        }
+    }
+
+    /// Keeps a session from being resumed on this node.
+    pub(crate) fn close(&mut self, key: SessionKey, position: LogPos) {
+        self.add(Record { key, position, confirmed: Stored::CLOSED, end: Stored::CLOSED, bytes: &[] });
+    }
+
+    /// Returns the part of a stream that the proxy lacks, up to the reply to the last write.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(crate) fn missed(&self, key: SessionKey, resume: &Resume) -> Result<Vec<u8>, Rejection> {
+        let Some(stored) = self.sessions.get(&key) else {
+            let is_proven = self.horizon.is_some_and(|horizon| horizon <= resume.position);
+            return (is_proven || resume.unanswered == 0).then(Vec::new).ok_or(Rejection::UnknownOutcome);
+        };
+        if stored.end == Stored::CLOSED {
+            return Err(Rejection::Closed);
+        }
+        let first = (stored.bytes.len() as u64).checked_sub(stored.end.saturating_sub(resume.received));
+        Ok(stored.bytes.range(first.ok_or(Rejection::UnknownOutcome)? as usize..).copied().collect())
+    }
+
+    /// Removes old records. The log ends at `end`. The simulator divides their lifetime by `scale`.
+    pub(crate) fn expire(&mut self, end: LogPos, now: Mono, scale: usize) {
+        // Only a log that has begun anew ends before its horizon.
+        self.horizon = Some(self.horizon.map_or(end, |horizon| horizon.min(end)));
+        if now >= self.next_expiry.0 {
+            self.forget(self.next_expiry.1);
+            self.next_expiry = (now + RETENTION / scale as u32, end);
+        }
+    }
+
+    fn forget(&mut self, up_to: LogPos) {
+        for (_, stored) in self.sessions.extract_if(|_, stored| stored.position <= up_to) {
+            self.allocated -= stored.bytes.capacity();
+            self.horizon = self.horizon.max(Some(stored.position));
+        }
+        self.sessions.shrink_to(2 * self.sessions.len());
+    }
+
+    /// Returns the notes for a snapshot of a log that ends at `end`.
+    pub(crate) fn notes(&self, end: LogPos) -> Vec<Vec<u8>> {
+        let mut notes = vec![[HORIZON, self.horizon.unwrap_or(end).0.to_string().as_bytes()].concat()];
+        for (&key, Stored { position, end, bytes }) in &self.sessions {
+            let mut note = Vec::new();
+            Record { key, position: *position, confirmed: 0, end: *end, bytes: &[] }.put(&mut note);
+            note.extend(bytes);
+            notes.push(note);
+        }
+        // In order, so that equal inputs have equal outputs.
+        notes[1..].sort_unstable();
+        notes
+    }
+
+    /// Approximate memory in bytes.
+    pub(crate) fn memory(&self) -> usize {
+        self.allocated + self.sessions.len() * size_of::<(SessionKey, Stored)>()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tanist_types::ReplId;
+
+    fn record(key: u8, position: u64, confirmed: u64, end: u64, bytes: &[u8]) -> Record<'_> {
+        Record { key: SessionKey([key; 16]), position: LogPos(position), confirmed, end, bytes }
+    }
+
+    fn missed(records: &Records, key: u8, received: u64, position: u64) -> Option<String> {
+        let (history, position) = (ReplId::from_bytes([0; 20]), LogPos(position));
+        let resume = Resume { received, unanswered: 1, history, position, waited: Duration::ZERO };
+        records.missed(SessionKey([key; 16]), &resume).ok().map(|bytes| String::from_utf8(bytes).unwrap())
+    }
+
+    #[test]
+    fn adjacent_records_are_joined_until_they_are_confirmed() {
+        let mut records = Records::default();
+        records.add(record(1, 10, 0, 3, b"abc"));
+        records.add(record(1, 20, 1, 5, b"de"));
+        let at = |records: &Records, received| missed(records, 1, received, 0).unwrap_or("?".into());
+        assert_eq!([0, 1, 3, 5, 9].map(|received| at(&records, received)), ["?", "bcde", "de", "", ""]);
+        records.add(record(1, 30, 1, 9, b""));
+        assert_eq!([5, 8, 9].map(|received| at(&records, received)), ["?", "?", ""]);
+    }
+
+    #[test]
+    fn expired_record_is_not_taken_for_a_command_that_has_not_run() {
+        let mut records = Records::default();
+        records.begin_at(LogPos(5));
+        records.add(record(1, 10, 0, 1, b"a"));
+        records.expire(LogPos(10), Mono::ZERO, 1);
+        records.add(record(2, 20, 0, 1, b"b"));
+        records.expire(LogPos(20), Mono::ZERO + RETENTION, 1);
+        let mut loaded = Records::default();
+        records.notes(LogPos(20)).iter().for_each(|note| loaded.apply(note, LogPos::ZERO));
+        for records in [&records, &loaded] {
+            assert_eq!(missed(records, 1, 0, 9), None);
+            assert_eq!(missed(records, 1, 1, 10).unwrap(), "");
+            assert_eq!(missed(records, 2, 0, 9).unwrap(), "b");
+        }
+    }
+
+    #[test]
+    fn oldest_records_are_removed_at_the_memory_limit() {
+        let (mut records, reply) = (Records::default(), vec![b'x'; 1 << 20]);
+        records.begin_at(LogPos::ZERO);
+        (1..=100).for_each(|key| records.add(record(key, key.into(), 0, 1 << 20, &reply)));
+        assert!(records.memory() <= MAX_MEMORY);
+        assert_eq!([1, 100].map(|key| missed(&records, key, 0, 0).is_some()), [false, true]);
+    }
+}

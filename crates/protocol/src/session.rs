@@ -1,0 +1,295 @@
+//! The messages between a proxy and a primary on the connection of one client (`docs/internals/sessions.md`).
+//!
+//! The proxy sends [`Attach`], and then the commands of its client. The node sends [`Frame`]s. Those up to a [`Checkpoint`] are a
+//! unit, which the proxy uses whole or not at all. All units of a session form its stream, which continues on the next primary.
+
+use std::str::FromStr;
+use std::time::Duration;
+use tanist_resp::{Args, encode_command};
+use tanist_types::{Id, LogPos, ReplId};
+
+/// Type parameter of [`Token`].
+#[derive(Debug)]
+pub enum TokenKind {}
+/// The random and secret name of a session.
+pub type Token = Id<TokenKind>;
+
+/// Length of the header of a frame: its kind, and 40 bits for the length of its content.
+pub const HEADER: usize = 6;
+/// Length of the frame of a [`Checkpoint`].
+pub const CHECKPOINT: usize = HEADER + 10;
+
+/// `TANIST ATTACH token [received unanswered history position waited-ms]`: begins a session, or resumes it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Attach {
+    /// The session.
+    pub token: Token,
+    /// `None` for a new session.
+    pub resume: Option<Resume>,
+}
+
+/// How far a session has come on earlier connections.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Resume {
+    /// Number of bytes of the stream that the proxy has.
+    pub received: u64,
+    /// Number of commands that were sent and have no reply.
+    pub unanswered: u64,
+    /// The replication id of the last attachment.
+    pub history: ReplId,
+    /// The client may have seen that log up to here. No unanswered command was logged before.
+    pub position: LogPos,
+    /// Time since the last attachment has ended.
+    pub waited: Duration,
+}
+
+impl Attach {
+    /// Appends the command.
+    pub fn put(&self, out: &mut Vec<u8>) {
+        let mut words = vec![self.token.to_string()];
+        if let Some(Resume { received, unanswered, history, position, waited }) = self.resume {
+            words.extend([received.to_string(), unanswered.to_string(), history.to_string()]);
+            words.extend([position.0.to_string(), waited.as_millis().to_string()]);
+        }
+        put_request(out, "ATTACH", &words);
+    }
+
+    /// Parses the command.
+    #[must_use]
+    pub fn parse(args: Args<'_, '_>) -> Option<Attach> {
+        let resume = match args.len() {
+            3 => None,
+            _ => Some(Resume {
+                received: argument(args, 3).filter(|offset| *offset < u64::MAX / 2)?,
+                unanswered: argument(args, 4)?,
+                history: argument(args, 5)?,
+                position: LogPos(argument(args, 6)?),
+                waited: Duration::from_millis(argument(args, 7)?),
+            }),
+        };
+        Some(Attach { token: argument(args, 2)?, resume })
+    }
+}
+
+/// `TANIST CONTINUE position modes repeated blocked-ms`: follows the commands that restore the state of a resumed session.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Continue {
+    /// That of the last checkpoint.
+    pub position: LogPos,
+    /// Those of the last checkpoint.
+    pub modes: u8,
+    /// So many of the next commands were sent before.
+    pub repeated: u64,
+    /// For how long the first of them has been blocked.
+    pub blocked: Duration,
+}
+
+impl Continue {
+    /// Appends the command.
+    pub fn put(&self, out: &mut Vec<u8>) {
+        let numbers = [self.position.0, self.modes.into(), self.repeated, self.blocked.as_millis() as u64];
+        put_request(out, "CONTINUE", &numbers.map(|number| number.to_string()));
+    }
+
+    /// Parses the command. Returns `None` for any other.
+    #[must_use]
+    pub fn parse(args: Args<'_, '_>) -> Option<Continue> {
+        args.get(1).filter(|name| args.at(0) == b"TANIST" && *name == b"CONTINUE")?;
+        Some(Continue {
+            position: LogPos(argument(args, 2)?),
+            modes: argument(args, 3)?,
+            repeated: argument(args, 4)?,
+            blocked: Duration::from_millis(argument(args, 5)?),
+        })
+    }
+}
+
+fn put_request(out: &mut Vec<u8>, name: &str, arguments: &[String]) {
+    let words = ["TANIST", name].into_iter().chain(arguments.iter().map(String::as_str));
+    encode_command(out, &words.map(str::as_bytes).collect::<Vec<_>>());
+}
+
+fn argument<T: FromStr>(args: Args<'_, '_>, index: usize) -> Option<T> {
+    std::str::from_utf8(args.get(index)?).ok()?.parse().ok()
+}
+
+/// Appends the confirmation that the proxy has `received` so many bytes of the stream, which must not be zero.
+///
+/// It is an array of negative length, which every server skips. So it costs no command, and may arrive after [`Frame::Detached`].
+pub fn put_confirmation(out: &mut Vec<u8>, received: u64) {
+    out.extend_from_slice(b"*-");
+    out.extend_from_slice(itoa::Buffer::new().format(received).as_bytes());
+    out.extend_from_slice(b"\r\n");
+}
+
+/// Parses the bytes between two commands as a confirmation.
+#[inline]
+#[must_use]
+pub fn parse_confirmation(gap: &[u8]) -> Option<u64> {
+    tanist_resp::number::parse_i64(gap.trim_ascii().strip_prefix(b"*-")?)?.try_into().ok()
+}
+
+/// What has become of the first unanswered command in a unit.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Progress {
+    /// Nothing: the unit has only messages, or the command is blocked.
+    None,
+    /// It has ended.
+    Answered,
+    /// It has ended, and a transaction is open. The proxy keeps it to restore that.
+    Queued,
+    /// It has changed the user. The proxy keeps it to log in again, because no frame may contain a password.
+    LoggedIn,
+}
+
+/// The end of a unit.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Checkpoint {
+    /// What the unit means for the commands that the proxy keeps.
+    pub progress: Progress,
+    /// State that no command can restore. Only nodes interpret it.
+    pub modes: u8,
+    /// The stream reveals the log up to here. A subscriber has exactly the messages before it.
+    pub position: LogPos,
+}
+
+words! {
+    /// Why a node does not serve a session.
+    Rejection {
+        /// It is no primary, or cannot serve yet. The proxy tries again.
+        Unavailable = "unavailable",
+        /// It keeps no sessions, or belongs to no group.
+        Unsupported = "unsupported",
+        /// Its log lacks writes that the client may have seen.
+        LostWrites = "lost_writes",
+        /// It cannot prove whether a command has run, or lacks the reply.
+        UnknownOutcome = "unknown_outcome",
+        /// It cannot restore the state of the connection, or lacks messages for it.
+        LostState = "lost_state",
+        /// It has closed the connection on purpose.
+        Closed = "closed_by_node",
+    }
+}
+
+/// A part of the output of a node.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Frame<'a> {
+    /// Bytes for the client.
+    Data(&'a [u8]),
+    /// The proxy keeps commands that restore the state of the connection, and sends them in the order of their keys.
+    State {
+        /// The part of the state. The empty key stands for all of it, including the login.
+        key: &'a [u8],
+        /// Empty if that part has its default.
+        command: &'a [u8],
+    },
+    /// The first unanswered command is blocked. This command replaces it if it is sent again.
+    Blocked(&'a [u8]),
+    /// Ends a unit.
+    Checkpoint(Checkpoint),
+    /// The reply to [`Attach`], after the stored units: the replication id, and the end of the log. It is not part of the stream.
+    Attached(ReplId, LogPos),
+    /// The connection ends.
+    Rejected(Rejection),
+    /// The session ends. The unit so far counts, and the connection continues without frames.
+    Detached,
+}
+
+impl<'a> Frame<'a> {
+    /// The kind of [`Frame::Data`], whose content can be used before it is complete.
+    pub const DATA: u8 = b'd';
+
+    /// Appends the frame.
+    #[inline]
+    pub fn put(&self, out: &mut Vec<u8>) {
+        match *self {
+            Frame::Data([]) => {}
+            Frame::Data(bytes) => put_frame(out, Frame::DATA, [bytes]),
+            Frame::State { key, command } => {
+                put_frame(out, b's', [&(key.len() as u32).to_le_bytes(), key, command])
+            }
+            Frame::Blocked(command) => put_frame(out, b'b', [command]),
+            Frame::Checkpoint(Checkpoint { progress, modes, position }) => {
+                put_frame(out, b'c', [&[progress as u8, modes], &position.0.to_le_bytes()]);
+            }
+            Frame::Attached(history, end) => put_frame(out, b'a', [history.as_bytes(), &end.0.to_le_bytes()]),
+            Frame::Rejected(why) => put_frame(out, b'r', [why.word().as_bytes()]),
+            Frame::Detached => put_frame(out, b'x', []),
+        }
+    }
+
+    /// Returns the kind and the length of the content. Returns `None` for anything but a frame, such as a reply in RESP.
+    #[inline]
+    #[must_use]
+    pub fn parse_header([kind, a, b, c, d, e]: [u8; HEADER]) -> Option<(u8, usize)> {
+        let length = usize::try_from(u64::from_le_bytes([a, b, c, d, e, 0, 0, 0])).ok()?;
+        kind.is_ascii_lowercase().then_some((kind, length))
+    }
+
+    /// Parses the content of a frame.
+    #[inline]
+    #[must_use]
+    pub fn parse(kind: u8, content: &'a [u8]) -> Option<Frame<'a>> {
+        const PROGRESS: [Progress; 4] =
+            [Progress::None, Progress::Answered, Progress::Queued, Progress::LoggedIn];
+        let position = |bytes: &[u8]| Some(LogPos(u64::from_le_bytes(*bytes.first_chunk()?)));
+        Some(match kind {
+            Frame::DATA => Frame::Data(content),
+            b's' => {
+                let (length, rest) = content.split_first_chunk()?;
+                let (key, command) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
+                Frame::State { key, command }
+            }
+            b'b' => Frame::Blocked(content),
+            b'c' => {
+                let (&[progress, modes], rest) = content.split_first_chunk()?;
+                let progress = *PROGRESS.get(usize::from(progress))?;
+                Frame::Checkpoint(Checkpoint { progress, modes, position: position(rest)? })
+            }
+            b'a' => {
+                let (history, rest) = content.split_first_chunk()?;
+                Frame::Attached(ReplId::from_bytes(*history), position(rest)?)
+            }
+            b'r' => Frame::Rejected(Rejection::parse(std::str::from_utf8(content).ok()?)?),
+            b'x' => Frame::Detached,
+            _ => return None,
+        })
+    }
+}
+
+#[inline]
+fn put_frame<const N: usize>(out: &mut Vec<u8>, kind: u8, content: [&[u8]; N]) {
+    let length: usize = content.iter().map(|part| part.len()).sum();
+    out.extend_from_slice(&((length as u64) << 8 | u64::from(kind)).to_le_bytes()[..HEADER]);
+    content.iter().for_each(|part| out.extend_from_slice(part));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn frames_keep_their_released_bytes() {
+        let checkpoint = Checkpoint { progress: Progress::Queued, modes: 5, position: LogPos(258) };
+        let frames: [(Frame<'_>, &[u8]); 7] = [
+            (Frame::Data(b":1\r\n"), b"d\x04\0\0\0\0:1\r\n"),
+            (Frame::State { key: b"k", command: b"c" }, b"s\x06\0\0\0\0\x01\0\0\0kc"),
+            (Frame::Blocked(b"c"), b"b\x01\0\0\0\0c"),
+            (Frame::Checkpoint(checkpoint), b"c\x0a\0\0\0\0\x02\x05\x02\x01\0\0\0\0\0\0"),
+            (
+                Frame::Attached(ReplId::from_bytes([b'i'; 20]), LogPos(1)),
+                b"a\x1c\0\0\0\0iiiiiiiiiiiiiiiiiiii\x01\0\0\0\0\0\0\0",
+            ),
+            (Frame::Rejected(Rejection::LostState), b"r\x0a\0\0\0\0lost_state"),
+            (Frame::Detached, b"x\0\0\0\0\0"),
+        ];
+        for (frame, bytes) in frames {
+            let mut out = Vec::new();
+            frame.put(&mut out);
+            assert_eq!(out, bytes);
+            let (header, content) = bytes.split_first_chunk().unwrap();
+            assert_eq!(Frame::parse_header(*header), Some((bytes[0], content.len())));
+            assert_eq!(Frame::parse(bytes[0], content), Some(frame));
+        }
+    }
+}
