@@ -671,7 +671,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__drill)
-            opts="-h --runs --json --dir --accept-loss --sentinel --cluster --name --tls --cacert --cert --key --any-host --writers --confirming --pipeline --rate --warm-up --patience --down-for --coordinated --down-after --shards --nodes --sentinels --port --directive --sentinel-directive --server-bin --sentinel-bin --proxies --keep --help crash hang reboot planned cut-off outage full-disk"
+            opts="-h --runs --json --dir --accept-loss --sentinel --cluster --name --tls --cacert --cert --key --any-host --writers --confirming --pipeline --rate --warm-up --patience --down-for --coordinated --proxy --down-after --shards --nodes --sentinels --port --directive --sentinel-directive --server-bin --sentinel-bin --proxies --keep --help crash hang reboot planned cut-off outage full-disk"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1019,7 +1019,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__proxy)
-            opts="-h --port --bind --name --encrypt --tls --cacert --cert --key --any-host --help"
+            opts="-h --port --bind --name --unixsocket --unixsocketperm --sentinel-port --announce --metrics-port --no-sessions --server-cert --server-key --client-cacert --encrypt --tls --cacert --cert --key --any-host --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1034,6 +1034,38 @@ _tanist() {
                     return 0
                     ;;
                 --name)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --unixsocket)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --unixsocketperm)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --sentinel-port)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --announce)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --metrics-port)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --server-cert)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --server-key)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --client-cacert)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1317,7 +1349,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__up)
-            opts="-h --topology --shards --nodes --sentinels --dir --port --sentinel-port --name --down-after --quorum-commit --tls --directive --sentinel-directive --detach --server-bin --sentinel-bin --help"
+            opts="-h --topology --shards --nodes --sentinels --dir --port --sentinel-port --proxy-port --name --down-after --quorum-commit --tls --directive --sentinel-directive --detach --server-bin --sentinel-bin --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1348,6 +1380,10 @@ _tanist() {
                     return 0
                     ;;
                 --sentinel-port)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --proxy-port)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

@@ -44,7 +44,7 @@ complete -c tanist -n "__fish_tanist_needs_command" -f -a "restore" -d 'Replace 
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "set-aside" -d 'List, print and delete the data that nodes have set aside'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "health" -d 'Check whether the node or sentinel on this host answers'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "step-down" -d 'Move the primary to another host, if it is the node on this host'
-complete -c tanist -n "__fish_tanist_needs_command" -f -a "proxy" -d 'Forward connections to the primary, for clients without support for sentinels'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "proxy" -d 'Give applications one address, and keep their connections through failovers'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "server" -d 'Run one node, like redis-server'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "sentinel" -d 'Run one sentinel, like redis-sentinel'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "container" -d 'Run a program as the entry point of a container'
@@ -55,6 +55,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand up" -l sentinels -d 'Numbe
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l dir -d 'Directory for data, configuration and logs; created if missing' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l port -d 'Port of the first node; the others follow [default in a new group: 6379]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l sentinel-port -d 'Port of the first sentinel; the others follow [default in a new group: 26379]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand up" -l proxy-port -d 'Port of the proxy [default: its last one, or 6378 with the default --port, or any free one]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l name -d 'Name that clients send to the sentinels [default in a new group: tanist]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l down-after -d 'How long a node must be unreachable before the sentinels consider it down, in milliseconds [default in a new group: 1000]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l directive -d 'Directive for every node, \'NAME VALUE\'; can be repeated' -r
@@ -271,6 +272,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand drill" -l accept-loss -d '
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l coordinated -d 'Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist\'s failover is always coordinated'
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l proxy -d 'Let as many clients again write through tanist proxy, and report their errors and duplicates'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l proxies -d 'For cut-off: connect the hosts through local proxies, also as root'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l keep -d 'Keep the directory of the temporary group'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -397,10 +399,19 @@ complete -c tanist -n "__fish_tanist_using_subcommand step-down" -s h -l help -d
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l port -d 'Port to listen on' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l bind -d 'Address to listen on' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l name -d 'Name of the group [default: TANIST_GROUP, or the only group of the sentinels]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l unixsocket -d 'Also listen on this Unix socket' -r
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l unixsocketperm -d 'Permissions of that socket, such as 660 [default: by the umask]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l sentinel-port -d 'Port on which clients that are configured for sentinels get the address of this proxy' -r
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l announce -d 'The address that they get, as HOST or HOST:PORT [default: the host that they have reached]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l metrics-port -d 'Port for /metrics and /health over HTTP' -r
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l server-cert -d 'Require TLS of clients, with this certificate. Without it, their TLS is passed through, and a failover closes it' -r
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l server-key -d 'Key of that certificate' -r
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l client-cacert -d 'Require certificates of clients, issued by these authorities' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
-complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l encrypt -d 'Connect to the primary with TLS for clients that do not use it. They need no certificate: use it with --bind 127.0.0.1'
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l no-sessions -d 'Only copy bytes: nodes log no replies, and a failover closes the connections'
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l encrypt -d 'Connect to the primary with TLS. Clients then need no certificate: use it with --bind 127.0.0.1 or --client-cacert'
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -s h -l help -d 'Print help (see more with \'--help\')'

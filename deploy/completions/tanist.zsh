@@ -37,6 +37,7 @@ _arguments "${_arguments_options[@]}" : \
 '--dir=[Directory for data, configuration and logs; created if missing]:DIR:_files' \
 '--port=[Port of the first node; the others follow \[default in a new group\: 6379\]]:PORT:_default' \
 '--sentinel-port=[Port of the first sentinel; the others follow \[default in a new group\: 26379\]]:SENTINEL_PORT:_default' \
+'(--shards)--proxy-port=[Port of the proxy \[default\: its last one, or 6378 with the default --port, or any free one\]]:PROXY_PORT:_default' \
 '--name=[Name that clients send to the sentinels \[default in a new group\: tanist\]]:NAME:_default' \
 '--down-after=[How long a node must be unreachable before the sentinels consider it down, in milliseconds \[default in a new group\: 1000\]]:MS:_default' \
 '*--directive=[Directive for every node, '\''NAME VALUE'\''; can be repeated]:LINE:_default' \
@@ -345,6 +346,7 @@ _arguments "${_arguments_options[@]}" : \
 '--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '--coordinated[Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist'\''s failover is always coordinated]' \
+'(--sentinel --cluster --shards)--proxy[Let as many clients again write through tanist proxy, and report their errors and duplicates]' \
 '--proxies[For cut-off\: connect the hosts through local proxies, also as root]' \
 '--keep[Keep the directory of the temporary group]' \
 '-h[Print help (see more with '\''--help'\'')]' \
@@ -550,10 +552,19 @@ _arguments "${_arguments_options[@]}" : \
 '--port=[Port to listen on]:PORT:_default' \
 '--bind=[Address to listen on]:BIND:_default' \
 '--name=[Name of the group \[default\: TANIST_GROUP, or the only group of the sentinels\]]:NAME:_default' \
+'--unixsocket=[Also listen on this Unix socket]:FILE:_default' \
+'--unixsocketperm=[Permissions of that socket, such as 660 \[default\: by the umask\]]:MODE:_default' \
+'--sentinel-port=[Port on which clients that are configured for sentinels get the address of this proxy]:PORT:_default' \
+'--announce=[The address that they get, as HOST or HOST\:PORT \[default\: the host that they have reached\]]:ADDRESS:_default' \
+'--metrics-port=[Port for /metrics and /health over HTTP]:PORT:_default' \
+'--server-cert=[Require TLS of clients, with this certificate. Without it, their TLS is passed through, and a failover closes it]:FILE:_default' \
+'--server-key=[Key of that certificate]:FILE:_default' \
+'--client-cacert=[Require certificates of clients, issued by these authorities]:FILE:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
-'--encrypt[Connect to the primary with TLS for clients that do not use it. They need no certificate\: use it with --bind 127.0.0.1]' \
+'--no-sessions[Only copy bytes\: nodes log no replies, and a failover closes the connections]' \
+'--encrypt[Connect to the primary with TLS. Clients then need no certificate\: use it with --bind 127.0.0.1 or --client-cacert]' \
 '--tls[Connect with TLS; a temporary group then uses it, too]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
@@ -607,7 +618,7 @@ _tanist_commands() {
 'set-aside:List, print and delete the data that nodes have set aside' \
 'health:Check whether the node or sentinel on this host answers' \
 'step-down:Move the primary to another host, if it is the node on this host' \
-'proxy:Forward connections to the primary, for clients without support for sentinels' \
+'proxy:Give applications one address, and keep their connections through failovers' \
 'server:Run one node, like redis-server' \
 'sentinel:Run one sentinel, like redis-sentinel' \
 'container:Run a program as the entry point of a container' \

@@ -20,13 +20,13 @@ import signal
 import subprocess
 
 import pages
-from deployments import TAG
+from deployments import CLIENT_HOST, GROUP_PATHS, TAG
 from lab import ROOT
 from lab.cache import cached, virtual_environment
 from lab.processes import start as start_process
 from outcomes import Observer
 
-PATHS = ("sentinel", "proxy", "cluster")
+PATHS = (*GROUP_PATHS, "cluster")
 PROGRAMS = ROOT / "tests/applications/programs"
 PAGE = "start/connect.md"
 
@@ -55,8 +55,8 @@ APPLICATIONS = [
     Application("ioredis-blpop", "ioredis", lists=()),
     Application("ioredis-pubsub", "ioredis", lists=()),
     Application("bullmq", "BullMQ", lists=()),
-    Application("celery", "Celery", lists=(), paths=("sentinel", "proxy")),
-    Application("sidekiq", "Sidekiq", lists=(), paths=("sentinel", "proxy")),
+    Application("celery", "Celery", lists=(), paths=GROUP_PATHS),
+    Application("sidekiq", "Sidekiq", lists=(), paths=GROUP_PATHS),
 ]
 
 # The addresses in the code that connects, here and in the manual.
@@ -97,6 +97,9 @@ DEFAULTS = {
 
 def connecting_code(library, path, hosts, is_tuned):
     """Returns the code for these hosts. In the manual, a library's first block is for groups, and its second for clusters."""
+    if path == "proxy-sentinel":
+        code = connecting_code(library, "sentinel", [CLIENT_HOST] * len(hosts), is_tuned=False)
+        return code.replace(":26379", ":26379/2").replace("redis://mymaster", "redis://mymaster/2")
     code = DEFAULTS[library][path]
     if is_tuned and path != "proxy":
         page = pages.parse(PAGE, (ROOT / "docs" / PAGE).read_text())

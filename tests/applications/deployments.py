@@ -15,7 +15,9 @@ from servers import Server, Site, await_discovery, begin_quorum_commit, cut, rep
 TAG = "{test}"
 CLIENT_HOST, PROXY_PORT = "127.0.0.1", 6380
 MINORITY_SECONDS = 4
-FAULTS = ("crash", "switchover", "freeze", "freeze-host", "lost", "cut", "minority")
+# On the last one, the proxy takes the place of the sentinels in the settings of the application.
+GROUP_PATHS = ("sentinel", "proxy", "proxy-sentinel")
+FAULTS = ("crash", "switchover", "freeze", "freeze-host", "lost", "cut", "minority", "rolling")
 
 
 def accepts_write(host, port):
@@ -81,10 +83,17 @@ class Deployment:
                 cut([primary], other_hosts)
             case "minority":
                 send(signal.SIGSTOP, [node for node in self.nodes if node not in on_host])
+            case "rolling":
+                for node in self.nodes:
+                    node.process.terminate()
+                    node.process.wait(TIMEOUT)
+                    node.start()
+                    until(f"the sync of {node}", lambda node=node: node.info().get("master_link_status") == "up")
+                    time.sleep(1)
 
     def outlast(self, fault, primary):
         """Waits until writes are possible again. Returns the nodes that can be the primary from now on."""
-        candidates = [node for node in self.nodes if node.host != primary.host]
+        candidates = [node for node in self.nodes if node.host != primary.host or fault == "rolling"]
         if fault == "minority":
             time.sleep(MINORITY_SECONDS)
             send(signal.SIGCONT, candidates)
@@ -94,7 +103,7 @@ class Deployment:
 
 
 class Group(Deployment):
-    paths = ("sentinel", "proxy")
+    paths, faults = GROUP_PATHS, FAULTS
 
     def start(self):
         primary = self.add_node(self.hosts[0])
@@ -107,6 +116,7 @@ class Group(Deployment):
         self.sentinels = [Server(self.site, [self.site.program, "sentinel"], lines, host, 26379) for host in self.hosts]
         await_discovery(self.nodes, self.sentinels)
         machine, proxy = self.site.machine, [self.site.program, "proxy", "--bind", CLIENT_HOST, "--port", PROXY_PORT]
+        proxy += ["--sentinel-port", 26379]
         machine.start(machine.directory / "proxy", proxy, {**os.environ, "TANIST_SENTINELS": " ".join(self.hosts)})
         until("the proxy", lambda: accepts_write(CLIENT_HOST, PROXY_PORT))
 
@@ -117,7 +127,7 @@ class Group(Deployment):
 class Cluster(Deployment):
     """Three shards of two nodes."""
 
-    paths = ("cluster",)
+    paths, faults = ("cluster",), set(FAULTS) - {"rolling"}
 
     def start(self):
         lines = ("cluster-enabled yes", "cluster-node-timeout 5000", "cluster-silent-after 300", "quorum-commit yes")

@@ -1,4 +1,4 @@
-"""The expectations that decide the exit status. None depends on speed, and duplicates and exceptions are only counted."""
+"""The expectations that decide the exit status. None depends on speed. Of direct clients, duplicates and exceptions are only counted."""
 
 import collections
 
@@ -19,7 +19,16 @@ def can_rejoin_majority(one):
 
 
 def uses_proxy(one):
-    return one.path == "proxy"
+    return one.path.startswith("proxy")
+
+
+def is_hidden(one):
+    """Without a majority, the pause reaches the default timeouts of the libraries."""
+    return uses_proxy(one) and one.fault != "minority"
+
+
+def is_undisturbed(one):
+    return not (one.exceptions or one.duplicates or one.missing)
 
 
 def named(*applications):
@@ -40,6 +49,7 @@ PROMISES = [
     Promise("applications survive a primary without its majority", can_rejoin_majority, recovers),
     Promise("no client of the proxy sees READONLY", uses_proxy, lambda one: "READONLY" not in one.refusals),
     Promise("clients of the proxy recover", uses_proxy, recovers),
+    Promise("clients of the proxy notice nothing but the pause", is_hidden, is_undisturbed),
 ]
 TUNED = Promise("the settings of the manual end the stall", has_helpful_settings, recovers)
 

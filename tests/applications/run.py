@@ -11,6 +11,7 @@ The exit status is 1 if an expectation of promises.py fails.
     lost         the packets of that host are dropped too
     cut          that host reaches the clients, but not the other hosts
     minority     the nodes on the other hosts are frozen for 4 s
+    rolling      each node of a group gets SIGTERM and is started again, as in an upgrade
 
 Needs python3 with venv, node with npm, nft, and Debian's ruby-sidekiq. Each trial has a network with only loopback.
 """
@@ -157,6 +158,7 @@ def main():
     paths = {path for one in applications.APPLICATIONS if one.name in options.applications for path in one.paths}
     kinds = [kind for kind, deployment in DEPLOYMENTS.items() if paths.intersection(options.paths, deployment.paths)]
     trials = [(kind, fault, str(n + 1)) for n in range(options.repetitions) for fault in options.faults for kind in kinds]
+    trials = [(kind, fault, n) for kind, fault, n in trials if fault in DEPLOYMENTS[kind].faults]
     if not trials:
         sys.exit("the options select no trial")
     applications.install()

@@ -111,6 +111,7 @@ impl Durability {
             down_for: fault.default_downtime(),
             patience: PATIENCE + Duration::from_millis(self.group.down_after()),
             is_temporary: true,
+            uses_proxy: false,
             coordinated: self.coordinated,
             extra_directives: ExtraDirectives::default(),
             stop: Arc::default(),

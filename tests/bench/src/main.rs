@@ -20,6 +20,7 @@ mod memory;
 mod moves;
 mod page;
 mod probe;
+mod proxy;
 mod quorum;
 mod replica;
 mod results;

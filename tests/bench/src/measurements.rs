@@ -5,7 +5,7 @@ use anyhow::{Context as _, Result};
 use self::Method::{Alone, InTurns};
 use super::{
     Contender, Sample, Setting, bullmq, cluster, cores, cpu, elements, failover, file, fullsync, memory,
-    quorum, replica, snapshot, stalls, sweep, tls,
+    proxy, quorum, replica, snapshot, stalls, sweep, tls,
 };
 
 /// Rows that are measured together.
@@ -39,7 +39,7 @@ impl Method {
     }
 }
 
-pub(super) static MEASUREMENTS: [Measurement; 38] = [
+pub(super) static MEASUREMENTS: [Measurement; 39] = [
     Measurement {
         name: "gap-crash",
         about: "Pause in writes after the primary is killed, in ms",
@@ -171,6 +171,12 @@ pub(super) static MEASUREMENTS: [Measurement; 38] = [
         about: "Throughput that quorum commit costs in percent, a round trip in µs, and added latency in round trips",
         rounds: 1,
         measure: Alone(quorum::quorum),
+    },
+    Measurement {
+        name: "proxy",
+        about: "CPU time per SET of tanist proxy, of HAProxy, and of the primary behind each, in µs",
+        rounds: 3,
+        measure: Alone(proxy::proxy),
     },
     Measurement {
         name: "types-p100",

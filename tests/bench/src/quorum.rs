@@ -29,9 +29,7 @@ pub(super) fn quorum(setting: &Setting, contender: &Contender) -> Result<Vec<Sam
     }
     let (keys, turns) = if setting.quick { (10_000, 2) } else { (1_000_000, 15) };
     let (plain, quorum) = (group(setting, contender, 0, keys)?, group(setting, contender, 3, keys)?);
-    quorum[0].request("CONFIG SET quorum-commit yes")?;
-    let members = || quorum[0].info("replication", "tanist_quorum_members");
-    tanist_lab::within(Duration::from_secs(10), "all nodes count", || Ok(members()? == "3"))?;
+    commit_by_quorum(&quorum[0])?;
     let compare = |form, connections, pipeline| {
         let load = Load { form, connections, pipeline, keys, value: VALUE_BYTES };
         Comparison::measure(&plain[0], &quorum[0], load, turns)
@@ -60,8 +58,15 @@ pub(super) fn quorum(setting: &Setting, contender: &Contender) -> Result<Vec<Sam
     Ok(samples)
 }
 
+/// Turns quorum commit on in a group of three nodes.
+pub(super) fn commit_by_quorum(primary: &Server) -> Result<()> {
+    primary.request("CONFIG SET quorum-commit yes")?;
+    let members = || primary.info("replication", "tanist_quorum_members");
+    tanist_lab::within(Duration::from_secs(10), "all nodes count", || Ok(members()? == "3"))
+}
+
 /// Starts a primary with data in the slot `first`, and two replicas.
-fn group(setting: &Setting, contender: &Contender, first: u16, keys: u64) -> Result<Vec<Server>> {
+pub(super) fn group(setting: &Setting, contender: &Contender, first: u16, keys: u64) -> Result<Vec<Server>> {
     let mut nodes = vec![setting.start_on(contender, first, machine::SERVER_CORE, &[])?];
     Runner::fill(nodes[0].addr, &load::SET, keys, VALUE_BYTES)?;
     for slot in first + 1..first + 3 {

@@ -72,8 +72,9 @@ fn main() -> ExitCode {
     // The group starts its nodes and sentinels from this executable, under other names. With the variable
     // `TANIST_PROGRAM`, they continue as that build of `tanist`.
     let args: Vec<_> = std::env::args_os().collect();
+    let is_proxy = args.get(1).is_some_and(|word| word == "proxy");
     if let Some(program) = std::env::var_os("TANIST_PROGRAM")
-        && tanist::roles::is_selected(&args)
+        && (is_proxy || tanist::roles::is_selected(&args))
     {
         let error = Command::new(&program).arg0(&args[0]).args(&args[1..]).exec();
         eprintln!("jepsen-like: cannot run {}: {error}", program.display());
@@ -81,6 +82,9 @@ fn main() -> ExitCode {
     }
     if let Some(code) = tanist::roles::run(&args) {
         return code;
+    }
+    if is_proxy {
+        return tanist::cli::run(args);
     }
     let options = Options::parse();
     let held = match &options.test {

@@ -166,6 +166,7 @@ pub(super) const PARTS: &[Part] = &[
     ]),
     full("applications", &[
         isolated("default settings", "tests/applications/run.py $TESTED/tanist"),
+        isolated("proxy", "tests/applications/proxy.py $TESTED/tanist"),
         isolated("settings of the manual", "tests/applications/run.py $TESTED/tanist --tuned --paths sentinel cluster --faults freeze lost --patience 0"),
     ]),
     full("manual", &[
@@ -228,6 +229,7 @@ pub(super) const PARTS: &[Part] = &[
         computes("disk faults", "$BUILT/debug/tanist-sim --seeds 200 --stage append-only"),
         computes("divergences", "$BUILT/debug/tanist-sim --seeds 200 --stage divergences"),
         computes("mixups", "$BUILT/debug/tanist-sim --seeds 100 --stage mixups"),
+        computes("proxies", "$BUILT/debug/tanist-sim --seeds 400 --stage proxies"),
         computes("one node", "$BUILT/debug/tanist-sim --seeds 200 --stage lone-node"),
         computes("witnesses", "$BUILT/debug/tanist-sim --seeds 200 --stage witnesses"),
         computes("mishaps", "$BUILT/debug/tanist-sim --seeds 100 --stage mishaps"),

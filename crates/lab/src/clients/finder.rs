@@ -27,6 +27,8 @@ pub struct Finder {
     site: Option<Site>,
     /// In a cluster, a key of the slot.
     key: Option<String>,
+    /// The address of a proxy, which the clients use instead.
+    proxy: Option<SocketAddr>,
     state: Mutex<State>,
     changed: Condvar,
 }
@@ -56,6 +58,7 @@ impl Finder {
             password,
             site: None,
             key: None,
+            proxy: None,
             state: Mutex::default(),
             changed: Condvar::new(),
         }
@@ -82,6 +85,11 @@ impl Finder {
     /// Returns the sentinels or nodes that it asks, their password, and the key if they are nodes.
     pub(super) fn sources(&self) -> (&[SocketAddr], Option<&str>, Option<&str>) {
         (&self.sentinels, self.password.as_deref(), self.key.as_deref())
+    }
+
+    /// Leads the clients to this proxy.
+    pub fn through(self, proxy: SocketAddr) -> Finder {
+        Finder { proxy: Some(proxy), ..self }
     }
 
     /// Moves the clients that use this finder to a host of the group.
@@ -129,7 +137,7 @@ impl Finder {
     /// Asks the sentinels for the primary's address, starting with index `first`, until one replies.
     pub fn ask(&self, first: usize) -> Option<SocketAddr> {
         let count = self.sentinels.len();
-        (0..count).find_map(|i| self.ask_one(self.sentinels[(first + i) % count]))
+        self.proxy.or_else(|| (0..count).find_map(|i| self.ask_one(self.sentinels[(first + i) % count])))
     }
 
     fn ask_one(&self, sentinel: SocketAddr) -> Option<SocketAddr> {

@@ -144,6 +144,7 @@ pub fn replace_primary(
         settings,
         errors: distinct_errors(&findings.logs),
         problems,
+        proxy: None,
     })
 }
 

@@ -8,6 +8,7 @@ mod outage;
 pub mod own_data;
 mod probe;
 mod promise;
+pub mod proxied;
 pub mod report;
 mod set_aside;
 pub mod settings;
@@ -32,6 +33,7 @@ use crate::clients::refusals;
 use crate::clients::writers::{Load, Plan, WriterRecord, Writers, distinct_errors};
 use crate::group::{DRILLED_SLOT, Layout, LocalGroup, View, Watcher, content};
 pub use faults::Fault;
+use proxied::Pushers;
 use report::{Run, SideTallies};
 use settings::{ExtraDirectives, Settings};
 use sides::{Sides, cut_off_writers};
@@ -54,6 +56,8 @@ pub struct Options {
     pub is_temporary: bool,
     /// Send `SENTINEL FAILOVER <name> COORDINATED`; Valkey's sentinel has failovers with and without it.
     pub coordinated: bool,
+    /// As many clients again use the proxy of the group.
+    pub uses_proxy: bool,
     /// Additional directives to list in the report.
     pub extra_directives: ExtraDirectives,
     /// Set to stop the drill early: the fault is undone, and the drill's keys are deleted.
@@ -69,7 +73,8 @@ pub const PHASES: [&str; 5] = ["writing", "fault", "failover", "recovery", "veri
 /// Runs one drill on a group whose members agree on the primary. Calls `phase` with the index in [`PHASES`] when a
 /// phase starts.
 pub fn run(group: &mut LocalGroup, options: &Options, phase: &mut dyn FnMut(usize)) -> Result<Run> {
-    let (drill, writers) = Drill::start(group, options)?;
+    let proxy = options.uses_proxy.then(|| group.start_proxy(0)).transpose()?;
+    let (drill, writers) = Drill::start(group, options, proxy)?;
     phase(0);
     let mut findings = Findings::new(&drill);
     if !drill.warm_up(&writers) {
@@ -127,6 +132,7 @@ struct Drill<'a> {
     log: Arc<EventLog>,
     sides: Sides,
     probe: Workers<Option<Instant>>,
+    pushers: Option<Pushers>,
 }
 
 /// Results collected during a run.
@@ -139,7 +145,11 @@ struct Findings {
 }
 
 impl<'a> Drill<'a> {
-    fn start(group: &LocalGroup, options: &'a Options) -> Result<(Drill<'a>, Writers)> {
+    fn start(
+        group: &LocalGroup,
+        options: &'a Options,
+        proxy: Option<SocketAddr>,
+    ) -> Result<(Drill<'a>, Writers)> {
         let layout = group.layout.clone();
         let view = Watcher::new(Duration::from_secs(1)).poll(&layout);
         let old_primary = view.agreement().map_err(|why| anyhow!("not ready for a drill: {why}"))?;
@@ -156,7 +166,9 @@ impl<'a> Drill<'a> {
         let nodes = view.shard_of(old_primary);
         let replicas = nodes.iter().copied().filter(|a| *a != old_primary);
         let probe = probe::start(replicas, layout.password.as_deref());
-        let drill = Drill { options, victim, old_primary, nodes, plan, settings, sides, probe, log, layout };
+        let pushers = proxy.map(|proxy| Pushers::start(proxy, &plan, options.load));
+        let drill =
+            Drill { options, pushers, victim, old_primary, nodes, plan, settings, sides, probe, log, layout };
         Ok((drill, writers))
     }
 
@@ -216,7 +228,11 @@ impl<'a> Drill<'a> {
         }
         let view = Watcher::new(Duration::from_secs(1)).poll(&self.layout);
         let primary = view.named_primary().unwrap_or(self.old_primary);
-        if let Err(e) = checker::clean_up(primary, self.layout.password.as_deref(), &self.plan.tag, logs) {
+        let password = self.layout.password.as_deref();
+        let lists = self.pushers.map(|pushers| pushers.finish(primary, password)).transpose();
+        if let Err(e) =
+            checker::clean_up(primary, password, &self.plan.tag, logs).map_err(Error::from).and(lists)
+        {
             print_stderr(format_args!(
                 "cannot delete the drill's keys: {e}. Delete drill:{}:* on {primary}",
                 self.plan.tag
@@ -243,6 +259,7 @@ impl<'a> Drill<'a> {
                 let before: String = findings.problems.iter().map(|problem| format!("{problem}; ")).collect();
                 format!("{before}cannot check the writes on {}", findings.new_primary)
             })?;
+        let proxy = self.pushers.map(|pushers| pushers.finish(findings.new_primary, password)).transpose()?;
         match set_aside::keys(&self.layout, &self.plan.tag) {
             Ok(keys) => writers.iter_mut().for_each(|writer| writer.count_recoverable(&keys)),
             Err(e) => findings.problems.push(format!("{e:#}")),
@@ -265,6 +282,7 @@ impl<'a> Drill<'a> {
                 cut_off: Tally::of(&writers[..cut_off]),
                 group: Tally::of(&writers[cut_off..]),
             }),
+            proxy,
             content,
             settings: self.settings,
             errors: distinct_errors(logs),

@@ -8,6 +8,7 @@ use tanist_admin::output::to_json;
 
 use super::faults::Fault;
 use super::promise::Promised;
+use super::proxied::ProxiedTally;
 use super::settings::Settings;
 use super::timeline::Timeline;
 use crate::clients::checker::Tally;
@@ -30,6 +31,9 @@ pub struct Run {
     pub tally: Tally,
     /// The same for each side of a partition, if there was one.
     pub sides: Option<SideTallies>,
+    /// The clients of the proxy, if there were any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub proxy: Option<ProxiedTally>,
     /// Data of every node at the end; `None` if the group is not temporary.
     pub content: Option<Content>,
     /// Settings of the members before the fault.
@@ -143,6 +147,11 @@ impl Run {
             Promised::Confirmed => broken(t.lost_confirmed, "writes lost that a replica had confirmed"),
             Promised::Nothing => {}
         }
+        if let Some(proxy) = self.proxy.filter(|_| matches!(self.promised(fault), Promised::Acknowledged)) {
+            broken(proxy.lost, "acknowledged pushes through the proxy lost");
+            // After an error, the client has repeated its push itself.
+            broken(proxy.duplicates.saturating_sub(proxy.errors), "pushes that the proxy has repeated");
+        }
         broken(t.refused_present, "refused writes that were executed anyway");
         broken(t.wrong, "keys with a wrong value");
         out
@@ -211,6 +220,7 @@ pub(crate) mod tests {
             settings: Settings::default(),
             errors: Vec::new(),
             problems: Vec::new(),
+            proxy: None,
         }
     }
 

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use super::faults::Fault;
+use super::proxied::ProxiedTally;
 use super::report::{ROWS, Report, Run, median};
 use crate::clients::checker::Tally;
 use crate::clients::refusals::explained;
@@ -112,6 +113,15 @@ impl Run {
                 out,
                 &format!("{unknown} because the connection was lost ({} executed).", t.unknown_present),
             );
+        }
+        if let Some(ProxiedTally { acked, errors, duplicates, lost, gap_ms }) = self.proxy {
+            paragraph(
+                out,
+                &format!(
+                    "Through the proxy: {acked} pushes, {errors} errors, {duplicates} duplicates, {lost} lost."
+                ),
+            );
+            paragraph(out, &format!("Its clients waited for at most {}.", format_time(gap_ms)));
         }
         let nodes = if self.settings.is_of_cluster() { "nodes of the shard" } else { "nodes" };
         match &self.content {

@@ -8,6 +8,7 @@ pub mod content;
 mod hosts;
 pub mod layout;
 pub(crate) mod ownership;
+mod proxy;
 mod quorum;
 mod stop;
 mod stored;

@@ -34,6 +34,7 @@ impl LocalGroup {
 
     /// Kills all members.
     pub fn kill(&mut self) {
+        self.layout.proxy().iter().for_each(|(process, _)| process.kill());
         self.layout.members.iter().filter_map(|member| member.process).for_each(|process| process.kill());
         self.reap();
     }
@@ -58,6 +59,9 @@ impl LocalGroup {
     }
 
     fn stop_those(&mut self, force: bool, which: impl Fn(&Identity) -> bool) -> Result<Vec<String>> {
+        if self.layout.proxy().is_some_and(|(process, _)| which(&process)) {
+            self.layout.stop_proxy();
+        }
         let mut killed = Vec::new();
         let ended = self.stop_in_order(force, which, &mut killed);
         self.layout.forget_ended();

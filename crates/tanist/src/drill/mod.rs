@@ -76,6 +76,9 @@ pub(crate) struct Drill {
     /// Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist's failover is always coordinated
     #[arg(long)]
     coordinated: bool,
+    /// Let as many clients again write through tanist proxy, and report their errors and duplicates
+    #[arg(long, conflicts_with_all = ["sentinel", "cluster", "shards"])]
+    proxy: bool,
     #[command(flatten, next_help_heading = TEMPORARY)]
     group: GroupOptions,
 }
@@ -157,6 +160,7 @@ impl Drill {
             down_for: self.down_for(),
             patience: Duration::from_secs(self.patience),
             is_temporary: self.is_temporary(),
+            uses_proxy: self.proxy,
             coordinated: self.coordinated,
             extra_directives: self.group.extra_directives(),
             stop: stop.clone(),

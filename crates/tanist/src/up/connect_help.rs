@@ -33,8 +33,13 @@ fn of_group(layout: &Layout, node: &str) -> String {
         Some(arguments) => format!(", sentinel_kwargs=dict({arguments})"),
         None => String::new(),
     };
+    let scheme = if layout.tls { "rediss" } else { "redis" };
+    let proxy = layout
+        .proxy()
+        .map(|(_, address)| format!("applications:   {scheme}://{address}\n"))
+        .unwrap_or_default();
     format!(
-        r#"primary:        {node}
+        r#"{proxy}primary:        {node}
 sentinels:      {sentinel} sentinel get-master-addr-by-name {name}
 Python client:  from redis.sentinel import Sentinel
                 s = Sentinel([{}]{sentinel_arguments})

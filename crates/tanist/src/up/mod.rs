@@ -19,6 +19,7 @@ use tanist_admin::output::{print_progress, print_stderr};
 use tanist_admin::signals;
 use tanist_admin::suggest::DEFAULT_DIR;
 use tanist_lab::group::{GroupSpec, Layout, LocalGroup, View};
+use tanist_lab::ports;
 use tanist_lab::process::{Identity, Program, Signal};
 use tanist_topology::hosts::loopback_addresses;
 use tanist_topology::{Directives, Network, Topology};
@@ -50,6 +51,9 @@ pub(crate) struct Up {
     /// Port of the first sentinel; the others follow [default in a new group: 26379]
     #[arg(long)]
     sentinel_port: Option<u16>,
+    /// Port of the proxy [default: its last one, or 6378 with the default --port, or any free one]
+    #[arg(long, conflicts_with = "shards")]
+    proxy_port: Option<u16>,
     /// Name that clients send to the sentinels [default in a new group: tanist]
     #[arg(long)]
     name: Option<String>,
@@ -79,6 +83,8 @@ pub(crate) struct Up {
     sentinel_bin: Option<PathBuf>,
 }
 
+/// The usual port of a proxy belongs to the second node here.
+const PROXY_PORT: u16 = 6378;
 /// Time limit for members to start and to agree on the primary.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -93,6 +99,7 @@ impl Up {
             group.layout.supervisor.replace(Identity::of(std::process::id() as i32).context("/proc")?);
         let started = self.start_members(&mut group, &stop).and_then(|view| {
             quorum_commit.map_or(Ok(()), |is_on| group.set_quorum_commit(&view, is_on, START_TIMEOUT))?;
+            self.start_proxy(&mut group)?;
             view.agreement().map_err(Error::msg)
         });
         let primary = match started {
@@ -248,7 +255,11 @@ impl Up {
         let start = Instant::now();
         let (all, dir) = (group.layout.members.len(), group.layout.dir.display());
         match group.layout.running().count() {
-            0 => print_progress(format_args!("starting {all} processes in {dir}")),
+            0 => {
+                // It may have the former password of the sentinels.
+                group.layout.stop_proxy();
+                print_progress(format_args!("starting {all} processes in {dir}"));
+            }
             up => print_progress(format_args!(
                 "starting {} of {all} processes in {dir}; the others are running",
                 all - up
@@ -270,6 +281,22 @@ impl Up {
         };
         print_progress(format_args!("ready after {:.1} s", start.elapsed().as_secs_f64()));
         Ok(view)
+    }
+
+    /// Starts the proxy of a group. The group works without it, so a failure is an error only if a port was requested.
+    fn start_proxy(&self, group: &mut LocalGroup) -> Result<()> {
+        if let Some(port) = self.proxy_port {
+            return group.start_proxy(port).map(drop);
+        }
+        if group.layout.is_cluster() {
+            return Ok(());
+        }
+        let has_default_ports = group.layout.nodes().any(|node| node.port == 6379);
+        let usual = group.layout.proxy_port().or(has_default_ports.then_some(PROXY_PORT));
+        if let Err(error) = group.start_proxy(usual.filter(|port| !ports::in_use(*port)).unwrap_or(0)) {
+            print_stderr(format_args!("warning: {error:#}"));
+        }
+        Ok(())
     }
 
     fn spec(&self, topology: Option<Topology>) -> Result<GroupSpec> {
@@ -373,6 +400,7 @@ impl Down {
             group.refresh()?;
         }
         if group.layout.running().next().is_none() {
+            group.layout.stop_proxy();
             print_progress(format_args!("no member is running in {}", group.layout.dir.display()));
             return Ok(());
         }

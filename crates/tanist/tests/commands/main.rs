@@ -12,6 +12,7 @@ mod full_disk;
 mod group;
 mod local_group;
 mod maintenance;
+mod proxy;
 mod shards;
 #[path = "../support/mod.rs"]
 mod support;

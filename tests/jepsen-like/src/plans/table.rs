@@ -262,6 +262,21 @@ pub(crate) static PLANS: &[Plan] = &[
         storage_options!(",switch-appendonly", "5000"),
     ),
     plan(
+        "proxy",
+        "a client of the proxy gets an error, no reply, or a command that takes effect twice",
+        "crash,hang,reboot,planned,cut-off,restart,replica-crash,sentinel-crash,rolling-restart",
+        "failover,crash",
+        &[
+            "--through-proxy",
+            "--directive",
+            "quorum-commit yes",
+            "--directive",
+            "appendonly yes",
+            "--directive",
+            "appendfsync always",
+        ],
+    ),
+    plan(
         "cluster",
         "a shard of a cluster fails over",
         "crash,hang,reboot,planned,cut-off,restart,replica-crash,replica-hang,sentinel-crash,rolling-restart",

@@ -76,6 +76,9 @@ pub(crate) struct Workloads {
     /// Write the list 'confirmed' at the full rate, and let this many replicas confirm each write [default: all]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     wait_for: Option<u16>,
+    /// Connect through tanist proxy, and fail if an operation is refused or its outcome is unknown
+    #[arg(long, conflicts_with = "shards")]
+    through_proxy: bool,
     /// Store the histories in this directory
     #[arg(long, value_name = "DIR")]
     history: Option<PathBuf>,
@@ -218,6 +221,9 @@ impl Workloads {
         let pace = Duration::from_secs(1) / self.rate;
         let sources = self.workloads.iter().map(|name| Ok(Source::new(workload(name)?, self.keys, pace)));
         let sources: Vec<Source> = sources.collect::<Result<_>>()?;
+        if self.through_proxy {
+            finders = vec![Arc::new(Finder::of(&layout).through(group.start_proxy(0)?))];
+        }
         let clients: Vec<_> = (0..)
             .zip(&sources)
             .map(|(i, source)| {
@@ -286,6 +292,10 @@ impl Workloads {
             broken.extend(errors.map(|why| format!("{why:#}")));
         }
         for (source, mut history) in recorded.histories.drain(..) {
+            let failed = history.iter().find(|operation| self.through_proxy && !operation.outcome.is_acked());
+            broken.extend(
+                failed.map(|operation| format!("a client of the proxy has noticed a fault: {operation}")),
+            );
             for action in source.last() {
                 let read = |client: &mut Client| record(client, action.clone(), self.clients, start);
                 history.push(final_read(group, &mut last, read)?);
