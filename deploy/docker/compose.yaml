@@ -1,4 +1,4 @@
-# Three data nodes with a sentinel each, and a proxy that leads clients without sentinel support to the primary.
+# Three data nodes with a sentinel each, and a proxy that gives applications one address.
 #
 #     TANIST_QUORUM_COMMIT=yes docker compose -f deploy/docker/compose.yaml up --detach --wait
 #
@@ -12,6 +12,7 @@ x-member: &member
     TANIST_TOPOLOGY: /etc/tanist/topology.conf
     TANIST_PASSWORD: ${TANIST_PASSWORD:-}
     TANIST_QUORUM_COMMIT: ${TANIST_QUORUM_COMMIT:-}
+    TANIST_QUORUM_COMMIT_WAIT: ${TANIST_QUORUM_COMMIT_WAIT:-2000}
   configs:
     - source: topology
       target: /etc/tanist/topology.conf

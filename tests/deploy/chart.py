@@ -69,7 +69,11 @@ CASES = [
         },
         ["requiredDuringScheduling", "emptyDir", "\n    maxmemory-policy allkeys-lru\n", "--metrics-port 9122"],
     ),
-    ({"metrics": None, "masterService": None, "pdb": None, "cluster": None}, []),
+    ({"metrics": None, "masterService": None, "pdb": None, "cluster": None, "proxy": None}, []),
+    (
+        {"proxy": {"enabled": True, "imageTag": "own"}, "tls": {"enabled": True, "existingSecret": "certificates"}},
+        ["kind: Deployment", '"tanist:own"', "--client-cacert="],
+    ),
     (
         {"cluster": {"enabled": True, "shards": 4, "replicas": 0}, "tls": {"enabled": True, "existingSecret": "own"}},
         ["\n  replicas: 4\n", "\n    shards 4\n", "\n    node r-tanist-3.", "endpoint-type hostname", "kind: Job"],
@@ -133,6 +137,7 @@ REFUSED = [
     ({"replica": {"persistence": None}}, "replica.persistence is missing"),
     ({"cluster": {"enabled": True, "shards": 0}}, "cluster.shards must be at least 1"),
     ({"quorumCommit": "maybe"}, "quorumCommit must be true or false"),
+    ({"proxy": {"enabled": True}, "cluster": {"enabled": True}}, "proxy.enabled needs a group"),
     ({"sentinel": {"masterSet": "my master"}}, "sentinel.masterSet must be a name"),
 ]
 
@@ -145,6 +150,7 @@ SWITCHES = [
     "cluster.enabled",
     "replica.persistence.enabled",
     "masterService.enabled",
+    "proxy.enabled",
     "pdb.create",
     "metrics.enabled",
     "metrics.podMonitor.enabled",

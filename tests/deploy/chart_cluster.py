@@ -15,12 +15,14 @@ import subprocess
 import sys
 import tarfile
 import tempfile
+import textwrap
 
 import image
 import kubernetes
 from hosts import Page, isolate
 from lab import ROOT, TARGET, watch
 from lab.processes import skip, wait
+from lab.resp import Link
 
 CHART = ROOT / "deploy/helm/tanist"
 [VERSION] = re.findall(r'^appVersion: "?([^"\s]+)', (CHART / "Chart.yaml").read_text(), re.MULTILINE)
@@ -125,6 +127,23 @@ def encrypt(release, directory, commands):
     release.check()
 
 
+def use_proxies(release, sidecar):
+    """A connection to the proxies in pods of their own outlasts a rolling update, and the sidecar reaches the primary."""
+    cluster = release.cluster
+    cluster.command("helm", "upgrade", "tanist", CHART, "--reuse-values", "--set", "proxy.enabled=true")
+    cluster.kubectl("rollout", "status", "deployment/tanist-proxy", f"--timeout={kubernetes.TIMEOUT}s")
+    wait("the service", lambda: "NOAUTH" in cluster.command("redis-cli", "-h", "tanist-proxy", "PING", check=False))
+    link = Link(6379, 60, host="tanist-proxy")
+    assert (link.call("AUTH", release.password), link.call("INCR", "proxied")) == (b"OK", 1)
+    release.upgrade(configuration="maxmemory 200mb")
+    assert link.call("INCR", "proxied") == 2
+
+    spec = textwrap.indent(f"{sidecar}\ncontainers: [{{name: app, image: '{NAME}', args: [tanist-server]}}]", "  ")
+    cluster.kubectl("apply", "-f", "-", input=f"apiVersion: v1\nkind: Pod\nmetadata: {{name: app}}\nspec:\n{spec}")
+    wait("the sidecar", lambda: "the primary is" in cluster.kubectl("logs", "app", "-c", "tanist-proxy", check=False))
+    cluster.kubectl("delete", "pod", "app")
+
+
 def operate(release, install, scale):
     """Changes the release in all ways."""
     cluster = release.cluster
@@ -189,7 +208,7 @@ def main():
     archive = pathlib.Path(sys.argv[1]).resolve()
     isolate()
     page = Page("start/kubernetes.md")
-    [install], [change_to_tls], [scale] = (page.blocks(title, 1) for title in ("Install", "TLS", "Scale"))
+    [install], [sidecar], [change_to_tls], [scale] = (page.blocks(title, 1) for title in ("Install", "The proxy", "TLS", "Scale"))
     page.require_complete()
     with tempfile.TemporaryDirectory(dir=TARGET) as directory:
         directory = pathlib.Path(directory)
@@ -205,6 +224,7 @@ def main():
                 shard(cluster, directory / "tanist", *Page("start/cluster.md").blocks("In Kubernetes", 2))
             else:
                 release = Release(cluster, directory / "tanist", install)
+                use_proxies(release, sidecar)
                 operate(release, install, scale)
                 encrypt(release, directory, change_to_tls)
     print("1 passed, 0 failed")

@@ -104,6 +104,17 @@ sentinel:
       cpu: 20m
       memory: 32Mi
 
+# Proxies in pods of their own, behind the service NAME-proxy. Their clients stay connected when the pod of a node stops
+proxy:
+  enabled: false
+  replicaCount: 2
+  # By default image.tag. With a tag of their own, an upgrade of the nodes does not restart them
+  imageTag: ""
+  resources:
+    requests:
+      cpu: 50m
+      memory: 64Mi
+
 # A proxy in each pod, behind the service NAME-master, for clients without support for sentinels
 masterService:
   enabled: true

@@ -41,6 +41,8 @@ pub struct Group {
     pub all_nodes_file: Option<PathBuf>,
     /// `silent-after-milliseconds` if the group is new: `TANIST_SILENT_AFTER_DEFAULT`, or that of the topology.
     pub silent_after_default: Option<u64>,
+    /// `TANIST_QUORUM_COMMIT_WAIT`. Unlike the directive, it does not keep an earlier image from starting.
+    pub quorum_commit_wait: Option<String>,
 }
 
 impl Group {
@@ -114,6 +116,7 @@ impl Group {
             // A node changes its working directory.
             all_nodes_file: variable("TANIST_ALL_NODES_FILE").map(std::path::absolute).transpose()?,
             silent_after_default: silent_after.or(topology.directives.silent_after_default()),
+            quorum_commit_wait: variable("TANIST_QUORUM_COMMIT_WAIT"),
             file: variable("TANIST_TOPOLOGY").map(std::path::absolute).transpose()?,
             quorum_commit,
             is_named: variable("TANIST_TOPOLOGY").or_else(|| variable("TANIST_GROUP")).is_some(),

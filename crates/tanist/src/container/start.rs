@@ -66,6 +66,9 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Com
     }
     // Only ports that are published can be reached from outside.
     defaults.set("protected-mode", "no");
+    if let Some(millis) = &group.quorum_commit_wait {
+        defaults.set("quorum-commit-wait", millis);
+    }
     if let Some(password) = &group.password {
         defaults.set("requirepass", password).node_password(password);
     }

@@ -170,6 +170,12 @@ env:
     value: /etc/tanist/topology.conf
   - name: TANIST_ALL_NODES_FILE
     value: /etc/tanist/nodes/all
+  {{- /* Only a new release gets it, and keeps it. */}}
+  {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "tanist.name" .) }}
+  {{- if or (not $running) (contains "TANIST_QUORUM_COMMIT_WAIT" (toJson $running)) }}
+  - name: TANIST_QUORUM_COMMIT_WAIT
+    value: "2000"
+  {{- end }}
   {{- end }}
   - name: TANIST_SILENT_AFTER_DEFAULT
     value: "300"
@@ -223,5 +229,28 @@ env:
 - name: tls
   mountPath: /etc/tanist/tls
   readOnly: true
+{{- end }}
+{{- end }}
+
+{{- define "tanist.volumes" -}}
+{{- $name := include "tanist.name" . -}}
+- name: config
+  configMap:
+    name: {{ $name }}
+- name: nodes
+  configMap:
+    name: {{ $name }}-{{ if include "tanist.isCluster" . }}cluster{{ else }}nodes{{ end }}
+{{- if include "tanist.on" (list $ "auth.enabled") }}
+- name: secret
+  secret:
+    secretName: {{ include "tanist.secret" . | quote }}
+    items:
+      - key: {{ include "tanist.passwordKey" . | quote }}
+        path: password
+{{- end }}
+{{- if include "tanist.on" (list $ "tls.enabled") }}
+- name: tls
+  secret:
+    secretName: {{ include "tanist.string" (required "tls.enabled needs tls.existingSecret" .Values.tls.existingSecret) }}
 {{- end }}
 {{- end }}

@@ -154,25 +154,7 @@ spec:
         {{- end }}
         {{- end }}
       volumes:
-        - name: config
-          configMap:
-            name: {{ $name }}
-        - name: nodes
-          configMap:
-            name: {{ $name }}-{{ if $isCluster }}cluster{{ else }}nodes{{ end }}
-        {{- if include "tanist.on" (list $ "auth.enabled") }}
-        - name: secret
-          secret:
-            secretName: {{ include "tanist.secret" . | quote }}
-            items:
-              - key: {{ include "tanist.passwordKey" . | quote }}
-                path: password
-        {{- end }}
-        {{- if include "tanist.on" (list $ "tls.enabled") }}
-        - name: tls
-          secret:
-            secretName: {{ include "tanist.string" (required "tls.enabled needs tls.existingSecret" .Values.tls.existingSecret) }}
-        {{- end }}
+        {{- include "tanist.volumes" . | nindent 8 }}
         {{- if not (include "tanist.on" (list $ "replica.persistence.enabled")) }}
         - name: data
           emptyDir: {}
