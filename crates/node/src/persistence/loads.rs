@@ -195,6 +195,7 @@ impl Node {
                     }
                     let history = self.log.lineage.current().id;
                     self.log.continue_at(&header);
+                    self.proxied.records.begin_at(header.position);
                     // M3: this node has renamed its history here, so all replicas have had to copy its data.
                     if self.log.lineage.segments().iter().all(|segment| segment.id != history) {
                         self.repl.election.note_source(Fidelity::Exact);
