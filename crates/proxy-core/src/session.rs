@@ -76,7 +76,7 @@ pub struct Session {
     replies: Replies,
     for_node: Buffer,
     changes: Vec<Change>,
-    /// The length of the complete units, and the part of it that the node knows of.
+    /// The length of the complete units, and the part of it that was confirmed to the node.
     received: u64,
     confirmed: u64,
     last: Checkpoint,
@@ -88,7 +88,7 @@ pub struct Session {
 }
 
 impl Session {
-    /// Creates the session of a new client. Nobody must be able to guess the token.
+    /// Creates the session of a new client. The token must be unpredictable.
     #[must_use]
     pub fn new(token: Token, now: Mono) -> Session {
         Session {
@@ -199,7 +199,7 @@ impl Session {
 
     fn attached(&mut self, log: (ReplId, LogPos), now: Mono) -> Result<(), Interruption> {
         self.replies.discard_unit();
-        if self.input == Input::Suspended && self.waited(now) >= PATIENCE {
+        if self.input != Input::Open && self.waited(now) >= PATIENCE {
             return Err(Interruption::Rejected(Rejection::UnknownOutcome));
         }
         if self.input == Input::Suspended {
@@ -363,6 +363,16 @@ mod tests {
             unread.shed();
             assert!(!unread.wants_requests(|| Mono::ZERO + PATIENCE));
             assert!(attach(&mut unread, Mono::ZERO + PATIENCE).is_err());
+        }
+    }
+
+    #[test]
+    fn half_closed_new_client_is_served_only_by_a_prompt_attachment() {
+        for (delay, is_served) in [(PATIENCE / 2, true), (PATIENCE, false)] {
+            let mut session = held(false);
+            session.client_ended(Mono::ZERO).unwrap();
+            assert_eq!(attach(&mut session, Mono::ZERO + delay).is_ok(), is_served);
+            assert_eq!(session.for_node().ends_with(b"PING\r\n"), is_served);
         }
     }
 

@@ -56,7 +56,9 @@ impl Drop for Share<'_> {
 #[derive(Default)]
 pub(super) struct Counts {
     pub(super) clients: Count,
+    /// All sessions until their sockets are closed, and those of them that a primary serves.
     pub(super) sessions: Count,
+    pub(super) served: Count,
     pub(super) plain: Count,
     pub(super) held: Count,
     pub(super) buffered: Count,

@@ -135,6 +135,7 @@ impl Proxy {
         Ok(shared)
     }
 
+    /// Unlike the socket of a node, one on `::` also accepts IPv4, because `--bind` takes only one address.
     fn listen(&self, port: u16) -> Result<TcpListener> {
         let socket = if self.bind.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
         socket.set_reuseaddr(true)?;
@@ -152,7 +153,7 @@ impl Shared {
     fn page(&self, path: &str) -> Option<Page> {
         let has_primary = self.follower.route.borrow().is_confirmed(self.follower.clock.mono());
         // A primary works without its sentinels, too.
-        let is_healthy = has_primary || self.counts.sessions.get() > self.counts.held.get();
+        let is_healthy = has_primary || self.counts.served.get() > 0;
         match path {
             "/metrics" => Some(Page::metrics(tanist_metrics::proxy(&self.counts.read(has_primary)))),
             "/health" if *self.is_draining.borrow() => Some(Page::health(Err("the proxy is stopping"))),

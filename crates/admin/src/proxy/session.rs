@@ -129,6 +129,7 @@ impl Relay<'_> {
         });
         timeout(left, served).await.map_err(|_| LOST)??;
         self.attachments += 1;
+        let _served = self.shared.counts.served.enter();
         if self.attachments > 1 {
             self.shared.counts.resumed.increment();
         }
