@@ -364,6 +364,11 @@ impl Node {
     /// Closes a connection on purpose, so that no proxy resumes it.
     pub(crate) fn disconnect(&mut self, id: SessionId, outs: &mut Outputs) {
         self.clients.sessions.get_mut(id).into_iter().for_each(|session| session.ending = Some(Ending::Now));
+        self.close_now(id, outs);
+    }
+
+    /// Removes a session, and closes its connection without its pending output.
+    pub(crate) fn close_now(&mut self, id: SessionId, outs: &mut Outputs) {
         self.closed(id);
         outs.push(Output::Close { session: id, flush: false });
     }

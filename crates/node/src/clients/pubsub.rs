@@ -105,6 +105,15 @@ impl Clients {
         count
     }
 
+    /// Like [`Clients::own_messages`], for a shard channel.
+    pub(crate) fn own_shard_messages(&mut self, session: &Session, channel: &[u8], payload: &[u8]) -> usize {
+        let is_subscribed = session.shard_channels.contains(channel);
+        if is_subscribed {
+            self.after_reply.extend(message(session.proto, "smessage", channel, payload));
+        }
+        is_subscribed.into()
+    }
+
     /// Sends a message to all subscribers except the running session. Returns how many there were.
     pub(crate) fn publish(&self, channel: &[u8], payload: &[u8], outs: &mut Outputs) -> usize {
         let subscribers = self.pubsub.channels.get(channel).map_or(&[][..], Vec::as_slice);

@@ -247,12 +247,7 @@ fn spublish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         return ignore_replayed(ctx);
     }
     let (channel, payload) = (args.at(1), args.at(2));
-    let mut receivers = 0;
-    if ctx.session.shard_channels.contains(channel) {
-        let message = message(ctx.session.proto, "smessage", channel, payload);
-        ctx.node.clients.after_reply.extend(message);
-        receivers += 1;
-    }
+    let mut receivers = ctx.node.clients.own_shard_messages(ctx.session, channel, payload) as i64;
     if let Some(ids) = ctx.node.clients.pubsub.shard_channels.get(channel) {
         let encode = |proto| message(proto, "smessage", channel, payload);
         receivers += ctx.node.clients.send_to_all(ids, encode, ctx.outs) as i64;

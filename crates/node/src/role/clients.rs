@@ -7,7 +7,7 @@ use crate::output::{Output, Outputs};
 use crate::replication::Waiters;
 use std::time::Duration;
 use tanist_replication::LinkId;
-use tanist_types::Now;
+use tanist_types::{LogPos, Now};
 
 impl Node {
     /// Ends waits of the clients of a former primary and closes them. `WAIT` gets an error first: client libraries
@@ -27,8 +27,7 @@ impl Node {
     pub(crate) fn end_attachments(&mut self, outs: &mut Outputs) {
         self.proxied.publications = Default::default();
         for session in std::mem::take(&mut self.proxied.attached).into_values() {
-            self.closed(session);
-            outs.push(Output::Close { session, flush: false });
+            self.close_now(session, outs);
         }
     }
 
@@ -123,6 +122,7 @@ fn is_application(session: &Session) -> bool {
         && match session.waiting {
             Some(Waiting::Paused | Waiting::Blocked { .. }) => true,
             Some(Waiting::Busy | Waiting::Suspended) => false,
-            None => session.uses_data || session.is_subscribed(),
+            // A client that only publishes uses no data, but writes to the log.
+            None => session.uses_data || session.is_subscribed() || session.last_write > LogPos::ZERO,
         }
 }

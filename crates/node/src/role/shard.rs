@@ -330,8 +330,7 @@ impl Node {
         let sessions =
             cluster.logins.iter().filter(|(_, (shard, node))| !cluster.core.admits(*shard, *node, None));
         for session in sessions.map(|(session, _)| *session).collect::<BTreeSet<_>>() {
-            self.closed(session);
-            outs.push(Output::Close { session, flush: false });
+            self.close_now(session, outs);
         }
     }
 }

@@ -1,12 +1,12 @@
 //! Attaches a session to this node, restores its connection, and ends attachments.
 
 use crate::clients::attachment::{Attachment, SessionKey, Stage};
-use crate::clients::pubsub::message;
+
 use crate::clients::session::Session;
 use crate::clients::tracking::InvalidKeys;
 use crate::dispatch::{Prepared, Run};
 use crate::node::Node;
-use crate::output::{Output, Outputs};
+use crate::output::Outputs;
 use crate::proxied::state;
 use std::time::Duration;
 use tanist_protocol::session::{Attach, Continue, Frame, Rejection, Resume};
@@ -43,8 +43,7 @@ impl Node {
         let (key, end) = (SessionKey::of(request.token), self.log.end());
         // PS3: the former connection may have commands that are blocked, or still on their way.
         if let Some(&former) = self.proxied.attached.get(&key) {
-            self.closed(former);
-            outs.push(Output::Close { session: former, flush: false });
+            self.close_now(former, outs);
         }
         // PS4: the next primary must come to the same result.
         self.observe_whole_log();
@@ -149,16 +148,10 @@ impl Node {
             return None;
         }
         for missed in self.proxied.publications.since(from, &self.log.backlog, &self.table)? {
-            if !missed.is_for_shard {
-                self.clients.own_messages(session, &missed.channel, &missed.payload);
-            } else if session.shard_channels.contains(&missed.channel) {
-                self.clients.after_reply.extend(message(
-                    session.proto,
-                    "smessage",
-                    &missed.channel,
-                    &missed.payload,
-                ));
-            }
+            match missed.is_for_shard {
+                true => self.clients.own_shard_messages(session, &missed.channel, &missed.payload),
+                false => self.clients.own_messages(session, &missed.channel, &missed.payload),
+            };
         }
         Some(std::mem::take(&mut self.clients.after_reply))
     }

@@ -25,11 +25,12 @@ fn is_open(c: &Group, id: SessionId) -> bool {
 #[test]
 fn primary_without_majority_disconnects_applications_but_not_operators() {
     let mut c = patient_group(2000);
-    let early = ["GET a", "BLPOP list 0", "SUBSCRIBE news", "INFO"].map(|line| begin(&mut c, line));
+    let early = ["GET a", "BLPOP list 0", "SUBSCRIBE news", "PUBLISH other x", "INFO"]
+        .map(|line| begin(&mut c, line));
     freeze(&mut c, &[1, 2], true);
     begin(&mut c, "SET uncommitted 1");
     c.advance_times(28, 100);
-    assert_eq!(early.map(|id| is_open(&c, id)), [false, false, false, true]);
+    assert_eq!(early.map(|id| is_open(&c, id)), [false, false, false, false, true]);
 
     let late = ["SET a 1", "GET a", "PUBLISH news x", "SUBSCRIBE news"].map(|line| begin(&mut c, line));
     c.advance_times(5, 100);
