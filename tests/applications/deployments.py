@@ -9,7 +9,7 @@ from lab import ROOT
 from lab.cluster import HOSTS, PORT, run
 from lab.processes import wait
 from lab.resp import Link
-from servers import Server, Site, await_discovery, begin_quorum_commit, cut, replica_of
+from servers import Server, Site, await_discovery, begin_quorum_commit, cut, heal, replica_of
 
 # The hash tag of all keys. In a cluster, the faults affect the primary of its slot.
 TAG = "{test}"
@@ -17,7 +17,9 @@ CLIENT_HOST, PROXY_PORT = "127.0.0.1", 6380
 MINORITY_SECONDS = 4
 # On the last one, the proxy takes the place of the sentinels in the settings of the application.
 GROUP_PATHS = ("sentinel", "proxy", "proxy-sentinel")
-FAULTS = ("crash", "switchover", "freeze", "freeze-host", "lost", "cut", "minority", "rolling")
+FAILOVERS = ("crash", "switchover", "freeze", "freeze-host", "lost", "cut")
+FAULTS = (*FAILOVERS, "minority", "rolling")
+MIXED = "mixed"
 
 
 def accepts_write(host, port):
@@ -103,7 +105,7 @@ class Deployment:
 
 
 class Group(Deployment):
-    paths, faults = GROUP_PATHS, FAULTS
+    paths, faults = GROUP_PATHS, (*FAULTS, MIXED)
 
     def start(self):
         primary = self.add_node(self.hosts[0])
@@ -122,6 +124,16 @@ class Group(Deployment):
 
     def switch_over(self, primary):
         until("the switchover", lambda: self.sentinels[1].call("SENTINEL", "FAILOVER", "mymaster", "COORDINATED") == "OK")
+
+    def repair(self, fault, former):
+        """Ends one of the `FAILOVERS`, and waits until the group can survive the next one."""
+        if fault in ("lost", "cut"):
+            heal()
+        if fault == "crash":
+            former.start()
+        send(signal.SIGCONT, self.site.servers)
+        until(f"the sync of {former}", lambda: former.info().get("master_link_status") == "up")
+        run(self.site.program, "status", "--sentinel", self.sentinels[0], "--wait", TIMEOUT)
 
 
 class Cluster(Deployment):

@@ -12,6 +12,7 @@ The exit status is 1 if an expectation of promises.py fails.
     cut          that host reaches the clients, but not the other hosts
     minority     the nodes on the other hosts are frozen for 4 s
     rolling      each node of a group gets SIGTERM and is started again, as in an upgrade
+    mixed        a random series of the first six faults in one group, only on request
 
 Needs python3 with venv, node with npm, nft, and Debian's ruby-sidekiq. Each trial has a network with only loopback.
 """
@@ -23,6 +24,7 @@ import contextlib
 import dataclasses
 import json
 import pathlib
+import random
 import shutil
 import subprocess
 import sys
@@ -31,7 +33,7 @@ import time
 import applications
 import promises
 from checks import until
-from deployments import DEPLOYMENTS, FAULTS, await_primary
+from deployments import DEPLOYMENTS, FAILOVERS, FAULTS, MIXED, await_primary
 from lab.processes import SKIPPED, Machine, isolate_network, skip
 from outcomes import LEGEND, Outcome, table
 
@@ -41,6 +43,8 @@ RECOVERY_TIMEOUT = 60
 BURST_SECONDS = 0.15
 # Calls continue for so long after the recovery. Consumers are done when they have received nothing for as long.
 SETTLE_SECONDS = 2
+# The proxy prints the second text if it cannot continue a session.
+FORBIDDEN_IN_LOGS = ("panicked", "closed a connection because of")
 
 
 def await_start(observer):
@@ -65,16 +69,35 @@ def await_consumers(observers):
             return
 
 
-def observe(deployment, observers, fault, options):
-    """Causes the fault. Returns the outcome of each application."""
-    signals, primary = deployment.site.machine.directory, await_primary(deployment.nodes)
-    (signals / "burst").touch()
+def fail_over(deployment, fault, primary):
+    """Causes a fault during a burst, and waits until writes are possible. Returns its time, and the nodes that can be the primary."""
+    burst = deployment.site.machine.directory / "burst"
+    burst.touch()
     time.sleep(BURST_SECONDS)
     fault_at = time.monotonic()
     deployment.cause(fault, primary)
     time.sleep(BURST_SECONDS)
-    (signals / "burst").unlink()
-    candidates = deployment.outlast(fault, primary)
+    burst.unlink()
+    return fault_at, deployment.outlast(fault, primary)
+
+
+def fail_over_repeatedly(group, count):
+    """Like `fail_over`, for a series that is the same in each run."""
+    began = time.monotonic()
+    for fault in random.Random(1).choices(FAILOVERS, k=count):
+        primary = await_primary(group.nodes)
+        fail_over(group, fault, primary)
+        group.repair(fault, primary)
+    return began, group.nodes
+
+
+def observe(deployment, observers, fault, options):
+    """Causes the fault. Returns the outcome of each application."""
+    signals = deployment.site.machine.directory
+    if fault == MIXED:
+        fault_at, candidates = fail_over_repeatedly(deployment, options.count)
+    else:
+        fault_at, candidates = fail_over(deployment, fault, await_primary(deployment.nodes))
     (signals / "writable").touch()
     writable_at = time.monotonic()
     print(f"writable within {writable_at - fault_at:.1f} s", file=sys.stderr)
@@ -105,7 +128,8 @@ def run_here(kind, fault, repetition, options):
             await_start(observer)
         outcomes = observe(deployment, observers, fault, options)
         for log in machine.directory.glob("*/log"):
-            assert "panicked" not in (text := log.read_text(errors="replace")), f"{log.parent.name}: {text[-3000:]}"
+            text = log.read_text(errors="replace")
+            assert not any(words in text for words in FORBIDDEN_IN_LOGS), f"{log.parent.name}: {text[-3000:]}"
         print(json.dumps([dataclasses.asdict(outcome) for outcome in outcomes]))
 
 
@@ -121,8 +145,10 @@ def parse_options():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("program", type=pathlib.Path, metavar="PROGRAM")
     names = [application.name for application in applications.APPLICATIONS]
-    for option, choices in [("--applications", names), ("--paths", applications.PATHS), ("--faults", FAULTS)]:
+    for option, choices in [("--applications", names), ("--paths", applications.PATHS), ("--faults", (*FAULTS, MIXED))]:
         parser.add_argument(option, nargs="+", choices=choices, default=choices, metavar="NAME", help=", ".join(choices))
+    parser.set_defaults(faults=FAULTS)
+    parser.add_argument("--count", type=int, default=200, help="the length of the mixed series")
     parser.add_argument("--tuned", action="store_true", help=f"connect with the code in docs/{applications.PAGE}")
     parser.add_argument("--repetitions", type=int, default=1)
     parser.add_argument("--rate", type=float, default=5, help="the calls of each application per second")

@@ -167,6 +167,7 @@ pub(super) const PARTS: &[Part] = &[
     full("applications", &[
         isolated("default settings", "tests/applications/run.py $TESTED/tanist"),
         isolated("proxy", "tests/applications/proxy.py $TESTED/tanist"),
+        isolated("mixed faults", "tests/applications/run.py $TESTED/tanist --paths proxy proxy-sentinel --faults mixed"),
         isolated("settings of the manual", "tests/applications/run.py $TESTED/tanist --tuned --paths sentinel cluster --faults freeze lost --patience 0"),
     ]),
     full("manual", &[
