@@ -1,6 +1,7 @@
 """A group or a cluster on three hosts, with quorum commit and the shipped timeouts, and its faults."""
 
 import os
+import resource
 import signal
 import time
 
@@ -18,7 +19,7 @@ MINORITY_SECONDS = 4
 # On the last one, the proxy takes the place of the sentinels in the settings of the application.
 GROUP_PATHS = ("sentinel", "proxy", "proxy-sentinel")
 FAILOVERS = ("crash", "switchover", "freeze", "freeze-host", "lost", "cut")
-FAULTS = (*FAILOVERS, "minority", "rolling")
+FAULTS = (*FAILOVERS, "minority", "rolling", "disk")
 MIXED = "mixed"
 
 
@@ -85,6 +86,9 @@ class Deployment:
                 cut([primary], other_hosts)
             case "minority":
                 send(signal.SIGSTOP, [node for node in self.nodes if node not in on_host])
+            case "disk":
+                resource.prlimit(primary.process.pid, resource.RLIMIT_FSIZE, (1, 1))
+                primary.call("CONFIG", "SET", "save", "1 1")
             case "rolling":
                 for node in self.nodes:
                     node.process.terminate()
@@ -139,7 +143,7 @@ class Group(Deployment):
 class Cluster(Deployment):
     """Three shards of two nodes."""
 
-    paths, faults = ("cluster",), set(FAULTS) - {"rolling"}
+    paths, faults = ("cluster",), set(FAULTS) - {"rolling", "disk"}
 
     def start(self):
         lines = ("cluster-enabled yes", "cluster-node-timeout 5000", "cluster-silent-after 300", "quorum-commit yes")

@@ -12,6 +12,7 @@ The exit status is 1 if an expectation of promises.py fails.
     cut          that host reaches the clients, but not the other hosts
     minority     the nodes on the other hosts are frozen for 4 s
     rolling      each node of a group gets SIGTERM and is started again, as in an upgrade
+    disk         the primary of a group can write no file, and its next snapshot fails
     mixed        a random series of the first six faults in one group, only on request
 
 Needs python3 with venv, node with npm, nft, and Debian's ruby-sidekiq. Each trial has a network with only loopback.

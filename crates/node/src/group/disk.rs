@@ -28,9 +28,12 @@ impl Node {
             self.repl.end_storage_pause();
         }
         let fails_to_append = self.log.write_failure(&self.config).is_some();
-        let refuses_writes = fails_to_append || self.cannot_save();
-        let refused_before = std::mem::replace(&mut self.repl.disk.refuses_writes, refuses_writes);
-        if fails_to_append && !refused_before && self.log.syncs_always(&self.config) {
+        let before = self.repl.disk.writes;
+        self.repl.disk.writes = before.next(fails_to_append || self.cannot_save(), now.mono);
+        if before.are_just_refused() && before != self.repl.disk.writes {
+            outs.release_paused();
+        }
+        if fails_to_append && !before.are_refused() && self.log.syncs_always(&self.config) {
             self.close_waiting_sentinels(outs);
         }
     }

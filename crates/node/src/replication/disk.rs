@@ -15,6 +15,8 @@ const RECOVERY_TIME: Duration = Duration::from_secs(10);
 
 /// Time after which an unfinished write or sync makes the disk count as slow.
 const SLOW_AFTER: Duration = Duration::from_secs(2);
+/// Time in which the sentinels are expected to replace a primary that refuses writes. It is below the timeouts of libraries.
+const SWITCHOVER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A file that the node writes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -37,12 +39,40 @@ enum Condition {
     Slow,
 }
 
+/// Whether the writes of clients get `MISCONF`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) enum Writes {
+    #[default]
+    Accepted,
+    /// Since this time, which is so recent that a switchover may follow.
+    JustRefused(Mono),
+    Refused,
+}
+
+impl Writes {
+    pub(crate) fn next(self, are_refused: bool, now: Mono) -> Writes {
+        match self {
+            _ if !are_refused => Writes::Accepted,
+            Writes::Accepted => Writes::JustRefused(now),
+            Writes::JustRefused(since) if now.since(since) < SWITCHOVER_TIMEOUT => self,
+            _ => Writes::Refused,
+        }
+    }
+
+    pub(crate) fn are_refused(self) -> bool {
+        self != Writes::Accepted
+    }
+
+    pub(crate) fn are_just_refused(self) -> bool {
+        matches!(self, Writes::JustRefused(_))
+    }
+}
+
 /// The state of the disk.
 #[derive(Debug, Default)]
 pub(crate) struct Disk {
     condition: Condition,
-    /// Writes of clients get `MISCONF`.
-    pub(crate) refuses_writes: bool,
+    pub(crate) writes: Writes,
     /// The error of the last write of the state file, if that has failed.
     pub(crate) state_error: Option<String>,
     /// The error of the last failed snapshot or base file.

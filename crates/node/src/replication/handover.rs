@@ -54,7 +54,7 @@ impl Repl {
                 && clients.pubsub.channels.contains_key(STATE_CHANNEL.as_bytes());
         }
         let has_successor = self.role.hold().is_some() || self.replicas.links.online().next().is_some();
-        self.disk.refuses_writes
+        self.disk.writes.are_refused()
             && has_successor
             && clients.pubsub.channels.contains_key(STATE_CHANNEL.as_bytes())
             || self.can_hand_over(log, commit, clients)

@@ -173,7 +173,7 @@ impl Repl {
             is_volatile: !config.has_persistence(),
 
             disk: Some(self.disk.condition()),
-            is_misconf: self.disk.refuses_writes,
+            is_misconf: self.disk.writes.are_refused(),
             standing: s.standing,
             readiness: Readiness::new(s.is_starting || self.loads_received_file(), lacks_data),
         }

@@ -238,7 +238,7 @@ impl Repl {
         let role = Some(self.reported_role());
         let (is_isolated, requests_handover) = (self.is_isolated(log, commit), self.requests_handover(log));
         let disk = self.disk.condition();
-        let disk = (disk != DiskCondition::Working).then_some((disk, self.disk.refuses_writes));
+        let disk = (disk != DiskCondition::Working).then_some((disk, self.disk.writes.are_refused()));
         let seeks_witnesses = self.seeks_witnesses(log, commit);
         let may_wait = seeks_witnesses && !commit.quorum.is_settled();
         let witness_entry = if may_wait { self.copies(log).entry_for_witnesses() } else { None };

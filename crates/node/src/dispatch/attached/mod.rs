@@ -39,8 +39,12 @@ impl Node {
             self.detach(session, Frame::Detached, run.out);
             return self.command(run, session, args, prepared);
         }
-        // PS6: the client must not see a refusal that the next primary would spare it. The step's end closes the connection.
-        if awaits_script || !self.serves_proxies() || self.holds_reads() {
+        // PS6: the client must not see a refusal that the next primary would spare it.
+        if awaits_script
+            || self.repl.disk.writes.are_just_refused()
+            || !self.serves_proxies()
+            || self.holds_reads()
+        {
             let ticket = session.ticket.take();
             self.clients.delay(session, ticket);
             return false;

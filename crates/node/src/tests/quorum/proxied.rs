@@ -241,3 +241,22 @@ fn request_that_was_not_kept_closes_the_connection_only_until_it_is_answered() {
         assert_eq!(client.fail_over(c), result);
     }
 }
+
+#[test]
+fn write_waits_for_the_switchover_after_a_disk_failure_but_not_forever() {
+    for is_replaced in [true, false] {
+        let mut c = group(3);
+        let mut client = Proxied::new(&mut c, "CONFIG SET save '3600 1'; INCR n");
+        c.members[0].broken_disk = true;
+        c.run(0, "BGSAVE");
+        c.advance_ms(1);
+        assert_eq!(client.run(&mut c, "INCR n"), "");
+        if is_replaced {
+            assert_eq!(client.fail_over(&mut c), Ok(":2".into()));
+        } else {
+            c.advance_times(32, 100);
+            assert!(c.members[0].world.node.clients.sessions.get(client.id).unwrap().waiting.is_none());
+            assert!(client.run(&mut c, "INCR n").starts_with("-MISCONF"));
+        }
+    }
+}
