@@ -252,6 +252,12 @@ impl Connection {
             if self.handle.in_handshake.get() {
                 self.follow_handshake(&read);
             }
+            // A proxy that passes TLS through cannot end that session. The replies to its last commands must still be sent.
+            let read = read.map(|read| {
+                read.or_else(|error| {
+                    if error.kind() == std::io::ErrorKind::UnexpectedEof { Ok(0) } else { Err(error) }
+                })
+            });
             match read {
                 Poll::Pending => break,
                 Poll::Ready(Ok(0)) if halted.is_none() => {
