@@ -89,10 +89,15 @@ impl Sentinel {
     }
 
     /// Returns whether this sentinel has been without a majority of the sentinels for so long that its
-    /// configuration may be outdated.
+    /// configuration may be outdated. It is not while the primary has the majority of several members.
     pub(crate) fn is_view_stale(&self, g: &Group) -> bool {
         let limit = g.settings.stale_view;
-        !limit.is_zero() && self.now.mono.since(g.majorities.sentinels_seen) > limit
+        let has_majority = |status: &NodeStatus| {
+            !status.is_isolated && status.members.as_ref().is_some_and(|all| all.len() > 1)
+        };
+        let is_confirmed =
+            g.primary_is_up(self.now.mono) && g.primary().status_of_run().is_some_and(has_majority);
+        !limit.is_zero() && self.now.mono.since(g.majorities.sentinels_seen) > limit && !is_confirmed
     }
 
     /// Returns whether neither this sentinel nor its primary reaches a majority. That node can serve no client, and the other
