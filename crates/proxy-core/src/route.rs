@@ -67,6 +67,12 @@ impl Route {
         self.primary.as_ref()
     }
 
+    /// Returns whether any sentinel has reported on the group.
+    #[must_use]
+    pub fn has_views(&self) -> bool {
+        self.views.iter().any(Option::is_some)
+    }
+
     /// Returns whether a sentinel has recently named the primary.
     pub fn is_confirmed(&self, now: Mono) -> bool {
         self.primary.is_some() && self.recent(VIEW_TIMEOUT, now).any(|view| view.primary == self.primary)

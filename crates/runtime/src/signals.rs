@@ -94,11 +94,17 @@ impl Signals {
     /// With `TANIST_DRAIN_SECONDS`, SIGTERM is returned that much later, or at the next signal. The delay continues if the
     /// future is dropped.
     pub async fn stop(&mut self) -> Stop {
+        self.stop_after(|| {}).await
+    }
+
+    /// Like [`Signals::stop`], and calls `announce` when the delay begins.
+    pub async fn stop_after(&mut self, announce: impl FnOnce()) -> Stop {
         if self.drain.timer.is_none() {
             match self.stops.next().await.map_or(Stop::Terminate, |(stop, ())| stop) {
                 Stop::Terminate if !self.drain.time.is_zero() => self.drain.begin(),
                 stop => return stop,
             }
+            announce();
         }
         let Some(timer) = &mut self.drain.timer else { return Stop::Terminate };
         let stop = tokio::select! {

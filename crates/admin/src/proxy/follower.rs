@@ -71,9 +71,9 @@ impl Follower {
         follower
     }
 
-    /// Returns the name of the group, if its primary is known.
+    /// Returns the name of the group, once a sentinel has reported on it. Without a primary, its clients wait in the proxy.
     pub(super) fn served_group(&self) -> Option<&str> {
-        self.primary.borrow().is_some().then(|| self.name.get().map_or(DEFAULT_NAME, String::as_str))
+        self.route.borrow().has_views().then(|| self.name.get().map_or(DEFAULT_NAME, String::as_str))
     }
 
     pub(super) fn sentinels(&self) -> usize {

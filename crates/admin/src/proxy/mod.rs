@@ -14,7 +14,7 @@ mod session;
 use std::convert::Infallible;
 use std::io;
 use std::os::unix::fs::FileTypeExt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -50,6 +50,15 @@ const LINGER_TIMEOUT: Duration = Duration::from_secs(2);
 /// For how long running commands may delay the exit.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    Serving,
+    /// The health check fails, so that load balancers stop sending clients.
+    Leaving,
+    /// No client is accepted, and the connections end.
+    Draining,
+}
+
 /// What all connections share.
 struct Shared {
     follower: Arc<Follower>,
@@ -60,7 +69,9 @@ struct Shared {
     /// TLS with clients, and with nodes.
     certificate: tls::Current,
     encryption: Option<Arc<ClientConfig>>,
-    is_draining: watch::Sender<bool>,
+    phase: watch::Sender<Phase>,
+    /// The last failure of a connection to a node that was printed.
+    failure: Mutex<String>,
 }
 
 impl Proxy {
@@ -74,7 +85,7 @@ impl Proxy {
         runtime.block_on(async {
             let mut signals = Signals::listen()?;
             let shared = self.serve(group, &mut signals).await?;
-            shared.is_draining.send_replace(true);
+            shared.phase.send_replace(Phase::Draining);
             let began = Instant::now();
             while shared.counts.sessions.get() + shared.counts.plain.get() > 0
                 && began.elapsed() < DRAIN_TIMEOUT
@@ -95,6 +106,11 @@ impl Proxy {
         let (config, certificate) = (self.as_server(), tls::Current::default());
         certificate
             .set(tls::load(&config).context("cannot use --server-cert, --server-key or --client-cacert")?);
+        if certificate.get().is_some() && client::tls().is_some() && !self.encrypt {
+            print_progress(
+                "warning: only the connections to the primary are plain text. If the nodes use TLS, add --encrypt",
+            );
+        }
         let capacity = capacity();
 
         let tcp = self.listen(self.port)?;
@@ -116,7 +132,8 @@ impl Proxy {
             keeps_sessions: !self.no_sessions,
             certificate,
             encryption,
-            is_draining: watch::Sender::new(false),
+            phase: watch::Sender::new(Phase::Serving),
+            failure: Mutex::default(),
         });
         if let Some(listener) = metrics {
             let shared = Arc::clone(&shared);
@@ -130,7 +147,7 @@ impl Proxy {
                 Ok(clients::serve_discovery(port.accept().await?.0, announced.clone(), shared.clone()))
             }) => {}
             _ = follow_certificate(&config, &shared.certificate) => {}
-            _ = signals.stop() => {}
+            _ = signals.stop_after(|| _ = shared.phase.send_replace(Phase::Leaving)) => {}
         }
         Ok(shared)
     }
@@ -147,7 +164,19 @@ impl Proxy {
 impl Shared {
     /// Returns when the proxy begins to exit.
     async fn drain(&self) {
-        drop(self.is_draining.subscribe().wait_for(|is| *is).await);
+        drop(self.phase.subscribe().wait_for(|phase| *phase == Phase::Draining).await);
+    }
+
+    /// Prints why a connection to a node has failed, unless that is usual in a failover or was the last reason too.
+    fn note_failure(&self, error: &io::Error) {
+        use io::ErrorKind::{BrokenPipe, ConnectionRefused, ConnectionReset, UnexpectedEof};
+        let mut last = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
+        if ![BrokenPipe, ConnectionRefused, ConnectionReset, UnexpectedEof].contains(&error.kind())
+            && *last != error.to_string()
+        {
+            *last = error.to_string();
+            print_progress(format_args!("a connection to the primary has failed: {last}"));
+        }
     }
 
     fn page(&self, path: &str) -> Option<Page> {
@@ -156,7 +185,9 @@ impl Shared {
         let is_healthy = has_primary || self.counts.served.get() > 0;
         match path {
             "/metrics" => Some(Page::metrics(tanist_metrics::proxy(&self.counts.read(has_primary)))),
-            "/health" if *self.is_draining.borrow() => Some(Page::health(Err("the proxy is stopping"))),
+            "/health" if *self.phase.borrow() != Phase::Serving => {
+                Some(Page::health(Err("the proxy is stopping")))
+            }
             "/health" => Some(Page::health(is_healthy.then_some(()).ok_or("no sentinel names a primary"))),
             _ => None,
         }

@@ -31,7 +31,7 @@ pub(super) async fn serve(
 ) -> io::Result<()> {
     let (follower, _counted) = (&shared.follower, shared.counts.plain.enter());
     let mut primary = follower.primary.subscribe();
-    let server = timeout(CONNECT_TIMEOUT, connect(dialer, follower, &mut primary)).await?;
+    let server = timeout(CONNECT_TIMEOUT, connect(dialer, shared, &mut primary)).await?;
     follower.record(Route::note_opened);
     let result = tokio::select! {
         result = relay(&mut client, first, server, shared) => result,
@@ -42,17 +42,14 @@ pub(super) async fn serve(
     close(&mut client).await
 }
 
-async fn connect(
-    dialer: &Dialer,
-    follower: &Follower,
-    primary: &mut watch::Receiver<Option<Address>>,
-) -> Stream {
+async fn connect(dialer: &Dialer, shared: &Shared, primary: &mut watch::Receiver<Option<Address>>) -> Stream {
     loop {
-        await_admission(follower).await;
+        await_admission(&shared.follower).await;
         let address = primary.borrow_and_update().clone();
         let attempt = async {
             if let Some(address) = address
-                && let Ok(stream) = dialer.open(&address).await
+                && let Ok(stream) =
+                    dialer.open(&address).await.inspect_err(|error| shared.note_failure(error))
             {
                 return Some(stream);
             }

@@ -113,11 +113,16 @@ impl Relay<'_> {
         address: Option<&Address>,
         pause: Duration,
     ) -> Result<(), Break> {
+        let shared = self.shared;
         let dial = Box::pin(async {
             if !pause.is_zero() {
                 sleep(pause).await;
             }
-            timeout(DIAL_TIMEOUT, dialer.open(address?)).await.ok()?.ok()
+            timeout(DIAL_TIMEOUT, dialer.open(address?))
+                .await
+                .ok()?
+                .inspect_err(|error| shared.note_failure(error))
+                .ok()
         });
         let mut node = self.relay_during(None, dial).await?.ok_or(LOST)?;
         self.session.connected(self.now());
@@ -208,7 +213,11 @@ impl Relay<'_> {
         // Also after a failed write, because the node may have sent the reason.
         match if self.session.wants_replies() { node.poll_read(cx, input) } else { Poll::Pending } {
             Poll::Pending => written.map(|count| count > 0).map_err(|_| LOST),
-            Poll::Ready(Ok(0) | Err(_)) => Err(LOST),
+            Poll::Ready(Ok(0)) => Err(LOST),
+            Poll::Ready(Err(error)) => {
+                self.shared.note_failure(&error);
+                Err(LOST)
+            }
             Poll::Ready(Ok(count)) => {
                 self.session.node_sent(&input[..count], self.now()).map(|()| true).map_err(Break::Node)
             }

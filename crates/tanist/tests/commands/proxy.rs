@@ -28,6 +28,7 @@ fn start(group: &GroupDir) -> (Process, [u16; 3]) {
     command
         .args(line.split(' '))
         .current_dir(&group.parent)
+        .env("TANIST_DRAIN_SECONDS", "3600")
         .env("TANIST_SENTINELS", format!("127.0.0.1:{}", group.sentinel_port));
     let process = Process::logged(&mut command, group.parent.join("proxy.log")).unwrap();
     wait_until("the proxy listens", || process.log().contains("listening"));
@@ -77,6 +78,9 @@ fn clients_stay_connected_through_a_crash_and_are_drained_at_the_exit() {
 
     let [_, busy, idle] = &mut clients;
     assert_eq!(busy.call_line("MULTI").unwrap(), "OK");
+    assert!(proxy.signal(Signal::TERM));
+    wait_until("the health check fails", || page(metrics, "/health").starts_with("HTTP/1.1 503"));
+    assert_eq!(call(port, "PING"), "PONG");
     assert!(proxy.signal(Signal::TERM) && idle.read().is_err());
     assert_eq!(["INCR n", "EXEC"].map(|line| busy.call_line(line).unwrap()), ["QUEUED", "7"]);
     assert!(proxy.wait().unwrap().success());
