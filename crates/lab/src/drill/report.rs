@@ -151,6 +151,9 @@ impl Run {
             broken(proxy.lost, "acknowledged pushes through the proxy lost");
             // After an error, the client has repeated its push itself.
             broken(proxy.duplicates.saturating_sub(proxy.errors), "pushes that the proxy has repeated");
+            if self.settings.node_value("quorum-commit") == Some("yes") {
+                broken(proxy.errors, "errors for clients of the proxy");
+            }
         }
         broken(t.refused_present, "refused writes that were executed anyway");
         broken(t.wrong, "keys with a wrong value");

@@ -55,7 +55,8 @@ impl Report {
     }
 
     fn verdict(&self) -> String {
-        let lost: u64 = self.runs.iter().map(|run| run.tally.lost).sum();
+        let lost: u64 =
+            self.runs.iter().map(|run| run.tally.lost + run.proxy.map_or(0, |proxy| proxy.lost)).sum();
         match (self.kept(), lost) {
             (false, _) => "PROMISE BROKEN, see above".to_owned(),
             (true, 0) => "every promise kept, no acknowledged write lost".to_owned(),
