@@ -134,9 +134,9 @@ def use_proxies(release, sidecar):
     cluster.kubectl("rollout", "status", "deployment/tanist-proxy", f"--timeout={kubernetes.TIMEOUT}s")
     wait("the service", lambda: "NOAUTH" in cluster.command("redis-cli", "-h", "tanist-proxy", "PING", check=False))
     link = Link(6379, 60, host="tanist-proxy")
-    assert (link.call("AUTH", release.password), link.call("INCR", "proxied")) == (b"OK", 1)
+    assert (link.call("AUTH", release.password), link.call("INCR", "proxied")) == (b"OK", b"1")
     release.upgrade(configuration="maxmemory 200mb")
-    assert link.call("INCR", "proxied") == 2
+    assert link.call("INCR", "proxied") == b"2"
 
     spec = textwrap.indent(f"{sidecar}\ncontainers: [{{name: app, image: '{NAME}', args: [tanist-server]}}]", "  ")
     cluster.kubectl("apply", "-f", "-", input=f"apiVersion: v1\nkind: Pod\nmetadata: {{name: app}}\nspec:\n{spec}")

@@ -10,7 +10,12 @@ metadata:
     {{- end }}
 spec:
   selector:
-    matchLabels: {{- include "tanist.selector" . | nindent 6 }}
+    {{- $labels := include "tanist.selector" . | fromYaml }}
+    matchLabels: {{- omit $labels "app.kubernetes.io/name" | toYaml | nindent 6 }}
+    matchExpressions:
+      - key: app.kubernetes.io/name
+        operator: In
+        values: [{{ get $labels "app.kubernetes.io/name" | quote }}, tanist-proxy]
   podMetricsEndpoints:
     - port: metrics
     {{- if not (include "tanist.isCluster" .) }}

@@ -21,6 +21,12 @@ spec:
       labels: {{- $selector | nindent 8 }}
     spec:
       {{- include "tanist.pod" . | nindent 6 }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- $selector | nindent 14 }}
       containers:
         - name: proxy
           {{- $image := include "tanist.image" (dict "Values" $own "Chart" .Chart) }}
@@ -76,4 +82,16 @@ spec:
     - name: tcp-sentinel
       port: {{ .Values.service.ports.sentinel }}
       targetPort: sentinel
+{{- if include "tanist.on" (list $ "pdb.create") }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}-proxy
+  labels: {{- include "tanist.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- $selector | nindent 6 }}
+{{- end }}
 {{- end }}
