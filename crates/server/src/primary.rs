@@ -200,24 +200,20 @@ impl Upstream {
         }
     }
 
+    /// Sends the output, or drops it if that fails. Only reading ends a connection, because the socket may still have entries.
     fn flush(&mut self, cx: &mut Context<'_>) {
-        let State::Connected { attempt, stream, .. } = &mut self.state else { return };
-        let attempt = *attempt;
+        let State::Connected { stream, .. } = &mut self.state else { return };
         while self.written < self.output.len() {
             match stream.poll_write(cx, &self.output[self.written..]) {
                 Poll::Pending => return,
                 Poll::Ready(Ok(n)) => self.written += n,
-                Poll::Ready(Err(error)) => {
-                    return self.connection_lost(attempt, tanist_runtime::listen::describe(&error));
-                }
+                Poll::Ready(Err(_)) => break,
             }
         }
         self.output.clear();
         self.written = 0;
-        if stream.has_unsent()
-            && let Poll::Ready(Err(error)) = stream.poll_flush(cx)
-        {
-            self.connection_lost(attempt, tanist_runtime::listen::describe(&error));
+        if stream.has_unsent() {
+            let _ = stream.poll_flush(cx);
         }
     }
 }

@@ -311,10 +311,11 @@ impl Node {
     }
 
     /// Whether a command runs while a script is suspended. A primary keeps its role until the script has ended: otherwise
-    /// its log would get only a part of the script's changes.
+    /// its log would get only a part of the script's changes. So does a replica with waiting entries that may be acknowledged.
     #[cold]
     fn may_interrupt_script(&self, command: &Command) -> bool {
-        let ends_role = !self.is_replica() && matches!(command.full_name, "tanist|fence" | "tanist|follow");
+        let keeps_role = !self.is_replica() || self.scripting.holds_entries() && !self.log.has_members();
+        let ends_role = keeps_role && matches!(command.full_name, "tanist|fence" | "tanist|follow");
         command.flags.has(Flags::ALLOW_BUSY) && !ends_role
     }
 

@@ -147,6 +147,9 @@ impl Node {
         for (attempt, bytes) in held {
             self.primary_bytes(now, attempt, &bytes, outs);
         }
+        if let Some((attempt, why)) = self.repl.role.upstream_mut().and_then(|up| up.take_deferred_close()) {
+            self.primary_closed(attempt, why, now, outs);
+        }
     }
 
     /// Counts a failed call of a command.

@@ -12,8 +12,8 @@ impl Node {
     pub(crate) fn primary_closed(&mut self, attempt: u64, why: String, now: Now, outs: &mut Outputs) {
         let is_loading = self.repl.loads_received_file() || self.repl.awaits_set_aside();
         let Some(up) = self.repl.connected_upstream(attempt) else { return };
-        if is_loading {
-            // The snapshot may be the only copy of the data by now.
+        if is_loading || self.scripting.holds_entries() {
+            // What it has received may be the only copy by now.
             up.defer_close(why);
             return;
         }

@@ -97,7 +97,7 @@ impl Node {
     ) {
         let Some(mut up) = self.repl.role.take_upstream() else { return };
         let done = step(self, &mut up, outs);
-        let closed = up.take_deferred_close();
+        let closed = if up.sync().is_none() { up.take_deferred_close() } else { None };
         self.repl.role.put_upstream(up);
         if let Err(fault) = done {
             self.upstream_failed(fault, now, outs);

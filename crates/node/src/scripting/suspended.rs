@@ -138,6 +138,11 @@ impl Scripting {
         self.suspended.as_ref().is_some_and(|s| !s.effects.is_empty())
     }
 
+    /// Returns whether entries of the primary wait for the end of suspended work.
+    pub(crate) fn holds_entries(&self) -> bool {
+        self.suspended.as_ref().is_some_and(|s| !s.held.is_empty())
+    }
+
     /// Returns whether the suspended work can continue at once.
     pub(crate) fn has_slice_to_run(&self) -> bool {
         self.suspended.as_ref().is_some_and(|s| !s.awaits_target)

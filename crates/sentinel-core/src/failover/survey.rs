@@ -51,6 +51,15 @@ impl Sentinel {
         let draining = gone && answers.iter().any(|(ix, s)| *ix != g.primary && s.link == LinkState::Up);
         let drained = !draining || now.since(since) >= timing::REPLICA_DRAIN;
         let settled = all && drained && !answers.is_empty();
+        // Without quorum commit, the socket of a replica that has stalled may contain many acknowledged writes.
+        let is_reading = |s: &NodeStatus| {
+            s.link == LinkState::Up && s.heard.is_some_and(|ago| ago < timing::REPLICA_DRAIN)
+        };
+        let last = since + timing::MAX_REPLICA_DRAIN;
+        if gone && !g.commits_by_quorum() && now < last && answers.iter().any(|(_, s)| is_reading(s)) {
+            g.failover.iter_mut().for_each(|f| f.until = f.until.max(last.min(now + timing::REPLICA_DRAIN)));
+            return false;
+        }
         if !over && !settled {
             return false;
         }

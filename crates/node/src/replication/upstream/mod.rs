@@ -89,7 +89,7 @@ struct Connection {
     unapplied: Unapplied,
     /// Reasons for which reading from the primary is paused, indexed by [`HeldBy`].
     held: [bool; 2],
-    /// Why it has ended while its complete snapshot is still needed.
+    /// Why it has ended while its snapshot or its entries wait to be applied.
     closed_early: Option<String>,
 }
 
@@ -184,16 +184,16 @@ impl Upstream {
         std::mem::replace(&mut self.connection.as_mut()?.sync, sync)
     }
 
-    /// Keeps the state of a connection that has ended for this reason, until its snapshot is loaded.
+    /// Keeps the state of a connection that has ended for this reason, until all that it has received is applied.
     pub(crate) fn defer_close(&mut self, why: String) {
         if let Some(connection) = &mut self.connection {
             connection.closed_early = Some(why);
         }
     }
 
-    /// Returns such a connection and the reason, once its snapshot is loaded.
+    /// Returns such a connection and the reason. The caller handles its end again, which may defer it once more.
     pub(crate) fn take_deferred_close(&mut self) -> Option<(u64, String)> {
-        let connection = self.connection.as_mut().filter(|connection| connection.sync.is_none())?;
+        let connection = self.connection.as_mut()?;
         Some((connection.attempt, connection.closed_early.take()?))
     }
 
