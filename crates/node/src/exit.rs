@@ -31,17 +31,16 @@ impl Node {
             self.shutdown_step(now, outs);
             return self.follow_up(outs);
         }
-        if self.must_hand_over(request) && !self.can_hand_over_shard() {
+        let timeout = if request.now { 0 } else { self.config.shutdown_timeout };
+        let can_wait = timeout > 0 && !self.scripting.is_overdue();
+        if self.must_hand_over(request) && !(can_wait && self.can_hand_over_shard(request)) {
             return self.shutdown.refuse("no replica can take them over", &mut self.clients, outs);
         }
         self.end_failover("this node is shutting down", now, outs);
-        let timeout = if request.now { 0 } else { self.config.shutdown_timeout };
         let until = now.mono + Duration::from_secs(u64::from(timeout));
-        // A primary keeps its role until a script has ended.
-        let hands_over = timeout > 0
+        let hands_over = can_wait
             && (!self.is_replica() || self.repl.disk.has_failed())
-            && !self.scripting.is_suspended()
-            && self.expects_switchover();
+            && self.expects_switchover(request);
         let on_disk_failure = match timeout == 0 || hands_over && self.repl.disk.has_failed() {
             true => OnDiskFailure::Decide,
             false => OnDiskFailure::AwaitSwitchover,
@@ -65,11 +64,13 @@ impl Node {
     }
 
     /// Whether a switchover from this node can begin or is not complete yet.
-    fn expects_switchover(&self) -> bool {
+    fn expects_switchover(&self, request: ShutdownRequest) -> bool {
         match self.repl.disk.has_failed() {
+            // A primary keeps its role until a script has ended.
+            _ if self.scripting.is_overdue() => false,
             true => self.repl.can_leave_failed_disk(&self.log, &self.commit, &self.clients),
             false if self.awaits_second_copy() => true,
-            false if self.cluster.is_some() => self.can_hand_over_shard(),
+            false if self.cluster.is_some() => self.can_hand_over_shard(request),
             false => self.repl.can_hand_over(&self.log, &self.commit, &self.clients),
         }
     }
@@ -82,8 +83,11 @@ impl Node {
     }
 
     /// Whether a switchover from this node of a cluster can begin or is not complete yet, with or without quorum commit.
-    fn can_hand_over_shard(&self) -> bool {
-        let has_successor = self.cluster.as_ref().is_some_and(|cluster| cluster.core.has_successor());
+    fn can_hand_over_shard(&self, request: ShutdownRequest) -> bool {
+        let has_successor = self
+            .cluster
+            .as_ref()
+            .is_some_and(|cluster| cluster.core.has_successor(request.requests_failover));
         let has_begun = self.repl.role.hold().is_some() || self.is_replica();
         let has_replica = self.repl.replicas.links.online().next().is_some() && !self.copies().is_only_copy();
         has_successor && self.repl.role.upstream().is_none() && (has_begun || has_replica)
@@ -99,12 +103,14 @@ impl Node {
     /// Makes a shutdown that cannot write the data wait for a switchover, after which another node has the data. Returns
     /// whether it waits.
     pub(crate) fn leave_failed_disk(&mut self, now: Now, outs: &mut Outputs) -> bool {
-        if !self.shutdown.running.as_ref().is_some_and(Shutdown::needs_switchover) {
+        let Some(&Shutdown { request, .. }) =
+            self.shutdown.running.as_ref().filter(|ending| ending.needs_switchover())
+        else {
             return false;
-        }
+        };
         // Records the failure, and reports it to the sentinels.
         self.after_replication(now, outs);
-        if !self.repl.disk.has_failed() || self.scripting.is_suspended() || !self.expects_switchover() {
+        if !self.repl.disk.has_failed() || !self.expects_switchover(request) {
             return false;
         }
         let Some(ending) = &mut self.shutdown.running else { return false };
@@ -215,10 +221,11 @@ impl Node {
 
     /// Continues the shutdown as far as possible. Called after acknowledgements, deadlines and saves.
     pub(crate) fn shutdown_step(&mut self, now: Now, outs: &mut Outputs) {
-        let can_follow = self.shutdown.awaits_switchover() && self.expects_switchover();
-        let awaits_copy = can_follow && self.awaits_second_copy();
+        let can_follow = self.shutdown.awaits_switchover()
+            && self.shutdown.running.as_ref().is_some_and(|ending| self.expects_switchover(ending.request));
+        let is_delayed = can_follow && (self.awaits_second_copy() || self.scripting.is_suspended());
         let Some(ending) = &mut self.shutdown.running else { return };
-        if awaits_copy {
+        if is_delayed {
             ending.postpone_switchover(now.mono);
         }
         if ending.end_wait_for_switchover(now.mono, can_follow) {

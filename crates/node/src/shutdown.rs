@@ -29,6 +29,8 @@ pub struct ShutdownRequest {
     pub force: bool,
     /// Refuse if the slots of this node would be left without a primary.
     pub is_safe: bool,
+    /// Hand over even to a replica that replaces its primary only on request.
+    pub requests_failover: bool,
     /// Try again if it fails: a supervisor waits for the exit, and sends no second signal.
     pub repeats: bool,
 }

@@ -11,8 +11,7 @@ use crate::memory::{Garbage, tune_allocator};
 use crate::options::Options;
 use crate::output_channels::{self, OutputChannels};
 use crate::shared_node::SharedNode;
-use crate::timer;
-use crate::{bus, metrics, migrate_io, primary, service_status};
+use crate::{bus, metrics, migrate_io, primary, service_status, timer};
 use std::ffi::OsString;
 use std::io::Write as _;
 use std::os::unix::ffi::OsStrExt as _;
@@ -514,7 +513,14 @@ fn shutdown_request(config: &ServerConfig, stop: Stop, supervisor: &Supervisor) 
         _ => None,
     };
     let repeats = matches!(supervisor, Supervisor::Systemd(..));
-    ShutdownRequest { save, now: flags.now, force: flags.force, is_safe: flags.safe, repeats }
+    ShutdownRequest {
+        save,
+        now: flags.now,
+        force: flags.force,
+        is_safe: flags.safe,
+        requests_failover: flags.failover,
+        repeats,
+    }
 }
 
 /// Waits until the node has shut down, and requests it on a signal. Returns the exit status.

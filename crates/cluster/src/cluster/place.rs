@@ -152,15 +152,15 @@ impl Cluster {
         Mates { is_complete, are_all: is_complete && nodes.len() > self.map.others.len(), ids }
     }
 
-    /// Whether this primary has a replica that the sentinels could promote now.
+    /// Whether this primary has a replica that the sentinels could promote now, by themselves or `on_request`.
     #[must_use]
-    pub fn has_successor(&self) -> bool {
+    pub fn has_successor(&self, on_request: bool) -> bool {
         let shard = self.map.own_shard();
         let is_able = |id| {
             self.map
                 .record(id)
                 .and_then(|record| record.process)
-                .is_some_and(|process| process.has_copy && process.may_take_over)
+                .is_some_and(|process| process.has_copy && (process.may_take_over || on_request))
         };
         shard.replicas().any(|id| self.is_connected(id) && is_able(id))
             && shard.most_voters(|id| self.is_connected(id))

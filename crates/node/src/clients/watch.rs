@@ -20,6 +20,8 @@ pub(crate) struct ExecStart {
     pub(crate) lacks_memory: bool,
     /// Changes waited for a failed disk, so that their keys could not be read.
     pub(crate) hides_stranded: bool,
+    /// The node was in a cluster that served no clients.
+    pub(crate) is_cluster_down: bool,
 }
 
 /// A transaction after `MULTI`.

@@ -30,7 +30,7 @@ const SAVE_OPTIONS: Arg = Arg::block(
 /// Stops the server. The client gets a reply only if that fails.
 fn shutdown(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let mut request = ShutdownRequest::default();
-    let (mut failover, mut abort) = (false, false);
+    let mut abort = false;
     for word in args.iter().skip(1) {
         match word.to_ascii_lowercase().as_slice() {
             b"nosave" if request.save.is_none() => request.save = Some(false),
@@ -38,7 +38,7 @@ fn shutdown(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             b"now" => request.now = true,
             b"force" => request.force = true,
             b"safe" => request.is_safe = true,
-            b"failover" => failover = true,
+            b"failover" => request.requests_failover = true,
             b"abort" => abort = true,
             _ => return Err(Error::SYNTAX),
         }
@@ -57,18 +57,15 @@ fn shutdown(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         ctx.reply().ok();
         return Ok(());
     }
-    // The primary of a shard hands over in any shutdown.
-    if failover && ctx.node.cluster.is_none() {
+    if request.requests_failover && ctx.node.cluster.is_none() {
         return Err(Error::new("ERR SHUTDOWN FAILOVER is only supported in cluster mode."));
     }
     if ctx.in_transaction {
         return Err(Error::not_in_multi(ctx.command.full_name));
     }
-    // A suspended script may have done only part of its writes; they must not be saved.
-    if request.save != Some(false)
-        && let Some(script) = ctx.node.scripting.suspended_script()
-    {
-        return Err(script.busy_error());
+    // The save waits for the end of a script, which may never come.
+    if let Some(error) = ctx.node.scripting.busy().flatten().filter(|_| request.save != Some(false)) {
+        return Err(error);
     }
     ctx.session.waiting = Some(Waiting::Busy);
     ctx.node.shutdown(ctx.now, request, Some(ctx.session.id), ctx.outs);

@@ -77,6 +77,7 @@ impl Node {
             obstacle: self.obstacle(true),
             lacks_memory,
             hides_stranded: self.commit.stranded.is_some(),
+            is_cluster_down: self.cluster.as_ref().is_some_and(|cluster| !cluster.core.is_up()),
         }
     }
 

@@ -11,7 +11,7 @@ use crate::error::Error;
 use crate::keys;
 use crate::node::Node;
 use crate::output::Outputs;
-use crate::scripting::ScriptSlots;
+use crate::scripting::Rules;
 use crate::table::{CommandIndex, Routing};
 use tanist_cluster::Route;
 use tanist_commands::parse_int;
@@ -172,7 +172,8 @@ impl Node {
         &self,
         (index, command): (CommandIndex, &Command),
         args: Args<'_, '_>,
-        slots: &mut ScriptSlots,
+        session: &Session,
+        rules: &mut Rules,
     ) -> Option<Error> {
         const MIXED: Error =
             Error::fixed("ERR Script attempted to access keys that do not hash to the same slot");
@@ -191,10 +192,16 @@ impl Node {
             return Some(Error::fixed("ERR Attempted to access a non local key in a cluster node"));
         }
         let may_run = self.config.cluster_allow_reads_when_down && !command.flags.has(Flags::WRITE);
-        if !cluster.core.is_up() && !may_run && command.family != Family::Pubsub {
+        // The failure of another shard must not stop a script or transaction halfway.
+        let is_down = if rules.in_transaction {
+            session.last_exec.is_cluster_down
+        } else {
+            !rules.wrote && !cluster.core.is_up()
+        };
+        if is_down && !may_run && command.family != Family::Pubsub {
             return Some(Error::fixed("ERR Script attempted to execute a command while the cluster is down"));
         }
-        (!slots.admit(slot)).then_some(MIXED)
+        (!rules.slots.admit(slot)).then_some(MIXED)
     }
 
     /// Ends the waits of the blocked clients whose commands could no longer run here.

@@ -138,6 +138,7 @@ impl Node {
                     outs.send(id, bytes);
                 }
                 outs.push(Output::Resume(id));
+                self.adopt_user(id, outs);
             }
         }
         if let Some(up) = self.repl.role.upstream_mut() {

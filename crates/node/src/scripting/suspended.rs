@@ -163,6 +163,11 @@ impl Scripting {
         Some(self.suspended_script().filter(|script| script.busy).map(SuspendedScript::busy_error))
     }
 
+    /// Returns whether a script has been running for too long.
+    pub(crate) fn is_overdue(&self) -> bool {
+        self.suspended_script().is_some_and(|script| script.busy)
+    }
+
     /// Takes the suspended work if its next slice can run.
     pub(crate) fn take_slice(
         &mut self,

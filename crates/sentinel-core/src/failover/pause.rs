@@ -28,7 +28,13 @@ impl Group {
     pub(super) fn may_switch_to(&self, ix: NodeIx) -> bool {
         match self.failover.as_ref().map(|f| f.kind) {
             Some(Kind::Planned(Order::To(named))) => named == ix,
-            _ => self.nodes.get(&ix).is_some_and(|n| n.may_take_over),
+            _ => {
+                // Without another replica, a stopping primary requests a switchover only for `SHUTDOWN FAILOVER`.
+                let is_stopping =
+                    self.primary().status_of_run().is_some_and(|s| s.requests_handover && s.priority != 0);
+                self.nodes.get(&ix).is_some_and(|n| n.may_take_over)
+                    || is_stopping && !self.replicas().any(|n| n.may_take_over && n.is_reachable())
+            }
         }
     }
 }

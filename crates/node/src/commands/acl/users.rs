@@ -1,7 +1,7 @@
 //! `ACL SETUSER`, `GETUSER`, `DELUSER`, `LIST` and `USERS`.
 
 use crate::clients::acl::{DEFAULT, User, UserChange, Users, surroundings};
-use crate::clients::session::{Session, SessionId};
+use crate::clients::session::{Session, SessionId, Waiting};
 use crate::commands::prelude::*;
 use crate::node::Node;
 use crate::output::Outputs;
@@ -142,11 +142,15 @@ impl Node {
         let is_client =
             |id: &SessionId| self.cluster.as_ref().is_none_or(|cluster| !cluster.logins.contains_key(id));
         let ids: Vec<SessionId> = self.clients.sessions.ids().filter(is_client).collect();
-        for id in ids {
-            let Some(session) = self.clients.sessions.get_mut(id) else { continue };
-            if !adopt(session, self.clients.users.get(&session.user.name)) {
-                self.disconnect(id, outs);
-            }
+        ids.into_iter().for_each(|id| self.adopt_user(id, outs));
+    }
+
+    /// The same for one session. A suspended script or transaction keeps its permissions until it has ended.
+    pub(crate) fn adopt_user(&mut self, id: SessionId, outs: &mut Outputs) {
+        let session =
+            self.clients.sessions.get_mut(id).filter(|session| session.waiting != Some(Waiting::Suspended));
+        if session.is_some_and(|session| !adopt(session, self.clients.users.get(&session.user.name))) {
+            self.disconnect(id, outs);
         }
     }
 }

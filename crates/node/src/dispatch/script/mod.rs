@@ -40,7 +40,7 @@ impl Node {
         }
         // Commands from a log are always applied.
         if !ctx.session.is_primary()
-            && let Some(error) = self.misrouting_in_script((index, command), args, &mut rules.slots)
+            && let Some(error) = self.misrouting_in_script((index, command), args, ctx.session, rules)
         {
             self.stats.commands[index.slot()].rejected += 1;
             return self.refuse(ctx.out, ctx.session, &error);
@@ -65,7 +65,7 @@ impl Node {
         if has(Flags::NOSCRIPT) && !self.debug.scripts_unrestricted {
             return Err(Error::SCRIPT_REFUSED);
         }
-        if self.is_stale() && !has(Flags::STALE) && !session.is_primary() {
+        if self.is_stale() && !has(Flags::STALE) && !rules.wrote && !session.is_primary() {
             return Err(Error::SCRIPT_STALE);
         }
         if rules.lacks_memory(command) {
