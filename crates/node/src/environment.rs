@@ -153,7 +153,7 @@ impl Environment for NodeEnvironment<'_> {
 impl NodeEnvironment<'_> {
     /// Fails the transaction of the running session if it watches `key`.
     fn mark_own_watch(&mut self, db: DbIndex, key: &[u8]) {
-        if self.session.watched.iter().any(|w| w.db == db && *w.key == *key) {
+        if self.session.watched.contains(db, key) {
             self.clients.watchers.fail_watch(self.session);
         }
     }

@@ -21,6 +21,7 @@ pub(crate) mod names;
 mod notify;
 pub(crate) mod pubsub;
 pub(crate) mod session;
+pub(crate) mod session_index;
 mod shared_replies;
 pub(crate) mod tracking;
 mod waiting;

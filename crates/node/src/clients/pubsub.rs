@@ -2,65 +2,39 @@
 
 use super::Clients;
 use crate::clients::session::{Session, SessionId};
+use crate::clients::session_index::SessionIndex;
 use crate::output::Outputs;
 use bytes::Bytes;
-use hashbrown::HashMap;
+use std::collections::BTreeSet;
+use tanist_protocol::STATE_CHANNEL;
 use tanist_resp::{Proto, Reply};
 
-/// Subscribers of each channel. Lists keep the order of subscription, in which messages are delivered.
+/// The subscribers of each channel and pattern.
 #[derive(Debug, Default)]
 pub(crate) struct Pubsub {
-    pub(crate) channels: HashMap<Box<[u8]>, Vec<SessionId>>,
-    /// In the order of their first subscription.
-    pub(crate) patterns: Vec<(Box<[u8]>, Vec<SessionId>)>,
-    pub(crate) shard_channels: HashMap<Box<[u8]>, Vec<SessionId>>,
+    pub(crate) channels: SessionIndex,
+    pub(crate) patterns: SessionIndex,
+    pub(crate) shard_channels: SessionIndex,
 }
 
 impl Pubsub {
-    pub(crate) fn subscribe(&mut self, id: SessionId, channel: &[u8]) {
-        self.channels.entry(channel.into()).or_default().push(id);
-    }
-
-    pub(crate) fn unsubscribe(&mut self, id: SessionId, channel: &[u8]) {
-        leave(&mut self.channels, id, channel);
-    }
-
-    pub(crate) fn shard_subscribe(&mut self, id: SessionId, channel: &[u8]) {
-        self.shard_channels.entry(channel.into()).or_default().push(id);
-    }
-
-    pub(crate) fn shard_unsubscribe(&mut self, id: SessionId, channel: &[u8]) {
-        leave(&mut self.shard_channels, id, channel);
-    }
-
-    pub(crate) fn pattern_subscribe(&mut self, id: SessionId, pattern: &[u8]) {
-        match self.patterns.iter_mut().find(|(p, _)| **p == *pattern) {
-            Some((_, ids)) => ids.push(id),
-            None => self.patterns.push((pattern.into(), vec![id])),
-        }
-    }
-
-    pub(crate) fn pattern_unsubscribe(&mut self, id: SessionId, pattern: &[u8]) {
-        if let Some(at) = self.patterns.iter().position(|(p, _)| **p == *pattern) {
-            self.patterns[at].1.retain(|&other| other != id);
-            if self.patterns[at].1.is_empty() {
-                self.patterns.remove(at);
-            }
-        }
-    }
-
     /// Removes all subscriptions of a closed session.
     pub(crate) fn remove_session(&mut self, session: &Session) {
-        for channel in session.channels.iter() {
-            self.unsubscribe(session.id, channel);
-        }
-        for pattern in session.patterns.iter() {
-            self.pattern_unsubscribe(session.id, pattern);
-        }
-        for channel in session.shard_channels.iter() {
-            self.shard_unsubscribe(session.id, channel);
-        }
+        session.channels.iter().for_each(|name| self.channels.remove(name, session.id));
+        session.patterns.iter().for_each(|name| self.patterns.remove(name, session.id));
+        session.shard_channels.iter().for_each(|name| self.shard_channels.remove(name, session.id));
     }
+
+    /// Returns the number of channels with subscribers, without the one for sentinels.
+    pub(crate) fn public_channels(&self) -> usize {
+        self.channels.len() - usize::from(self.channels.contains_key(STATE_CHANNEL.as_bytes()))
+    }
+}
+
+/// Returns whether a pattern covers a channel. The channel for sentinels is hidden from a pattern that does not name it.
+pub(crate) fn covers(pattern: &[u8], channel: &[u8]) -> bool {
+    tanist_text::glob::matches(pattern, channel)
+        && (channel != STATE_CHANNEL.as_bytes() || pattern.starts_with(b"__tanist"))
 }
 
 impl Clients {
@@ -74,7 +48,7 @@ impl Clients {
         for (id, name) in ended {
             let Some(session) = self.sessions.get_mut(id) else { continue };
             session.shard_channels.remove(&name);
-            self.pubsub.shard_unsubscribe(id, &name);
+            self.pubsub.shard_channels.remove(&name, id);
             if !session.is_subscribed() {
                 session.kind = super::session::SessionKind::Normal;
             }
@@ -97,7 +71,7 @@ impl Clients {
             count += 1;
         }
         for pattern in session.patterns.iter() {
-            if tanist_text::glob::matches(pattern, channel) {
+            if covers(pattern, channel) {
                 self.after_reply.extend(pattern_message(session.proto, pattern, channel, payload));
                 count += 1;
             }
@@ -116,11 +90,11 @@ impl Clients {
 
     /// Sends a message to all subscribers except the running session. Returns how many there were.
     pub(crate) fn publish(&self, channel: &[u8], payload: &[u8], outs: &mut Outputs) -> usize {
-        let subscribers = self.pubsub.channels.get(channel).map_or(&[][..], Vec::as_slice);
+        let subscribers = self.pubsub.channels.of(channel);
         let mut receivers =
             self.send_to_all(subscribers, |proto| message(proto, "message", channel, payload), outs);
-        for (pattern, ids) in &self.pubsub.patterns {
-            if tanist_text::glob::matches(pattern, channel) {
+        for (pattern, ids) in self.pubsub.patterns.iter() {
+            if covers(pattern, channel) {
                 receivers +=
                     self.send_to_all(ids, |proto| pattern_message(proto, pattern, channel, payload), outs);
             }
@@ -132,7 +106,7 @@ impl Clients {
     /// protocol. Returns the number of receivers.
     pub(crate) fn send_to_all(
         &self,
-        ids: &[SessionId],
+        ids: &BTreeSet<SessionId>,
         encode: impl Fn(Proto) -> Vec<u8>,
         outs: &mut Outputs,
     ) -> usize {
@@ -143,15 +117,6 @@ impl Clients {
             receivers += 1;
         }
         receivers
-    }
-}
-
-fn leave(map: &mut HashMap<Box<[u8]>, Vec<SessionId>>, id: SessionId, channel: &[u8]) {
-    if let Some(ids) = map.get_mut(channel) {
-        ids.retain(|&other| other != id);
-        if ids.is_empty() {
-            map.remove(channel);
-        }
     }
 }
 

@@ -7,7 +7,7 @@ use crate::clients::grace::Grace;
 use crate::clients::held::HeldOutput;
 use crate::clients::names::Names;
 use crate::clients::tracking::{Mode, Tracking};
-use crate::clients::watch::{ExecStart, Multi, WatchedKey};
+use crate::clients::watch::{ExecStart, Multi, Watches};
 use crate::command::Command;
 use crate::input::Peer;
 pub(crate) use crate::input::SessionId;
@@ -114,7 +114,7 @@ pub(crate) struct Session {
     pub(crate) lib_version: Box<[u8]>,
     pub(crate) multi: Option<Box<Multi>>,
     pub(crate) last_exec: ExecStart,
-    pub(crate) watched: Vec<WatchedKey>,
+    pub(crate) watched: Watches,
     /// A watched key has changed: the next `EXEC` returns null.
     pub(crate) watched_key_changed: bool,
     pub(crate) channels: Names,
@@ -191,7 +191,7 @@ impl Session {
             lib_version: Box::default(),
             multi: None,
             last_exec: ExecStart::default(),
-            watched: Vec::new(),
+            watched: Watches::default(),
             watched_key_changed: false,
             channels: Names::default(),
             patterns: Names::default(),
@@ -331,7 +331,6 @@ impl Session {
             Some(Mode::Prefixes(prefixes)) => prefixes.iter().map(|p| p.len() + PREFIX_OVERHEAD).sum(),
             _ => 0,
         };
-        let watched: usize = self.watched.iter().map(|w| size_of::<WatchedKey>() + w.key.len()).sum();
         size_of::<Session>()
             + self.query_buffer
             + self.spare
@@ -339,7 +338,7 @@ impl Session {
             + self.queued_memory()
             + names
             + prefixes
-            + watched
+            + self.watched.memory()
             + self.attachment.as_ref().map_or(0, |attachment| attachment.memory())
     }
 
@@ -358,10 +357,7 @@ impl Session {
     /// Called when an expired key that may be watched was removed. Returns whether the watch fails: not if
     /// the key had already expired when the watch began.
     pub(crate) fn watched_key_expired(&mut self, db: DbIndex, key: &[u8]) -> bool {
-        if let Some(w) = self.watched.iter_mut().find(|w| w.db == db && *w.key == *key) {
-            return !std::mem::take(&mut w.was_expired);
-        }
-        false
+        self.watched.was_expired(db, key).is_some_and(|was_expired| !std::mem::take(was_expired))
     }
 
     /// Called when the database of a watched key was flushed or swapped. Returns whether the watch fails: not
@@ -373,10 +369,8 @@ impl Session {
         was_missing: bool,
         expired: bool,
     ) -> bool {
-        if let Some(w) = self.watched.iter_mut().find(|w| w.db == db && *w.key == *key)
-            && (w.was_expired || was_missing)
-        {
-            w.was_expired = expired;
+        if let Some(was_expired) = self.watched.was_expired(db, key).filter(|was| **was || was_missing) {
+            *was_expired = expired;
             return false;
         }
         true

@@ -3,10 +3,11 @@
 use super::Clients;
 use super::changed_keys::ChangedKeys;
 use crate::clients::session::{Session, SessionId};
+use crate::clients::session_index::SessionIndex;
 use crate::command::Command;
 use crate::error::Error;
 use crate::table::CommandIndex;
-use hashbrown::HashMap;
+use std::collections::BTreeMap;
 use tanist_resp::OwnedArgs;
 use tanist_types::{DbIndex, HashSlot, SlotSet};
 
@@ -65,18 +66,44 @@ pub(crate) struct Queued {
     pub(crate) args: OwnedArgs,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct WatchedKey {
-    pub(crate) db: DbIndex,
-    pub(crate) key: Box<[u8]>,
-    /// The key had already expired when the watch began, so its removal is not a change.
-    pub(crate) was_expired: bool,
+pub(crate) type WatchedKey = (DbIndex, Box<[u8]>);
+
+/// The keys that one session watches.
+#[derive(Debug, Default)]
+pub(crate) struct Watches {
+    /// For each, whether it had already expired when the watch began, so that its removal is not a change.
+    was_expired: BTreeMap<WatchedKey, bool>,
+    /// In bytes.
+    memory: usize,
+}
+
+impl Watches {
+    #[inline]
+    pub(crate) fn contains(&self, db: DbIndex, key: &[u8]) -> bool {
+        !self.is_empty() && self.contains_key(&(db, key.into()))
+    }
+
+    pub(crate) fn was_expired(&mut self, db: DbIndex, key: &[u8]) -> Option<&mut bool> {
+        if self.is_empty() { None } else { self.was_expired.get_mut(&(db, key.into())) }
+    }
+
+    pub(crate) fn memory(&self) -> usize {
+        self.memory
+    }
+}
+
+impl std::ops::Deref for Watches {
+    type Target = BTreeMap<WatchedKey, bool>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.was_expired
+    }
 }
 
 /// Sessions watching each key.
 #[derive(Debug, Default)]
 pub(crate) struct Watchers {
-    keys: HashMap<(DbIndex, Box<[u8]>), Vec<SessionId>>,
+    keys: SessionIndex<WatchedKey>,
 }
 
 impl Watchers {
@@ -89,21 +116,15 @@ impl Watchers {
         self.keys.len()
     }
 
-    pub(crate) fn add(&mut self, id: SessionId, db: DbIndex, key: &[u8]) {
-        let ids = self.keys.entry((db, key.into())).or_default();
-        if !ids.contains(&id) {
-            ids.push(id);
-        }
+    /// Adds a key that the session does not watch yet.
+    pub(crate) fn add(&mut self, session: &mut Session, key: WatchedKey, was_expired: bool) {
+        session.watched.memory += size_of::<(WatchedKey, bool)>() + key.1.len();
+        session.watched.was_expired.insert(key.clone(), was_expired);
+        self.keys.add(key, session.id);
     }
 
-    pub(crate) fn remove(&mut self, id: SessionId, watched: &WatchedKey) {
-        let slot = (watched.db, watched.key.clone());
-        if let Some(ids) = self.keys.get_mut(&slot) {
-            ids.retain(|&other| other != id);
-            if ids.is_empty() {
-                self.keys.remove(&slot);
-            }
-        }
+    pub(crate) fn remove_all(&mut self, session: &mut Session) {
+        std::mem::take(&mut session.watched).keys().for_each(|key| self.keys.remove(key, session.id));
     }
 
     /// A watched key has changed: the session's transaction will fail, so all its watches are removed.
@@ -112,27 +133,19 @@ impl Watchers {
         if let Some(multi) = &mut session.multi {
             multi.clear();
         }
-        for watched in std::mem::take(&mut session.watched) {
-            self.remove(session.id, &watched);
-        }
+        self.remove_all(session);
     }
 
     /// Returns the sessions that watch this key.
-    pub(crate) fn of(&self, db: DbIndex, key: &[u8]) -> &[SessionId] {
+    pub(crate) fn of(&self, db: DbIndex, key: &[u8]) -> Vec<SessionId> {
         // The tuple needs an owned key, hence the copy. Only called if there are watched keys.
-        self.keys.get(&(db, Box::from(key))).map_or(&[], Vec::as_slice)
+        self.keys.of(&(db, Box::from(key))).iter().copied().collect()
     }
 
     /// Returns the watched keys of a database with their sessions, ordered by key.
-    pub(crate) fn in_db(&self, db: DbIndex) -> Vec<(&[u8], &[SessionId])> {
-        let mut all: Vec<_> = self
-            .keys
-            .iter()
-            .filter(|((d, _), _)| *d == db)
-            .map(|((_, k), ids)| (&**k, ids.as_slice()))
-            .collect();
-        all.sort_unstable();
-        all
+    pub(crate) fn in_db(&self, db: DbIndex) -> Vec<(Box<[u8]>, Vec<SessionId>)> {
+        let keys = self.keys.range((db, Box::default())..).take_while(|((of, _), _)| *of == db);
+        keys.map(|((_, key), ids)| (key.clone(), ids.iter().copied().collect())).collect()
     }
 }
 
@@ -168,7 +181,7 @@ impl Clients {
         if self.watchers.is_empty() {
             return;
         }
-        for id in self.watchers.of(db, key).to_vec() {
+        for id in self.watchers.of(db, key) {
             if let Some(s) = self.sessions.get_mut(id) {
                 self.watchers.fail_watch(s);
             }
@@ -182,7 +195,7 @@ impl Clients {
         if self.watchers.is_empty() {
             return;
         }
-        for id in self.watchers.of(db, key).to_vec() {
+        for id in self.watchers.of(db, key) {
             if let Some(s) = self.sessions.get_mut(id)
                 && s.watched_key_expired(db, key)
             {

@@ -192,9 +192,7 @@ fn mark(
         return;
     }
     let now = ctx.wall();
-    let keys: Vec<(Box<[u8]>, Vec<SessionId>)> =
-        ctx.node.clients.watchers.in_db(db).into_iter().map(|(k, ids)| (k.into(), ids.to_vec())).collect();
-    for (key, ids) in keys {
+    for (key, ids) in ctx.node.clients.watchers.in_db(db) {
         let (before, after) = states(ctx, &key, now);
         if before == WatchedKeyState::Missing && after == WatchedKeyState::Missing {
             continue;

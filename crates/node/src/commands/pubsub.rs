@@ -1,10 +1,10 @@
 //! Publish and subscribe commands.
 
-use crate::clients::pubsub::message;
+use crate::clients::pubsub::{covers, message};
 use crate::clients::session::{ReplyMode, SessionKind};
 use crate::commands::prelude::*;
 use crate::proxied::state::note_subscription;
-use tanist_protocol::HELLO_CHANNEL;
+use tanist_protocol::{HELLO_CHANNEL, STATE_CHANNEL};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("subscribe", -2, Family::Pubsub, subscribe, &[SUBSCRIBES])
@@ -13,7 +13,7 @@ pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("unsubscribe", -1, Family::Pubsub, unsubscribe, &[SUBSCRIBES])
         .about(
             "Unsubscribes from the given channels, or from all.",
-            "O(N * S) for N channels with S subscribers each",
+            "O(N * log(S)) for N channels with S subscribers each",
         )
         .args(&[Arg::string("channel").optional().multiple()]),
     TableEntry::new("psubscribe", -2, Family::Pubsub, psubscribe, &[SUBSCRIBES])
@@ -22,7 +22,7 @@ pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("punsubscribe", -1, Family::Pubsub, punsubscribe, &[SUBSCRIBES])
         .about(
             "Unsubscribes from the given patterns, or from all.",
-            "O(N * S) for N patterns with S subscribers each",
+            "O(N * log(S)) for N patterns with S subscribers each",
         )
         .args(&[Arg::new("pattern", "pattern").optional().multiple()]),
     TableEntry::new("publish", 3, Family::Pubsub, publish, &[PUBLISHES])
@@ -41,7 +41,7 @@ pub(super) const COMMANDS: &[TableEntry] = &[
         .since("7.0.0")
         .about(
             "Unsubscribes from the given shard channels, or from all.",
-            "O(N * S) for N shard channels with S subscribers each",
+            "O(N * log(S)) for N shard channels with S subscribers each",
         )
         .args(&[Arg::string("shardchannel").optional().multiple()]),
     TableEntry::new("spublish", 3, Family::Pubsub, spublish, &[PUBLISHES])
@@ -125,12 +125,14 @@ fn subscribe_to(ctx: &mut Ctx<'_>, args: Args<'_, '_>, subscription: Subscriptio
         let id = ctx.session.id;
         let (session, pubsub) = (&mut *ctx.session, &mut ctx.node.clients.pubsub);
         match subscription {
-            Subscription::Channel if session.channels.insert(name.into()) => pubsub.subscribe(id, name),
+            Subscription::Channel if session.channels.insert(name.into()) => {
+                pubsub.channels.add(name.into(), id)
+            }
             Subscription::Pattern if session.patterns.insert(name.into()) => {
-                pubsub.pattern_subscribe(id, name)
+                pubsub.patterns.add(name.into(), id)
             }
             Subscription::Shard if session.shard_channels.insert(name.into()) => {
-                pubsub.shard_subscribe(id, name)
+                pubsub.shard_channels.add(name.into(), id)
             }
             _ => {}
         }
@@ -178,9 +180,9 @@ fn remove_subscription(ctx: &mut Ctx<'_>, subscription: Subscription, name: &[u8
     let id = ctx.session.id;
     let (session, pubsub) = (&mut *ctx.session, &mut ctx.node.clients.pubsub);
     match subscription {
-        Subscription::Channel if session.channels.remove(name) => pubsub.unsubscribe(id, name),
-        Subscription::Pattern if session.patterns.remove(name) => pubsub.pattern_unsubscribe(id, name),
-        Subscription::Shard if session.shard_channels.remove(name) => pubsub.shard_unsubscribe(id, name),
+        Subscription::Channel if session.channels.remove(name) => pubsub.channels.remove(name, id),
+        Subscription::Pattern if session.patterns.remove(name) => pubsub.patterns.remove(name, id),
+        Subscription::Shard if session.shard_channels.remove(name) => pubsub.shard_channels.remove(name, id),
         _ => {}
     }
     note_subscription(session, subscription as u8, name, None);
@@ -228,6 +230,9 @@ fn publish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         return ignore_replayed(ctx);
     }
     let (channel, payload) = (args.at(1), args.at(2));
+    if channel == STATE_CHANNEL.as_bytes() && !ctx.session.is_primary() {
+        return Err(Error::fixed("NOPERM Only the node itself publishes on this channel"));
+    }
     if channel == HELLO_CHANNEL.as_bytes() && ctx.node.cluster.is_none() {
         ctx.node.handle_hello(ctx.session, payload, ctx.now, ctx.outs);
     }
@@ -288,10 +293,9 @@ fn list(ctx: &mut Ctx<'_>, args: Args<'_, '_>, mut names: Vec<Box<[u8]>>) -> Out
     if args.len() > 3 {
         return Err(ctx.arity_error());
     }
-    if let Some(pattern) = args.get(2) {
-        names.retain(|name| tanist_text::glob::matches(pattern, name));
-    }
-    names.sort_unstable();
+    names.retain(|name| {
+        args.get(2).map_or(**name != *STATE_CHANNEL.as_bytes(), |pattern| covers(pattern, name))
+    });
     let mut reply = ctx.reply();
     reply.array(names.len());
     names.iter().for_each(|name| reply.bulk(name));
@@ -300,18 +304,13 @@ fn list(ctx: &mut Ctx<'_>, args: Args<'_, '_>, mut names: Vec<Box<[u8]>>) -> Out
 
 /// `PUBSUB NUMSUB [channel ...]`
 fn numsub(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let counts =
-        args.iter().skip(2).map(|c| ctx.node.clients.pubsub.channels.get(c).map_or(0, Vec::len)).collect();
+    let counts = args.iter().skip(2).map(|c| ctx.node.clients.pubsub.channels.of(c).len()).collect();
     reply_counts(ctx, args, counts)
 }
 
 /// `PUBSUB SHARDNUMSUB [shardchannel ...]`
 fn shardnumsub(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let counts = args
-        .iter()
-        .skip(2)
-        .map(|c| ctx.node.clients.pubsub.shard_channels.get(c).map_or(0, Vec::len))
-        .collect();
+    let counts = args.iter().skip(2).map(|c| ctx.node.clients.pubsub.shard_channels.of(c).len()).collect();
     reply_counts(ctx, args, counts)
 }
 

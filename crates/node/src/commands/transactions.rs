@@ -1,7 +1,7 @@
 //! Transactions: `MULTI`, `EXEC`, `DISCARD`, `WATCH`, `UNWATCH`.
 
 use crate::clients::session::Session;
-use crate::clients::watch::{Multi, WatchedKey};
+use crate::clients::watch::Multi;
 use crate::commands::prelude::*;
 use crate::dispatch::QueueRun;
 use crate::node::Node;
@@ -21,7 +21,7 @@ pub(super) const COMMANDS: &[TableEntry] = &[
         .since("2.2.0")
         .about(
             "Watches keys: EXEC runs nothing if one of them changes.",
-            "O(1) per key, plus a comparison with the keys that the client already watches",
+            "O(log(W)) per key for W watched keys",
         )
         .args(&[KEY.multiple()]),
     TableEntry::new("unwatch", 1, Family::Transactions, unwatch, &[ALWAYS])
@@ -58,7 +58,7 @@ fn exec(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     };
     let changed = ctx.session.watched_key_changed || has_expired_watch(ctx);
     if changed {
-        let watched: Vec<_> = ctx.session.watched.iter().map(|w| (w.db, w.key.clone())).collect();
+        let watched: Vec<_> = ctx.session.watched.keys().cloned().collect();
         ctx.with_data(|data| watched.iter().for_each(|(db, key)| data.remove_hidden_key(*db, key)));
     }
     unwatch_all(ctx);
@@ -94,14 +94,13 @@ fn watch(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 fn watch_key(ctx: &mut Ctx<'_>, args: Args<'_, '_>, i: usize) {
     let (db, key) = (ctx.session.db, args.at(i));
-    if ctx.session.watched.iter().any(|w| w.db == db && *w.key == *key) {
+    if ctx.session.watched.contains(db, key) {
         return;
     }
     let hash = ctx.node.data.hash(key);
     let now = ctx.expiry_now();
     let was_expired = ctx.db().find(key, hash).and_then(|e| e.expiry()).is_some_and(|at| at <= now);
-    ctx.node.clients.watchers.add(ctx.session.id, db, key);
-    ctx.session.watched.push(WatchedKey { db, key: key.into(), was_expired });
+    ctx.node.clients.watchers.add(ctx.session, (db, key.into()), was_expired);
 }
 
 /// `UNWATCH`
@@ -124,9 +123,7 @@ fn unwatch_all(ctx: &mut Ctx<'_>) {
 impl Node {
     /// Removes all watched keys of a session.
     pub(crate) fn unwatch_all(&mut self, session: &mut Session) {
-        for watched in std::mem::take(&mut session.watched) {
-            self.clients.watchers.remove(session.id, &watched);
-        }
+        self.clients.watchers.remove_all(session);
         session.watched_key_changed = false;
     }
 }
@@ -135,9 +132,9 @@ impl Node {
 /// yet.
 fn has_expired_watch(ctx: &Ctx<'_>) -> bool {
     let now = ctx.expiry_now();
-    ctx.session.watched.iter().filter(|w| !w.was_expired).any(|w| {
-        let hash = ctx.node.data.hash(&w.key);
-        let entry = ctx.node.data.db(w.db).find(&w.key, hash);
+    ctx.session.watched.iter().filter(|(_, was_expired)| !**was_expired).any(|((db, key), _)| {
+        let hash = ctx.node.data.hash(key);
+        let entry = ctx.node.data.db(*db).find(key, hash);
         entry.and_then(|e| e.expiry()).is_some_and(|at| at <= now)
     })
 }

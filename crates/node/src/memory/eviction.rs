@@ -297,7 +297,7 @@ impl Remover<'_> {
         self.clients.invalidate(key, ChangedBy::NoClient, self.outs);
         self.clients.mark_watchers(db, key);
         if let Some(running) = running
-            && running.watched.iter().any(|w| w.db == db && *w.key == *key)
+            && running.watched.contains(db, key)
         {
             self.clients.watchers.fail_watch(running);
         }

@@ -39,7 +39,7 @@ pub(super) fn stats(from: &Source<'_>, f: &mut Fields) {
     f.put("current_eviction_exceeded_time", current);
     f.put("keyspace_hits", s.keys.hits);
     f.put("keyspace_misses", s.keys.misses);
-    f.put("pubsub_channels", node.clients.pubsub.channels.len());
+    f.put("pubsub_channels", node.clients.pubsub.public_channels());
     f.put("pubsub_patterns", node.clients.pubsub.patterns.len());
     f.put("pubsubshard_channels", node.clients.pubsub.shard_channels.len());
     f.zeros(&["latest_fork_usec", "total_forks"]);
