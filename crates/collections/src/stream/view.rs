@@ -33,18 +33,20 @@ impl StreamView<'_> {
         self.range(id, id).next().is_some()
     }
 
-    /// Returns how many entries the group has yet to read (`lag`); negative if it claims more than were
-    /// added. `None` if unknown, because entries were deleted or the group began at an arbitrary id.
+    /// Returns how many entries the group has yet to read (`lag`).
+    /// `None` if unknown, because entries were deleted or the group began at an arbitrary id.
     #[must_use]
     pub fn lag(self, group: &Group) -> Option<i64> {
-        if self.meta.added == 0 {
-            return Some(0);
+        let meta = self.meta;
+        // Entries that were trimmed before the group has read them do not count.
+        if meta.len == 0 || group.last < meta.first && meta.max_deleted < meta.first {
+            return Some(meta.len as i64);
         }
         let read = match group.entries_read {
             Some(read) if !self.has_gap_from(group.last) => Some(read),
             _ => self.read_up_to(group.last),
         };
-        Some(self.meta.added.wrapping_sub(read?) as i64)
+        Some(meta.added.saturating_sub(read?) as i64)
     }
 
     /// Whether an entry with the id `from` or a greater one was deleted.

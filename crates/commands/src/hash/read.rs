@@ -148,6 +148,9 @@ fn hrandfield(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if args.len() > 4 || args.get(3).is_some_and(|word| !word.eq_ignore_ascii_case(b"WITHVALUES")) {
         return Err(Error::SYNTAX);
     }
+    if values {
+        Picks::check_pairs(args, 2)?;
+    }
     let now = ctx.expiry_now();
     let mut rng = Rng::from_seed(ctx.rng.next_u64());
     let lacks_fields = ctx.view(args, 1, |hash: Option<&Hash>, reply| {

@@ -37,6 +37,13 @@ impl Picks {
         }
     }
 
+    /// Checks the count at argument `i` of a command that replies with two items for each element.
+    pub(crate) fn check_pairs(args: Args<'_, '_>, i: usize) -> Result<(), Error> {
+        let is_too_large = number::parse_i64(args.at(i))
+            .is_some_and(|count| count.checked_mul(2).is_none_or(|n| n == i64::MIN));
+        if is_too_large { Err(Error::fixed("ERR value is out of range")) } else { Ok(()) }
+    }
+
     /// Limits the number of repeated elements. The set's size does not limit them, and the whole reply is
     /// built in memory before it is sent: more would take several hundred megabytes at least.
     ///

@@ -170,19 +170,14 @@ fn zrandmember(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         Some(word) if args.len() == 4 && word.eq_ignore_ascii_case(b"WITHSCORES") => Layout::Pairs,
         Some(_) => return Err(Error::SYNTAX),
     };
-    const MAX_COUNT: i64 = i64::MAX / 2;
+
     /// Fewer members than one in this many are looked up by their ranks.
     const FEW: usize = 32;
-    if layout == Layout::Pairs && !(-MAX_COUNT..=MAX_COUNT).contains(&count) || count == i64::MIN {
-        return Err(Error::new(format!(
-            "ERR value is out of range, value must between {} and {MAX_COUNT}",
-            -MAX_COUNT
-        )));
+    if layout == Layout::Pairs && count != i64::MIN {
+        Picks::check_pairs(args, 2)?;
     }
     let bound = ctx.reply_bound();
-    if count < 0 {
-        Picks::check_repeating(count.unsigned_abs(), bound)?;
-    }
+    Picks::parse(args, 2, bound)?;
     let result = ctx.view::<SortedSet, _>(args, 1, |set, reply| {
         let Some(set) = set else { return reply.array(0) };
         let needed = count.unsigned_abs() as usize;

@@ -166,7 +166,9 @@ impl<'b> Trimming<'b> {
 fn xtrim(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (trimming, _) = Trimming::parse(ctx, args, false)?;
     let Some(trim) = trimming.strategy else {
-        trimming.check()?;
+        if trimming.limit != Some(0) {
+            trimming.check()?;
+        }
         return Err(Error::fixed("ERR syntax error, XTRIM must be called with a trimming strategy"));
     };
     trimming.check()?;
