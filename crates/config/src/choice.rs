@@ -67,6 +67,8 @@ choices! {
     RdbVersionCheck { Strict = "strict", Relaxed = "relaxed" }
     /// The version of the replicas that run Redis.
     RedisVersion { V8_0 = "8.0", V8_2 = "8.2", V8_4 = "8.4", V8_6 = "8.6", V8_8 = "8.8" }
+    /// The version of Redis that clients see.
+    ReportedVersion { V7_2 = "7.2.4", V7_4 = "7.4.0", V8_8 = "8.8.0" }
     /// How a replica loads a snapshot received over the network.
     DisklessLoad {
         Disabled = "disabled", OnEmptyDb = "on-empty-db", SwapDb = "swapdb", FlushBeforeLoad = "flush-before-load",

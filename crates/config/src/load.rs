@@ -395,8 +395,13 @@ fn rewritten_with(config: &ServerConfig, old: &[u8], with_defaults: bool) -> Res
 }
 
 /// Directives that earlier versions refuse. With the default value, their lines are removed, so that those can start.
-const OMITTED: [&str; 4] =
-    ["quorum-commit-forming", "quorum-commit-wait", "repl-throttling-enabled", "replicate-users"];
+const OMITTED: [&str; 5] = [
+    "quorum-commit-forming",
+    "quorum-commit-wait",
+    "repl-throttling-enabled",
+    "replicate-users",
+    "reported-redis-version",
+];
 
 const LIMITS: &str = "client-output-buffer-limit";
 

@@ -8,7 +8,7 @@
 use crate::choice::{
     AclPubsubDefault, AppendFsync, ClusterConfigSave, DisklessLoad, EndpointType, LogFormat, LogLevel,
     LogTimestamp, MaxmemoryPolicy, OomScoreAdj, PropagationError, ProtectedAction, RdbVersionCheck,
-    RedisVersion, Supervised, SyslogFacility, TlsAuthClients, TlsAuthUser,
+    RedisVersion, ReportedVersion, Supervised, SyslogFacility, TlsAuthClients, TlsAuthUser,
 };
 use crate::codec::{Bool, Codec, Int, Memory, MemoryOrNone, Octal, Text, Word};
 use crate::directive::{Directive, Mutability, Support, directives};
@@ -281,6 +281,8 @@ directives! {
     "repl-diskless-load" [] repl_diskless_load: DisklessLoad = DisklessLoad::Disabled, Word::<DisklessLoad>::new(), Runtime, Active;
     /// The oldest version among the replicas that run Redis, which do not announce it; 8.0 includes all earlier ones.
     "repl-redis-version" [] repl_redis_version: RedisVersion = RedisVersion::V8_0, Word::<RedisVersion>::new(), Runtime, Active;
+    /// The version in `INFO`, `HELLO` and scripts, by which client libraries enable features.
+    "reported-redis-version" [] reported_redis_version: ReportedVersion = ReportedVersion::V7_4, Word::<ReportedVersion>::new(), Startup, Active;
     /// Whether full resyncs are sent without a file.
     "repl-diskless-sync" [] repl_diskless_sync: bool = true, Bool, Runtime, NoEffect;
     /// Seconds to wait for more replicas before a full resync starts.

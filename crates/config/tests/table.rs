@@ -10,7 +10,7 @@ const OWN_DEFAULT: [(&str, &str); 3] = [
 ];
 
 /// Directives that Valkey does not have.
-const OWN: [&str; 21] = [
+const OWN: [&str; 22] = [
     "cluster-silent-after",
     "config-relative-paths",
     "lua-memory-limit",
@@ -25,6 +25,7 @@ const OWN: [&str; 21] = [
     "repl-redis-version",
     "repl-throttling-enabled",
     "replicate-users",
+    "reported-redis-version",
     "set-aside",
     "set-aside-max-days",
     "set-aside-max-size",

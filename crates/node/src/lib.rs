@@ -93,8 +93,7 @@ pub use tanist_replication::{
     Address, DurableRole, PersistentState, Standing, StateFileError, decode_state, encode_state,
 };
 
-/// Version of Redis with which commands and replies are compatible (`redis_version` in `INFO`, `version` in
-/// `HELLO`).
+/// Version of Redis that snapshots name as their author. Clients see `reported-redis-version`.
 pub const REDIS_VERSION: &str = "7.2.4";
 /// Version of Valkey whose script functions (`server.VALKEY_VERSION`) and snapshots are supported. Sent to
 /// the primary, because Valkey sends expiring hash fields only to versions that support them.

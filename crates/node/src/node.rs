@@ -133,7 +133,7 @@ impl Node {
             stats: Stats::new(table.len(), Thresholds::of(&config)),
             table,
             handlers,
-            scripting: Scripting::default(),
+            scripting: Scripting::new(&config),
             saving: Saving::new(now),
             set_aside: SetAside::default(),
             proxied: Proxied::default(),

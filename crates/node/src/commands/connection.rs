@@ -3,6 +3,7 @@
 use crate::clients::acl::{Context, DEFAULT};
 use crate::clients::session::ReplyMode;
 use crate::commands::prelude::*;
+use tanist_config::Choice;
 use tanist_resp::Proto;
 use tanist_types::DbIndex;
 
@@ -214,13 +215,13 @@ fn hello(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let role = if is_primary { "master" } else { "replica" };
     let id = ctx.session.id.0 as i64;
     let zone = ctx.node.config.availability_zone.clone();
-    let mode = ctx.node.mode();
+    let (mode, version) = (ctx.node.mode(), ctx.node.config.reported_redis_version.word());
     let mut reply = ctx.reply();
     reply.map(7 + usize::from(!zone.is_empty()));
     reply.bulk(b"server");
     reply.bulk(b"redis");
     reply.bulk(b"version");
-    reply.bulk(crate::REDIS_VERSION.as_bytes());
+    reply.bulk(version.as_bytes());
     reply.bulk(b"proto");
     reply.int(if proto == Proto::Resp3 { 3 } else { 2 });
     reply.bulk(b"id");

@@ -2,6 +2,7 @@
 
 use crate::commands::prelude::*;
 use crate::output::LogLevel;
+use tanist_config::choice::Choice;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("lolwut", -1, Family::Server, lolwut, &[READONLY, FAST])
@@ -76,7 +77,7 @@ fn lolwut(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     text.push_str(&format!(
         "\nTanist {} speaking Redis {}\n",
         env!("CARGO_PKG_VERSION"),
-        crate::REDIS_VERSION
+        ctx.node.config.reported_redis_version.word()
     ));
     ctx.reply().verbatim(*b"txt", text.as_bytes());
     Ok(())

@@ -14,15 +14,13 @@ pub(crate) use suspended::{Suspended, SuspendedScript, SuspendedWork};
 
 use crate::log::Log;
 use crate::output::{LogLevel, Outputs};
+use tanist_config::ServerConfig;
+use tanist_config::choice::Choice;
 use tanist_scripting::{Engine, Libraries, Purpose, ScriptResponse, Scripts, Versions};
 use tanist_types::{DbIndex, Now};
 
 /// `redis.REPL_REPLICA`, the bit of `redis.set_repl` that enables logging of effects.
 const REPL_REPLICA: u8 = 2;
-
-/// The versions that scripts can read.
-const VERSIONS: Versions =
-    Versions { redis: crate::REDIS_VERSION, name: "tanist", valkey: crate::VALKEY_VERSION };
 
 /// All scripts and functions, and the suspended work.
 #[derive(Debug)]
@@ -32,9 +30,14 @@ pub(crate) struct Scripting {
     pub(crate) suspended: Option<Box<Suspended>>,
 }
 
-impl Default for Scripting {
-    fn default() -> Scripting {
-        Scripting { scripts: Scripts::new(VERSIONS), libraries: Libraries::new(VERSIONS), suspended: None }
+impl Scripting {
+    pub(crate) fn new(config: &ServerConfig) -> Scripting {
+        let versions = Versions {
+            redis: config.reported_redis_version.word(),
+            name: "tanist",
+            valkey: crate::VALKEY_VERSION,
+        };
+        Scripting { scripts: Scripts::new(versions), libraries: Libraries::new(versions), suspended: None }
     }
 }
 

@@ -3,11 +3,12 @@
 use super::{Fields, Source};
 use crate::clients::session::Waiting;
 use std::time::Duration;
+use tanist_config::choice::Choice;
 
 pub(super) fn server(from: &Source<'_>, f: &mut Fields) {
     let (node, host) = (from.node, &from.node.host);
     let uptime = from.now.mono.since(node.started.mono).as_secs();
-    f.put("redis_version", crate::REDIS_VERSION);
+    f.put("redis_version", node.config.reported_redis_version.word());
     f.put("server_name", "tanist");
     f.put("tanist_version", env!("CARGO_PKG_VERSION"));
     f.put("redis_git_sha1", "00000000");
