@@ -152,6 +152,8 @@ impl Cluster {
         let has_copy = self.map.leads(record) || record.process.is_some_and(|process| process.has_copy);
         match self.health.condition(record.id) {
             Condition::Failed => "fail",
+            // Readers must not be sent to a crashed replica until most owners have waited for it.
+            _ if !self.map.leads(record) && self.health.is_down(record.id) => "fail",
             _ if has_copy => "online",
             _ => "loading",
         }

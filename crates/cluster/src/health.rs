@@ -63,6 +63,11 @@ impl Health {
         self.contacts.entry(id).and_modify(|contact| contact.refused_at = Some(now));
     }
 
+    /// Whether the host of a node refuses connections to it.
+    pub(crate) fn is_down(&self, id: NodeId) -> bool {
+        self.contacts.get(&id).is_some_and(|contact| contact.refused_at.is_some())
+    }
+
     /// Forgets old refusals. The host may have been cut off afterwards.
     pub(crate) fn forget_refusals(&mut self, is_old: impl Fn(Mono) -> bool) {
         self.contacts.values_mut().for_each(|contact| _ = contact.refused_at.take_if(|at| is_old(*at)));

@@ -35,6 +35,7 @@ pub use admin::{Refusal, Reset};
 pub use bus::{Action, Ends, Level, LinkId, Service};
 pub use cluster::{Cluster, Mates, Member, Place, Primary, Route, SaveId};
 pub use describe::{EndpointKind, Viewer};
+pub use message::Audience;
 pub use moves::{
     COVERED_PREFIX, Coverage, Direction, Job, JobId, JobState, LedgerChange, Mismatch, Progress, Store, Work,
 };

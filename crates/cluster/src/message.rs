@@ -5,7 +5,8 @@
 //! dialer:   HELLO node run nonce purpose proof proof
 //! acceptor: WELCOME proof proof | REFUSED reason
 //! then:     RECORD ... | BAN node count | PING digest suspects inventory | INVENTORY marks | PONG digest offset moves
-//!           | PUBLISH channel payload | VOTES shard bytes | MOVE ... (see `moves::message`)
+//!           | PUBLISH channel payload | SPUBLISH channel payload
+//!           | VOTES shard bytes | MOVE ... (see `moves::message`)
 //! ```
 
 use crate::claims::Claims;
@@ -42,6 +43,24 @@ impl Purpose {
             Purpose::Messages => "messages",
             Purpose::Votes => "votes",
             Purpose::Move => "move",
+        }
+    }
+}
+
+/// The nodes whose subscribers get a published message.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Audience {
+    /// All nodes.
+    Cluster,
+    /// The nodes of the sender's shard, for a shard channel.
+    Shard,
+}
+
+impl Audience {
+    pub(crate) fn command(self) -> &'static str {
+        match self {
+            Audience::Cluster => "PUBLISH",
+            Audience::Shard => "SPUBLISH",
         }
     }
 }
@@ -96,6 +115,7 @@ pub(crate) enum Message {
     /// Whole commands or replies of the sentinels of a shard.
     Votes(ShardId, Vec<u8>),
     Publish {
+        audience: Audience,
         channel: Vec<u8>,
         payload: Vec<u8>,
     },
@@ -170,7 +190,11 @@ impl Message {
             },
             b"MOVE" => moves::parse_message(args)?,
             b"VOTES" => Message::Votes(parsed(word(1))?, word(2)?.to_vec()),
-            b"PUBLISH" => Message::Publish { channel: word(1)?.to_vec(), payload: word(2)?.to_vec() },
+            name @ (b"PUBLISH" | b"SPUBLISH") => Message::Publish {
+                audience: if name == b"PUBLISH" { Audience::Cluster } else { Audience::Shard },
+                channel: word(1)?.to_vec(),
+                payload: word(2)?.to_vec(),
+            },
             _ => Message::Unknown,
         })
     }
@@ -221,7 +245,9 @@ impl Message {
             Message::Transfer(transfer) => return transfer.encode(out),
             Message::Notice(notice) => return notice.encode(out),
             Message::Votes(shard, bytes) => ("VOTES", vec![shard.to_string()], vec![bytes]),
-            Message::Publish { channel, payload } => ("PUBLISH", Vec::new(), vec![channel, payload]),
+            Message::Publish { audience, channel, payload } => {
+                (audience.command(), Vec::new(), vec![channel, payload])
+            }
             Message::Unknown => return,
         };
         let words = [name.as_bytes()].into_iter().chain(texts.iter().map(String::as_bytes)).chain(bytes);

@@ -5,7 +5,7 @@ use crate::stats::slots::SlotLoads;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
-use tanist_cluster::{Address, Cluster, EndpointKind, JobId, Mates, SaveId, Settings, Viewer};
+use tanist_cluster::{Address, Audience, Cluster, EndpointKind, JobId, Mates, SaveId, Settings, Viewer};
 use tanist_config::ServerConfig;
 use tanist_config::choice::EndpointType;
 use tanist_text::lossless;
@@ -107,7 +107,7 @@ impl Outbox {
         let count = needs.take_while(|needs| *needs <= released).count();
         for message in self.messages.drain(..count) {
             self.bytes -= size_of::<Outgoing>() + message.channel.len() + message.payload.len();
-            core.publish(&message.channel, &message.payload, now);
+            core.publish(Audience::Cluster, &message.channel, &message.payload, now);
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{Action, Bus, Direction, Level, LinkId, Service, Stage};
 use crate::map::Map;
-use crate::message::Purpose;
+use crate::message::{Audience, Purpose};
 use crate::record::{Address, Record};
 use crate::settings::Settings;
 use bytes::Bytes;
@@ -171,9 +171,10 @@ impl Bus {
         Some(node)
     }
 
-    /// Sends a published message to all nodes that are connected.
+    /// Sends a published message to the nodes of its audience that are connected.
     pub(crate) fn publish(
         &mut self,
+        audience: Audience,
         channel: &[u8],
         payload: &[u8],
         map: &Map,
@@ -181,10 +182,11 @@ impl Bus {
         now: Now,
     ) {
         let mut bytes = Vec::new();
-        encode_command(&mut bytes, &[b"PUBLISH", channel, payload]);
+        encode_command(&mut bytes, &[audience.command().as_bytes(), channel, payload]);
         let bytes = Bytes::from(bytes);
         let mut peers = std::mem::take(&mut self.peers);
-        for (id, peer) in peers.iter_mut().filter(|(_, peer)| peer.control.is_some()) {
+        let is_meant = |id: &NodeId| audience == Audience::Cluster || map.own_shard().nodes.contains(id);
+        for (id, peer) in peers.iter_mut().filter(|(id, peer)| peer.control.is_some() && is_meant(id)) {
             if let (None, Some(record)) = (peer.messages, map.others.get(id)) {
                 let to = (peer.known_host(&record.address), record.address.bus_port);
                 peer.messages = Some(self.dial(

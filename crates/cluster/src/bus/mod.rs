@@ -8,7 +8,7 @@ mod handshake;
 mod link;
 
 use crate::cluster::SaveId;
-use crate::message::{Message, Purpose};
+use crate::message::{Audience, Message, Purpose};
 use crate::proof::Party;
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -64,7 +64,7 @@ pub enum Action {
     /// [`crate::Cluster::awaits_successor`] has ended for a node, or another wait of clients.
     Settled,
     /// Pass a message that was published on another node to the subscribers of this one.
-    Deliver { channel: Vec<u8>, payload: Vec<u8> },
+    Deliver { audience: Audience, channel: Vec<u8>, payload: Vec<u8> },
     /// The shard of this node may have lost slots.
     SlotsLost,
     /// [`crate::Cluster::hidden_slots`] or [`crate::Cluster::held_slots`] may have changed, and with them some routes.

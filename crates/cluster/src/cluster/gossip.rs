@@ -194,8 +194,8 @@ impl Cluster {
                 contact.and_modify(|contact| (contact.offset, contact.cannot_move) = (offset, !moves_slots));
                 self.pong(id, other.node, now)
             }
-            (Purpose::Messages, Message::Publish { channel, payload }) => {
-                self.bus.actions.push(Action::Deliver { channel, payload });
+            (Purpose::Messages, Message::Publish { audience, channel, payload }) => {
+                self.bus.actions.push(Action::Deliver { audience, channel, payload });
             }
             (_, Message::Unknown) => {}
             _ => return Err("it has sent an unexpected message".to_owned()),

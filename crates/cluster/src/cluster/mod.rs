@@ -13,7 +13,7 @@ use crate::bus::{Action, Bus, Level};
 
 use crate::health::{Contact, Health};
 use crate::map::Map;
-use crate::message::Message;
+use crate::message::{Audience, Message};
 use crate::moves::Moves;
 use crate::nodes_file::{self, Author, FileError};
 use crate::record::{Address, Record, Version};
@@ -226,8 +226,8 @@ impl Cluster {
     }
 
     /// Sends a published message to the other nodes. Those that are not connected miss it.
-    pub fn publish(&mut self, channel: &[u8], payload: &[u8], now: Now) {
-        self.bus.publish(channel, payload, &self.map, &self.settings, now);
+    pub fn publish(&mut self, audience: Audience, channel: &[u8], payload: &[u8], now: Now) {
+        self.bus.publish(audience, channel, payload, &self.map, &self.settings, now);
     }
 
     /// Whether [`Cluster::take_actions`] would return any.

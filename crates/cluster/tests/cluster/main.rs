@@ -98,7 +98,7 @@ fn all_nodes_restart_at_new_addresses_and_find_each_other_by_name() {
     );
     // Other connections, such as those of a failover, need no name server.
     network.hosts[0].dialed.clear();
-    network.with(0, |core, now| core.publish(b"channel", b"text", now));
+    network.with(0, |core, now| core.publish(tanist_cluster::Audience::Cluster, b"channel", b"text", now));
     network.hosts[0].dialed.sort();
     assert_eq!(network.hosts[0].dialed, ["10.0.0.1", "10.0.0.77"]);
 }
@@ -326,7 +326,9 @@ fn connection_is_closed_for_anything_but_a_handshake() {
 fn published_messages_reach_each_other_node_once_and_in_order() {
     let mut network = Network::formed(3, 1);
     for payload in ["one", "two", "three"] {
-        network.with(0, |core, now| core.publish(b"news", payload.as_bytes(), now));
+        network.with(0, |core, now| {
+            core.publish(tanist_cluster::Audience::Cluster, b"news", payload.as_bytes(), now)
+        });
         (0..9).for_each(|_| _ = network.step());
     }
     network.run(100);

@@ -64,7 +64,7 @@ impl Ctx<'_> {
     /// Publishes a keyspace event for `key` in the selected database. `class` is its letter in
     /// `notify-keyspace-events`.
     #[inline]
-    pub(crate) fn event(&mut self, class: u8, event: &str, key: &[u8]) {
+    pub fn event(&mut self, class: u8, event: &str, key: &[u8]) {
         self.event_in(self.caller.db, class, event, key);
     }
 

@@ -3,8 +3,7 @@
 use super::Ctx;
 use crate::Error;
 use tanist_keyspace::{Change, Edit, Edited, EncodingPolicy, Entry, KeyHash, Missing, Typed};
-use tanist_resp::Args;
-use tanist_resp::Reply;
+use tanist_resp::{Args, Reply};
 use tanist_types::UnixMs;
 
 impl Ctx<'_> {
@@ -240,7 +239,7 @@ impl Ctx<'_> {
     }
 
     /// Removes `key` and reports the change. Returns whether it existed.
-    pub(crate) fn remove(&mut self, key: &[u8], hash: KeyHash) -> bool {
+    pub fn remove(&mut self, key: &[u8], hash: KeyHash) -> bool {
         let mut existed = false;
         self.update(key, hash, |found| {
             existed = found.is_some();

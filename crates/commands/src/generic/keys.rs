@@ -6,6 +6,7 @@ use crate::scan_cursor::ScanCursor;
 use crate::values::type_name;
 use tanist_keyspace::Cursor;
 use tanist_text::glob;
+use tanist_types::HashSlot;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("exists", -2, Family::Generic, exists, &[READONLY, FAST])
@@ -107,6 +108,13 @@ pub struct KeyFilter<'b> {
 }
 
 impl KeyFilter<'_> {
+    /// Returns the slot of all matching keys, if the pattern has a whole hash tag before its first special character.
+    #[must_use]
+    pub fn only_slot(&self) -> Option<HashSlot> {
+        let literal = self.pattern?.split(|byte| b"*?[\\".contains(byte)).next()?;
+        HashSlot::tag(literal).map(|_| HashSlot::of(literal))
+    }
+
     /// Writes the key if it matches and has not expired. Returns whether it was written.
     pub fn reply(&self, entry: Entry<'_>, now: UnixMs, reply: &mut Reply<'_>) -> bool {
         let matches = self.pattern.is_none_or(|p| p == b"*" || glob::matches(p, entry.key()))

@@ -102,6 +102,15 @@ impl Clients {
         receivers
     }
 
+    /// Like [`Clients::publish`], for a shard channel.
+    pub(crate) fn publish_in_shard(&self, channel: &[u8], payload: &[u8], outs: &mut Outputs) -> usize {
+        self.send_to_all(
+            self.pubsub.shard_channels.of(channel),
+            |proto| message(proto, "smessage", channel, payload),
+            outs,
+        )
+    }
+
     /// Sends a message to these sessions, except the running one and those that are ending. It is encoded once for each
     /// protocol. Returns the number of receivers.
     pub(crate) fn send_to_all(

@@ -1,6 +1,6 @@
 //! Commands on whole databases: `DBSIZE`, `FLUSHDB`, `FLUSHALL`, `SWAPDB`.
 
-use crate::clients::session::{ReplyMode, SessionId, Waiting};
+use crate::clients::session::{ReplyMode, Waiting};
 use crate::commands::prelude::*;
 use tanist_types::{DbIndex, UnixMs};
 
@@ -117,7 +117,7 @@ fn record_flush(ctx: &mut Ctx<'_>, args: Args<'_, '_>, keys: u64) {
 }
 
 /// `ASYNC` and `SYNC` do the same: memory is always freed by the background thread.
-fn check_flush_type(args: Args<'_, '_>) -> Outcome {
+pub(super) fn check_flush_type(args: Args<'_, '_>) -> Outcome {
     match args.get(1) {
         None => Ok(()),
         Some(word) if args.len() == 2 && is_flush_type(word) => Ok(()),

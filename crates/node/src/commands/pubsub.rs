@@ -4,7 +4,11 @@ use crate::clients::pubsub::{covers, message};
 use crate::clients::session::{ReplyMode, SessionKind};
 use crate::commands::prelude::*;
 use crate::proxied::state::note_subscription;
+use crate::stats::slots::SlotLoad;
+use tanist_cluster::Audience;
 use tanist_protocol::{HELLO_CHANNEL, STATE_CHANNEL};
+use tanist_resp::Proto;
+use tanist_types::HashSlot;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("subscribe", -2, Family::Pubsub, subscribe, &[SUBSCRIBES])
@@ -252,13 +256,21 @@ fn spublish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         return ignore_replayed(ctx);
     }
     let (channel, payload) = (args.at(1), args.at(2));
-    let mut receivers = ctx.node.clients.own_shard_messages(ctx.session, channel, payload) as i64;
-    if let Some(ids) = ctx.node.clients.pubsub.shard_channels.get(channel) {
-        let encode = |proto| message(proto, "smessage", channel, payload);
-        receivers += ctx.node.clients.send_to_all(ids, encode, ctx.outs) as i64;
+    let mut receivers = ctx.node.clients.own_shard_messages(ctx.session, channel, payload);
+    receivers += ctx.node.clients.publish_in_shard(channel, payload, ctx.outs);
+    // The messages of a primary reach the other nodes in its log.
+    let needs_bus = ctx.node.is_replica() && !ctx.session.is_primary();
+    if let Some(cluster) = &mut ctx.node.cluster {
+        if needs_bus {
+            cluster.core.publish(Audience::Shard, channel, payload, ctx.now);
+        }
+        if ctx.node.config.cluster_slot_stats_enabled {
+            let bytes_out = (receivers * message(Proto::Resp2, "smessage", channel, payload).len()) as u64;
+            cluster.slot_loads.add(HashSlot::of(channel), SlotLoad { bytes_out, ..SlotLoad::default() });
+        }
     }
     relay(ctx, args);
-    ctx.reply().int(receivers);
+    ctx.reply().int(receivers as i64);
     Ok(())
 }
 

@@ -39,7 +39,7 @@ impl Node {
         let timed = self.stats.thresholds.time_all || self.table.is_timed(index);
         let before = if timed { run.watch.read() } else { run.now.mono };
         let (start, inserted) = (run.out.len(), self.clients.shared_replies.inserts.bytes());
-        let db = session.db;
+        let (db, logged) = (session.db, self.log.effects.length());
         session.uses_data |= command.flags.has(Flags::READONLY.and(Flags::WRITE));
         let stalled_before = self.stats.stalled;
         let is_resumed = session.waiting == Some(Waiting::Suspended);
@@ -142,11 +142,19 @@ impl Node {
         stats.time += cost;
         if self.config.cluster_slot_stats_enabled || self.stats.hot_keys.is_some() {
             let load = SlotLoad { cpu: cost, bytes_in: sizes.0 as u64, bytes_out: sizes.1 as u64 };
-            self.count_load(run.now, session, command, args, load);
+            self.count_load(
+                run.now,
+                session,
+                command,
+                args,
+                load,
+                self.log.effects.length().saturating_sub(logged),
+            );
         }
     }
 
     /// Adds the cost of a client's command to its slot and its keys. That of a script includes its commands.
+    /// Each replica gets the `logged` bytes.
     #[inline(never)]
     fn count_load(
         &mut self,
@@ -155,6 +163,7 @@ impl Node {
         command: &Command,
         args: Args<'_, '_>,
         load: SlotLoad,
+        logged: usize,
     ) {
         if session.in_script || session.is_primary() {
             return;
@@ -163,7 +172,8 @@ impl Node {
         if let Some((cluster, slot)) =
             self.cluster.as_mut().filter(|_| self.config.cluster_slot_stats_enabled).zip(slot)
         {
-            cluster.slot_loads.add(slot, load);
+            let replicated = (logged * self.repl.replicas.links.attached().count()) as u64;
+            cluster.slot_loads.add(slot, SlotLoad { bytes_out: load.bytes_out + replicated, ..load });
         }
         // The commands of a transaction have been counted.
         let Some(hot) = self.stats.hot_keys.as_mut().filter(|_| command.full_name != "exec") else { return };

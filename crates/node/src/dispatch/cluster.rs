@@ -5,7 +5,9 @@ use crate::input::BusEvent;
 use crate::node::Node;
 use crate::output::{BusTask, LogLevel, Output, Outputs};
 use std::net::IpAddr;
-use tanist_cluster::{Action, Cluster, FileError, Level, LinkId, SaveId, Service, confirms_own_shard};
+use tanist_cluster::{
+    Action, Audience, Cluster, FileError, Level, LinkId, SaveId, Service, confirms_own_shard,
+};
 use tanist_config::ServerConfig;
 use tanist_text::lossless;
 use tanist_types::{DbIndex, HashSlot, Now, Rng};
@@ -333,7 +335,12 @@ impl Node {
                 Action::SaveVotes(text) => {
                     outs.push(Output::Bus(BusTask::SaveVotes { path: path(VOTES_SUFFIX), text }))
                 }
-                Action::Deliver { channel, payload } => _ = self.clients.publish(&channel, &payload, outs),
+                Action::Deliver { audience: Audience::Shard, channel, payload } => {
+                    _ = self.clients.publish_in_shard(&channel, &payload, outs)
+                }
+                Action::Deliver { audience: Audience::Cluster, channel, payload } => {
+                    _ = self.clients.publish(&channel, &payload, outs)
+                }
                 Action::SlotsLost => {
                     self.clients.end_shard_subscriptions(
                         |name| !cluster.core.is_in_own_shard(HashSlot::of(name)),

@@ -90,6 +90,12 @@ impl Effects {
         self.bytes.extend_from_slice(b"\r\n");
     }
 
+    /// Returns the length of the effects so far.
+    #[inline]
+    pub(crate) fn length(&self) -> usize {
+        self.bytes.len() + self.inserts.bytes()
+    }
+
     /// Returns the length of the entry with the effects so far, and with a note of this length.
     pub(super) fn length_with_note(&self, selected: Option<DbIndex>, length: usize) -> usize {
         let mut select = Vec::new();

@@ -7,7 +7,7 @@ use tanist_types::{HashSlot, SlotSet};
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct SlotLoad {
     pub(crate) cpu: Duration,
-    /// Bytes of the commands, and of their replies.
+    /// Bytes of the commands, and of their output for clients, replicas and subscribers.
     pub(crate) bytes_in: u64,
     pub(crate) bytes_out: u64,
 }

@@ -176,7 +176,11 @@ impl<'a, 'b> AccessRequest<'a, 'b> {
             "swapdb" => return Ok(()),
             "cluster|migration" if of.get(2).is_some_and(|task| task.eq_ignore_ascii_case(b"status")) => {}
             // A slot moves with its keys in all databases.
-            "flushall" | "cluster|migrateslots" | "cluster|cancelslotmigrations" | "cluster|migration" => {
+            "flushall"
+            | "cluster|flushslot"
+            | "cluster|migrateslots"
+            | "cluster|cancelslotmigrations"
+            | "cluster|migration" => {
                 let all = (0..u32::from(self.databases)).all(|db| selector.allows_database(db));
                 return if all { Ok(()) } else { Err(denied) };
             }

@@ -106,6 +106,7 @@ fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
         ("KEYSLOT <key>", "Return the slot of a key."),
         ("COUNTKEYSINSLOT <slot>", "Count the keys that this node has in a slot."),
         ("GETKEYSINSLOT <slot> <count>", "List some of those keys."),
+        ("FLUSHSLOT <slot> [ASYNC|SYNC]", "Delete those keys, in all databases."),
         (
             "SLOT-STATS (SLOTSRANGE <first> <last> [MEMORY] | ORDERBY <metric> [LIMIT <n>] [ASC|DESC])",
             "Measure the keys and the load of this node's slots.",

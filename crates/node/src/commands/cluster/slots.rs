@@ -1,16 +1,24 @@
-//! The commands that read the keys of slots. Each costs time in proportion to the slots that it names.
+//! The commands that read or delete the keys of slots. Each costs time in proportion to the slots that it names.
 
 use super::{enabled, parse_slot};
 use crate::commands::prelude::*;
 use std::sync::LazyLock;
 use tanist_commands::scan_options;
 use tanist_keyspace::Cursor;
-use tanist_types::HashSlot;
+use tanist_types::{DbIndex, HashSlot};
 
 pub(in crate::commands) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("cluster|countkeysinslot", 3, Family::Cluster, countkeysinslot, &[STALE])
         .about("Counts the keys in a hash slot.", "O(1)")
         .args(&[Arg::integer("slot")]),
+    TableEntry::new("cluster|flushslot", -3, Family::Cluster, flushslot, &[WRITE, ADMIN, NOSCRIPT])
+        .since("9.0.0")
+        .about("Deletes the keys of a hash slot in all databases.", "O(N) for N keys in the slot")
+        .acl(&["keyspace"])
+        .args(&[
+            Arg::integer("slot"),
+            Arg::one_of("flush-type", &[Arg::word("ASYNC"), Arg::word("SYNC")]).optional(),
+        ]),
     TableEntry::new("cluster|getkeysinslot", 4, Family::Cluster, getkeysinslot, &[STALE])
         .about("Lists keys in a hash slot.", "O(N) for N returned keys")
         .tips(NONDETERMINISTIC)
@@ -79,6 +87,37 @@ fn getkeysinslot(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     Ok(())
 }
 
+/// `CLUSTER FLUSHSLOT slot [ASYNC | SYNC]`. It logs each deletion, which any replica and a running move can apply.
+fn flushslot(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    enabled(ctx.node)?;
+    let slot = parse_slot(args.at(2))?;
+    crate::commands::database::check_flush_type(args.skip(2))?;
+    let masks = ctx.node.data.masks();
+    if masks.frozen.contains(slot) || masks.hidden.contains(slot) {
+        return Err(Error::fixed("TRYAGAIN This slot is being handed over"));
+    }
+    let selected = ctx.session.db;
+    for db in (0..ctx.node.data.databases()).map(DbIndex) {
+        ctx.session.db = db;
+        let (mut keys, mut cursor) = (Vec::new(), Cursor(0));
+        while let missing @ 1.. = ctx.db().slot_len(slot).saturating_sub(keys.len()) {
+            cursor = ctx.db().scan_slot(slot, cursor, missing, &mut |entry| keys.push(entry.key().to_vec()));
+        }
+        for key in keys {
+            let hash = ctx.node.data.hash(&key);
+            ctx.with_data(|data| {
+                if data.remove(&key, hash) {
+                    data.event(b'g', "del", &key);
+                }
+            });
+            ctx.effect(&[b"DEL", &key]);
+        }
+    }
+    ctx.session.db = selected;
+    ctx.reply().ok();
+    Ok(())
+}
+
 /// For each slot, a number whose digits are a hash tag of that slot.
 static TAGS: LazyLock<Box<[u32]>> = LazyLock::new(|| {
     let (mut tags, mut missing) = (vec![0; HashSlot::COUNT], HashSlot::COUNT);
@@ -122,6 +161,12 @@ fn clusterscan(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             Some((slot, if fingerprint == own_fingerprint { position } else { Cursor(0) }))
         }
     };
+    if let Some(matching) = filter.only_slot().filter(|_| only.is_none()) {
+        only = Some(matching);
+        next = next
+            .filter(|(slot, _)| *slot <= matching)
+            .map(|(slot, at)| (matching, if slot == matching { at } else { Cursor(0) }));
+    }
     let (db, now) = (ctx.node.data.db(ctx.session.db), ctx.now.wall());
     let (mut keys, mut seen, mut replied) = (Vec::new(), 0, 0);
     while let Some((slot, position)) = next.filter(|(slot, _)| seen < count && core.is_in_own_shard(*slot)) {
