@@ -188,6 +188,11 @@ impl ReplicatedUsers {
         defined.chain(self.deleted.iter().map(|name| UserChange::delete(name))).collect()
     }
 
+    /// Makes the current users the node's own, so that [`ReplicatedUsers::revert`] keeps them.
+    pub fn keep(&mut self, users: &Users) {
+        self.own.iter_mut().for_each(|(name, own)| *own = users.get(name).cloned());
+    }
+
     /// Undoes all changes in `users`.
     pub fn revert(self, users: &mut Users) {
         for (name, own) in self.own {

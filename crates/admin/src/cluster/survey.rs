@@ -37,6 +37,8 @@ pub struct Reading {
     motion: Motion,
     files: Files,
     set_aside: SetAside,
+    /// The names of its users; empty if it does not list them.
+    users: BTreeSet<String>,
 }
 
 /// Whether a restart of a node would find its data in its append-only file, if it has one.
@@ -127,6 +129,7 @@ impl Reading {
             info: client.info("replication")?,
             files: Files::of(&persistence),
             set_aside: SetAside::of(&persistence),
+            users: items(&client.call(&["ACL", "USERS"])?).iter().filter_map(text).collect(),
             motion,
         })
     }
@@ -567,6 +570,7 @@ impl Survey {
                 .push("with two hosts, the loss of one can leave no majority. Add a third".to_owned());
         }
         findings.warnings.extend(self.open_slots());
+        findings.warnings.extend(self.missing_user());
         for (node, reading) in self.map.nodes().iter().filter_map(|node| Some((node, self.reading(node)?))) {
             findings.missing.extend(identity::refusal(&node.address.to_string(), &reading.info));
             findings.missing.extend(reading.set_aside.refusal(&node.address.to_string()));
@@ -591,6 +595,18 @@ impl Survey {
             .warnings
             .extend((commits.len() > 1).then(|| "only some shards have quorum commit".to_owned()));
         findings
+    }
+
+    /// Returns a sentence about a node that lacks a user of a primary.
+    fn missing_user(&self) -> Option<String> {
+        let users =
+            |node: &Listed| self.reading(node).map(|own| &own.users).filter(|users| !users.is_empty());
+        let all: BTreeSet<&String> = self.map.owners().filter_map(users).flatten().collect();
+        self.map.nodes().iter().find_map(|node| {
+            let own = users(node)?;
+            let name = all.iter().find(|name| !own.contains(**name))?;
+            Some(format!("{} lacks the user {name} of other nodes; `ACL SETUSER` creates it", node.address))
+        })
     }
 
     /// Returns the state of the shard of a primary.

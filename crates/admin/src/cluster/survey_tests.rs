@@ -28,6 +28,7 @@ fn survey(text: &str, change: impl Fn(&str, Reading) -> Result<Reading, String>)
             map: Map::parse(&own, ""),
             is_up: true,
             awaits_witness: false,
+            users: BTreeSet::new(),
             witnesses: Vec::new(),
             info,
             motion: Motion::default(),

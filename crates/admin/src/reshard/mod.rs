@@ -23,6 +23,7 @@ mod removal;
 mod shape;
 mod steps;
 mod stored;
+mod users;
 mod withdrawal;
 
 use std::time::{Duration, Instant};

@@ -237,6 +237,7 @@ impl Worker {
                 bail!("{} slots remain on {}: {why}", left.len(), source.address);
             }
             if target.slots.is_empty() {
+                self.copy_users(&map, source, target)?;
                 self.copy_functions(&map, source, target)?;
             } else {
                 self.add_libraries(source, target)?;

@@ -123,6 +123,9 @@ pub(crate) fn rewrite_file(ctx: &mut Ctx<'_>, whole: bool) -> Outcome {
     }
     let can_wait = !ctx.in_transaction;
     let config = ctx.node.config_with_users();
+    if config.aclfile.is_empty() {
+        ctx.node.keep_users();
+    }
     ctx.outs.push(Output::RewriteConfig { session: can_wait.then_some(ctx.session.id), config, whole });
     if can_wait {
         ctx.session.waiting = Some(Waiting::Busy);

@@ -3,7 +3,7 @@
 use crate::clients::acl::{Context, DEFAULT};
 use crate::clients::session::ReplyMode;
 use crate::commands::prelude::*;
-use tanist_config::Choice;
+use tanist_config::choice::Choice;
 use tanist_resp::Proto;
 use tanist_types::DbIndex;
 
@@ -162,7 +162,8 @@ fn log_in(ctx: &mut Ctx<'_>, args: Args<'_, '_>, name: &[u8], password: &[u8]) -
         None => {
             let context = if ctx.in_transaction { Context::Multi } else { Context::TopLevel };
             ctx.node.note_bad_login(ctx.now, ctx.session, name, context, args);
-            Err(Error::WRONG_PASS)
+            // Client libraries repeat a login only after the first of these errors.
+            Err(if ctx.node.awaits_user(name) { Error::LOADING } else { Error::WRONG_PASS })
         }
     }
 }

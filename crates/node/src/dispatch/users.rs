@@ -189,6 +189,21 @@ impl Node {
         }
     }
 
+    /// Lets the current users survive a full resync that does not mention them: they are being saved in the node's files, or the node
+    /// enters another shard.
+    pub(crate) fn keep_users(&mut self) {
+        self.clients.replicated_users.iter_mut().for_each(|replicated| replicated.keep(&self.clients.users));
+    }
+
+    /// Whether the data that this node is about to load or receive may define a user.
+    pub(crate) fn awaits_user(&self, name: &[u8]) -> bool {
+        let awaits_copy = self.config.replicate_users
+            && self.repl.role.upstream().is_some()
+            && !self.repl.is_fresh_replica()
+            && self.log.end() == LogPos::ZERO;
+        name != DEFAULT && (self.log.is_starting || awaits_copy)
+    }
+
     fn revert_users(&mut self) {
         if let Some(replicated) = self.clients.replicated_users.take() {
             replicated.revert(&mut self.clients.users);

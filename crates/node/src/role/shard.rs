@@ -271,6 +271,7 @@ impl Node {
             self.save_after_flush(now, outs);
             self.discard_data(now, outs);
         }
+        self.keep_users();
         self.log.lineage.set_members(None);
         self.log.lineage.limit_epochs(Epoch::ZERO);
         self.repl.copy.currency.withhold();

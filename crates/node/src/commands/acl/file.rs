@@ -49,6 +49,7 @@ fn save(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     }
     let can_wait = !ctx.in_transaction;
     let bytes = ctx.node.clients.users.write();
+    ctx.node.keep_users();
     ctx.outs.push(Output::WriteUsers { session: can_wait.then_some(ctx.session.id), bytes });
     if can_wait {
         ctx.session.waiting = Some(Waiting::Blocked { until: None });
