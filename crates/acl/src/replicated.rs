@@ -172,6 +172,12 @@ impl ReplicatedUsers {
         Ok(())
     }
 
+    /// Whether no user is defined.
+    #[must_use]
+    pub fn defines_none(&self) -> bool {
+        self.rules.is_empty()
+    }
+
     /// Whether a change of this user is recorded.
     #[must_use]
     pub fn contains(&self, name: &[u8]) -> bool {

@@ -8,12 +8,30 @@ use std::fs::{self, File, Permissions};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering, Ordering::Relaxed};
 use std::time::{Duration, UNIX_EPOCH};
 
 /// The real files. Each call blocks its thread, so [`crate::run_blocking`] runs the code that uses them.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Os;
+
+/// The permissions that no new file gets. Unlike the umask, this also applies to replacements, but not to sockets and log files.
+static WITHHELD: AtomicU32 = AtomicU32::new(0);
+
+impl Os {
+    /// Removes the permissions of other users than the owner and the group, from all files that this process writes from now on and from these.
+    pub fn restrict_access(self, existing: &[PathBuf]) {
+        const OTHERS: u32 = 0o007;
+        WITHHELD.store(OTHERS, Relaxed);
+        for (path, old) in existing
+            .iter()
+            .filter_map(|path| Some((path, fs::metadata(path).ok().filter(fs::Metadata::is_file)?)))
+        {
+            // Some file systems have no permissions.
+            let _ = fs::set_permissions(path, Permissions::from_mode(old.mode() & !OTHERS));
+        }
+    }
+}
 
 impl FileSystem for Os {
     type File = File;
@@ -29,7 +47,8 @@ impl FileSystem for Os {
             Mode::Update => options.read(true).write(true),
             Mode::Append => options.append(true).create(true),
             Mode::Create(access) => {
-                let permissions = if access == Access::Public { 0o644 } else { 0o600 };
+                let permissions =
+                    if access == Access::Public { 0o644 & !WITHHELD.load(Relaxed) } else { 0o600 };
                 options.read(true).write(true).create_new(true).mode(permissions)
             }
         };
@@ -133,7 +152,7 @@ impl FileSystem for Os {
 
     fn keep_access(&self, new: &File, old: &Path) {
         let (Ok(created), Ok(old)) = (new.metadata(), fs::symlink_metadata(old)) else { return };
-        let mut mode = old.mode() & 0o7777;
+        let mut mode = old.mode() & 0o7777 & !WITHHELD.load(Relaxed);
         if created.gid() != old.gid() && fchown(new, None, Some(old.gid())).is_err() {
             // The new file has another group, which must not get more permissions than all users.
             mode = mode & !0o070 | (mode & 0o007) << 3;

@@ -30,6 +30,8 @@ pub(crate) enum DiskRequest {
     SpillRead { file: u64, at: u64, len: usize },
     /// Close an unnamed file, which deletes it.
     SpillEnd { file: u64 },
+    /// Make the data files unreadable for other users.
+    Restrict { snapshot: PathBuf, log_dir: PathBuf },
     /// Read the ACL file.
     ReadUsers { session: SessionId, path: PathBuf },
     /// Replace the ACL file.
@@ -72,6 +74,11 @@ impl DiskRequests {
                 DiskRequest::Job(job) => run_blocking(jobs.run(host, job)),
                 DiskRequest::RewriteConfig { session, config, whole } => {
                     host.report(Input::Rewritten { session, result: rewrite(config_file, &config, whole) });
+                }
+                DiskRequest::Restrict { snapshot, log_dir } => {
+                    let logs =
+                        std::fs::read_dir(log_dir).into_iter().flatten().flatten().map(|entry| entry.path());
+                    Os.restrict_access(&logs.chain([snapshot]).collect::<Vec<_>>());
                 }
                 DiskRequest::ReadUsers { session, path } => {
                     host.report(Input::UsersRead { session, result: read_users(&path) });

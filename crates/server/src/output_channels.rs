@@ -73,6 +73,9 @@ impl OutputChannels {
                 self.disk.send(disk::DiskRequest::SpillRead { file, at, len })
             }
             Output::SpillEnd { file } => self.disk.send(disk::DiskRequest::SpillEnd { file }),
+            Output::RestrictFiles { snapshot, log_dir } => {
+                self.disk.send(disk::DiskRequest::Restrict { snapshot, log_dir })
+            }
             Output::ReadUsers { session } => {
                 self.disk.send(disk::DiskRequest::ReadUsers { session, path: settings.users_file() });
             }
