@@ -37,6 +37,9 @@ pub(crate) struct Serve {
     /// Address to listen on
     #[arg(long, default_value = "127.0.0.1:8080", value_name = "HOST:PORT")]
     listen: String,
+    /// A public name under which browsers reach the page; IP addresses and private names are always accepted
+    #[arg(long, value_name = "NAME")]
+    allow_host: Vec<String>,
 }
 
 impl Serve {
@@ -48,7 +51,8 @@ impl Serve {
         let mut state = self.observe()?;
         let status = Arc::new(Mutex::new(state()));
         let shared = status.clone();
-        http::serve(listener, None, move |path| match path {
+        let hosts = http::Hosts::PrivateAnd(self.allow_host.iter().chain([&self.listen]).cloned().collect());
+        http::serve(listener, hosts, move |path| match path {
             "/" => Some(Page::html(PAGE.to_owned())),
             "/status.json" => Some(Page::json(shared.lock().unwrap_or_else(PoisonError::into_inner).clone())),
             _ => None,

@@ -137,7 +137,7 @@ impl Proxy {
         });
         if let Some(listener) = metrics {
             let shared = Arc::clone(&shared);
-            http::serve(listener.into_std()?, None, move |path| shared.page(path))?;
+            http::serve(listener.into_std()?, http::Hosts::Any, move |path| shared.page(path))?;
         }
         let announced = Address { host, port };
         tokio::select! {

@@ -4,6 +4,9 @@
 //! neither the data nor other clients.
 
 mod connections;
+mod hosts;
+
+pub use hosts::Hosts;
 
 use crate::stream::Stream;
 use crate::{limits, listen, tls};
@@ -108,39 +111,41 @@ pub fn open(
         listen::tcp_of(config, config.metrics_port, BACKLOG).map_err(|error| error.to_string())?;
     let max = limits::add_files(config.maxclients, MAX_CONNECTIONS).max(MIN_CONNECTIONS) as usize
         / listeners.len().max(1);
-    let threads =
-        listeners.into_iter().map(|listener| serve_at_most(max.max(1), listener, tls.clone(), page.clone()));
+    let threads = listeners
+        .into_iter()
+        .map(|listener| serve_at_most(max.max(1), listener, tls.clone(), Hosts::Any, page.clone()));
     threads
         .collect::<io::Result<_>>()
         .map(Port)
         .map_err(|error| format!("Can't start a thread for metrics: {error}"))
 }
 
-/// Serves the pages that `page` returns for a path, on a thread of its own, until the process ends. With `tls`, only to
-/// clients that use it.
+/// Serves the pages that `page` returns for a path, on a thread of its own, until the process ends.
 ///
 /// # Errors
 /// If the thread cannot be started.
 pub fn serve(
     listener: TcpListener,
-    tls: Option<Arc<tls::Current>>,
+    hosts: Hosts,
     page: impl Fn(&str) -> Option<Page> + Send + Sync + 'static,
 ) -> io::Result<()> {
-    serve_at_most(MAX_CONNECTIONS as usize, listener, tls, page).map(drop)
+    serve_at_most(MAX_CONNECTIONS as usize, listener, None, hosts, page).map(drop)
 }
 
-type Pages = Arc<dyn Fn(&str) -> Option<Page> + Send + Sync>;
+/// Returns the response to a request.
+type Pages = Arc<dyn Fn(&[u8]) -> String + Send + Sync>;
 
 /// Returns the sender of the request to stop.
 fn serve_at_most(
     max_connections: usize,
     listener: TcpListener,
     tls: Option<Arc<tls::Current>>,
+    hosts: Hosts,
     page: impl Fn(&str) -> Option<Page> + Send + Sync + 'static,
 ) -> io::Result<mpsc::Sender<()>> {
     listener.set_nonblocking(true)?;
     let (stop, mut stopped) = mpsc::channel(1);
-    let pages: Pages = Arc::new(page);
+    let pages: Pages = Arc::new(move |request| response(request, &hosts, &page));
     let accept = move || async move {
         let listener = tokio::net::TcpListener::from_std(listener)?;
         let mut connections = Connections::new(max_connections);
@@ -194,7 +199,7 @@ async fn answer(
     let (mut stream, request) = timeout(TIMEOUT, receive).await??;
     stage.set(Stage::Responding);
     // Making a page waits for the node or sentinel.
-    let response = tokio::task::spawn_blocking(move || response(&request, &*pages)).await?;
+    let response = tokio::task::spawn_blocking(move || pages(&request)).await?;
     let send = async {
         stream.write_all(response.as_bytes()).await?;
         stream.shutdown().await
@@ -202,12 +207,15 @@ async fn answer(
     timeout(TIMEOUT, send).await?
 }
 
-fn response(request: &[u8], page: &dyn Fn(&str) -> Option<Page>) -> String {
+fn response(request: &[u8], hosts: &Hosts, page: &dyn Fn(&str) -> Option<Page>) -> String {
     let mut words = request.split(|byte| byte.is_ascii_whitespace());
     let (method, path) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
     let path = std::str::from_utf8(path).unwrap_or_default();
     let path = path.split('?').next().unwrap_or_default();
     let (status, page) = match method {
+        _ if !hosts.admit(request) => {
+            ("403 Forbidden", text("To serve the page under this name, pass it with --allow-host.\n"))
+        }
         b"GET" | b"HEAD" => match page(path) {
             Some(page) => (page.status, page),
             None => ("404 Not Found", text("There is no such page.\n")),
@@ -260,7 +268,7 @@ mod tests {
     fn pages_are_returned_and_wrong_requests_refused() {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let addr = listener.local_addr().expect("an address");
-        serve(listener, None, |path| (path == "/metrics").then(|| text("up 1\n"))).expect("a thread");
+        serve(listener, Hosts::Any, |path| (path == "/metrics").then(|| text("up 1\n"))).expect("a thread");
         let page = ask(addr, b"GET /metrics?x=1 HTTP/1.1\r\nHost: a\r\n\r\n");
         assert!(page.starts_with("HTTP/1.1 200 OK\r\n") && page.ends_with("\r\n\r\nup 1\n"), "{page}");
         assert!(ask(addr, b"HEAD /metrics HTTP/1.1\r\n\r\n").ends_with("\r\n\r\n"));
@@ -274,7 +282,7 @@ mod tests {
         for sent in [&b""[..], b"GET /metrics HT"] {
             let listener = listen::tcp(&["127.0.0.1".to_owned()], 0, BACKLOG).expect("a port").remove(0);
             let addr = listener.local_addr().expect("an address");
-            serve(listener, None, |_| Some(text("up 1\n"))).expect("a thread");
+            serve(listener, Hosts::Any, |_| Some(text("up 1\n"))).expect("a thread");
             let mut idle: Vec<_> =
                 (0..300).map(|_| TcpStream::connect(addr).expect("a connection")).collect();
             // The server may have closed some already.
@@ -294,7 +302,7 @@ mod tests {
         let addr = listener.local_addr().expect("an address");
         let mut clients: Vec<_> = (0..20).map(|_| TcpStream::connect(addr).expect("a connection")).collect();
         clients.iter_mut().for_each(|stream| stream.write_all(b"GET / HTTP/1.0\n\n").expect("writable"));
-        serve_at_most(2, listener, None, |_| Some(text("up 1\n"))).expect("a thread");
+        serve_at_most(2, listener, None, Hosts::Any, |_| Some(text("up 1\n"))).expect("a thread");
         for stream in clients {
             assert!(io::read_to_string(stream).expect("a response").ends_with("up 1\n"));
         }

@@ -19,7 +19,7 @@ const PAGE: &str = include_str!("page.html");
 pub(super) fn serve(address: &str, needs: &Requirements) -> Result<bool> {
     let listener = TcpListener::bind(address).with_context(|| format!("cannot listen on {address}"))?;
     let (address, form) = (listener.local_addr()?, form(needs).to_string());
-    http::serve(listener, None, move |path| match path {
+    http::serve(listener, http::Hosts::Any, move |path| match path {
         "/" => Some(Page::html(PAGE.to_owned())),
         "/form.json" => Some(Page::json(form.clone())),
         _ => path.strip_prefix("/design/").map(|fields| Page::json(result(fields).to_string())),
