@@ -2,8 +2,8 @@
 //!
 //! ```text
 //! acceptor: CHALLENGE node run nonce
-//! dialer:   HELLO node run nonce purpose proof proof
-//! acceptor: WELCOME proof proof | REFUSED reason
+//! dialer:   HELLO node run nonce purpose proof...
+//! acceptor: WELCOME proof... | REFUSED reason
 //! then:     RECORD ... | BAN node count | PING digest suspects inventory | INVENTORY marks | PONG digest offset moves
 //!           | PUBLISH channel payload | SPUBLISH channel payload
 //!           | VOTES shard bytes | MOVE ... (see `moves::message`)

@@ -11,7 +11,7 @@ pub(crate) enum NonceKind {}
 pub(crate) type Nonce = Id<NonceKind>;
 
 /// Maximum number of passwords that a node proves.
-pub(crate) const MAX_PROOFS: usize = 2;
+pub(crate) const MAX_PROOFS: usize = 10;
 
 /// One end of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

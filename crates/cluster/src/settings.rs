@@ -11,8 +11,11 @@ pub struct Settings {
     pub address: Address,
     /// The addresses on which it listens; empty if it listens on all.
     pub bound: Vec<IpAddr>,
-    /// Other nodes must prove one of these, unless there is none. This node proves the first two.
+    /// Other nodes must prove one of these, unless there is none. This node proves the first ten, of which earlier
+    /// versions check two.
     pub passwords: Vec<Vec<u8>>,
+    /// Whether only a meeting needs that proof, so that the nodes of the map can differ in their passwords.
+    pub trusts_members: bool,
     /// A node that does not reply for this long is suspected.
     pub node_timeout: Duration,
     /// Time between two pings to a node; `None` for half the timeout.

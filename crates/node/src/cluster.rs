@@ -2,9 +2,11 @@
 
 use crate::clients::session::{Session, SessionId};
 use crate::stats::slots::SlotLoads;
+use crate::table::CommandTable;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
+use tanist_acl::{User, Users};
 use tanist_cluster::{Address, Audience, Cluster, EndpointKind, JobId, Mates, SaveId, Settings, Viewer};
 use tanist_config::ServerConfig;
 use tanist_config::choice::EndpointType;
@@ -63,6 +65,8 @@ pub(crate) struct ClusterState {
     pub(crate) vacant_until: Option<Mono>,
     /// The shard that the map had for this node when the two were last compared.
     pub(crate) aligned_shard: Option<ShardId>,
+    /// The users have changed since the passwords of the bus were derived from them, which reads all users.
+    pub(crate) has_outdated_passwords: bool,
 }
 
 /// Published messages for the other nodes. Like those for local subscribers, they must not reveal a write that can still be
@@ -118,7 +122,12 @@ pub(crate) fn bus_port(config: &ServerConfig) -> Option<u16> {
     Some(config.cluster_port).filter(|port| *port != 0).or(base.checked_add(BUS_PORT_OFFSET))
 }
 
-pub(crate) fn settings(config: &ServerConfig, bus_port: Option<u16>) -> Settings {
+pub(crate) fn settings(
+    config: &ServerConfig,
+    bus_port: Option<u16>,
+    users: &Users,
+    table: &CommandTable,
+) -> Settings {
     let or = |announced: u16, port: u16| if announced == 0 { port } else { announced };
     let (port, tls_port) = match (config.cluster_announce_port, config.cluster_announce_tls_port) {
         // As in Redis, a single announced port is that for TLS if the cluster uses TLS.
@@ -140,15 +149,19 @@ pub(crate) fn settings(config: &ServerConfig, bus_port: Option<u16>) -> Settings
     };
     let bound = config.bind.iter().map(|address| address.trim_start_matches('-').parse::<IpAddr>().ok());
     let bound = bound.map(|ip| ip.filter(|ip| !ip.is_unspecified())).collect::<Option<_>>();
-    let passwords =
-        [&config.masterauth, &config.requirepass].into_iter().filter(|password| !password.is_empty());
     let bound: Vec<IpAddr> = bound.unwrap_or_default();
     let required = config.bind.iter().position(|address| !address.starts_with('-'));
     let own_ip =
         bound.get(required.unwrap_or(0)).map_or_else(|| loopback(config).to_owned(), IpAddr::to_string);
     let renames =
         config.lists.renames.iter().map(|rename| (rename.old.to_ascii_uppercase(), rename.new.clone()));
+    // Then any client that reaches the bus can read the passwords, and the first one can be set on one node at a time.
+    let is_open = users.default().is_open()
+        && users.default().has_all_permissions()
+        && config.tls_port == 0
+        && (!config.protected_mode || !bound.is_empty() && bound.iter().all(IpAddr::is_loopback));
     Settings {
+        trusts_members: is_open || config.masterauth.is_empty() && config.requirepass.is_empty(),
         address,
         bound,
         own_endpoint: (own_ip, if config.tls_replication { config.tls_port } else { config.port }),
@@ -158,13 +171,41 @@ pub(crate) fn settings(config: &ServerConfig, bus_port: Option<u16>) -> Settings
         stays_replica: config.cluster_replica_no_failover,
         max_ended_jobs: usize::try_from(config.cluster_slot_migration_log_max_len).unwrap_or(usize::MAX),
         renames: renames.collect(),
-        passwords: passwords.map(|password| lossless::bytes(password).into_owned()).collect(),
+        passwords: bus_passwords(config, users, table),
         node_timeout: Duration::from_millis(config.cluster_node_timeout.min(u32::MAX.into())),
         ping_interval: (config.cluster_ping_interval > 0)
             .then(|| Duration::from_millis(config.cluster_ping_interval.min(u32::MAX.into()))),
         requires_full_coverage: config.cluster_require_full_coverage,
         max_payload: usize::try_from(config.proto_max_bulk_len).unwrap_or(usize::MAX),
     }
+}
+
+/// Returns the secrets of which another node must have one: the two directives, and the hashes of the passwords with which replicas and
+/// administrators log in. A user can have an old and a new password at once, unlike a directive.
+fn bus_passwords(config: &ServerConfig, users: &Users, table: &CommandTable) -> Vec<Vec<u8>> {
+    const MAX_HASHES: usize = 64;
+    let directives =
+        [&config.masterauth, &config.requirepass].into_iter().filter(|password| !password.is_empty());
+    let mut passwords: Vec<Vec<u8>> =
+        directives.map(|password| lossless::bytes(password).into_owned()).collect();
+    let meet =
+        table.all().find(|(_, command)| command.full_name == "cluster|meet").map(|(index, _)| index.slot());
+    let may_add_nodes = |user: &User| {
+        meet.is_some_and(|meet| user.selectors.iter().any(|selector| selector.has_command(meet)))
+    };
+    // With TLS, a node without these directives requires a certificate instead.
+    if passwords.is_empty()
+        && (config.tls_cluster || users.default().is_open() && may_add_nodes(users.default()))
+    {
+        return passwords;
+    }
+    let trusted = users
+        .get(&lossless::bytes(&config.masteruser))
+        .into_iter()
+        .chain(users.iter().filter(|user| may_add_nodes(user)));
+    let hashes = trusted.filter(|user| user.enabled).flat_map(|user| &user.passwords);
+    passwords.extend(hashes.take(MAX_HASHES).map(|hash| hash.hex().into_bytes()));
+    passwords
 }
 
 /// Returns the loopback address of a node that listens on all addresses of a family, or on names.

@@ -13,7 +13,7 @@ const MAX_HANDSHAKES: usize = 256;
 
 const WELCOME: &str = "welcome";
 const OTHER_PASSWORD: &str =
-    "the two nodes share no password; give all nodes the same masterauth or requirepass";
+    "the two nodes share no password; give all nodes the same masterauth, requirepass or administrator";
 
 impl Bus {
     /// Begins the handshake of a connection that has arrived at the address `local`.
@@ -41,6 +41,7 @@ impl Bus {
     ) -> Result<(), String> {
         let Some(link) = self.links.get(&id) else { return Ok(()) };
         let (own, passwords) = (link.own, &settings.passwords);
+        let needs_proof = |purpose: Purpose| purpose == Purpose::Meet || !settings.trusts_members;
         let stage = match (link.stage, message) {
             (Stage::Challenge(_, Some(expected)), Message::Challenge(other)) if other.node != expected => {
                 return Err(format!("its address has the node {} now", other.node));
@@ -52,7 +53,8 @@ impl Bus {
             }
             (Stage::Hello, Message::Hello { dialer, purpose, proofs }) => {
                 let statement = Statement { step: purpose.word(), dialer, acceptor: own };
-                if !statement.is_proved(passwords, &proofs) {
+                let is_proved = statement.is_proved(passwords, &proofs);
+                if !is_proved && needs_proof(purpose) {
                     self.log_rejection(OTHER_PASSWORD, now);
                     return Err(self.refuse(id, OTHER_PASSWORD));
                 }
@@ -67,6 +69,8 @@ impl Bus {
                     |link, node, of| is_earlier(link) && (node, of) == (dialer.node, purpose),
                     now,
                 );
+                // A proof would let a stranger guess the password at leisure.
+                let passwords = if is_proved { &passwords[..] } else { &[] };
                 self.send(
                     id,
                     [Message::Welcome { proofs: Statement { step: WELCOME, ..statement }.prove(passwords) }],
@@ -74,7 +78,9 @@ impl Bus {
                 Stage::Open(purpose, dialer)
             }
             (Stage::Welcome(purpose, acceptor), Message::Welcome { proofs }) => {
-                if !(Statement { step: WELCOME, dialer: own, acceptor }).is_proved(passwords, &proofs) {
+                if needs_proof(purpose)
+                    && !(Statement { step: WELCOME, dialer: own, acceptor }).is_proved(passwords, &proofs)
+                {
                     return Err(OTHER_PASSWORD.to_owned());
                 }
                 Stage::Open(purpose, acceptor)

@@ -44,7 +44,7 @@ impl Node {
         let rng = Rng::from_seed(self.rng.next_u64());
         let core = match Cluster::open(
             file.unwrap_or_default(),
-            cluster::settings(config, bus_port),
+            cluster::settings(config, bus_port, &self.clients.users, &self.table),
             rng,
             now,
         ) {
@@ -104,6 +104,7 @@ impl Node {
             reserve: Default::default(),
             vacant_until: None,
             aligned_shard: None,
+            has_outdated_passwords: true,
         }));
         Ok(())
     }
@@ -204,6 +205,7 @@ impl Node {
         now: Now,
         outs: &mut Outputs,
     ) -> Option<LinkId> {
+        self.refresh_bus_passwords(now);
         let is_protected =
             self.config.protected_mode && self.clients.users.default().no_password && !is_local;
         let refusal = (is_protected && self.config.masterauth.is_empty()).then_some(PROTECTED);
@@ -213,6 +215,9 @@ impl Node {
     }
 
     pub(crate) fn bus_event(&mut self, event: BusEvent, now: Now, outs: &mut Outputs) {
+        if matches!(event, BusEvent::Connected(..)) {
+            self.refresh_bus_passwords(now);
+        }
         let Some(cluster) = &mut self.cluster else { return };
         match event {
             BusEvent::Connected(link, ends) => cluster.core.connected(link, ends),
@@ -254,10 +259,21 @@ impl Node {
             {
                 self.config.cluster_port = port;
             }
-            cluster.core.configure(cluster::settings(&self.config, cluster.bus_port), now);
+            cluster.has_outdated_passwords = false;
+            cluster.core.configure(
+                cluster::settings(&self.config, cluster.bus_port, &self.clients.users, &self.table),
+                now,
+            );
             if has_moved {
                 cluster.core.save_elsewhere();
             }
+        }
+    }
+
+    /// Called before each handshake of the bus.
+    fn refresh_bus_passwords(&mut self, now: Now) {
+        if self.cluster.as_ref().is_some_and(|cluster| cluster.has_outdated_passwords) {
+            self.configure_cluster(false, now);
         }
     }
 

@@ -138,6 +138,7 @@ impl Ctx<'_> {
 impl Node {
     /// [`Ctx::adopt_users`] for all sessions except the running one.
     pub(crate) fn adopt_users(&mut self, outs: &mut Outputs) {
+        self.cluster.iter_mut().for_each(|cluster| cluster.has_outdated_passwords = true);
         // The sentinels of a shard have a user that operators cannot change.
         let is_client =
             |id: &SessionId| self.cluster.as_ref().is_none_or(|cluster| !cluster.logins.contains_key(id));
