@@ -101,8 +101,9 @@ pub struct Sentinel {
     timing: Timing,
     /// Highest election epoch seen.
     epoch: Epoch,
-    /// Boxed, so that [`Sentinel::with_group`] moves only a pointer.
-    groups: BTreeMap<GroupIx, Box<Group>>,
+    groups: group::Groups,
+    /// The state outside of the groups with which their timers were computed.
+    timer_basis: timers::Basis,
     next_group: u32,
     /// By the name under which the nodes know their group.
     witnesses: BTreeMap<String, Witness>,
@@ -147,7 +148,8 @@ impl Sentinel {
             globals: loaded.globals,
             timing: Timing::default(),
             epoch: loaded.epoch,
-            groups: BTreeMap::new(),
+            groups: group::Groups::default(),
+            timer_basis: timers::Basis::default(),
             next_group: 0,
             witnesses: BTreeMap::new(),
             links: BTreeMap::new(),
@@ -178,7 +180,7 @@ impl Sentinel {
         if fresh {
             sentinel.disk.mark();
         }
-        sentinel.next = sentinel.earliest();
+        sentinel.schedule();
         sentinel
     }
 
@@ -210,14 +212,10 @@ impl Sentinel {
             Input::Assigned(shard) => self.assigned(&shard),
             Input::TakeOver(urgency) => self.take_over(urgency),
         }
-        let idle = self.run_due();
-        let written = self.flush();
+        self.run_due();
+        self.flush();
         out.append(&mut self.out);
-        self.next = match idle {
-            Some(next) if !written => next,
-            _ => self.earliest(),
-        };
-        debug_assert_eq!(self.next, self.earliest(), "a step without due timers changed the next deadline");
+        self.schedule();
         // A deadline in the past counts as due now, not as a late wakeup.
         self.tilt.due = self.next.map(|at| at.max(now.mono));
         #[cfg(debug_assertions)]

@@ -1,8 +1,9 @@
 //! All timers. The shell only wakes the core at the earliest; the core determines what is due.
 
 use crate::failover::Failover;
-use crate::group::{DataNode, Group, NodeIx, PeerIx};
+use crate::group::{DataNode, Group, GroupIx, NodeIx, PeerIx};
 use crate::links::{Awaiting, Link, LinkRole, connect_timeout};
+use crate::timing::Timing;
 use crate::{Level, Sentinel};
 use tanist_types::Mono;
 
@@ -40,17 +41,47 @@ enum Due {
     Repoint,
 }
 
+/// All that the timers of a group depend on, besides that group.
+#[derive(PartialEq, Eq, Debug, Default)]
+pub(crate) struct Basis {
+    timing: Timing,
+    in_tilt: bool,
+    holds_replies: bool,
+}
+
 impl Sentinel {
-    /// Returns when the earliest timer is due.
-    pub(crate) fn earliest(&self) -> Option<Mono> {
-        let mut first = self.earliest_global();
-        for g in self.groups.values() {
-            self.group_timers(g, &mut |at, _| keep_earlier(&mut first, at));
+    /// Updates when the earliest timer is due.
+    pub(crate) fn schedule(&mut self) {
+        self.check_basis();
+        while let Some(id) = self.groups.next_changed(GroupIx(0)) {
+            self.groups.schedule(id, self.groups.get(&id).and_then(|g| self.earliest_of(g)));
         }
+        debug_assert_eq!(
+            self.groups.earliest(),
+            self.groups.values().filter_map(|g| self.earliest_of(g)).min()
+        );
+        self.next = self.groups.earliest().into_iter().chain(self.earliest_global()).min();
+    }
+
+    fn check_basis(&mut self) {
+        let basis = Basis {
+            timing: self.timing.clone(),
+            in_tilt: self.in_tilt(),
+            holds_replies: self.disk.holds_replies(),
+        };
+        if basis != self.timer_basis {
+            self.timer_basis = basis;
+            self.groups.mark_all();
+        }
+    }
+
+    fn earliest_of(&self, g: &Group) -> Option<Mono> {
+        let mut first = None;
+        self.group_timers(g, &mut |at, _| keep_earlier(&mut first, at));
         first
     }
 
-    /// The same for the timers that belong to no group: the disk, TILT mode, scripts and idle clients.
+    /// Returns the earliest timer that belongs to no group: of the disk, TILT mode, scripts and idle clients.
     fn earliest_global(&self) -> Option<Mono> {
         let scripts = self.scripts.deadline(self.timing.script_max_runtime);
         [self.disk.deadline(), self.tilt.until, scripts, self.sessions.idle_check_at]
@@ -60,12 +91,8 @@ impl Sentinel {
     }
 
     /// Runs all timers that are due. Those that become due meanwhile run in the next step.
-    ///
-    /// Returns the next timer if none was due, so that most steps need not search for it again.
-    pub(crate) fn run_due(&mut self) -> Option<Option<Mono>> {
+    pub(crate) fn run_due(&mut self) {
         let now = self.now.mono;
-        let mut first = self.earliest_global();
-        let mut idle = first.is_none_or(|at| at > now);
         if self.disk.deadline().is_some_and(|at| at <= now) {
             self.check_disk();
         }
@@ -76,20 +103,31 @@ impl Sentinel {
         if self.sessions.idle_check_at.is_some_and(|at| at <= now) {
             self.close_idle_sessions();
         }
-        self.with_each_group(|s, g| {
-            let mut due = Vec::new();
-            s.group_timers(g, &mut |at, what| {
-                due.extend((at <= now).then_some(what));
-                keep_earlier(&mut first, at);
-            });
-            idle &= due.is_empty();
-            due.into_iter().for_each(|what| s.fire(g, what));
-            idle &= !s.after_step(g);
-        });
+        self.check_basis();
+        self.groups.mark_due(now);
+        let mut from = GroupIx(0);
+        while let Some(id) = self.groups.next_changed(from) {
+            // Most steps run no timer, and so need not search for the next one again.
+            if let Some(Some(next)) = self.with_group(id, Sentinel::run_due_of) {
+                self.groups.schedule(id, Some(next));
+            }
+            from = GroupIx(id.0 + 1);
+        }
         if self.scripts.deadline(self.timing.script_max_runtime).is_some_and(|at| at <= now) {
             self.run_scripts();
         }
-        idle.then_some(first)
+    }
+
+    /// Runs the due timers of a group. Returns its next one if none has changed.
+    fn run_due_of(&mut self, g: &mut Group) -> Option<Mono> {
+        let (mut due, mut first) = (Vec::new(), None);
+        self.group_timers(g, &mut |at, what| {
+            due.extend((at <= self.now.mono).then_some(what));
+            keep_earlier(&mut first, at);
+        });
+        due.iter().for_each(|what| self.fire(g, *what));
+        let has_planned = self.after_step(g);
+        first.filter(|_| due.is_empty() && !has_planned)
     }
 
     fn group_timers(&self, g: &Group, f: &mut impl FnMut(Mono, Due)) {

@@ -56,6 +56,14 @@ enum Write {
     Critical,
 }
 
+/// What has become of a write.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Outcome {
+    Saved,
+    Failed,
+    Overdue,
+}
+
 /// The state of the configuration file.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct Disk {
@@ -64,7 +72,8 @@ pub(crate) struct Disk {
     /// The last version whose write has ended, with or without success.
     tried: PersistId,
     barrier: Option<WriteBarrier>,
-    held: VecDeque<QueuedReply>,
+    /// Each with the version that it waits for, so that later changes of other groups do not delay it.
+    held: VecDeque<(PersistId, QueuedReply)>,
     /// When to repeat a failed write.
     retry_at: Option<Mono>,
     /// Whether the last write failed or takes too long.
@@ -111,6 +120,11 @@ impl Disk {
         self.needed == Write::Critical || self.barrier.is_some()
     }
 
+    fn hold(&mut self, reply: QueuedReply) {
+        let barrier = self.barrier.filter(|_| self.needed != Write::Critical);
+        self.held.push_back((barrier.map_or(self.next_version(), |barrier| barrier.after), reply));
+    }
+
     /// Returns whether replies are queued although no write will release them.
     pub(crate) fn has_stuck_replies(&self) -> bool {
         !self.held.is_empty() && !self.holds_replies()
@@ -145,7 +159,7 @@ impl Sentinel {
     pub(crate) fn reply(&mut self, session: SessionId, bytes: Vec<u8>) {
         self.sessions.sent(session, bytes.len(), self.now.mono);
         if self.disk.holds_replies() {
-            self.disk.held.push_back(QueuedReply::Bytes(session, bytes));
+            self.disk.hold(QueuedReply::Bytes(session, bytes));
         } else {
             self.out.push(Output::Reply { session, bytes });
         }
@@ -155,7 +169,7 @@ impl Sentinel {
     pub(crate) fn reply_if_saved(&mut self, session: SessionId, bytes: Vec<u8>) {
         self.sessions.sent(session, bytes.len(), self.now.mono);
         self.disk.mark_critical();
-        self.disk.held.push_back(QueuedReply::IfSaved(session, bytes));
+        self.disk.hold(QueuedReply::IfSaved(session, bytes));
     }
 
     /// Closes a session after everything that was sent to it.
@@ -164,7 +178,7 @@ impl Sentinel {
             s.closing = true;
         }
         if self.disk.holds_replies() {
-            self.disk.held.push_back(QueuedReply::Hangup(session));
+            self.disk.hold(QueuedReply::Hangup(session));
         } else {
             self.out.push(Output::Hangup { session });
         }
@@ -173,7 +187,7 @@ impl Sentinel {
     /// Ends the process after the queued replies have been sent.
     pub(crate) fn exit(&mut self) {
         if self.disk.holds_replies() {
-            self.disk.held.push_back(QueuedReply::Exit);
+            self.disk.hold(QueuedReply::Exit);
         } else {
             self.out.push(Output::Exit { status: 0 });
         }
@@ -185,7 +199,7 @@ impl Sentinel {
     pub(crate) fn reply_vote(&mut self, session: SessionId, g: &Group, down: bool) {
         if self.disk.holds_replies() {
             let (group, granted) = (g.id, g.ballot.vote);
-            self.disk.held.push_back(QueuedReply::Vote { session, group, down, granted });
+            self.disk.hold(QueuedReply::Vote { session, group, down, granted });
         } else {
             let bytes = down_reply(down, g.ballot.durable);
             self.reply(session, bytes);
@@ -197,11 +211,11 @@ impl Sentinel {
         self.reply(session, down_reply(down, Vote::default()));
     }
 
-    /// Emits the file if it is outdated. Returns whether it was.
-    pub(crate) fn flush(&mut self) -> bool {
+    /// Emits the file if it is outdated.
+    pub(crate) fn flush(&mut self) {
         let needed = std::mem::take(&mut self.disk.needed);
         if needed == Write::None {
-            return false;
+            return;
         }
         self.disk.issued = self.disk.next_version();
         self.disk.retry_at = None;
@@ -217,7 +231,6 @@ impl Sentinel {
             self.file.reload(&text);
             self.out.push(Output::Persist { id, text });
         }
-        true
     }
 
     /// Handles the result of a write.
@@ -244,20 +257,19 @@ impl Sentinel {
                 .filter(|g| g.ballot.version <= id)
                 .for_each(|g| g.ballot.durable = g.ballot.vote);
         }
-        if self.disk.barrier.is_some_and(|g| g.after <= id) {
-            self.release_replies(saved);
-        }
+        self.disk.barrier.take_if(|barrier| barrier.after <= id);
+        self.disk.barrier.iter_mut().for_each(|barrier| barrier.since = self.now.mono);
+        self.release_replies(id, if saved { Outcome::Saved } else { Outcome::Failed });
         self.elections_persisted(id, counts);
         if saved {
             self.witnesses_persisted(id);
         }
     }
 
-    /// Sends the queued replies. New votes are only sent if they are durable or kept in memory.
-    fn release_replies(&mut self, saved: bool) {
-        self.disk.barrier = None;
-        let counts = saved || self.disk.votes.in_memory;
-        for held in std::mem::take(&mut self.disk.held) {
+    /// Sends the replies that wait for no later version than this. New votes are only sent if they are durable or kept in memory.
+    fn release_replies(&mut self, version: PersistId, outcome: Outcome) {
+        let saved = outcome == Outcome::Saved;
+        while let Some((_, held)) = self.disk.held.pop_front_if(|(needed, _)| *needed <= version) {
             match held {
                 QueuedReply::Bytes(session, bytes) => self.out.push(Output::Reply { session, bytes }),
                 QueuedReply::IfSaved(session, bytes) => {
@@ -267,7 +279,14 @@ impl Sentinel {
                 QueuedReply::Hangup(session) => self.out.push(Output::Hangup { session }),
                 QueuedReply::Exit => self.out.push(Output::Exit { status: 0 }),
                 QueuedReply::Vote { session, group, down, granted } => {
-                    let vote = if counts { granted } else { self.revoke_vote(group, granted) };
+                    let vote = match outcome {
+                        _ if saved || self.disk.votes.in_memory => granted,
+                        // The candidate asks again, and gets the vote when the write has ended.
+                        Outcome::Overdue => {
+                            self.groups.get(&group).map(|g| g.ballot.durable).unwrap_or_default()
+                        }
+                        _ => self.revoke_vote(group, granted),
+                    };
                     let bytes = down_reply(down, vote);
                     self.out.push(Output::Reply { session, bytes });
                 }
@@ -296,8 +315,8 @@ impl Sentinel {
                 Level::Warning,
                 "The disk is too slow: replies are sent before the configuration is saved",
             );
-            self.disk.failing = true;
-            self.release_replies(false);
+            (self.disk.failing, self.disk.barrier) = (true, None);
+            self.release_replies(self.disk.next_version(), Outcome::Overdue);
         }
         if self.disk.retry_at.is_some_and(|at| now >= at) {
             self.disk.mark();

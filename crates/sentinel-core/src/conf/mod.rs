@@ -224,6 +224,7 @@ impl Sentinel {
         g.ballot.vote.epoch = loaded.leader_epoch;
         g.ballot.durable = g.ballot.vote;
         self.epoch = self.epoch.max(loaded.leader_epoch);
+        g.ballot.floor = self.epoch;
         if let Some(record) = loaded.witness {
             self.store_witness(loaded.name, record);
         }

@@ -6,15 +6,15 @@ use tanist_types::{Epoch, Rng, RunId};
 
 impl Sentinel {
     /// Adopts an epoch from a message if it is later than ours, and near enough to be plausible.
-    pub(crate) fn adopt_epoch(&mut self, g: &Group, epoch: Epoch) {
+    pub(crate) fn adopt_epoch(&mut self, g: &mut Group, epoch: Epoch) {
         if epoch > self.epoch && self.epoch.may_jump_to(epoch) {
             self.enter_epoch(g, epoch);
         }
     }
 
     /// Makes this the current epoch. Replies wait until that is durable.
-    pub(crate) fn enter_epoch(&mut self, g: &Group, epoch: Epoch) {
-        self.epoch = epoch;
+    pub(crate) fn enter_epoch(&mut self, g: &mut Group, epoch: Epoch) {
+        (self.epoch, g.ballot.floor) = (epoch, epoch);
         self.disk.mark_critical();
         self.event_text(Some(g), Level::Warning, "+new-epoch", &epoch.to_string());
     }

@@ -64,7 +64,7 @@ impl Sentinel {
 
     /// Enters the epoch, and returns a failover with an election in it. `alone_since`: the start of an election without a
     /// majority that this one continues.
-    fn open_epoch(&mut self, g: &Group, epoch: Epoch, kind: Kind, alone_since: Option<Mono>) -> Failover {
+    fn open_epoch(&mut self, g: &mut Group, epoch: Epoch, kind: Kind, alone_since: Option<Mono>) -> Failover {
         self.enter_epoch(g, epoch);
         let (now, timeout) = (self.now.mono, self.timing.election_timeout);
         let until = now + self.rng.between(timeout, timeout * 2);

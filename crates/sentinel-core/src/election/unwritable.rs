@@ -68,6 +68,6 @@ impl Sentinel {
         self.disk.mark();
         self.event_text(None, Level::Warning, "+new-epoch", &epoch.to_string());
         // The other sentinels need it before they ask for a vote.
-        self.groups.values_mut().for_each(|g| g.hello_at = self.now.mono);
+        self.groups.values_mut().for_each(|g| (g.hello_at, g.ballot.floor) = (self.now.mono, epoch));
     }
 }

@@ -14,6 +14,8 @@ pub(crate) struct Ballot {
     pub(crate) version: PersistId,
     /// The last durable vote; only this one is sent to others.
     pub(crate) durable: Vote,
+    /// No earlier epoch gets a vote. Unlike the sentinel's epoch, it does not rise with the elections of other groups.
+    pub(crate) floor: Epoch,
     /// When another sentinel last requested our vote.
     pub(crate) asked_at: Option<Mono>,
 }
@@ -44,7 +46,7 @@ impl Sentinel {
         if self.abstains() {
             return self.reply_vote(session, g, down);
         }
-        if g.ballot.vote.epoch < epoch && self.epoch <= epoch {
+        if g.ballot.vote.epoch < epoch && g.ballot.floor <= epoch {
             self.vote_for(g, candidate, epoch);
             if candidate != self.me {
                 self.defer_election(g);

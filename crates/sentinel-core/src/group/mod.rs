@@ -9,11 +9,13 @@ mod info;
 mod node;
 mod peer;
 mod shared;
+mod table;
 
 use aliases::Alias;
 pub(crate) use info::{NodeInfo, Role};
 pub(crate) use node::{DataNode, NodeIx, Report};
 pub(crate) use peer::{Peer, PeerIx};
+pub(crate) use table::Groups;
 
 use crate::conf::GroupSettings;
 use crate::election::{Ballot, Candidacy};
