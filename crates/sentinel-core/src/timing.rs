@@ -183,6 +183,8 @@ pub(crate) fn back_off(repeats: u32) -> Duration {
     (ms(500) * (1 << repeats.min(8))).min(ms(10_000))
 }
 
+/// Maximum number of times that the timeouts of a failover are doubled.
+pub(crate) const MAX_DOUBLINGS: u32 = 5;
 /// Maximum number of nodes per group: forged messages must not exhaust the memory.
 pub(crate) const MAX_NODES: usize = 1_024;
 /// Maximum number of other sentinels per group.

@@ -66,7 +66,7 @@ impl Sentinel {
     /// majority that this one continues.
     fn open_epoch(&mut self, g: &mut Group, epoch: Epoch, kind: Kind, alone_since: Option<Mono>) -> Failover {
         self.enter_epoch(g, epoch);
-        let (now, timeout) = (self.now.mono, self.timing.election_timeout);
+        let (now, timeout) = (self.now.mono, g.candidacy.stretch(self.timing.election_timeout));
         let until = now + self.rng.between(timeout, timeout * 2);
         let phase = Phase::Electing {
             own_vote: OwnVote::Saving(self.disk.next_version()),
@@ -156,6 +156,8 @@ impl Sentinel {
         if !g.has_enough_voters() {
             // Too few sentinels are reachable for any candidate to win.
             g.candidacy.failed_attempts = g.candidacy.failed_attempts.saturating_add(1);
+        } else if !opposed {
+            g.candidacy.timeouts += 1;
         }
         self.lose_election(g, wait, timeout + wait * 2);
     }

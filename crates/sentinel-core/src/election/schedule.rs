@@ -21,11 +21,19 @@ pub(crate) struct Candidacy {
     pub(crate) not_before: Mono,
     /// Consecutive attempts without a candidate or without enough sentinels.
     pub(crate) failed_attempts: u32,
+    /// Attempts for the current reason that have run out of time, although their voters and nodes were reachable.
+    pub(crate) timeouts: u32,
 }
 
 impl Candidacy {
     pub(crate) fn new(now: Mono) -> Candidacy {
-        Candidacy { at: None, not_before: now, failed_attempts: 0 }
+        Candidacy { at: None, not_before: now, failed_attempts: 0, timeouts: 0 }
+    }
+
+    /// S-VO4: returns a timeout, doubled for each earlier one, so that an attempt eventually outlasts a slow disk.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(crate) fn stretch(&self, timeout: Duration) -> Duration {
+        timeout * (1 << self.timeouts.min(timing::MAX_DOUBLINGS))
     }
 
     /// Returns the minimum delay after failed attempts. Each attempt uses up an epoch, and would fail again
@@ -65,6 +73,8 @@ impl Sentinel {
         let is_planned = is_free && self.reason_for_failover(g).is_some();
         if is_planned {
             self.plan_election(g);
+        } else if is_free {
+            g.candidacy.timeouts = 0;
         }
         is_planned
     }
@@ -122,7 +132,7 @@ impl Sentinel {
     /// election would make that disk start again.
     fn awaits_leader(&self, g: &Group) -> bool {
         // The first reply of a primary that was promoted again may wait for that disk too.
-        let is_new = |at| self.now.mono.since(at) < timing::PROMOTION * 2;
+        let is_new = |at| self.now.mono.since(at) < g.candidacy.stretch(timing::PROMOTION * 2);
         if g.outage.reelected_at.is_some_and(is_new) && g.primary().cmd.is_up() {
             return true;
         }

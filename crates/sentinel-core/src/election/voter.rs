@@ -43,14 +43,16 @@ impl Sentinel {
             g.ballot.asked_at = Some(self.now.mono);
         }
         self.adopt_epoch(g, epoch);
+        g.ballot.floor = g.ballot.floor.max(Epoch(g.config_epoch.0));
         if self.abstains() {
             return self.reply_vote(session, g, down);
         }
         if g.ballot.vote.epoch < epoch && g.ballot.floor <= epoch {
             self.vote_for(g, candidate, epoch);
-            if candidate != self.me {
-                self.defer_election(g);
-            }
+        }
+        // A repeated request shows that its election still runs.
+        if candidate != self.me && g.ballot.vote == (Vote { epoch, leader: Some(candidate) }) {
+            self.defer_election(g);
         }
         self.reply_vote(session, g, down);
     }

@@ -226,11 +226,12 @@ impl Sentinel {
         // Choosing another node would lose writes, so this one gets the time that makes a node count as down.
         let patience = match chosen {
             Some(_) => g.settings.down_after.clamp(timing::PROMOTION, timing::SLOW_PROMISE),
-            None => timing::PROMOTION,
+            None => g.candidacy.stretch(timing::PROMOTION),
         };
         if is_slow && self.now.mono < f.since + patience {
             return self.await_answers_for(g, patience);
         }
+        g.candidacy.timeouts += u32::from(is_slow && chosen.is_none());
         if self.set_target(g, choice) {
             self.next_step(g);
         }
@@ -337,6 +338,8 @@ impl Sentinel {
         let Some(f) = &mut g.failover else { return };
         let last = f.since + timeout;
         if now >= last {
+            // Writes wait during a switchover, so its time does not grow.
+            g.candidacy.timeouts += u32::from(g.outage.odown_since.is_some());
             return self.fail(g, Abort::NodeFailed);
         }
         f.until = last;
@@ -353,7 +356,7 @@ impl Group {
     /// Returns how long a leader waits for a promise that it needs.
     pub(crate) fn promise_timeout(&self) -> Duration {
         let has_claim = self.nodes.values().any(|n| n.may_respond() && n.has_restored_data());
-        if has_claim { timing::SLOW_PROMISE } else { timing::PROMOTION }
+        self.candidacy.stretch(if has_claim { timing::SLOW_PROMISE } else { timing::PROMOTION })
     }
 
     /// Whether, by their last reports, the responding replicas are a majority that can elect one of them.

@@ -82,7 +82,7 @@ impl Sentinel {
     fn reset_after_switch(&mut self, g: &mut Group) {
         let now = self.now.mono;
         g.outage = Outage::default();
-        (g.candidacy.at, g.candidacy.failed_attempts) = (None, 0);
+        (g.candidacy.at, g.candidacy.failed_attempts, g.candidacy.timeouts) = (None, 0, 0);
         g.ballot.asked_at = None;
         g.repoint = None;
         g.hello_at = now;

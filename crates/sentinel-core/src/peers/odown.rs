@@ -21,12 +21,15 @@ impl Sentinel {
         self.timing.ask_period * 5
     }
 
-    /// Returns when the next request to the other sentinels is due; `None` while the primary is up.
+    /// Returns when the next request to the other sentinels is due; `None` while the primary is up and no election runs.
     pub(crate) fn ask_due(&self, g: &Group) -> Option<Mono> {
-        if !g.primary().detector.down() || g.peers.is_empty() {
+        // A voter whose disk is slow first replies without its vote.
+        let awaits_votes =
+            g.candidacy.timeouts > 0 && g.failover.as_ref().is_some_and(|f| f.asks_votes().is_some());
+        if !(g.primary().detector.down() || awaits_votes) || g.peers.is_empty() {
             return None;
         }
-        let every = if g.is_odown() { self.timing.ask_period } else { timing::ASK_INTERVAL };
+        let every = if g.is_odown() && !awaits_votes { self.timing.ask_period } else { timing::ASK_INTERVAL };
         Some(g.peers_asked + every.min(self.timing.ask_period))
     }
 
