@@ -22,7 +22,7 @@ use crate::election::{Ballot, Candidacy};
 use crate::failover::{DiskFailure, Failover, Repoint};
 use crate::guesses::History;
 use crate::links::Addr;
-use crate::monitor::KnownIdentity;
+use crate::monitor::{KnownIdentity, Patience};
 use crate::peers::{Exclusions, Majorities};
 use crate::timing;
 use std::collections::BTreeMap;
@@ -54,6 +54,7 @@ pub(crate) struct Group {
     /// Whether the nodes use quorum commit.
     quorum_commit: bool,
     pub(crate) outage: Outage,
+    pub(crate) patience: Patience,
     pub(crate) majorities: Majorities,
     pub(crate) ballot: Ballot,
     pub(crate) candidacy: Candidacy,
@@ -113,6 +114,7 @@ impl Group {
             next_ix: 1,
             quorum_commit: false,
             outage: Outage::default(),
+            patience: Patience::default(),
             majorities: Majorities::new(now),
             ballot: Ballot::default(),
             candidacy: Candidacy::new(now),

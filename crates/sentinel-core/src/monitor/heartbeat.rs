@@ -24,8 +24,14 @@ enum Silence {
     /// That has lasted too long, and the replicas were asked at this time.
     Doubted(Mono, Trial),
     /// They have not heard it either. It is down until it replies again, even if it is replaced. The time is that of the
-    /// verdict, until another sentinel is heard.
-    Confirmed(Option<Mono>),
+    /// verdict, which is final after a second trial, or once another sentinel is heard.
+    Confirmed(Mono, Verdict),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Verdict {
+    Provisional,
+    Final,
 }
 
 /// How often one silence has been timed.
@@ -61,12 +67,12 @@ impl Heartbeat {
 
     /// Returns whether the node is down because of its silence.
     pub(crate) fn is_silent(&self) -> bool {
-        matches!(self.silence, Silence::Confirmed(_))
+        matches!(self.silence, Silence::Confirmed(..))
     }
 
     /// Returns whether there is a connection or a timeout to end if the node gets no more heartbeats.
     pub(crate) fn is_running(&self) -> bool {
-        self.link.id().is_some() || !matches!(self.silence, Silence::Unknown | Silence::Confirmed(_))
+        self.link.id().is_some() || !matches!(self.silence, Silence::Unknown | Silence::Confirmed(..))
     }
 
     /// Returns when the last heartbeat was sent, if it has no reply.
@@ -101,7 +107,7 @@ impl Heartbeat {
     /// Records the end of the connection, or of an attempt. A host can fall silent just after its process has ended.
     pub(crate) fn link_lost(&mut self, why: LinkLoss, now: Mono) {
         self.silence = match (self.silence, why) {
-            (confirmed @ Silence::Confirmed(_), _) => confirmed,
+            (confirmed @ Silence::Confirmed(..), _) => confirmed,
             (_, LinkLoss::Refused) => Silence::Unknown,
             (Silence::None, _) => Silence::Since(now, Trial::First),
             (silence, _) => silence,
@@ -120,7 +126,7 @@ impl Heartbeat {
         match self.silence {
             Silence::Since(at, _) => Some(at + silent_after),
             Silence::Doubted(at, _) => Some(at + timing::SECOND_OPINION),
-            Silence::Unknown | Silence::None | Silence::Confirmed(_) => None,
+            Silence::Unknown | Silence::None | Silence::Confirmed(..) => None,
         }
     }
 }
@@ -137,7 +143,10 @@ impl Group {
         // Later heartbeats make the network repeat a lost one at once. The first one must be answered before.
         let may_send = beat.link.pending() == 0 || matches!(beat.silence, Silence::None | Silence::Since(..));
         let period = (silent_after / 6).clamp(timing::PING_RANGE.0, timing::PING_RANGE.1);
-        [(beat.link.is_up() && may_send).then_some(beat.sent + period), beat.deadline(silent_after)]
+        [
+            (beat.link.is_up() && may_send).then_some(beat.sent + period),
+            beat.deadline(self.patience.stretch(silent_after)),
+        ]
     }
 }
 
@@ -166,6 +175,7 @@ impl Sentinel {
     /// Handles the reply to a heartbeat. An older version or a user without the permission refuses it; only
     /// `down-after-milliseconds` applies then.
     pub(crate) fn heartbeat_answered(&mut self, g: &mut Group, ix: NodeIx, value: &Value) {
+        self.review_verdict(g, ix);
         let Some(beat) = g.nodes.get_mut(&ix).map(|n| &mut n.heartbeat) else { return };
         if let Value::Int(ms) = value {
             beat.busy = Duration::from_millis(u64::try_from(*ms).unwrap_or(0));
@@ -188,26 +198,41 @@ impl Sentinel {
 
     /// Records any other reply of a node.
     pub(crate) fn node_spoke(&mut self, g: &mut Group, ix: NodeIx) {
+        self.review_verdict(g, ix);
         let Some(beat) = g.nodes.get_mut(&ix).map(|n| &mut n.heartbeat) else { return };
         match beat.silence {
             Silence::Unknown | Silence::None => {}
             Silence::Since(..) | Silence::Doubted(..) if beat.link.is_up() => beat.silence = Silence::None,
             Silence::Since(..) | Silence::Doubted(..) => beat.silence = Silence::Unknown,
-            Silence::Confirmed(_) => {
+            Silence::Confirmed(..) => {
                 beat.silence = Silence::Unknown;
                 self.update_node_state(g, ix);
             }
         }
     }
 
+    /// Updates the patience when a node replies. A new connection may lead to a new process.
+    fn review_verdict(&mut self, g: &mut Group, ix: NodeIx) {
+        let (now, configured) = (self.now.mono, g.settings.silent_after);
+        g.patience.expire(now);
+        if let Some(n) = g.nodes.get(&ix)
+            && let Silence::Confirmed(at, _) = n.heartbeat.silence
+            && n.cmd.up_since().is_some_and(|since| since < at)
+            && g.patience.note_return(now.since(at), configured, now)
+        {
+            let (name, time) = (&g.name, g.patience.stretch(configured).as_millis());
+            self.log(Level::Warning, format!("Primaries of {name} keep pausing briefly, so for ten minutes one may be silent for {time} ms"));
+        }
+    }
+
     /// Records that another sentinel has sent its view of the primary. If none could for a while after the verdict, the
     /// network was down. Old connections recover slowly from that, so the primary gets a new one and its time again.
     pub(crate) fn sentinel_spoke(&mut self, g: &mut Group) {
-        let (now, silent_after) = (self.now.mono, g.settings.silent_after);
+        let (now, silent_after) = (self.now.mono, g.patience.stretch(g.settings.silent_after));
         let beat = &mut g.primary_mut().heartbeat;
-        let Silence::Confirmed(Some(verdict)) = beat.silence else { return };
+        let Silence::Confirmed(verdict, Verdict::Provisional) = beat.silence else { return };
         if now.since(verdict) < silent_after / 2 {
-            beat.silence = Silence::Confirmed(None);
+            beat.silence = Silence::Confirmed(verdict, Verdict::Final);
             return;
         }
         beat.silence = Silence::Since(now, Trial::Second);
@@ -217,7 +242,7 @@ impl Sentinel {
 
     /// Judges the silence of the primary, when its time is over or a replica has replied.
     pub(crate) fn judge_silence(&mut self, g: &mut Group) {
-        let (now, silent_after) = (self.now.mono, g.settings.silent_after);
+        let (now, silent_after) = (self.now.mono, g.patience.stretch(g.settings.silent_after));
         if !g.watches_silence_of(g.primary()) {
             return;
         }
@@ -235,7 +260,10 @@ impl Sentinel {
         g.primary_mut().heartbeat.silence = match listeners(g).filter_map(heard).max() {
             Some(heard) if heard + silent_after > now => Silence::Since(heard, trial),
             _ if is_open && now < asked + timing::SECOND_OPINION => Silence::Doubted(asked, trial),
-            _ => Silence::Confirmed((trial == Trial::First).then_some(now)),
+            _ => Silence::Confirmed(
+                now,
+                if trial == Trial::First { Verdict::Provisional } else { Verdict::Final },
+            ),
         };
         if g.primary().heartbeat.is_silent() {
             let primary = self.describe(g, Subject::Node(g.primary));

@@ -8,6 +8,7 @@ mod foreign;
 mod forks;
 mod heartbeat;
 mod identity;
+mod patience;
 mod real_primary;
 mod repair;
 
@@ -16,6 +17,7 @@ pub(crate) use detector::{Detector, Evidence};
 pub(crate) use foreign::{Foreign, is_left_out, takes_part};
 pub(crate) use heartbeat::Heartbeat;
 pub(crate) use identity::KnownIdentity;
+pub(crate) use patience::Patience;
 pub(crate) use repair::Placement;
 
 use crate::failover::{Reconf, epoch_of_primary};
