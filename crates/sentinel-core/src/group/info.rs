@@ -45,6 +45,8 @@ pub(crate) struct NodeInfo {
     pub(crate) announced: bool,
     /// The replicas of a primary.
     pub(crate) replicas: Vec<Addr>,
+    /// Those of them that have acknowledged nothing.
+    pub(crate) readers: Vec<Addr>,
     pub(crate) loading: bool,
     pub(crate) has_keys: bool,
     /// The result of the last writes of its data files.
@@ -100,7 +102,10 @@ impl NodeInfo {
                 "tanist_role" => info.tanist_role = NodeRole::parse(value),
                 _ if name.starts_with(Member::FIELD) => info.members.extend(parse_member(value)),
                 _ if name.starts_with("db") && value.starts_with("keys=") => info.has_keys = true,
-                _ if is_replica(name) => info.replicas.extend(parse_replica(value)),
+                _ if is_replica(name) => {
+                    info.replicas.extend(parse_replica(value));
+                    info.readers.extend(parse_replica(value).filter(|_| value.contains(",offset=0,")));
+                }
                 _ => {}
             }
         }

@@ -1,7 +1,7 @@
 //! Adds the nodes that the primary, the members of quorum commit and other sentinels list, and removes replicas.
 
 use super::takes_part;
-use crate::group::{Group, NodeIx, PeerIx, Role};
+use crate::group::{DataNode, Group, NodeIx, PeerIx, Role};
 use crate::guesses::is_foreign_member;
 use crate::links::{Addr, Awaiting};
 use crate::peers::usable;
@@ -18,8 +18,20 @@ impl Sentinel {
         }
         let listed = g.primary().info.replicas.clone();
         g.check_aliases(&listed, self.now.mono);
-        for addr in listed {
-            self.discover(g, addr);
+        for addr in &listed {
+            let is_new = self.discover(g, addr.clone()).is_some();
+            let is_reader = g.primary().info.readers.iter().any(|reader| reader.same(addr));
+            if let Some(n) = g.node_at(addr).and_then(|ix| g.nodes.get_mut(&ix)) {
+                n.is_reader = is_reader && (is_new || n.is_reader);
+            }
+        }
+        // It would count for the majority of the nodes, and keep the group from being sealed.
+        let has_left = |n: &&DataNode| {
+            n.is_reader && n.poll.answered.is_none() && !listed.iter().any(|addr| n.is_at(addr))
+        };
+        for ix in g.replicas().filter(has_left).filter(|_| !g.is_busy()).map(|n| n.ix).collect::<Vec<_>>() {
+            self.remove_replica(g, ix);
+            self.disk.mark();
         }
     }
 
