@@ -122,6 +122,8 @@ pub enum Output {
         attempt: u64,
         /// Address or host name.
         host: String,
+        /// An address to try if the name does not lead to a connection at once.
+        fallback: Option<std::net::IpAddr>,
         /// TCP port.
         port: u16,
         /// Whether to use TLS.

@@ -1,6 +1,7 @@
 //! The subcommands of `TANIST`, which sentinels, tools and restarted nodes send to a node.
 
 use crate::{Address, Identity, WitnessRecord};
+use std::net::IpAddr;
 use std::time::Duration;
 use tanist_types::{Epoch, GroupId, Id, LogEnd, LogPos, NodeId, RunId};
 
@@ -18,6 +19,8 @@ pub enum Request {
     Policy(String, PickPolicy),
     /// `SEAL <group-id>`: all nodes of the group have this id.
     Seal(GroupId),
+    /// `LOCATE <host> <ip>`: the sentinel reaches the primary with this name at this address.
+    Locate(String, IpAddr),
     /// `FORGET <node>`: removes a member of quorum commit.
     Forget(NodeId),
     /// `FORGET <host> <port>`: removes a replica or sentinel from those that the node asks for its role after a restart.
@@ -138,6 +141,7 @@ impl Request {
             Request::Restore(None) => tanist!["RESTORE"],
             Request::Restore(Some(from)) => tanist!["RESTORE", "FROM", from.host, from.port],
             Request::Seal(id) => tanist!["SEAL", id],
+            Request::Locate(host, ip) => tanist!["LOCATE", host, ip],
             Request::Fence(r) => tanist![
                 "FENCE",
                 r.group,
@@ -187,6 +191,10 @@ impl Request {
             (b"RESTORE", []) => Request::Restore(None),
             (b"RESTORE", [from, host, port]) if from.eq_ignore_ascii_case(b"from") => {
                 Request::Restore(Some(Address::from_arguments(host, port)?))
+            }
+            (b"LOCATE", [host, ip]) => {
+                let ip = String::from_utf8_lossy(ip).parse().map_err(|_| BadRequest::Invalid("address"))?;
+                Request::Locate(String::from_utf8_lossy(host).into_owned(), ip)
             }
             (b"SEAL", [id]) => {
                 Request::Seal(GroupId::parse(id).map_err(|_| BadRequest::Invalid("group id"))?)

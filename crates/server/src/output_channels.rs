@@ -39,8 +39,8 @@ impl OutputChannels {
             Output::Log(level, text) => return Some(DeferredOutput::Log(level, text)),
             Output::Discard(garbage) => return Some(DeferredOutput::Discard(garbage)),
             Output::Exit(status) => return Some(DeferredOutput::Exit(status)),
-            Output::PrimaryConnect { attempt, host, port, tls } => {
-                self.to_primary(primary::LinkRequest::Connect { attempt, host, port, tls });
+            Output::PrimaryConnect { attempt, host, fallback, port, tls } => {
+                self.to_primary(primary::LinkRequest::Connect { attempt, host, fallback, port, tls });
             }
             Output::PrimarySend { attempt, bytes } => {
                 self.to_primary(primary::LinkRequest::Send { attempt, bytes })

@@ -9,6 +9,7 @@ use crate::shared_node::SharedNode;
 use crate::stream::{peer, yield_to_io};
 use std::collections::VecDeque;
 use std::io;
+use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
@@ -21,11 +22,13 @@ use tanist_runtime::stream::{Connector, Stream};
 const READ_SIZE: usize = 64 * 1024;
 /// Iterations per poll, before other tasks of the thread run.
 const STEPS_PER_POLL: usize = 4;
+/// Time for which only the name of the primary is tried.
+const HEAD_START: Duration = Duration::from_millis(50);
 
 /// A request of the node.
 #[derive(Debug)]
 pub(crate) enum LinkRequest {
-    Connect { attempt: u64, host: String, port: u16, tls: bool },
+    Connect { attempt: u64, host: String, fallback: Option<IpAddr>, port: u16, tls: bool },
     Send { attempt: u64, bytes: Vec<u8> },
     Hold { attempt: u64, hold: bool },
     Close { attempt: u64 },
@@ -118,8 +121,8 @@ impl Upstream {
 
     fn handle_request(&mut self, request: LinkRequest) {
         match request {
-            LinkRequest::Connect { attempt, host, port, tls } => {
-                let connecting = Box::pin(connect(self.shared.clone(), host, port, tls));
+            LinkRequest::Connect { attempt, host, fallback, port, tls } => {
+                let connecting = Box::pin(connect(self.shared.clone(), host, fallback, port, tls));
                 self.disconnect();
                 self.state = State::Connecting { attempt, connecting };
             }
@@ -236,9 +239,27 @@ impl Future for Upstream {
     }
 }
 
-async fn connect(shared: Arc<SharedNode>, host: String, port: u16, tls: bool) -> io::Result<Stream> {
+async fn connect(
+    shared: Arc<SharedNode>,
+    host: String,
+    fallback: Option<IpAddr>,
+    port: u16,
+    tls: bool,
+) -> io::Result<Stream> {
     let config = shared.with_node(|node, _, _| node.config().clone());
-    connector(&shared, &config, tls)?.connect(&host, port).await
+    let connector = connector(&shared, &config, tls)?;
+    let mut by_name = std::pin::pin!(connector.connect(&host, port));
+    let Some(ip) = fallback else { return by_name.await };
+    // The name comes first, because the address may belong to another network than this node's.
+    let mut by_address = std::pin::pin!(async {
+        // The runtime of a node has no timers.
+        tokio::task::spawn_blocking(|| std::thread::sleep(HEAD_START)).await?;
+        connector.connect(&ip.to_string(), port).await
+    });
+    tokio::select! {
+    first = &mut by_name => if first.is_ok() { first } else { by_address.await.or(first) },
+    first = &mut by_address => if first.is_ok() { first } else { by_name.await },
+    }
 }
 
 /// Returns how to connect to another server.

@@ -26,6 +26,7 @@ mod former_members;
 mod handover;
 mod hello;
 pub(crate) mod local_copy;
+pub(crate) mod located;
 mod marks;
 mod membership;
 mod node_status;

@@ -31,6 +31,7 @@ pub(crate) struct LastSeen {
     leaving: Vec<(Address, u64, LogPos)>,
     /// A Tanist sentinel has sent a request to this process.
     pub(super) has_tanist_sentinel: bool,
+    pub(crate) primary: Option<super::located::Located>,
 }
 
 impl LastSeen {

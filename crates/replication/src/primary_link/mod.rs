@@ -237,6 +237,12 @@ impl PrimaryLink {
         self.timeout = timeout;
     }
 
+    /// Returns whether the connection is being opened.
+    #[must_use]
+    pub fn is_connecting(&self) -> bool {
+        matches!(self.state, State::Connect { .. })
+    }
+
     /// Returns whether the link receives the log.
     #[must_use]
     pub fn is_streaming(&self) -> bool {

@@ -140,6 +140,7 @@ impl Sentinel {
         if !g.can_follow_primary(ix) {
             return self.ask_info(g, ix);
         }
+        self.locate_primary_for(g, ix);
         let epoch = epoch_of_primary(g);
         let primary = g.primary();
         let addr = primary.addr.clone();
@@ -160,6 +161,18 @@ impl Sentinel {
         let request =
             FollowRequest { group, epoch, primary: addr.announced(self.globals.announce_hostnames), node };
         self.request(&mut n.cmd, &Request::Follow(request), Awaiting::Follow);
+    }
+
+    /// Sends a node the address behind the name of the primary. Earlier versions refuse it.
+    pub(crate) fn locate_primary_for(&mut self, g: &mut Group, ix: NodeIx) {
+        let addr = g.primary().addr.clone();
+        let is_current = addr.is_name() && g.primary().is_reachable() && g.primary().foreign.is_none();
+        // A loopback address leads elsewhere on the host of the node.
+        if let Some(ip) = addr.ip().filter(|ip| is_current && !ip.is_loopback())
+            && let Some(n) = g.nodes.get_mut(&ix).filter(|n| n.is_tanist())
+        {
+            self.request(&mut n.cmd, &Request::Locate(addr.host().to_owned(), ip), Awaiting::Ignored);
+        }
     }
 
     /// Handles the reply to the command that makes a node follow the primary.

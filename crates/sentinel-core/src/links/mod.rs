@@ -237,7 +237,10 @@ impl Sentinel {
         let was_up = link.is_up();
         let answered = link.answered();
         let unanswered = link.lost(now);
-        link.set_unresolved(why == LinkLoss::Unresolved);
+        // A slow name server makes the attempt time out.
+        link.set_unresolved(
+            why == LinkLoss::Unresolved || why == LinkLoss::TimedOut && !was_up && !link.is_unresolved(),
+        );
         match role {
             LinkRole::Command(ix) => {
                 if let Some(n) = g.nodes.get_mut(&ix) {

@@ -255,6 +255,9 @@ impl Sentinel {
         self.check_returned_primary(g);
         self.failover_observed(g, ix);
         self.find_primary(g);
+        if g.nodes.get(&ix).is_some_and(|n| !n.info.link_up && n.follows(g.primary())) {
+            self.locate_primary_for(g, ix);
+        }
         self.release_moved_replica(g, ix);
         self.maintain(g, ix);
     }

@@ -88,6 +88,9 @@ pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("tanist|policy", 4, Family::Server, tanist::from_sentinel, &[TANIST])
         .since("7.2.0")
         .about("Sets the rule by which the sentinels choose a primary.", "O(1)"),
+    TableEntry::new("tanist|locate", 4, Family::Server, tanist::from_sentinel, &[TANIST])
+        .since("7.2.0")
+        .about("Names the address of the primary, in case its host name does not lead there.", "O(1)"),
     TableEntry::new("tanist|seal", 3, Family::Server, tanist::from_sentinel, &[TANIST])
         .since("7.2.0")
         .about("Binds this node to the group id that all nodes of its group have.", "O(1)"),

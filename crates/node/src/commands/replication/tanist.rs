@@ -4,6 +4,7 @@ use crate::clients::acl::{User, surroundings};
 use crate::clients::session::Waiting;
 use crate::commands::prelude::*;
 use crate::replication::Source;
+use crate::replication::located::Located;
 use crate::role::NewRole;
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,7 +33,7 @@ pub(super) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
             ("RESTORE FROM <host> <port>", "Copy the restored primary at this address, as a new node."),
             ("ATTACH", "Only proxies send this."),
             (
-                "FENCE, FOLLOW, HEARTBEAT, LOGIN, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, RESUME, SEAL, WITNESS",
+                "FENCE, FOLLOW, HEARTBEAT, LOCATE, LOGIN, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, RESUME, SEAL, WITNESS",
                 "Only sentinels send these.",
             ),
         ],
@@ -113,6 +114,10 @@ pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         }
         Request::Seal(group) if ctx.node.repl.election.seal(group) => ctx.reply().ok(),
         Request::Seal(_) => return Err(Error::fixed("ERR this node has another group id")),
+        Request::Locate(host, ip) => {
+            ctx.node.repl.locate_primary(Located { host, ip, at: ctx.now.mono }, ctx.now, ctx.outs);
+            ctx.reply().ok();
+        }
         Request::Forget(id) => forget(ctx, id)?,
         Request::ForgetPeer(address) => {
             ctx.node.repl.forget_peer(&address, ctx.outs);

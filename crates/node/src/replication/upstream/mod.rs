@@ -9,6 +9,7 @@ mod handshake;
 mod retry;
 mod stream;
 
+use super::located::Located;
 use super::sync::FullSync;
 use super::terms::Source;
 use super::{Repl, ShardRecord};
@@ -17,6 +18,7 @@ use crate::log::apply::Applier;
 use crate::output::{Output, Outputs};
 use acks::Acks;
 use retry::Retry;
+use std::net::IpAddr;
 use std::time::Duration;
 use stream::Unapplied;
 use tanist_config::ServerConfig;
@@ -81,6 +83,8 @@ pub(crate) enum TakeOverRequest {
 #[derive(Debug, Default)]
 struct Connection {
     attempt: u64,
+    /// The address that the shell tries beside the name.
+    fallback: Option<IpAddr>,
     /// What a Tanist node has reported about itself when this node accepted its stream.
     primary: Option<PrimaryState>,
     /// Number of accepted attaches that are not durable yet.
@@ -247,6 +251,18 @@ impl Repl {
         self.role.upstream_mut().filter(|up| up.connection() == Some(attempt))
     }
 
+    /// Records where a sentinel reaches the primary. An attempt without that address may hang for long, so it begins again.
+    pub(crate) fn locate_primary(&mut self, located: Located, now: Now, outs: &mut Outputs) {
+        if let Some(up) = self.role.upstream_mut().filter(|up| up.link.is_connecting())
+            && let Some(ip) = located.ip_of(&up.address.host, now.mono)
+            && up.connection.as_ref().is_some_and(|connection| connection.fallback != Some(ip))
+        {
+            up.close(now, outs);
+            up.link.reconnect_now(now.mono);
+        }
+        self.last_seen.primary = Some(located);
+    }
+
     /// Performs due actions of the link to the primary. Returns why it has failed, if it has.
     pub(crate) fn tick_upstream(
         &mut self,
@@ -263,9 +279,21 @@ impl Repl {
         match up.link.tick(now.mono)? {
             LinkAction::Connect => {
                 self.numbers.attempts += 1;
-                up.connection = Some(Connection { attempt: self.numbers.attempts, ..Connection::default() });
+                let fallback = self
+                    .last_seen
+                    .primary
+                    .as_ref()
+                    .and_then(|located| located.ip_of(&up.address.host, now.mono));
+                up.connection =
+                    Some(Connection { attempt: self.numbers.attempts, fallback, ..Connection::default() });
                 let Address { host, port } = up.address.clone();
-                outs.push(Output::PrimaryConnect { attempt: self.numbers.attempts, host, port, tls });
+                outs.push(Output::PrimaryConnect {
+                    attempt: self.numbers.attempts,
+                    host,
+                    fallback,
+                    port,
+                    tls,
+                });
             }
             LinkAction::Send(bytes) => up.send(bytes, outs),
             LinkAction::Failed(fault) => return Some(fault),
