@@ -14,6 +14,8 @@ use tanist_types::{LogPos, Mono, NodeId};
 const JOIN: Duration = Duration::from_secs(1);
 /// A dropped replica is added again when it ends a round within this time.
 const CAUGHT_UP: Duration = Duration::from_millis(500);
+/// A replica is dropped if writes have waited for so long, and it has sent nothing. One that only lags gets [`SILENCE`].
+pub(super) const MUTE: Duration = Duration::from_millis(350);
 
 /// The progress of the replicas that are members.
 #[derive(Debug, Default)]
@@ -37,6 +39,8 @@ struct Round {
 enum Pace {
     /// It is not connected, or has not stored anything for too long.
     Lost,
+    /// It has not replied for [`MUTE`].
+    Mute,
     Following,
     CaughtUp,
 }
@@ -53,7 +57,13 @@ impl InSync {
     }
 
     /// Returns the list with other nodes in sync, if that is due. This need not wait for earlier changes.
-    pub(crate) fn next_members(&mut self, copies: Copies<'_>, now: Mono) -> Option<Members> {
+    /// If the primary `needs_replica`, a drop would only turn waiting writes into errors.
+    pub(crate) fn next_members(
+        &mut self,
+        copies: Copies<'_>,
+        needs_replica: bool,
+        now: Mono,
+    ) -> Option<Members> {
         let members = copies.members().filter(|members| members.has_witnesses())?;
         // WI7: an election can choose the dropped node, if the other one has taken part.
         if members.dropped() == Some(copies.own.node) {
@@ -67,6 +77,7 @@ impl InSync {
         let mut replicas = members.nodes().iter().map(|member| member.id).filter(|id| *id != copies.own.node);
         replicas.find_map(|node| match self.measure(node, copies, now) {
             Pace::Lost if may_drop => Some(members.with_dropped(Some(node))),
+            Pace::Mute if may_drop && !needs_replica => Some(members.with_dropped(Some(node))),
             Pace::CaughtUp if members.dropped() == Some(node) => Some(members.with_dropped(None)),
             _ => None,
         })
@@ -104,6 +115,9 @@ impl InSync {
         match has_ended {
             true if time < CAUGHT_UP => Pace::CaughtUp,
             false if time >= SILENCE => Pace::Lost,
+            false if time >= MUTE && copies.last_seen(node).is_some_and(|at| now.since(at) >= MUTE) => {
+                Pace::Mute
+            }
             _ => Pace::Following,
         }
     }

@@ -1,7 +1,7 @@
 //! Whether a primary has the majority of its members, and their next change (rules M2 and WI9 in `docs/internals/invariants.md`).
 
 use super::Commit;
-use super::in_sync::InSync;
+use super::in_sync::{InSync, MUTE};
 use super::positions::{Copies, counted, node_of};
 use std::time::Duration;
 use tanist_cluster::Mates;
@@ -53,7 +53,11 @@ impl Commit {
 
     /// Keeps a slow command, or a pause of this process, from counting as the silence of members and witnesses.
     pub(crate) fn excuse_own_stall(&mut self, now: Mono) {
-        if self.quorum.found_at.take().is_some_and(|at| now.since(at) >= STALL) {
+        let pause = self.quorum.found_at.take().map_or(Duration::ZERO, |at| now.since(at));
+        if pause >= MUTE / 2 {
+            self.in_sync.wait_until(now + MUTE / 2);
+        }
+        if pause >= STALL {
             self.quorum.connecting_until = self.quorum.connecting_until.max(now + CATCH_UP);
             self.in_sync.wait_until(now + CATCH_UP);
         }
@@ -146,7 +150,7 @@ impl<'a> Copies<'a> {
     }
 
     /// M2: returns the list with the next change of its nodes, if one is due. Only one node changes at a time. A new node
-    /// replaces the lost one at its address.
+    /// replaces the lost one at its address, or the lost one of two: three nodes have no witnesses, and would need both others.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn next_nodes(&self, mates: Option<&Mates>, now: Mono) -> Option<Members> {
         let members = self.members()?;
@@ -172,8 +176,13 @@ impl<'a> Copies<'a> {
             let mut at_address = members.nodes().iter().filter(has_address);
             // A failed host leaves its connection open. Only a later message shows that both nodes are running.
             let may_be_lost = |m: &Member| self.last_seen(m.id).is_some_and(|at| at <= link.connected_at);
-            let next = match at_address.clone().find(|m| !self.is_present(m.id, now)) {
-                Some(lost) => members.without(lost.id),
+            let next = match at_address
+                .clone()
+                .map(|m| m.id)
+                .chain(members.dropped())
+                .find(|id| !self.is_present(*id, now))
+            {
+                Some(lost) => members.without(lost),
                 None if at_address.any(may_be_lost) => None,
                 None => members.with(Member { id, address }),
             };
@@ -212,7 +221,7 @@ impl<'a> Copies<'a> {
     }
 
     /// The time of the last message of a connected replica.
-    fn last_seen(&self, id: NodeId) -> Option<Mono> {
+    pub(super) fn last_seen(&self, id: NodeId) -> Option<Mono> {
         let links = self.replicas.online().filter(|(_, link)| node_of(link) == Some(id));
         links.map(|(_, link)| link.acked().last_seen).max()
     }

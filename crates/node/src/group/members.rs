@@ -32,7 +32,7 @@ impl Node {
                 let next = self
                     .commit
                     .in_sync
-                    .next_members(copies, now.mono)
+                    .next_members(copies, self.config.min_replicas_to_write > 0, now.mono)
                     .filter(|_| !self.scripting.is_suspended());
                 let next =
                     next.or_else(|| self.commit.quorum.next_members(copies, uses_witnesses, mates, now.mono));
