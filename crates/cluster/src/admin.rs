@@ -223,6 +223,7 @@ impl Cluster {
     /// Begins to make this node the primary of its shard. The attempts end after the failover timeout. `is_isolated`: it has
     /// lost the majority of quorum commit, which only a new election can give up.
     pub fn fail_over(&mut self, urgency: Urgency, is_isolated: bool, now: Now) -> Result<(), Refusal> {
+        let is_isolated = is_isolated || self.health.is_cut_off(&self.map);
         if self.leads() && self.member.is_primary && !(is_isolated && urgency == Urgency::AcceptLoss) {
             return Err(Refusal::NotReplica);
         }

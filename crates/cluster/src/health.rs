@@ -3,9 +3,11 @@
 //! A node is *suspected* when it has not replied for the node timeout. It has *failed* when most owners of slots suspect it.
 
 use crate::map::Map;
+use crate::record::Record;
 use crate::shard::{Lead, Shard};
 use std::collections::BTreeMap;
 use std::time::Duration;
+use tanist_sentinel_core::is_private_epoch;
 use tanist_types::{HashSlot, LogPos, Mono, NodeId, Now, UnixMs};
 
 /// The state of another node.
@@ -25,6 +27,8 @@ pub(crate) struct Contact {
     /// Since when a reply is awaited.
     pub(crate) waiting_since: Option<Now>,
     pub(crate) last_reply: Option<UnixMs>,
+    /// When it has last become suspected.
+    pub(crate) suspected_at: Mono,
     /// The nodes that it suspects, by its last ping.
     pub(crate) suspects: Vec<NodeId>,
     /// The end of its log, by its last reply.
@@ -84,6 +88,7 @@ impl Health {
     pub(crate) fn excuse_stall(&mut self, now: Now) {
         self.contacts
             .values_mut()
+            .filter(|contact| contact.condition < Condition::Suspected)
             .filter_map(|contact| contact.waiting_since.as_mut())
             .for_each(|since| *since = now);
     }
@@ -94,7 +99,7 @@ impl Health {
         for (id, contact) in &mut self.contacts {
             let is_silent = contact.waiting_since.is_some_and(|since| now.since(since.mono) > timeout);
             if is_silent && contact.condition < Condition::Suspected {
-                contact.condition = Condition::Suspected;
+                (contact.condition, contact.suspected_at) = (Condition::Suspected, now);
                 new.push(*id);
             }
         }
@@ -122,7 +127,6 @@ impl Health {
     }
 
     /// Marks the suspects that have failed. Returns whether the cluster serves clients.
-    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn evaluate(&mut self, map: &Map, requires_full_coverage: bool) -> bool {
         let owners = map.sizes();
         let majority = owners.len() / 2 + 1;
@@ -135,14 +139,36 @@ impl Health {
         let replying = owners.keys().filter(|id| self.condition(**id) == Condition::Replying).count();
         let served: usize =
             owners.iter().filter(|(id, _)| self.condition(**id) != Condition::Failed).map(|(_, n)| n).sum();
-        // The voters that a primary does not reach may have replaced it. If other owners report their failure, a successor
-        // among them serves clients only if that side can have the primaries of most shards.
-        let is_silent = |id| {
-            let contact = self.contacts.get(&id);
-            contact.is_some_and(|contact| {
-                contact.condition >= Condition::Suspected && contact.refused_at.is_none()
-            })
+        replying >= majority
+            && !self.is_cut_off(map)
+            && (served == HashSlot::COUNT || !requires_full_coverage)
+    }
+
+    /// CL8: whether this node is a primary that the voters which it does not reach may have replaced.
+    pub(crate) fn is_cut_off(&self, map: &Map) -> bool {
+        map.leads(&map.own)
+            && map.own_shard().replicas().next().is_some()
+            && may_elect(map, map.own_shard(), |id| self.may_serve_beyond(id, map))
+    }
+
+    /// CL10: whether the primary of this node has failed together with so many voters that no election is possible, and they cannot be
+    /// serving clients elsewhere.
+    pub(crate) fn is_orphaned(&self, map: &Map) -> bool {
+        let has_failed = |id| self.condition(id) == Condition::Failed;
+        // After a cut has healed, the mark outlasts the reports.
+        let is_gone = |id| {
+            has_failed(id) && self.reports(id, map) > map.sizes().len() / 2 && !self.may_serve_beyond(id, map)
         };
+        let shard = map.own_shard();
+        shard.primary().is_some_and(is_gone) && !shard.most_voters(|id| !is_gone(id))
+    }
+
+    /// Whether a node may be running beyond a cut, on a side that serves clients. If other owners report its failure, that side must be able
+    /// to have the primaries of most shards.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    fn may_serve_beyond(&self, node: NodeId, map: &Map) -> bool {
+        let owners = map.sizes();
+        let is_silent = |id| self.condition(id) >= Condition::Suspected && !self.is_down(id);
         // A primary that this side has replaced still counts as an owner over there.
         let has_led = |id| map.record(id).is_some_and(|record| record.lead.node == id);
         let may_be_led_beyond = |owner: &&NodeId| {
@@ -150,17 +176,33 @@ impl Health {
             let mut silent = shard.nodes.iter().copied().filter(|id| is_silent(*id));
             silent.any(|id| id == **owner || has_led(id) || may_elect(map, shard, is_silent))
         };
-        let may_be_beyond = |id| match self.condition(id) {
+        match self.condition(node) {
             Condition::Failed => {
-                is_silent(id)
-                    && (owners.len() < 2 || owners.keys().filter(may_be_led_beyond).count() >= majority)
+                is_silent(node)
+                    && !self.is_given_up(node, map)
+                    && (owners.len() < 2
+                        || owners.keys().filter(may_be_led_beyond).count() > owners.len() / 2)
             }
             condition => condition == Condition::Suspected,
+        }
+    }
+
+    /// Whether a node has been silent at least as long as one that was overruled without a majority. `TAKEOVER` declares such nodes lost.
+    fn is_given_up(&self, node: NodeId, map: &Map) -> bool {
+        let is_overruled = |record: &Record| {
+            let epoch = map.shard_of(record).lead.epoch;
+            is_private_epoch(epoch) && record.lead.epoch < epoch
         };
-        let is_cut_off = map.leads(&map.own)
-            && map.own_shard().replicas().next().is_some()
-            && may_elect(map, map.own_shard(), may_be_beyond);
-        replying >= majority && !is_cut_off && (served == HashSlot::COUNT || !requires_full_coverage)
+        let suspected_at = self
+            .suspects()
+            .filter(|id| map.record(*id).is_some_and(is_overruled))
+            .map(|id| self.contacts[&id].suspected_at)
+            .max();
+        self.contacts
+            .get(&node)
+            .and_then(|contact| contact.waiting_since)
+            .zip(suspected_at)
+            .is_some_and(|(since, at)| since.mono <= at)
     }
 }
 

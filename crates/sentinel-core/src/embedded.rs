@@ -60,7 +60,7 @@ pub enum LinkTarget {
     Peer(NodeId),
 }
 
-/// How far an operator's request for a failover goes.
+/// How far a request for a failover goes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Urgency {
     /// The primary pauses writes until its successor has all of them.
@@ -69,6 +69,8 @@ pub enum Urgency {
     Forced,
     /// No majority is needed, and writes that only missing nodes have are given up.
     AcceptLoss,
+    /// The request is that of the cluster, in which the primary and most voters have failed. It has no effect with quorum commit.
+    Orphaned,
 }
 
 /// What an embedded sentinel reports to its node, instead of a configuration file and events.
@@ -295,6 +297,16 @@ impl Sentinel {
                 Urgency::Planned => s.ask_info(g, ix),
                 Urgency::Forced => s.start_election(g, Kind::Forced),
                 Urgency::AcceptLoss => s.start_election(g, Kind::AcceptLoss),
+                Urgency::Orphaned
+                    if g.primary().detector.down()
+                        && !g.commits_by_quorum()
+                        && s.now.mono >= g.candidacy.not_before =>
+                {
+                    g.candidacy.not_before =
+                        s.now.mono + s.rng.between(FAILOVER_TIMEOUT / 5, FAILOVER_TIMEOUT / 2);
+                    s.start_election(g, Kind::Orphaned);
+                }
+                Urgency::Orphaned => {}
             }
         });
     }

@@ -44,6 +44,7 @@ mod timing;
 mod witness;
 
 pub use conf::{BadConfig, Config};
+pub use election::is_private_epoch;
 pub use embedded::{AssignedNode, Assignment, LinkTarget, Promises, Report, Urgency};
 pub use failover::pick_by_majority;
 pub use io::{Input, Level, LinkId, LinkLoss, Output, PersistId, ScriptEnd, ScriptId, SessionId, Usage};

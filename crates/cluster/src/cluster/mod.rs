@@ -321,6 +321,11 @@ impl Cluster {
             (false, true) => self.bus.log(Level::Notice, "Cluster state changed: ok".to_owned()),
             (true, false) => {
                 self.bus.log(Level::Warning, "Cluster state changed: fail".to_owned());
+                if self.health.is_cut_off(&self.map) {
+                    let text = "This primary serves no keys, because most voters of its shard do not reply and may have replaced it. If they \
+            are gone for good, send it CLUSTER FAILOVER TAKEOVER.";
+                    self.bus.log(Level::Warning, text.to_owned());
+                }
                 self.bus.actions.push(Action::Down);
             }
             _ => {}

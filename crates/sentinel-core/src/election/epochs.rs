@@ -41,6 +41,12 @@ pub(super) fn private_epoch(after: Epoch, me: RunId) -> Option<Epoch> {
     Some(Epoch(next_block(after)?.0 + EPOCH_BLOCK / 2 + own))
 }
 
+/// Returns whether an epoch is one that a sentinel has used without a majority.
+#[must_use]
+pub fn is_private_epoch(epoch: Epoch) -> bool {
+    epoch.0 % EPOCH_BLOCK >= EPOCH_BLOCK / 2
+}
+
 /// Returns the first epoch of a random block among the next 16,384: almost certainly unused, and near enough
 /// for the other sentinels to accept it.
 pub(super) fn unused_epoch(after: Epoch, rng: &mut Rng) -> Option<Epoch> {

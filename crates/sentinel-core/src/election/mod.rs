@@ -11,6 +11,7 @@ mod unwritable;
 mod voter;
 
 pub(crate) use epochs::distant_epoch;
+pub use epochs::is_private_epoch;
 pub(crate) use schedule::Candidacy;
 pub(crate) use unwritable::VoteStore;
 pub(crate) use voter::Ballot;

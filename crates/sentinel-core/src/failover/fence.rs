@@ -166,7 +166,7 @@ impl Sentinel {
         let needed = match f.kind {
             Kind::Planned(_) | Kind::Handover | Kind::DiskFailure => true,
             Kind::Repair => repairs,
-            Kind::Crash | Kind::Forced | Kind::AcceptLoss => false,
+            Kind::Crash | Kind::Orphaned | Kind::Forced | Kind::AcceptLoss => false,
         };
         // S-FO10: the primary may be down only for this sentinel. Quorum commit keeps it from acknowledging anything then.
         let has_quorum_commit = answers.values().flatten().any(|status| status.members.is_some());
@@ -305,7 +305,7 @@ impl Sentinel {
         let absent = absent.filter(|n| takes_part(g, n, self.me));
         let fenced = g.failover.as_ref().filter(|f| matches!(f.phase, Phase::Fencing { .. }));
         // A primary that has restarted would otherwise erase the data of such a replica, or never return.
-        let may_bar = g.failover.as_ref().is_some_and(|f| f.kind == Kind::Crash)
+        let may_bar = g.failover.as_ref().is_some_and(|f| matches!(f.kind, Kind::Crash | Kind::Orphaned))
             && candidates.iter().all(|c| c.ix != g.primary);
         // S-FO12: it may lack writes of quorum commit, whose rules would have shown that, and all later ones.
         let has_missed_end = |n: &DataNode| {

@@ -36,6 +36,8 @@ pub(crate) struct Failover {
 pub(crate) enum Kind {
     /// The primary is objectively down.
     Crash,
+    /// It has failed together with most voters of its shard, according to most owners of slots.
+    Orphaned,
     /// An operator requested it: the target first receives everything that the primary has.
     Planned(Order),
     /// The same, but the primary requested it.
@@ -70,7 +72,7 @@ impl Kind {
     /// Returns its name in metrics.
     pub(crate) fn reason(self) -> &'static str {
         match self {
-            Kind::Crash => "crash",
+            Kind::Crash | Kind::Orphaned => "crash",
             Kind::Planned(_) | Kind::Handover => "planned",
             Kind::DiskFailure => "disk",
             Kind::Forced => "forced",
@@ -89,9 +91,9 @@ impl Kind {
         matches!(self, Kind::Repair | Kind::Handover | Kind::DiskFailure)
     }
 
-    /// Returns whether an operator requested it.
+    /// Returns whether an operator or the cluster requested it, so that it needs no majority.
     pub(crate) fn is_ordered(self) -> bool {
-        matches!(self, Kind::Planned(_) | Kind::Forced | Kind::AcceptLoss)
+        matches!(self, Kind::Planned(_) | Kind::Forced | Kind::AcceptLoss | Kind::Orphaned)
     }
 }
 

@@ -146,9 +146,13 @@ impl Cluster {
                 .map(|(shard, one)| (*shard, Input::Assigned(one.assignment.clone()))),
         );
         self.pursue_request(now);
-        if self.is_better_connected_than_primary() {
-            self.sentinels.inputs.push_back((self.map.own.shard, Input::TakeOver(Urgency::Planned)));
-        }
+        let urgency = match self.map.own.process {
+            Some(own) if !own.has_copy || !own.may_take_over => return,
+            _ if self.is_better_connected_than_primary() => Urgency::Planned,
+            _ if self.health.is_orphaned(&self.map) => Urgency::Orphaned,
+            _ => return,
+        };
+        self.sentinels.inputs.push_back((self.map.own.shard, Input::TakeOver(urgency)));
     }
 
     /// Whether most owners of slots reach this replica, but not its primary. That one serves no clients then, and yet its voters
@@ -156,10 +160,9 @@ impl Cluster {
     fn is_better_connected_than_primary(&self) -> bool {
         let own = &self.map.own;
         let reports = |id| self.health.reports(id, &self.map);
-        own.process.is_some_and(|process| process.has_copy && process.may_take_over)
-            && self.map.own_shard().primary().is_some_and(|primary| {
-                primary != own.id && reports(primary) > self.map.sizes().len() / 2 && reports(own.id) == 0
-            })
+        self.map.own_shard().primary().is_some_and(|primary| {
+            primary != own.id && reports(primary) > self.map.sizes().len() / 2 && reports(own.id) == 0
+        })
     }
 
     /// Runs the queued inputs, and those that follow from them.
