@@ -181,7 +181,9 @@ impl Node {
         if let Some(end) = self.file_end_to_record() {
             self.repl.election.note_file_end(end);
         }
-        if self.is_counted_by_majority() {
+        // The primary of a shard would otherwise wait for all its nodes, in case its snapshot is outdated.
+        let leads_shard = self.has_state_of_shard() && !self.is_replica() && !self.config.appendonly;
+        if self.is_counted_by_majority() || leads_shard {
             self.repl.election.close();
         }
         self.after_replication(now, outs);

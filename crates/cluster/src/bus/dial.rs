@@ -43,6 +43,8 @@ pub(crate) struct Peer {
     pub(crate) next_ping: Mono,
     /// The address at which the last control connection has found the node.
     pub(crate) reached_at: Option<IpAddr>,
+    /// The host and the port for the next attempt, if the node seems to have another node's former address.
+    hint: Option<(String, u16)>,
 }
 
 impl Peer {
@@ -112,7 +114,11 @@ impl Bus {
             .filter(|(_, peer)| peer.control.is_none() && peer.attempts.not_before <= now.mono)
         {
             let Some(record) = map.others.get(id) else { continue };
-            let to = (peer.host(&record.address).to_owned(), record.address.bus_port);
+            // A wrong hint must leave attempts for the address and for the name.
+            let to = peer
+                .hint
+                .take_if(|_| peer.attempts.count % 3 != 0)
+                .unwrap_or_else(|| (peer.host(&record.address).to_owned(), record.address.bus_port));
             if to.0.is_empty() {
                 peer.attempts.fail("it has no address", now.mono);
                 continue;
@@ -135,6 +141,15 @@ impl Bus {
                     Some(self.dial(Stage::Challenge(Purpose::Meet, None), to, map.own.id, settings, now));
             }
             self.meetings.push(meeting);
+        }
+    }
+
+    /// Searches for a node without a connection at this address, once. It must prove itself there as anywhere.
+    pub(crate) fn try_at(&mut self, node: NodeId, ip: IpAddr, port: u16) {
+        if self.control_link(node).is_none()
+            && let Some(peer) = self.peers.get_mut(&node)
+        {
+            peer.hint = Some((ip.to_canonical().to_string(), port));
         }
     }
 

@@ -149,6 +149,9 @@ impl Cluster {
     ) -> Result<(), String> {
         self.bus.received.messages += 1;
         let Stage::Open(purpose, other) = stage else {
+            if let (Stage::Challenge(_, Some(expected)), Message::Challenge(found)) = (stage, &message) {
+                self.note_occupant(id, expected, found.node);
+            }
             self.bus.shake(id, message, &self.map, &self.settings, now.mono)?;
             self.opened(id, now);
             return Ok(());
@@ -201,6 +204,20 @@ impl Cluster {
             _ => return Err("it has sent an unexpected message".to_owned()),
         }
         Ok(())
+    }
+
+    /// Handles the node that was `found` at the address of the `expected` one. Containers may restart with each other's addresses.
+    fn note_occupant(&mut self, link: LinkId, expected: NodeId, found: NodeId) {
+        let Some(port) =
+            self.map.record(expected).filter(|_| found != expected).map(|record| record.address.bus_port)
+        else {
+            return;
+        };
+        let (node, ip) = match found == self.map.own.id {
+            true => (expected, self.stored_ip),
+            false => (found, self.bus.links.get(&link).and_then(|link| link.remote)),
+        };
+        ip.into_iter().for_each(|ip| self.bus.try_at(node, ip, port));
     }
 
     /// Begins the work of a connection, if its handshake has just ended.

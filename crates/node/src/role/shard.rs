@@ -6,7 +6,7 @@
 use super::NewRole;
 use crate::cluster::VACANCY;
 use crate::node::Node;
-use crate::output::{LogLevel, Output, Outputs};
+use crate::output::{LogLevel, Outputs};
 use crate::replication::{Files, ShardAtStart, ShardRecord};
 use std::collections::BTreeSet;
 use tanist_cluster::{Member, Place, Primary, group_name};
@@ -48,7 +48,8 @@ impl Node {
         }
         // B9: it may have lost data that only a node has which is down, or is still loading it.
         let may_lack_data = stored.group == Some(group_name(place.shard))
-            && (!cluster.found.log || self.config.primary_resume_timeout == 0)
+            && (!cluster.found.log && self.repl.restore.files != Files::Complete
+                || self.config.primary_resume_timeout == 0)
             && !self.repl.expects_members(&self.log);
         ShardAtStart::Shared { may_lack_data }
     }
