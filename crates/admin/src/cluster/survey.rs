@@ -324,8 +324,16 @@ impl Survey {
 
     /// Returns the rest of a sentence about what is wrong with a node.
     fn note(&self, node: &Listed) -> Option<String> {
+        self.own_note(node).or_else(|| self.quorum_note(self.reading(node)?))
+    }
+
+    /// The same, apart from its members of quorum commit.
+    fn own_note(&self, node: &Listed) -> Option<String> {
         let reading = match self.readings.get(&node.id)? {
             Ok(reading) => reading,
+            Err(why) if self.is_dead_replica(node) => {
+                return Some(format!("{why}; if it is gone for good, `tanist cluster remove` removes it"));
+            }
             Err(why) => return Some(why.clone()),
         };
         let note = match node.primary {
@@ -351,9 +359,7 @@ impl Survey {
                 let suspect = reading.map.nodes().iter().find(|other| other.is_failing);
                 // A node that does not reply has a note of its own.
                 let suspect = suspect.filter(|other| self.reading(other).is_some());
-                return suspect
-                    .map(|other| format!("cannot reach {}", other.address))
-                    .or_else(|| self.quorum_note(reading));
+                return suspect.map(|other| format!("cannot reach {}", other.address));
             }
         };
         Some(note.to_owned())
@@ -494,6 +500,29 @@ impl Survey {
             true => self.motion().or_else(|| self.disagreement()),
             false => self.first_note(self.map.nodes().iter()),
         }
+    }
+
+    /// Whether a replica has failed, and its shard works without it.
+    pub(crate) fn is_dead_replica(&self, node: &Listed) -> bool {
+        let primary = node.primary.as_deref().and_then(|id| self.map.node(id));
+        node.is_failing
+            && !self.replies(node)
+            && !self.is_replaced(node)
+            && primary.is_some_and(|primary| self.is_undisputed(primary))
+    }
+
+    /// Like [`Survey::unrest`], for a change that removes no copy. Dead replicas count only in the shards of the `needed` nodes.
+    pub(crate) fn unrest_for(&self, needed: &[&str]) -> Option<String> {
+        let living = || self.map.nodes().iter().filter(|node| !self.is_dead_replica(node));
+        if self.map.unassigned() > 0 || living().count() == self.map.nodes().len() {
+            return self.unrest();
+        }
+        let primaries = needed.iter().filter_map(|id| self.map.primary_of(id));
+        self.motion()
+            .or_else(|| self.first_note(living().filter(|node| self.own_note(node).is_some())))
+            .or_else(|| {
+                self.first_note(primaries.flat_map(|primary| self.map.replicas(primary).chain([primary])))
+            })
     }
 
     /// Returns a sentence about a node that does not reply, or lists other nodes or roles than the map.

@@ -10,9 +10,14 @@ use super::placement::{Shard, Site, place, spread_better};
 use super::plan::{Named, Plan, Planner, meeting};
 use super::steps::Step;
 
-/// Divides all slots into this many ranges.
-pub(super) fn even_layout(shards: usize) -> Vec<SlotSet> {
-    let start = |shard: usize| shard * HashSlot::COUNT / shards;
+/// Divides all slots into this many ranges as `redis-cli` does, so that the backups of its clusters fit. That sums in single precision.
+pub fn even_layout(shards: usize) -> Vec<SlotSet> {
+    let share = HashSlot::COUNT as f32 / shards as f32;
+    let start = |shard: usize| std::iter::repeat_n(share, shard).sum::<f32>().round() as usize;
+    divide(shards, |shard| if shard == shards { HashSlot::COUNT } else { start(shard) })
+}
+
+fn divide(shards: usize, start: impl Fn(usize) -> usize) -> Vec<SlotSet> {
     let range = |shard| HashSlot::all().take(start(shard + 1)).skip(start(shard)).collect();
     (0..shards).map(range).collect()
 }
@@ -33,6 +38,11 @@ impl Planner<'_> {
             bail!("{} is in a cluster with {}, which is not one of the given nodes", names[0], other.address);
         }
         let mut shards = self.shards();
+        // Version 0.1.0 rounded down, and may have begun or created this cluster.
+        let former = divide(layout.len(), |shard| shard * HashSlot::COUNT / layout.len());
+        let is_former = layout == even_layout(layout.len())
+            && shards.iter().any(|s| former.contains(&s.slots) && !layout.contains(&s.slots));
+        let layout = if is_former { &former } else { layout };
         shards.retain(|shard| shard.nodes.len() > 1 || !shard.slots.is_empty());
         if shards.len() > layout.len()
             || shards.iter().any(|s| !s.slots.is_empty() && !layout.contains(&s.slots))
@@ -90,6 +100,19 @@ fn assignment(shards: &mut [Shard], layout: &[SlotSet]) -> Option<Step> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn slots_are_divided_as_by_redis_cli() {
+        let ends = |shards| {
+            even_layout(shards)
+                .iter()
+                .flat_map(SlotSet::ranges)
+                .map(|range| range.last.number())
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(ends(3), [5460, 10922, 16383]);
+        assert_eq!(ends(5), [3276, 6553, 9829, 13106, 16383]);
+    }
 
     #[test]
     fn layout_has_each_slot_once() {

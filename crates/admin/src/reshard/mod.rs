@@ -40,6 +40,7 @@ use crate::environment::Group;
 use crate::output::{confirm, print_progress, print_result, print_stderr};
 use crate::signals::stop_flag;
 pub use converge::Convergence;
+pub use create::even_layout;
 pub(crate) use enrol::enrol;
 pub(crate) use fitness::is_empty;
 use measure::Measure;
@@ -190,7 +191,7 @@ impl Reshard {
             }
             Change::Migrate(migrate) => migrate.execute(),
             Change::Add { nodes, replicas, options } => {
-                options.change(Worker::settle, |planner| planner.add(nodes, replicas.map(usize::from)))
+                options.change(Worker::settle_living, |planner| planner.add(nodes, replicas.map(usize::from)))
             }
             Change::Remove { nodes, options } => {
                 // A node that is to be removed may be gone already.
@@ -201,10 +202,12 @@ impl Reshard {
                 };
                 options.change(await_moves, |planner| planner.remove(nodes))
             }
-            Change::Rebalance { options } => options.change(Worker::settle, |planner| planner.rebalance()),
+            Change::Rebalance { options } => {
+                options.change(Worker::settle_living, |planner| planner.rebalance())
+            }
             Change::Move { slots, to, run } => {
                 let mut worker = run.worker(to)?;
-                let survey = worker.settle()?;
+                let survey = worker.settle_living()?;
                 let planner = Planner { cluster: &worker.cluster, survey: &survey, balancing: &BY_MEMORY };
                 run.offer(&planner.gather(slots, to)?, worker)
             }
@@ -288,7 +291,8 @@ fn carry_out(plan: &Plan, worker: &mut Worker) -> Result<()> {
         print_progress(format_args!("{} of {}: {step}", i + 1, plan.steps.len()));
         worker.run(step).context("the plan is not complete; repeat the command to continue")?;
     }
-    let verdict = worker.settle()?.verdict();
+    let survey = worker.settle_living()?;
+    let verdict = survey.disagreement().unwrap_or_else(|| survey.verdict());
     Ok(print_result(format_args!("done after {:.1} s; {verdict}", start.elapsed().as_secs_f64()))?)
 }
 

@@ -253,6 +253,10 @@ impl Planner<'_> {
         shards.retain(|shard| {
             !shard.slots.is_empty() || shard.nodes.iter().any(|node| named.contains(&node.id))
         });
+        let is_dead = |site: &Site| {
+            self.survey.map.node(&site.id).is_some_and(|node| self.survey.is_dead_replica(node))
+        };
+        shards.iter_mut().for_each(|shard| shard.nodes.retain(|site| !is_dead(site)));
         let usual =
             self.survey.map.usual_replicas().context("no node has slots; create the cluster first")?;
         let model = self.survey.map.owners().next().context("no node has slots")?;

@@ -122,9 +122,14 @@ impl Worker {
         self.wait(Survey::unrest)
     }
 
-    /// Like [`Worker::settle`], but the replicas of a new cluster get their copies at the same time.
+    /// The same, without the replicas that have failed.
+    pub(super) fn settle_living(&mut self) -> Result<Survey> {
+        self.wait(|survey| survey.unrest_for(&[]))
+    }
+
+    /// Like [`Worker::settle_living`], but the replicas of a new cluster get their copies at the same time.
     fn prepare(&mut self) -> Result<Survey> {
-        self.wait(|survey| if survey.map.has_owners() { survey.unrest() } else { survey.dissent() })
+        self.wait(|survey| if survey.map.has_owners() { survey.unrest_for(&[]) } else { survey.dissent() })
     }
 
     /// Waits until the map has a node in this role.
@@ -224,7 +229,7 @@ impl Worker {
     fn move_slots(&mut self, (from, to): (&Site, &Site), slots: &SlotSet) -> Result<()> {
         let (mut failures, mut last_left) = (Vec::new(), slots.len());
         loop {
-            let map = self.settle()?.map;
+            let map = self.wait(|survey| survey.unrest_for(&[&from.id, &to.id]))?.map;
             let (source, target) = (primary_of(&map, from)?, primary_of(&map, to)?);
             let left = slots.intersection(&source.slot_set());
             if left.is_empty() {

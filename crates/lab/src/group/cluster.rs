@@ -28,11 +28,11 @@ pub(super) fn create(
         .map(|node| connect(node).with_context(|| format!("cannot add {} to the cluster", node.label())));
     let (mut clients, listed): (Vec<Client>, Vec<Listed>) = nodes.collect::<Result<_>>()?;
     let first = layout.nodes().next().context("there is no node")?;
-    let start = |shard: usize| shard * usize::from(SLOTS) / layout.shards;
+    let slots = tanist_admin::reshard::even_layout(layout.shards);
     for (i, client) in clients.iter_mut().enumerate() {
         client.request_line(&format!("CLUSTER SET-CONFIG-EPOCH {}", i + 1))?;
-        if i < layout.shards {
-            client.request_line(&format!("CLUSTER ADDSLOTSRANGE {} {}", start(i), start(i + 1) - 1))?;
+        if let Some(range) = slots.get(i).and_then(|own| own.ranges().next()) {
+            client.request_line(&format!("CLUSTER ADDSLOTSRANGE {} {}", range.first, range.last))?;
         }
     }
     for client in &mut clients[1..] {
