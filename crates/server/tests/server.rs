@@ -20,6 +20,8 @@ mod loading;
 mod metrics;
 #[path = "server/moves.rs"]
 mod moves;
+#[path = "server/recovery.rs"]
+mod recovery;
 #[path = "server/shards.rs"]
 mod shards;
 #[path = "server/supervised.rs"]

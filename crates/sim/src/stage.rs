@@ -16,6 +16,8 @@ pub enum Stage {
     Blackouts,
     /// Operators start failovers at two sentinels at once.
     Rivals,
+    /// Nodes and sentinels crash, and each sync takes longer than an election is given at first.
+    SlowDisks,
     /// Replicas delete their data before they load a snapshot.
     Flushes,
     /// Nodes crash and lose contact faster than the group can recover.
@@ -116,6 +118,7 @@ impl Stage {
             Stage::Rivals => vec![Force, Force, Force, Quarrel, Pair, Pause],
             Stage::Flushes => vec![Kill, Power, Pair, Reset, Force],
             Stage::Cascades => vec![Kill, Kill, Pair, Pair, Pause],
+            Stage::SlowDisks => vec![Kill],
             Stage::Switchovers => vec![Switchover],
             Stage::FullDisks => [vec![FaultKind::NodeDisk; 7], vec![Switchover]].concat(),
             Stage::Silences => {
@@ -162,6 +165,10 @@ impl Stage {
             Stage::Storm | Stage::Rivals => {}
             Stage::Blackouts => {
                 (plan.disk.fsync, plan.disk.jitter, plan.disk.slow_ppm) = (ms(20), ms(100), 0);
+            }
+            Stage::SlowDisks => {
+                (plan.disk.fsync, plan.disk.jitter, plan.disk.slow_ppm) = (ms(1_100), ms(200), 0);
+                (plan.settings.down_after, plan.faults.at_once, plan.work.think) = (10_000, 1, ms(100));
             }
             Stage::Flushes => {
                 plan.settings.load = "flush-before-load";

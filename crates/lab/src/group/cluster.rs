@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use tanist_admin::client::Client;
-use tanist_admin::cluster::{Listed, Reading, SLOTS};
+use tanist_admin::cluster::{Listed, Reading};
 
 use super::{Layout, Member};
 

@@ -393,3 +393,37 @@ fn restarted_node_does_not_follow_a_standalone_replica_that_was_promoted() {
     let w = &mut c.members[0].world;
     assert!(w.node.confirm_cluster(&mut w.outs).unwrap().is_some());
 }
+
+#[test]
+fn script_or_transaction_that_has_written_outlasts_the_failure_of_another_shard() {
+    let script = |first| {
+        format!(
+            "EVAL \"{first} for i = 1, 900000 do redis.call('ping') end redis.call('incr', 'b')\" 1 b\r\n"
+        )
+    };
+    for lines in [script("redis.call('incr', 'b')"), format!("MULTI\r\nINCR b\r\n{}EXEC\r\n", script(""))] {
+        let (mut w, c) = pair(&[("cluster-node-timeout", "200"), ("cluster-allow-reads-when-down", "yes")]);
+        w.raw(c, lines.as_bytes());
+        while w.node.scripting.is_suspended() {
+            w.now.mono = w.now.mono + Duration::from_millis(2);
+            w.step(Input::Tick);
+        }
+        assert!(w.run(c, "INCR b").starts_with("-CLUSTERDOWN"));
+        assert_eq!(w.run(c, "GET b"), "2");
+    }
+}
+
+#[test]
+fn one_slot_is_scanned_and_flushed_without_the_others() {
+    let (mut w, c) = alone(&[("cluster-databases", "2")]);
+    (0..500).for_each(|i| _ = w.run(c, &format!("SET other{i} 1")));
+    let mut run = |line| w.run(c, line);
+    assert_eq!(["SELECT 1", "SET {b}1 1", "SELECT 0", "SET {b}0 1"].map(&mut run), ["OK"; 4]);
+    assert_eq!(run("CLUSTERSCAN 0 MATCH {b}*"), "[0 [{b}0]]");
+    assert!(!run("CLUSTERSCAN 0 MATCH *{b}*").starts_with("[0 "));
+    assert_eq!(
+        ["CLUSTER FLUSHSLOT 3300 NOW", "CLUSTER FLUSHSLOT 3300 SYNC", "DBSIZE", "SELECT 1", "DBSIZE"]
+            .map(run),
+        ["-ERR syntax error", "OK", ":500", "OK", ":0"]
+    );
+}

@@ -82,3 +82,29 @@ fn save_point_is_reached_between_two_scripts() {
     assert!(w.node.scripting.is_suspended());
     assert!(finish(&mut w).iter().any(|output| matches!(output, Output::SaveBegin { .. })));
 }
+
+#[test]
+fn replica_applies_the_entries_behind_a_script_although_its_primary_has_crashed() {
+    let mut c = Group::replicated(2);
+    let world = &mut c.members[1].world;
+    let (client, sentinel, attempt) =
+        (world.connect(), world.connect(), world.node.repl.role.upstream().unwrap().connection().unwrap());
+    world.raw(client, b"EVAL_RO \"for i = 1, 5000 do redis.call('ping') end\" 0\r\n");
+    world.node.primary_bytes(world.now, attempt, b"*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n", &mut world.outs);
+    world.step(Input::PrimaryClosed { attempt, why: "reset".into() });
+    world.replies(sentinel, &format!("TANIST FENCE g 9 {} 0", super::replication::leader("1")));
+    finish(world);
+    assert_eq!(world.run(client, "GET n"), "1");
+    assert!(world.run(client, "INFO replication").contains("master_link_status:down"));
+}
+
+#[test]
+fn script_keeps_its_permissions_when_the_users_are_reloaded_between_its_slices() {
+    let (mut w, [client, operator]) = World::configured(&[("aclfile", "users.acl")]).with_clients::<2>();
+    w.replies(operator, "ACL LOAD");
+    w.raw(client, SCRIPT);
+    w.step(Input::UsersRead { session: operator, result: Ok(b"user default on nopass ~* +get\n".to_vec()) });
+    finish(&mut w);
+    assert_eq!(w.run(client, "GET n"), "1");
+    assert!(w.run(client, "INCR n").starts_with("-NOPERM"));
+}

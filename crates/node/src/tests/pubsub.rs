@@ -53,3 +53,20 @@ fn closed_client_is_unsubscribed() {
     assert_eq!(w.run(p, "PUBSUB CHANNELS"), "[]");
     assert_eq!(w.run(p, "PUBSUB SHARDCHANNELS"), "[]");
 }
+
+#[test]
+fn channel_for_sentinels_is_hidden_from_applications() {
+    let mut c = Group::new(2);
+    let [all, named, sentinel] = ["PSUBSCRIBE *", "PSUBSCRIBE __tanist__:*", "SUBSCRIBE __tanist__:state"]
+        .map(|line| {
+            let id = c.members[1].world.connect();
+            c.members[1].world.replies(id, line);
+            id
+        });
+    assert_eq!(c.run(1, "PUBSUB CHANNELS"), "[]");
+    assert!(c.run(1, "PUBLISH __tanist__:state forged").starts_with("-NOPERM"));
+    let world = &mut c.members[1].world;
+    world.node.repl.publish_role(&world.node.log, &world.node.clients, &mut world.outs);
+    c.run_until_idle();
+    assert_eq!([all, named, sentinel].map(|id| c.members[1].replies.contains_key(&id)), [false, true, true]);
+}

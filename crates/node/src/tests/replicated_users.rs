@@ -258,3 +258,24 @@ fn directive_of_the_start_is_logged_once_the_node_has_data() {
     (0..3).for_each(|_| w.advance_ms(1_000));
     assert_eq!(entries(&mut w), 1);
 }
+
+#[test]
+fn saved_user_survives_the_first_sync() {
+    let mut c = Group::new(2);
+    (0..2).for_each(|i| _ = c.run(i, "CONFIG SET replicate-users yes"));
+    c.members[1].world.node.config.aclfile = "users.acl".into();
+    ["ACL SETUSER saved on >a", "ACL SAVE", "ACL SETUSER unsaved on >a"]
+        .iter()
+        .for_each(|line| _ = c.run(1, line));
+    c.follow(1, 0);
+    assert_eq!(["saved a", "unsaved a"].map(|login| logs_in(&mut c, 1, login)), [true, false]);
+}
+
+#[test]
+fn unknown_user_may_try_again_while_the_files_are_loaded() {
+    let (mut w, c) = World::new().with_client();
+    for (is_starting, error) in [(true, "-LOADING"), (false, "-WRONGPASS")] {
+        w.node.log.is_starting = is_starting;
+        assert!(w.run(c, "AUTH app secret").starts_with(error));
+    }
+}

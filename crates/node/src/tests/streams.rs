@@ -320,3 +320,19 @@ fn emptied_node_stays_as_in_redis_but_is_not_written() {
         assert_eq!(payload[1], 0, "the number of nodes");
     }
 }
+
+#[test]
+fn lag_leaves_out_trimmed_entries_and_is_never_negative() {
+    let (mut w, c) = World::new().with_client();
+    for (lines, lag) in [
+        (
+            "XGROUP CREATE s g 0 MKSTREAM; XADD s 1 f v; XREADGROUP GROUP g c STREAMS s >; XADD s 2 f v; XADD s MAXLEN 1 3 f v",
+            1,
+        ),
+        ("XTRIM s MAXLEN 0", 0),
+        ("XADD s 4 f v; XGROUP SETID s g $ ENTRIESREAD 60", 0),
+    ] {
+        lines.split("; ").for_each(|line| _ = w.run(c, line));
+        assert!(w.run(c, "XINFO GROUPS s").contains(&format!("lag :{lag}")), "{lines}");
+    }
+}

@@ -76,7 +76,7 @@ impl Cluster {
         cluster
     }
 
-    fn spawn(&self, i: usize, dir: tanist_lab::Directory) -> Server {
+    pub(super) fn spawn(&self, i: usize, dir: tanist_lab::Directory) -> Server {
         let port = self.port_of(i);
         let options = format!(
             "--cluster-enabled yes --bind 127.0.0.1 --port {port} --cluster-port {} --cluster-node-timeout 60000 \
@@ -88,7 +88,7 @@ impl Cluster {
     }
 
     /// Lets a node meet the first one.
-    fn meet(&self, i: usize) {
+    pub(super) fn meet(&self, i: usize) {
         assert_eq!(self.call(i, &format!("CLUSTER MEET 127.0.0.1 {} {}", self.port, self.port + 1)), "OK");
     }
 

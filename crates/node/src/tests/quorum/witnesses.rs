@@ -278,3 +278,25 @@ fn primary_whose_disk_holds_up_the_commit_fails_its_pings() {
     assert_eq!(ping_after(LogPos(u64::MAX), false, 2_500), "PONG");
     assert!(ping_after(LogPos(u64::MAX), true, 2_500).starts_with("-MISCONF"), "a sync is overdue");
 }
+
+#[test]
+fn silent_replica_is_dropped_within_half_a_second_and_replaced_by_a_new_node() {
+    let (mut c, mut witnesses) = witnessed(3);
+    let mut wait = |c: &mut Group, tenths| {
+        for _ in 0..tenths {
+            c.advance_ms(100);
+            witnesses.iter_mut().for_each(|witness| _ = report(c, witness));
+        }
+    };
+    wait(&mut c, 10);
+    freeze(&mut c, &[1], true);
+    c.run(0, "SET a 1");
+    wait(&mut c, 3);
+    assert_eq!(number(&mut c, "in_sync"), 2);
+    wait(&mut c, 2);
+    assert_eq!(c.run(0, "SET a 2"), "OK");
+    wait(&mut c, 30);
+    c.follow(2, 0);
+    wait(&mut c, 30);
+    assert_eq!(["members", "in_sync", "witnesses"].map(|field| number(&mut c, field)), [2, 2, 3]);
+}

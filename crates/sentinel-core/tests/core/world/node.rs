@@ -354,7 +354,8 @@ impl Node {
         out.extend(self.previous_log.iter().map(|id| format!("master_replid2:{id}\r\n")));
         for (i, addr) in self.replicas.iter().enumerate() {
             let (host, port) = addr.rsplit_once(':').unwrap_or(("", ""));
-            out.push_str(&format!("slave{i}:ip={host},port={port},state=online,offset=1,lag=0\r\n"));
+            let offset = self.offset.min(1);
+            out.push_str(&format!("slave{i}:ip={host},port={port},state=online,offset={offset},lag=0\r\n"));
         }
         for (i, addr) in self.members.iter().enumerate() {
             let id = long_id(addr.trim_start_matches("127.0.0.1:"));

@@ -1,0 +1,102 @@
+//! The procedures with which operators of Redis Cluster stop, repair and protect a cluster.
+
+use std::os::unix::fs::PermissionsExt;
+
+use tanist_lab::process::Signal;
+
+use super::shards::Cluster;
+use super::{directory, wait_until};
+
+fn on_all(cluster: &Cluster, line: &str) {
+    (0..cluster.nodes.len()).for_each(|i| assert_eq!(cluster.call(i, line), "OK"));
+}
+
+fn stop(cluster: &mut Cluster, i: usize, options: &str) {
+    cluster.call(i, &format!("SHUTDOWN {options}"));
+    cluster.nodes[i].process.wait().unwrap();
+}
+
+#[test]
+fn takeover_serves_all_keys_after_the_site_of_the_primaries_has_fallen_silent() {
+    let cluster = Cluster::start("--cluster-replica-no-failover yes --cluster-ping-interval 500");
+    (0..3).for_each(|i| _ = cluster.nodes[i].process.signal(Signal::STOP));
+    (3..6).for_each(|i| _ = cluster.call(i, "CONFIG SET cluster-node-timeout 2000"));
+    for i in 3..6 {
+        wait_until("the site is suspected", || {
+            cluster.call(i, "CLUSTER NODES").matches(",fail").count() >= 3
+        });
+        wait_until("the takeover", || {
+            cluster.call(i, "ROLE").starts_with("master")
+                || cluster.call(i, "CLUSTER FAILOVER TAKEOVER").is_empty()
+        });
+    }
+    (3..6).for_each(|i| cluster.await_reply(i, "CLUSTER INFO", "cluster_state:ok"));
+    cluster.await_counter(3, "1");
+}
+
+#[test]
+fn last_node_of_three_takes_over_by_the_reports_of_the_other_shards() {
+    let mut cluster = Cluster::start("");
+    cluster.nodes.push(cluster.spawn(6, directory("shards")));
+    cluster.meet(6);
+    cluster.await_reply(6, &format!("CLUSTER REPLICATE {}", cluster.call(0, "CLUSTER MYID")), "OK");
+    cluster.await_reply(3, "PUBSUB NUMSUB __tanist__:state", "state 3");
+    [6, 0].into_iter().for_each(|i| cluster.kill(i));
+    cluster.await_reply(1, "CLUSTER SHARDS", "health fail");
+    (1..6).for_each(|i| _ = cluster.call(i, "CONFIG SET cluster-node-timeout 2000"));
+    cluster.await_counter(3, "1");
+}
+
+#[test]
+fn primary_that_has_saved_at_its_exit_starts_without_its_replica() {
+    let mut cluster = Cluster::start("");
+    [3, 0].into_iter().for_each(|i| stop(&mut cluster, i, "SAVE"));
+    cluster.restart(0);
+    cluster.await_counter(0, "1");
+}
+
+#[test]
+fn shutdown_failover_promotes_a_replica_that_waits_for_requests_after_a_running_script() {
+    let mut cluster = Cluster::start(
+        "--cluster-replica-no-failover yes --busy-reply-threshold 60000 --shutdown-timeout 60 --shutdown-on-sigterm failover",
+    );
+    let mut client = cluster.connect(0);
+    let script = "redis.log(3, 'begun') local last = os.clock() + 1 while os.clock() < last do end return redis.call('incr', KEYS[1])";
+    std::thread::scope(|scope| {
+        scope.spawn(|| client.0.call(&["EVAL", script, "1", "{b}n"]));
+        wait_until("the script", || cluster.nodes[0].process.log().contains("begun"));
+        cluster.nodes[0].process.signal(Signal::TERM);
+    });
+    cluster.nodes[0].process.wait().unwrap();
+    cluster.await_counter(3, "2");
+}
+
+#[test]
+fn bus_follows_the_passwords_of_the_users() {
+    let mut cluster = Cluster::start("");
+    on_all(&cluster, "ACL SETUSER default >secret >new");
+    cluster.nodes.push(cluster.spawn(6, directory("shards")));
+    cluster.meet(6);
+    wait_until("the refusal", || cluster.nodes[0].process.log().contains("share no password"));
+    assert!(cluster.call(0, "CLUSTER INFO").contains("cluster_known_nodes:6"));
+
+    (0..6).for_each(|i| _ = cluster.call(i, "CONFIG SET masterauth secret"));
+    assert_eq!(cluster.call_all(6, &["CONFIG SET masterauth new", "ACL SETUSER default >secret >new"]), "OK");
+    cluster.await_reply(6, "CLUSTER INFO", "cluster_known_nodes:7");
+}
+
+#[test]
+fn replica_publishes_to_its_shard_and_hides_files_with_users() {
+    let cluster = Cluster::start("--replicate-users yes");
+    let mut subscriber = cluster.connect(0);
+    subscriber.command("SSUBSCRIBE {b}");
+    assert_eq!(cluster.call(3, "SPUBLISH {b} hello"), "0");
+    assert_eq!(subscriber.0.read().unwrap().as_items().unwrap()[2].as_str(), Some("hello"));
+
+    cluster.await_reply(3, "SAVE", "OK");
+    let snapshot = cluster.nodes[3].dir.join("dump.rdb");
+    std::fs::set_permissions(&snapshot, PermissionsExt::from_mode(0o644)).unwrap();
+    assert_eq!(cluster.call_all(0, &["ACL SETUSER app on >word", "WAIT 1 60000"]), "1");
+    cluster.await_reply(3, "SAVE", "OK");
+    assert_eq!(snapshot.metadata().unwrap().permissions().mode() & 0o777, 0o640);
+}
