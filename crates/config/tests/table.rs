@@ -118,7 +118,7 @@ fn other_value(directive: &Directive, config: &ServerConfig) -> Vec<&'static str
         &["always"],
         &["local"],
     ];
-    let words: [&[&str]; 16] = [
+    let words: [&[&str]; 17] = [
         &["best-effort"],
         &["hostname"],
         &["iso8601"],
@@ -126,6 +126,7 @@ fn other_value(directive: &Directive, config: &ServerConfig) -> Vec<&'static str
         &["relaxed"],
         &["swapdb"],
         &["8.8"],
+        &["7.2.4"],
         &["systemd"],
         &["local3"],
         &["optional"],

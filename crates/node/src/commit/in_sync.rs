@@ -22,6 +22,8 @@ pub(super) const MUTE: Duration = Duration::from_millis(350);
 pub(crate) struct InSync {
     /// Until then no replica is dropped: it may still be connecting to this new primary, or its messages may be unread.
     joining_until: Mono,
+    /// The end of the last pause of this process, in which it has read no replies.
+    pub(super) listens_since: Mono,
     rounds: Vec<Round>,
     /// While writes wait for this node's disk: the end of its own copy, and since when that has not moved.
     held_up: Option<(LogPos, Mono)>,
@@ -115,7 +117,12 @@ impl InSync {
         match has_ended {
             true if time < CAUGHT_UP => Pace::CaughtUp,
             false if time >= SILENCE => Pace::Lost,
-            false if time >= MUTE && copies.last_seen(node).is_some_and(|at| now.since(at) >= MUTE) => {
+            false
+                if time >= MUTE
+                    && copies
+                        .last_seen(node)
+                        .is_some_and(|at| now.since(at.max(self.listens_since)) >= MUTE) =>
+            {
                 Pace::Mute
             }
             _ => Pace::Following,

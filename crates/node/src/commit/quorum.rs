@@ -55,7 +55,7 @@ impl Commit {
     pub(crate) fn excuse_own_stall(&mut self, now: Mono) {
         let pause = self.quorum.found_at.take().map_or(Duration::ZERO, |at| now.since(at));
         if pause >= MUTE / 2 {
-            self.in_sync.wait_until(now + MUTE / 2);
+            self.in_sync.listens_since = now;
         }
         if pause >= STALL {
             self.quorum.connecting_until = self.quorum.connecting_until.max(now + CATCH_UP);

@@ -112,7 +112,7 @@ fn table_equals_valkey_9_1() {
     let table = CommandTable::new(&commands(), &[]);
     let names: std::collections::BTreeSet<String> =
         table.all().map(|(_, c)| c.full_name.replace('|', "/")).collect();
-    let missing = known.keys().filter(|name| !names.contains(**name) && **name != "cluster/flushslot");
+    let missing = known.keys().filter(|name| !names.contains(**name));
     wrong.extend(missing.map(|name| format!("{name} is missing")));
     for (_, command) in table.all() {
         let actual = fact(command);

@@ -148,8 +148,8 @@ impl Cluster {
         self.pursue_request(now);
         let urgency = match self.map.own.process {
             Some(own) if !own.has_copy || !own.may_take_over => return,
-            _ if self.is_better_connected_than_primary() => Urgency::Planned,
             _ if self.health.is_orphaned(&self.map) => Urgency::Orphaned,
+            _ if self.is_better_connected_than_primary() => Urgency::Planned,
             _ => return,
         };
         self.sentinels.inputs.push_back((self.map.own.shard, Input::TakeOver(urgency)));

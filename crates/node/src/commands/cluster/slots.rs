@@ -11,14 +11,20 @@ pub(in crate::commands) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("cluster|countkeysinslot", 3, Family::Cluster, countkeysinslot, &[STALE])
         .about("Counts the keys in a hash slot.", "O(1)")
         .args(&[Arg::integer("slot")]),
-    TableEntry::new("cluster|flushslot", -3, Family::Cluster, flushslot, &[WRITE, ADMIN, NOSCRIPT])
-        .since("9.0.0")
-        .about("Deletes the keys of a hash slot in all databases.", "O(N) for N keys in the slot")
-        .acl(&["keyspace"])
-        .args(&[
-            Arg::integer("slot"),
-            Arg::one_of("flush-type", &[Arg::word("ASYNC"), Arg::word("SYNC")]).optional(),
-        ]),
+    TableEntry::new(
+        "cluster|flushslot",
+        -3,
+        Family::Cluster,
+        flushslot,
+        &[WRITE, ADMIN, Flags::NO_ASYNC_LOADING],
+    )
+    .since("9.0.0")
+    .about("Deletes the keys of a hash slot in all databases.", "O(N) for N keys in the slot")
+    .acl(&["keyspace"])
+    .args(&[
+        Arg::integer("slot"),
+        Arg::one_of("flush-type", &[Arg::word("ASYNC"), Arg::word("SYNC")]).optional(),
+    ]),
     TableEntry::new("cluster|getkeysinslot", 4, Family::Cluster, getkeysinslot, &[STALE])
         .about("Lists keys in a hash slot.", "O(N) for N returned keys")
         .tips(NONDETERMINISTIC)

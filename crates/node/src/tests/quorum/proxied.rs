@@ -252,6 +252,7 @@ fn write_waits_for_the_switchover_after_a_disk_failure_but_not_forever() {
         c.advance_ms(1);
         assert_eq!(client.run(&mut c, "INCR n"), "");
         if is_replaced {
+            c.members[0].broken_disk = false;
             assert_eq!(client.fail_over(&mut c), Ok(":2".into()));
         } else {
             c.advance_times(32, 100);

@@ -180,7 +180,7 @@ fn witnesses_leave_for_a_third_node_or_by_the_setting() {
 }
 
 #[test]
-fn third_node_joins_just_after_the_host_of_the_replica_and_a_witness_has_failed() {
+fn new_node_joins_just_after_the_host_of_the_replica_and_a_witness_has_failed() {
     for lost in 0..3 {
         let (mut c, mut witnesses) = witnessed(3);
         let mut advance = |c: &mut Group, ms| {
@@ -195,7 +195,7 @@ fn third_node_joins_just_after_the_host_of_the_replica_and_a_witness_has_failed(
         advance(&mut c, 500);
         c.follow(2, 0);
         advance(&mut c, 4_000);
-        assert_eq!((members(&mut c, 0), number(&mut c, "witnesses")), (3, 0), "witness {lost}");
+        assert_eq!((members(&mut c, 0), number(&mut c, "witnesses")), (2, 3), "witness {lost}");
         assert_eq!(c.run(0, "SET a 1"), "OK");
     }
 }

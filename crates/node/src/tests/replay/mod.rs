@@ -171,7 +171,8 @@ fn log_of_random_commands_gives_the_same_data_at_another_time() {
 #[test]
 fn random_commands_include_every_write_command() {
     // These empty the data, change only functions, or need another server.
-    const OTHERS: [&str; 7] = [
+    const OTHERS: [&str; 8] = [
+        "cluster|flushslot",
         "flushall",
         "flushdb",
         "function|delete",
