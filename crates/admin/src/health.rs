@@ -52,6 +52,7 @@ impl Health {
         let listed = group.all_nodes().ok().filter(|_| !group.is_cluster()).map_or(0, |nodes| nodes.len());
         let reason = match reason_not_ready(&mut client, listed)? {
             None if group.is_cluster() => reason_not_in_cluster(&mut client)?,
+            None if listed > 0 => reason_not_reached(&mut client, &group)?,
             reason => reason,
         };
         match reason {
@@ -82,6 +83,18 @@ fn reason_not_ready(client: &mut Client, listed: usize) -> Result<Option<String>
         // Also a sentinel, which has no role.
         _ => None,
     })
+}
+
+/// A new container has a new address, while caches of the name server return the old one. No sentinel could promote it then.
+fn reason_not_reached(client: &mut Client, group: &Group) -> Result<Option<String>> {
+    /// Twice the usual lifetime of a cached name. Later, a sentinel's trouble is no reason to take clients from this node.
+    const NEW_FOR_SECONDS: u64 = 60;
+    let info = client.info("default")?;
+    let uptime = info.get("uptime_in_seconds").and_then(|seconds| seconds.parse::<u64>().ok());
+    let is_new_replica =
+        info.contains_key("master_host") && uptime.is_some_and(|seconds| seconds < NEW_FOR_SECONDS);
+    let is_missed = is_new_replica && info.get("run_id").is_some_and(|run| !group.sentinels_reach(run));
+    Ok(is_missed.then(|| "a sentinel does not reach the replica yet".into()))
 }
 
 /// A node of a described cluster is ready when its shard has slots. The failure of another shard does not make it unready, or

@@ -193,6 +193,18 @@ impl Group {
         values.into_iter().max().unwrap_or(self.silent_after_default)
     }
 
+    /// Returns whether each sentinel that replies is connected to the replica with this run id.
+    pub(crate) fn sentinels_reach(&self, run: &str) -> bool {
+        let lists = self.ask_sentinels(|group, sentinel| {
+            Ok(sentinel.request(&["SENTINEL", "REPLICAS", &group.topology.name])?)
+        });
+        let is_reached = |replica: BTreeMap<String, String>| {
+            replica.get("runid").is_some_and(|id| id == run)
+                && replica.get("flags").is_some_and(|flags| !flags.contains("disconnected"))
+        };
+        lists.iter().all(|list| client::items(list).iter().map(client::fields).any(is_reached))
+    }
+
     /// Asks all sentinels at once. Returns the results of those that reply in time and without an error.
     fn ask_sentinels<T: Send + 'static>(&self, ask: fn(&Group, &mut Client) -> Result<T>) -> Vec<T> {
         let (sender, answers) = channel();
