@@ -1,5 +1,7 @@
 //! TLS with files as people have them: who may connect, and what the errors say.
 
+#[path = "tls/random_chains.rs"]
+mod random_chains;
 #[path = "tls/recipes.rs"]
 mod recipes;
 

@@ -38,7 +38,7 @@ root ca; issue plain ca
 "#;
 
 /// Runs a script in a new directory that has the authority `ca` and its certificate `plain`.
-fn made(name: &str, script: &str) -> Files {
+pub(super) fn made(name: &str, script: &str) -> Files {
     let files = Files::new(name);
     run(&files, &format!("{FUNCTIONS}{script}"));
     files
