@@ -13,6 +13,7 @@ mod elements;
 mod failover;
 mod file;
 mod fullsync;
+mod growth;
 mod load;
 mod machine;
 mod measurements;

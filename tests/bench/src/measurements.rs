@@ -4,8 +4,8 @@ use anyhow::{Context as _, Result};
 
 use self::Method::{Alone, InTurns};
 use super::{
-    Contender, Sample, Setting, bullmq, cluster, cores, cpu, elements, failover, file, fullsync, memory,
-    proxy, quorum, replica, snapshot, stalls, sweep, tls,
+    Contender, Sample, Setting, bullmq, cluster, cores, cpu, elements, failover, file, fullsync, growth,
+    memory, proxy, quorum, replica, snapshot, stalls, sweep, tls,
 };
 
 /// Rows that are measured together.
@@ -39,7 +39,7 @@ impl Method {
     }
 }
 
-pub(super) static MEASUREMENTS: [Measurement; 39] = [
+pub(super) static MEASUREMENTS: [Measurement; 40] = [
     Measurement {
         name: "gap-crash",
         about: "Pause in writes after the primary is killed, in ms",
@@ -219,6 +219,12 @@ pub(super) static MEASUREMENTS: [Measurement; 39] = [
         about: "Longest wait of a GET while millions of keys are added, deleted or expire, in ms",
         rounds: 3,
         measure: Alone(stalls::stalls),
+    },
+    Measurement {
+        name: "growth",
+        about: "Factor by which the CPU time per channel, client, user or other item grows with ten times as many",
+        rounds: 3,
+        measure: Alone(growth::growth),
     },
     Measurement {
         name: "zrank",
