@@ -16,7 +16,7 @@ const RESTART: Duration = Duration::from_secs(3);
 /// Time in which a restarted group waits for its nodes, and elects one.
 const FIRST_ELECTION: Duration = Duration::from_secs(4);
 /// Time after which a primary of two data nodes continues without a silent replica.
-const DROP: Duration = Duration::from_millis(2750);
+const DROP: Duration = Duration::from_millis(600);
 /// Time in which a sentinel of Redis or Valkey redirects one replica, and after which it demotes a former primary.
 const REDIRECTION: Duration = Duration::from_secs(2);
 const DEMOTION: Duration = Duration::from_secs(11);
