@@ -1133,7 +1133,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__serve)
-            opts="-h --dir --sentinel --cluster --name --tls --cacert --cert --key --any-host --listen --help"
+            opts="-h --dir --sentinel --cluster --name --tls --cacert --cert --key --any-host --listen --allow-host --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1168,6 +1168,10 @@ _tanist() {
                     return 0
                     ;;
                 --listen)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --allow-host)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

@@ -210,6 +210,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand serve" -l cacert -d 'Certi
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l listen -d 'Address to listen on' -r
+complete -c tanist -n "__fish_tanist_using_subcommand serve" -l allow-host -d 'A public name under which browsers reach the page; IP addresses and private names are always accepted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -s h -l help -d 'Print help (see more with \'--help\')'
