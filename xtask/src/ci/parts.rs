@@ -163,6 +163,7 @@ pub(super) const PARTS: &[Part] = &[
     full("clients", &[
         isolated("libraries", "tests/compat/clients/run.py $TESTED/tanist-server --tanist $TESTED/tanist"),
         isolated("libraries with TLS", "tests/compat/clients/run.py $TESTED/tanist-server --tls"),
+        isolated("suite of redis-py", "tests/compat/clients/redis_py_suite.py $TESTED/tanist"),
     ]),
     full("applications", &[
         isolated("default settings", "tests/applications/run.py $TESTED/tanist"),
@@ -232,7 +233,7 @@ pub(super) const PARTS: &[Part] = &[
         computes("mixups", "$BUILT/debug/tanist-sim --seeds 100 --stage mixups"),
         computes("proxies", "$BUILT/debug/tanist-sim --seeds 400 --stage proxies"),
         computes("slow disks", "$BUILT/debug/tanist-sim --seeds 100 --stage slow-disks"),
-computes("one node", "$BUILT/debug/tanist-sim --seeds 200 --stage lone-node"),
+        computes("one node", "$BUILT/debug/tanist-sim --seeds 200 --stage lone-node"),
         computes("witnesses", "$BUILT/debug/tanist-sim --seeds 200 --stage witnesses"),
         computes("mishaps", "$BUILT/debug/tanist-sim --seeds 100 --stage mishaps"),
         computes("moves", "$BUILT/debug/tanist-sim --seeds 20 --stage moves-short"),
