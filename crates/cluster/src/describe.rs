@@ -226,11 +226,12 @@ impl Cluster {
     /// Writes the reply to `CLUSTER LINKS`, with the connections for pings.
     pub fn describe_links(&self, reply: &mut Reply<'_>) {
         let open = self.bus.links.values().filter(|link| link.is_open());
-        let links: Vec<_> = open
+        let mut links: Vec<_> = open
             .filter_map(|link| {
                 Some((link, link.peer().filter(|(_, purpose)| *purpose == Purpose::Control)?.0))
             })
             .collect();
+        links.sort_by_key(|(link, node)| (*node, link.direction != Direction::Dialed));
         reply.array(links.len());
         for (link, node) in links {
             let node = node.to_string();

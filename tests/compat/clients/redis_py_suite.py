@@ -42,8 +42,6 @@ EXCLUDED_PREFIXES = [
     "tests/test_commands.py::TestRedisCommands::test_ar",
     # It also disconnects the replicas, so the next command sometimes gets NOQUORUM.
     "tests/test_commands.py::TestRedisCommands::test_client_kill_filter_by_maxage",
-    # It passes only by chance, because CLUSTER LINKS is not ordered by peer.
-    "tests/test_cluster.py::TestClusterRedisCommands::test_cluster_links",
     # These tests use no server, and need the package cryptography.
     "tests/test_ssl.py::TestOCSPCertificateBinding",
 ]
