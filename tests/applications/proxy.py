@@ -71,8 +71,11 @@ def many_clients(program):
 def tls(program):
     with group(program, *PATIENT, "--tls") as (directory, kill_primary):
         context = ssl.create_default_context(cafile=directory / "tls/ca.crt")
+        # A stopping proxy ends the input of a node in this way if it passes TLS through.
+        with context.wrap_socket(socket.create_connection((PROXY[0], 6379), timeout=60), server_hostname=PROXY[0]) as client:
+            assert count([client], lambda: socket.socket.shutdown(client, socket.SHUT_WR)) == [1]
         with context.wrap_socket(connect(), server_hostname=PROXY[0]) as client:
-            assert count([client], kill_primary) + count([client]) == [1, 2]
+            assert count([client], kill_primary) + count([client]) == [2, 3]
 
 
 def redis(program):
