@@ -7,7 +7,7 @@ use crate::record::Record;
 use crate::shard::{Lead, Shard};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tanist_sentinel_core::is_private_epoch;
+use tanist_sentinel_core::{is_private_epoch, orphan_age};
 use tanist_types::{HashSlot, LogPos, Mono, NodeId, Now, UnixMs};
 
 /// The state of another node.
@@ -151,16 +151,34 @@ impl Health {
             && may_elect(map, map.own_shard(), |id| self.may_serve_beyond(id, map))
     }
 
-    /// CL10: whether the primary of this node has failed together with so many voters that no election is possible, and they cannot be
-    /// serving clients elsewhere.
-    pub(crate) fn is_orphaned(&self, map: &Map) -> bool {
+    /// CL10: whether this replica must take over, because its primary has just failed together with so many voters that no election is
+    /// possible, and they cannot be serving clients elsewhere.
+    pub(crate) fn is_orphaned(&self, map: &Map, timeout: Duration, now: Now) -> bool {
         let has_failed = |id| self.condition(id) == Condition::Failed;
         // After a cut has healed, the mark outlasts the reports.
         let is_gone = |id| {
             has_failed(id) && self.reports(id, map) > map.sizes().len() / 2 && !self.may_serve_beyond(id, map)
         };
         let shard = map.own_shard();
-        shard.primary().is_some_and(is_gone) && !shard.most_voters(|id| !is_gone(id))
+        // A replica that had lost its primary long before the failure would erase all later writes.
+        let is_recent = |id| {
+            let age = self
+                .contacts
+                .get(&id)
+                .and_then(|contact| contact.last_reply)
+                .map(|at| at.0.abs_diff(now.wall().0));
+            age.is_some_and(|ms| Duration::from_millis(ms) <= orphan_age(timeout))
+        };
+        // No vote decides between two survivors that do not reach each other.
+        let is_able = |id| {
+            map.record(id)
+                .and_then(|record| record.process)
+                .is_some_and(|process| process.has_copy && process.may_take_over)
+        };
+        shard.primary().is_some_and(|id| is_gone(id) && is_recent(id))
+            && !shard.most_voters(|id| !is_gone(id))
+            && shard.replicas().filter(|id| !is_gone(*id) && is_able(*id)).min() == Some(map.own.id)
+            && self.reports(map.own.id, map) == 0
     }
 
     /// Whether a node may be running beyond a cut, on a side that serves clients. If other owners report its failure, that side must be able
@@ -195,7 +213,8 @@ impl Health {
         };
         let suspected_at = self
             .suspects()
-            .filter(|id| map.record(*id).is_some_and(is_overruled))
+            // CL10 overrules crashed nodes too, which says nothing about silent ones.
+            .filter(|id| !self.is_down(*id) && map.record(*id).is_some_and(is_overruled))
             .map(|id| self.contacts[&id].suspected_at)
             .max();
         self.contacts

@@ -73,6 +73,12 @@ pub enum Urgency {
     Orphaned,
 }
 
+/// Returns for how long after its last contact with the primary a replica may use [`Urgency::Orphaned`].
+#[must_use]
+pub fn orphan_age(node_timeout: Duration) -> Duration {
+    (node_timeout * 3).max(Duration::from_secs(10))
+}
+
 /// What an embedded sentinel reports to its node, instead of a configuration file and events.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Report {
@@ -300,6 +306,10 @@ impl Sentinel {
                 Urgency::Orphaned
                     if g.primary().detector.down()
                         && !g.commits_by_quorum()
+                        && (own.info.link_up
+                            || u64::try_from(own.info.link_down_secs).is_ok_and(|seconds| {
+                                seconds <= orphan_age(g.settings.down_after).as_secs()
+                            }))
                         && s.now.mono >= g.candidacy.not_before =>
                 {
                     g.candidacy.not_before =

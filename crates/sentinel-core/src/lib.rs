@@ -45,7 +45,7 @@ mod witness;
 
 pub use conf::{BadConfig, Config};
 pub use election::is_private_epoch;
-pub use embedded::{AssignedNode, Assignment, LinkTarget, Promises, Report, Urgency};
+pub use embedded::{AssignedNode, Assignment, LinkTarget, Promises, Report, Urgency, orphan_age};
 pub use failover::pick_by_majority;
 pub use io::{Input, Level, LinkId, LinkLoss, Output, PersistId, ScriptEnd, ScriptId, SessionId, Usage};
 

@@ -60,7 +60,7 @@ impl Cluster {
         self.evaluate();
         self.tend_witnesses(now);
         self.close_idle_slots(now);
-        self.tick_sentinels(now.mono);
+        self.tick_sentinels(now);
     }
 
     /// Begins a connection that has arrived at this node's address `local`. With a `refusal`, it is closed with that reason.

@@ -1,6 +1,8 @@
 //! The procedures with which operators of Redis Cluster stop, repair and protect a cluster.
 
 use std::os::unix::fs::PermissionsExt;
+use std::thread::sleep;
+use std::time::Duration;
 
 use tanist_lab::process::Signal;
 
@@ -34,17 +36,35 @@ fn takeover_serves_all_keys_after_the_site_of_the_primaries_has_fallen_silent() 
     cluster.await_counter(3, "1");
 }
 
-#[test]
-fn last_node_of_three_takes_over_by_the_reports_of_the_other_shards() {
-    let mut cluster = Cluster::start("");
+/// Returns a cluster whose first shard has the nodes 0, 3 and 6, and no witnesses.
+fn with_shard_of_three() -> Cluster {
+    let mut cluster = Cluster::start("--cluster-ping-interval 500");
     cluster.nodes.push(cluster.spawn(6, directory("shards")));
     cluster.meet(6);
     cluster.await_reply(6, &format!("CLUSTER REPLICATE {}", cluster.call(0, "CLUSTER MYID")), "OK");
     cluster.await_reply(3, "PUBSUB NUMSUB __tanist__:state", "state 3");
+    cluster
+}
+
+#[test]
+fn last_node_of_three_takes_over_by_the_reports_of_the_other_shards() {
+    let mut cluster = with_shard_of_three();
     [6, 0].into_iter().for_each(|i| cluster.kill(i));
     cluster.await_reply(1, "CLUSTER SHARDS", "health fail");
-    (1..6).for_each(|i| _ = cluster.call(i, "CONFIG SET cluster-node-timeout 2000"));
+    (1..6).for_each(|i| _ = cluster.call(i, "CONFIG SET cluster-node-timeout 6000"));
     cluster.await_counter(3, "1");
+}
+
+#[test]
+fn last_node_of_three_stays_a_replica_if_it_had_lost_its_primary_long_before() {
+    let mut cluster = with_shard_of_three();
+    assert_eq!(cluster.call_all(3, &["CONFIG SET masterauth wrong", "CLIENT KILL TYPE master"]), "1");
+    sleep(Duration::from_secs(12));
+    [6, 0].into_iter().for_each(|i| cluster.kill(i));
+    (1..6).for_each(|i| _ = cluster.call(i, "CONFIG SET cluster-node-timeout 2000"));
+    cluster.await_reply(3, "CLUSTER NODES", "master,fail ");
+    sleep(Duration::from_secs(3));
+    assert!(cluster.call(3, "ROLE").starts_with("slave"));
 }
 
 #[test]

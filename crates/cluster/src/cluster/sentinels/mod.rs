@@ -134,7 +134,7 @@ impl Cluster {
     }
 
     /// Repeats the assignments and an operator's request.
-    pub(super) fn tick_sentinels(&mut self, now: Mono) {
+    pub(super) fn tick_sentinels(&mut self, now: Now) {
         let Sentinels { running, inputs, .. } = &mut self.sentinels;
         let is_behind = |(_, one): &(&ShardId, &Running)| {
             one.assignment.primary.is_some_and(|(_, epoch)| epoch > one.core.primary_epoch())
@@ -145,10 +145,10 @@ impl Cluster {
                 .filter(is_behind)
                 .map(|(shard, one)| (*shard, Input::Assigned(one.assignment.clone()))),
         );
-        self.pursue_request(now);
+        self.pursue_request(now.mono);
         let urgency = match self.map.own.process {
             Some(own) if !own.has_copy || !own.may_take_over => return,
-            _ if self.health.is_orphaned(&self.map) => Urgency::Orphaned,
+            _ if self.health.is_orphaned(&self.map, self.settings.node_timeout, now) => Urgency::Orphaned,
             _ if self.is_better_connected_than_primary() => Urgency::Planned,
             _ => return,
         };
