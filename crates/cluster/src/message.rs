@@ -4,7 +4,7 @@
 //! acceptor: CHALLENGE node run nonce
 //! dialer:   HELLO node run nonce purpose proof...
 //! acceptor: WELCOME proof... | REFUSED reason
-//! then:     RECORD ... | BAN node count | PING digest suspects inventory | INVENTORY marks | PONG digest offset moves
+//! then:     RECORD ... | BAN node count | PING digest suspects inventory | INVENTORY marks | PONG digest offset abilities
 //!           | PUBLISH channel payload | SPUBLISH channel payload
 //!           | VOTES shard bytes | MOVE ... (see `moves::message`)
 //! ```
@@ -19,6 +19,16 @@ use std::collections::BTreeSet;
 use std::str::FromStr;
 use tanist_resp::{Args, encode_command};
 use tanist_types::{ConfigEpoch, LogPos, NodeId, ShardId};
+
+/// What the version of a node can do. Each includes the earlier ones, and adds a word to its `PONG`.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Ability {
+    Basic,
+    /// It takes part in hand-overs of slots.
+    Moves,
+    /// It delivers what a replica of its shard publishes.
+    ShardMessages,
+}
 
 /// What a connection is for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -104,11 +114,11 @@ pub(crate) enum Message {
     },
     /// The records and bans that the sender has.
     Inventory(BTreeSet<Mark>),
-    /// `offset` is the end of the sender's log. `moves_slots`: its version can take part in hand-overs.
+    /// `offset` is the end of the sender's log.
     Pong {
         digest: Digest,
         offset: LogPos,
-        moves_slots: bool,
+        ability: Ability,
     },
     Transfer(Transfer),
     Notice(Notice),
@@ -186,7 +196,11 @@ impl Message {
             b"PONG" => Message::Pong {
                 digest: Digest(parsed(word(1))?),
                 offset: LogPos(parsed(word(2)).unwrap_or(0)),
-                moves_slots: word(3).is_some(),
+                ability: match args.len() {
+                    ..=3 => Ability::Basic,
+                    4 => Ability::Moves,
+                    _ => Ability::ShardMessages,
+                },
             },
             b"MOVE" => moves::parse_message(args)?,
             b"VOTES" => Message::Votes(parsed(word(1))?, word(2)?.to_vec()),
@@ -237,10 +251,10 @@ impl Message {
                 let bytes: Vec<u8> = marks.iter().flat_map(|mark| mark.0.to_be_bytes()).collect();
                 return encode_command(out, &[&b"INVENTORY"[..], &bytes]);
             }
-            Message::Pong { digest, offset, moves_slots } => (
+            Message::Pong { digest, offset, ability } => (
                 "PONG",
                 vec![digest.0.to_string(), offset.to_string()],
-                Vec::from_iter(moves_slots.then_some(&b"m"[..])),
+                [&b"m"[..], b"s"][..*ability as usize].to_vec(),
             ),
             Message::Transfer(transfer) => return transfer.encode(out),
             Message::Notice(notice) => return notice.encode(out),

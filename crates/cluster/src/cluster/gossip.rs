@@ -190,11 +190,9 @@ impl Cluster {
             (Purpose::Move, Message::Transfer(transfer)) => {
                 self.transfer_received(id, other.node, transfer, now)?
             }
-            (Purpose::Control, Message::Pong { offset, moves_slots, .. })
-                if direction == Direction::Dialed =>
-            {
+            (Purpose::Control, Message::Pong { offset, ability, .. }) if direction == Direction::Dialed => {
                 let contact = self.health.contacts.entry(other.node);
-                contact.and_modify(|contact| (contact.offset, contact.cannot_move) = (offset, !moves_slots));
+                contact.and_modify(|contact| (contact.offset, contact.ability) = (offset, Some(ability)));
                 self.pong(id, other.node, now)
             }
             (Purpose::Messages, Message::Publish { audience, channel, payload }) => {

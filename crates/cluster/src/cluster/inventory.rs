@@ -4,7 +4,7 @@
 use super::Cluster;
 use crate::bus::{Direction, LinkId};
 use crate::map::Ban;
-use crate::message::{Digest, Mark, Message};
+use crate::message::{Ability, Digest, Mark, Message};
 use crate::record::Record;
 use crate::witnesses::number;
 use std::collections::BTreeSet;
@@ -34,7 +34,7 @@ impl Cluster {
     }
 
     pub(super) fn pong_message(&self, digest: Digest) -> Message {
-        Message::Pong { digest, offset: self.member.offset, moves_slots: true }
+        Message::Pong { digest, offset: self.member.offset, ability: Ability::ShardMessages }
     }
 
     pub(super) fn inventory(&self) -> Message {

@@ -4,6 +4,7 @@ use super::message::{Notice, Offer};
 use crate::admin::Refusal;
 use crate::bus::{Action, Level};
 use crate::cluster::Cluster;
+use crate::message::Ability;
 use std::collections::VecDeque;
 use std::time::Duration;
 use tanist_types::{Id, Mono, NodeId, Now, ShardId, SlotSet, UnixMs};
@@ -162,7 +163,7 @@ impl Cluster {
     pub(super) fn check_peer(&self, peer: NodeId) -> Result<ShardId, Refusal> {
         let record = self.map.record(peer).ok_or(Refusal::UnknownNode(peer))?;
         let mut nodes = self.map.shard_of(record).nodes.iter().chain(&self.map.own_shard().nodes);
-        match nodes.find(|id| self.health.contacts.get(id).is_some_and(|contact| contact.cannot_move)) {
+        match nodes.find(|id| self.health.lacks(**id, Ability::Moves)) {
             _ if !self.leads() => Err(Refusal::ReplicaAsMover),
             _ if !self.map.leads(record) => Err(Refusal::ReplicaAsOwner),
             _ if record.shard == self.map.own.shard => Err(Refusal::SameShard),

@@ -113,7 +113,9 @@ impl Node {
         };
         let is_local = || match command.full_name {
             "ssubscribe" | "sunsubscribe" => cluster.core.is_in_own_shard(slot),
-            "spublish" => self.is_replica() && cluster.core.is_in_own_shard(slot),
+            "spublish" => {
+                self.is_replica() && cluster.core.is_in_own_shard(slot) && cluster.core.can_publish_to_shard()
+            }
             // Tools may name keys that have moved already. Any that are here would replace newer ones, or revive deleted ones.
             "migrate" => {
                 cluster.core.is_open(slot)
