@@ -15,19 +15,34 @@ impl Worker {
         let Some((mut missing, present)) = self.users(source)?.zip(self.users(target)?) else {
             return Ok(());
         };
-        missing.retain(|name, _| !present.contains_key(name));
+        // A shard that is in use may be the first to have removed a password.
+        let is_new = map.owners().all(|owner| owner.id != target.id);
+        // Of an existing user, only further passwords are copied: it keeps the permissions that the operator has given it.
+        missing.retain(|name, rules| {
+            let Some(own) = present.get(name) else { return true };
+            *rules = rules
+                .split(' ')
+                .filter(|rule| rule.starts_with('#') && !own.contains(rule))
+                .collect::<Vec<_>>()
+                .join(" ");
+            is_new && !rules.is_empty() && !own.split(' ').any(|rule| rule == "nopass")
+        });
         for other in map.owners().filter(|other| other.id != target.id) {
             if !missing.is_empty()
                 && let Some(theirs) = self.users(other)?
             {
-                missing.retain(|name, _| theirs.contains_key(name));
+                missing.retain(|name, rules| {
+                    theirs.get(name).is_some_and(|theirs| {
+                        !present.contains_key(name) || rules.split(' ').all(|hash| theirs.contains(hash))
+                    })
+                });
             }
         }
         for (name, rules) in missing {
             let (address, mut node) = (&target.address, self.connect(&target.address)?);
             ensure!(
                 node.setting("replicate-users")? == "yes",
-                "{address} lacks the user {name}, who would lose access to the moved keys. Create it on all nodes of that shard, or \
+                "{address} lacks the user {name} or a password of it, which would lose access to the moved keys. Add it on all nodes of that shard, or \
                  send that primary `CONFIG SET replicate-users yes` to have it copied"
             );
             let words: Vec<&str> = ["ACL", "SETUSER", &name].into_iter().chain(rules.split(' ')).collect();
