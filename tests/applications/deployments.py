@@ -10,7 +10,15 @@ from lab import ROOT
 from lab.cluster import HOSTS, PORT, run
 from lab.processes import wait
 from lab.resp import Link
-from servers import Server, Site, await_discovery, begin_quorum_commit, cut, heal, replica_of
+from servers import (
+    Server,
+    Site,
+    await_discovery,
+    begin_quorum_commit,
+    cut,
+    heal,
+    replica_of,
+)
 
 # The hash tag of all keys. In a cluster, the faults affect the primary of its slot.
 TAG = "{test}"

@@ -44,7 +44,7 @@ def compare(comparison, options):
         ours.symlink_to(options.program)
         servers = [ours, options.valkey]
         if comparison in WITH_PORTS:
-            members = [Member(machine, [program], *DIRECTIVES) for program in servers]
+            members = [Member(machine, [ours], *DIRECTIVES, "reported-redis-version 7.2.4"), Member(machine, [options.valkey], *DIRECTIVES)]
             for member in members:
                 member.await_start()
             servers = [str(member.port) for member in members]
