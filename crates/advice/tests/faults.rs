@@ -69,7 +69,7 @@ fn worst_case_follows_from_the_settings_and_the_placement() {
             "4 s of writes, until repaired",
         ),
         ("abc; quorum-commit yes", Fault::Zone, "all data, until repaired"),
-        (TWO, Fault::Host, "nothing, 2.75 s"),
+        (TWO, Fault::Host, "nothing, 600 ms"),
         ("abc; sentinel a; sentinel d 1; sentinel d 2", Fault::Host, "1 s of writes, until repaired"),
         (
             "abc; sentinel a; sentinel d 1; sentinel d 2; sentinel-directive stale-view-timeout 0",
