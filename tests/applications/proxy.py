@@ -28,15 +28,11 @@ PATIENT = ("--quorum-commit", "--down-after", "30000", "--sentinel-directive", "
 @contextlib.contextmanager
 def group(program, *options):
     """Yields the directory of a running group, and a function that kills its primary."""
-
-    def kill_primary():
-        nodes = json.loads(run(program, "status", "--dir", directory, "--json"))["nodes"]
-        os.kill(next(node["pid"] for node in nodes if node["role"] == "primary"), signal.SIGKILL)
-
     with tempfile.TemporaryDirectory() as directory:
         run(program, "up", "--detach", "--dir", directory, *options)
         try:
-            yield pathlib.Path(directory), kill_primary
+            nodes = json.loads(run(program, "status", "--dir", directory, "--json", status=None))["nodes"]
+            yield pathlib.Path(directory), lambda: os.kill(nodes[0]["pid"], signal.SIGKILL)
         except BaseException:
             print(pathlib.Path(directory, "proxy/log").read_text())
             raise
