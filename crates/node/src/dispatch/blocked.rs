@@ -85,7 +85,7 @@ impl Node {
         let mut out = Vec::new();
         let mut run = Run::new(now, &mut out, outs, watch);
         let is_attached = session.attachment.is_some();
-        let ran = (!is_attached || self.serves_proxies())
+        let ran = (!is_attached || self.serves_proxies() && !self.awaits_better_disk(now, run.outs))
             && self.rerun_command(&mut run, &mut session, args.as_args());
         if !ran {
             session.waiting = waiting;

@@ -38,6 +38,18 @@ impl Node {
         }
     }
 
+    /// Returns whether the disk has failed so recently that a switchover may follow.
+    #[inline]
+    pub(crate) fn awaits_better_disk(&mut self, now: Now, outs: &mut Outputs) -> bool {
+        // A failed snapshot or a new setting refuses writes at once, and not only from the next tick.
+        if !self.repl.disk.writes.are_refused()
+            && (self.cannot_save() || self.log.write_failure(&self.config).is_some())
+        {
+            self.track_disk(now, outs);
+        }
+        self.repl.disk.writes.are_just_refused()
+    }
+
     /// Closes the connections of sentinels on which a reply waits for the failed disk, and all later replies with it.
     /// The sentinels connect again at once.
     fn close_waiting_sentinels(&self, outs: &mut Outputs) {

@@ -41,7 +41,7 @@ impl Node {
         }
         // PS6: the client must not see a refusal that the next primary would spare it.
         if awaits_script
-            || self.repl.disk.writes.are_just_refused()
+            || self.awaits_better_disk(run.now, run.outs)
             || !self.serves_proxies()
             || self.holds_reads()
         {

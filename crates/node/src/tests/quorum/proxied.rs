@@ -243,6 +243,15 @@ fn request_that_was_not_kept_closes_the_connection_only_until_it_is_answered() {
 }
 
 #[test]
+fn write_waits_from_the_moment_of_a_disk_failure() {
+    let mut c = group(3);
+    let mut client = Proxied::new(&mut c, "CONFIG SET save '3600 1'; INCR n");
+    c.members[0].world.node.saving.last_ok = false;
+    assert_eq!(client.run(&mut c, "INCR n"), "");
+    assert_eq!(client.fail_over(&mut c), Ok(":2".into()));
+}
+
+#[test]
 fn write_waits_for_the_switchover_after_a_disk_failure_but_not_forever() {
     for is_replaced in [true, false] {
         let mut c = group(3);
