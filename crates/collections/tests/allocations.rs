@@ -123,14 +123,14 @@ fn streams_count_their_groups_and_producers() {
         let name = |number: u64| format!("{number:width$}").into_bytes();
         let ids = || (0..pending).map(|ms| StreamId { ms, seq: 1 });
         for number in 0..groups {
-            let group = stream.groups_mut().entry(name(number).into()).or_default();
+            let mut group = stream.groups_mut().get_or_insert(&name(number), Default::default());
             (0..consumers).for_each(|number| _ = group.add_consumer(&name(number), 0));
             ids().for_each(|id| group.deliver(id, (id.ms % consumers) as usize, 1, 1));
         }
         check(&stream, "deliveries");
-        stream.groups_mut().values_mut().for_each(|group| ids().for_each(|id| group.release(id, 1)));
+        stream.groups_mut().change_each(|_, group| ids().for_each(|id| group.release(id, 1)));
         check(&stream, "releases");
-        stream.groups_mut().values_mut().for_each(|group| ids().for_each(|id| _ = group.acknowledge(id)));
+        stream.groups_mut().change_each(|_, group| ids().for_each(|id| _ = group.acknowledge(id)));
         check(&stream, "acknowledgements");
         for id in ids() {
             stream.producers_mut(IdWindow::MAX).record(&name(id.ms % consumers), &name(id.ms), id, 0);

@@ -4,7 +4,7 @@
 
 use crate::engine::{Engine, FunctionRef, Purpose, ScriptRequest, ScriptResponse, Step, Versions};
 use crate::flags::{self, Flags};
-use hashbrown::HashMap;
+use hashbrown::{HashMap, HashSet};
 use std::collections::BTreeMap;
 
 /// Maximum number of instruction slices for loading one library. Counted, not timed, so that all nodes agree
@@ -53,6 +53,14 @@ pub enum Policy {
     Replace,
 }
 
+/// A function in the index of all libraries.
+#[derive(Debug)]
+struct Indexed {
+    function: FunctionRef,
+    flags: Flags,
+    library: Box<[u8]>,
+}
+
 /// All libraries and the Lua state that runs their functions.
 #[derive(Debug)]
 pub struct Libraries {
@@ -62,7 +70,7 @@ pub struct Libraries {
     versions: Versions,
     libraries: BTreeMap<Vec<u8>, Library>,
     /// Functions of all libraries, by lowercase name.
-    functions: HashMap<Vec<u8>, (FunctionRef, Flags)>,
+    functions: HashMap<Vec<u8>, Indexed>,
     bytes: usize,
     /// Log lines written by libraries while they were loaded.
     lines: Vec<Line>,
@@ -145,13 +153,13 @@ impl Libraries {
 
     /// Builds all libraries to restore, or none.
     fn stage_all(&mut self, codes: &[Vec<u8>], policy: Policy) -> Result<Vec<Library>, LoadError> {
-        let mut staged: Vec<Library> = Vec::new();
+        let (mut staged, mut names) = (Vec::new(), HashSet::new());
         let result = codes.iter().try_for_each(|code| {
-            let library = self.stage(code, policy, &staged)?;
+            let library = self.stage(code, policy, &mut names)?;
             staged.push(library);
             Ok(())
         });
-        if let Err(error) = result.and_then(|()| self.check_staged(policy, &staged)) {
+        if let Err(error) = result.and_then(|()| self.check_staged(policy, &staged, &names)) {
             for library in staged {
                 self.drop_functions(&library.functions);
             }
@@ -160,24 +168,36 @@ impl Libraries {
         Ok(staged)
     }
 
-    /// Builds one of the libraries to restore.
-    fn stage(&mut self, code: &[u8], policy: Policy, staged: &[Library]) -> Result<Library, LoadError> {
+    /// Builds one of the libraries to restore, and adds its name to `names`.
+    fn stage(
+        &mut self,
+        code: &[u8],
+        policy: Policy,
+        names: &mut HashSet<Vec<u8>>,
+    ) -> Result<Library, LoadError> {
         let name = flags::library_name(code)?;
         let clashes = policy == Policy::Append && self.libraries.contains_key(&name);
-        if clashes || staged.iter().any(|other| other.name == name) {
+        if clashes || !names.insert(name.clone()) {
             return Err(format!("ERR Library {} already exists", String::from_utf8_lossy(&name)));
         }
         self.build(name, code)
     }
 
     /// Checks that no function name of the libraries to restore is taken.
-    fn check_staged(&self, policy: Policy, staged: &[Library]) -> Result<(), LoadError> {
-        let replaced = |other: &[u8]| policy == Policy::Flush || staged.iter().any(|s| s.name == other);
-        for (i, library) in staged.iter().enumerate() {
-            let earlier = |f: &&Function| {
-                staged[..i].iter().any(|s| s.functions.iter().any(|o| o.name.eq_ignore_ascii_case(&f.name)))
-            };
-            let twice = library.functions.iter().find(earlier).map(|f| f.name.clone());
+    fn check_staged(
+        &self,
+        policy: Policy,
+        staged: &[Library],
+        names: &HashSet<Vec<u8>>,
+    ) -> Result<(), LoadError> {
+        let replaced = |other: &[u8]| policy == Policy::Flush || names.contains(other);
+        let mut seen = HashSet::new();
+        for library in staged {
+            let twice = library
+                .functions
+                .iter()
+                .find(|f| !seen.insert(f.name.to_ascii_lowercase()))
+                .map(|f| f.name.clone());
             if let Some(taken) = twice.or_else(|| self.taken(library, replaced)) {
                 return Err(format!("ERR Function {} already exists", String::from_utf8_lossy(&taken)));
             }
@@ -188,9 +208,11 @@ impl Libraries {
     /// Returns a function name of `library` that another library uses, except for libraries that will be
     /// `replaced`.
     fn taken(&self, library: &Library, replaced: impl Fn(&[u8]) -> bool) -> Option<Vec<u8>> {
-        let others = self.libraries.values().filter(|other| !replaced(&other.name));
-        let mut names = others.flat_map(|other| &other.functions).map(|f| &f.name);
-        names.find(|name| library.functions.iter().any(|f| f.name.eq_ignore_ascii_case(name))).cloned()
+        library.functions.iter().find_map(|new| {
+            let other = &self.functions.get(&new.name.to_ascii_lowercase())?.library;
+            let other = self.libraries.get(&**other).filter(|other| !replaced(&other.name))?;
+            other.functions.iter().find(|f| f.name.eq_ignore_ascii_case(&new.name)).map(|f| f.name.clone())
+        })
     }
 
     /// Compiles and runs a library's code.
@@ -230,7 +252,10 @@ impl Libraries {
 
     fn insert(&mut self, library: Library) {
         for f in &library.functions {
-            self.functions.insert(f.name.to_ascii_lowercase(), (f.function, f.flags));
+            self.functions.insert(
+                f.name.to_ascii_lowercase(),
+                Indexed { function: f.function, flags: f.flags, library: library.name[..].into() },
+            );
         }
         self.bytes += size_of(&library);
         self.libraries.insert(library.name.clone(), library);
@@ -255,10 +280,11 @@ impl Libraries {
     /// Finds a function by its case-insensitive name.
     #[must_use]
     pub fn find(&self, function: &[u8]) -> Option<(FunctionRef, Flags)> {
-        match function.iter().any(u8::is_ascii_uppercase) {
-            true => self.functions.get(&function.to_ascii_lowercase()).copied(),
-            false => self.functions.get(function).copied(),
-        }
+        let found = match function.iter().any(u8::is_ascii_uppercase) {
+            true => self.functions.get(&function.to_ascii_lowercase()),
+            false => self.functions.get(function),
+        };
+        found.map(|found| (found.function, found.flags))
     }
 
     /// All libraries, sorted by name.
@@ -328,13 +354,14 @@ fn run_load(engine: &mut Engine) -> (Result<(), LoadError>, Vec<Line>) {
 
 /// Checks the names of the registered functions.
 fn check_names(functions: &[Function]) -> Result<(), LoadError> {
-    for (i, f) in functions.iter().enumerate() {
+    let mut seen = HashSet::new();
+    for f in functions {
         if !flags::is_name(&f.name) {
             return Err("ERR Function names can only contain letters, numbers, or underscores(_) and must be at least \
                         one character long"
                 .into());
         }
-        if functions[..i].iter().any(|other| other.name.eq_ignore_ascii_case(&f.name)) {
+        if !seen.insert(f.name.to_ascii_lowercase()) {
             return Err("ERR Function already exists in the library".into());
         }
     }

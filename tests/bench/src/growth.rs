@@ -23,6 +23,7 @@ const OF_ONE_CLIENT: &[(&str, Steps)] = &[
     ("watched-keys", &["WATCH k@", "SET k@ v", "UNWATCH"]),
     ("queued-commands", &["MULTI", "SET k@ v", "EXEC"]),
     ("tracked-keys", &["CLIENT TRACKING on NOLOOP", "GET k@", "SET k@ v"]),
+    ("prefixes", &["CLIENT TRACKING on BCAST NOLOOP PREFIX k@:", "SET k@: v"]),
     ("scripts", &["SCRIPT LOAD return~@", "EVAL return~@ 0", "EVAL return~-@ 0"]),
     (
         "libraries",

@@ -5,6 +5,7 @@
 
 mod claims;
 mod group;
+mod groups;
 mod id;
 mod node;
 mod producers;
@@ -21,10 +22,12 @@ use crate::mover::Mover;
 use crate::node_deque::reserve_one;
 use crate::policy::EncodingPolicy;
 use crate::size_class::size_class;
+use groups::GroupsByName;
 use node::Node;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 pub use group::{Consumer, Delivery, Group};
+pub use groups::{GroupMut, Groups};
 pub use id::StreamId;
 pub use node::{Fields, StreamEntry, node_entries};
 pub use producers::{IdWindow, Producers};
@@ -39,9 +42,6 @@ const FIELD_OVERHEAD: usize = 32;
 
 /// Defragmentation copies the consumer groups of a stream at once, unless that is more effort than this.
 const MAX_COPIED: usize = 512;
-
-/// The consumer groups by name. Each has its own allocation, because most of the places in a tree stay empty.
-type Groups = BTreeMap<Box<[u8]>, Box<Group>>;
 
 /// A stream.
 #[derive(Clone, Default, PartialEq, Debug)]
@@ -132,8 +132,8 @@ impl Stream {
 
     /// Returns the consumer groups by name.
     #[must_use]
-    pub fn groups(&self) -> &Groups {
-        &self.0.groups
+    pub fn groups(&self) -> &GroupsByName {
+        self.0.groups.by_name()
     }
 
     /// Returns the consumer groups for changes.
@@ -156,7 +156,7 @@ impl Stream {
     #[must_use]
     pub fn extras(&self) -> StreamExtras {
         match self.0.producers {
-            _ if self.0.groups.values().any(|group| group.released().len() > 0) => StreamExtras::Releases,
+            _ if self.groups().values().any(|group| group.released().len() > 0) => StreamExtras::Releases,
             Some(_) => StreamExtras::Producers,
             None => StreamExtras::None,
         }
@@ -164,7 +164,7 @@ impl Stream {
 
     /// Returns the entries and the consumer group with this name, to deliver entries to it; `None` if there
     /// is no such group.
-    pub fn view_and_group(&mut self, name: &[u8]) -> Option<(StreamView<'_>, &mut Group)> {
+    pub fn view_and_group(&mut self, name: &[u8]) -> Option<(StreamView<'_>, GroupMut<'_>)> {
         let inner = &mut *self.0;
         Some((StreamView { nodes: &inner.nodes, meta: inner.meta }, inner.groups.get_mut(name)?))
     }
@@ -381,19 +381,16 @@ impl Collection for Stream {
     }
 
     fn allocated(&self) -> usize {
-        let groups: usize =
-            self.0.groups.iter().map(|(name, group)| size_class(name.len()) + group.allocated()).sum();
         size_class(size_of::<Inner>())
-            + trees::tree_bytes::<(Box<[u8]>, Box<Group>)>(self.0.groups.len())
             + self.0.node_bytes
             + self.0.nodes.capacity() * size_of::<Node>()
-            + groups
+            + self.0.groups.allocated()
             + self.producers().map_or(0, Producers::allocated)
     }
 
     fn free_effort(&self) -> usize {
         self.0.nodes.len()
-            + 2 * self.0.groups.values().map(|group| group.effort()).sum::<usize>()
+            + 2 * self.groups().values().map(|group| group.effort()).sum::<usize>()
             + self.producers().map_or(0, Producers::effort)
     }
 
@@ -401,7 +398,7 @@ impl Collection for Stream {
         if from == 0 {
             self.0 = mover.rebox(std::mem::take(&mut self.0));
             mover.deque(&mut self.0.nodes);
-            let effort: usize = self.0.groups.values().take(MAX_COPIED + 1).map(|group| group.effort()).sum();
+            let effort: usize = self.groups().values().take(MAX_COPIED + 1).map(|group| group.effort()).sum();
             if effort <= MAX_COPIED {
                 self.0.groups = self.0.groups.clone();
                 mover.spend(effort);

@@ -198,10 +198,10 @@ fn lag_is_unknown_after_deletions() {
     for ms in 1..=5 {
         add(&mut stream, NewId::NextOf(ms), &row, &policy(0, 0)).unwrap();
     }
-    stream.groups_mut().insert((*b"g").into(), Group::new(StreamId::MIN, None).into());
+    stream.groups_mut().get_or_insert(b"g", Group::new(StreamId::MIN, None));
     let id = |ms| StreamId { ms, seq: 0 };
     let counts = |stream: &mut Stream, ms: Option<u64>| {
-        let (view, group) = stream.view_and_group(b"g").unwrap();
+        let (view, mut group) = stream.view_and_group(b"g").unwrap();
         if let Some(ms) = ms {
             group.advance(view, id(ms));
         }

@@ -208,7 +208,7 @@ fn xclaim(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
     let changes = ctx.edit_replying::<Stream, _>(key, hash, Missing::Leave, |stream, _, reply| {
         let mut changes = Claimed::default();
-        let Some((stream, group)) = stream.view_and_group(args.at(2)) else { return Ok(changes) };
+        let Some((stream, ref mut group)) = stream.view_and_group(args.at(2)) else { return Ok(changes) };
         if o.last > group.last {
             group.last = o.last;
             changes.last_changed = true;
@@ -262,7 +262,7 @@ fn xautoclaim(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
     let changes = ctx.edit_replying::<Stream, _>(key, hash, Missing::Leave, |stream, _, reply| {
         let mut changes = Claimed::default();
-        let Some((stream, group)) = stream.view_and_group(args.at(2)) else { return changes };
+        let Some((stream, ref mut group)) = stream.view_and_group(args.at(2)) else { return changes };
         let owner = consumer(group, args.at(3), now, &mut changes);
         let claim_options = ClaimRule { owner, now, min_idle, at: now, count: None, force: false, just_id };
         // The cursor comes first in the reply, but is known last.

@@ -133,7 +133,7 @@ fn xgroup_create(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let edited = ctx.edit::<Stream, _>(key, hash, Missing::Create, |stream, _| {
         let exists = stream.groups().contains_key(name);
         if !exists {
-            stream.groups_mut().insert(name.into(), Group::new(id, options.read).into());
+            stream.groups_mut().get_or_insert(name, Group::new(id, options.read));
         }
         !exists
     })?;
@@ -156,7 +156,7 @@ fn xgroup_setid(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let options = parse_options(args, false)?;
     with_stream(ctx, args, |stream, name| {
         let last = stream.meta().last;
-        let group = stream.groups_mut().get_mut(name).ok_or_else(|| no_group(args))?;
+        let mut group = stream.groups_mut().get_mut(name).ok_or_else(|| no_group(args))?;
         if args.len() > 7 {
             return Err(subcommand_error(args, "XGROUP"));
         }
@@ -172,7 +172,7 @@ fn xgroup_setid(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// `XGROUP DESTROY key group`
 fn xgroup_destroy(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let removed = with_stream(ctx, args, |stream, name| Ok(stream.groups_mut().remove(name).is_some()))?;
+    let removed = with_stream(ctx, args, |stream, name| Ok(stream.groups_mut().remove(name)))?;
     if removed {
         ctx.changed_groups(args.at(2), 1);
         ctx.event(b't', "xgroup-destroy", args.at(2));
@@ -188,7 +188,7 @@ fn xgroup_destroy(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 fn xgroup_createconsumer(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let now = super::millis(ctx);
     let new = with_stream(ctx, args, |stream, name| {
-        let group = stream.groups_mut().get_mut(name).ok_or_else(|| no_group(args))?;
+        let mut group = stream.groups_mut().get_mut(name).ok_or_else(|| no_group(args))?;
         let new = group.consumer_index(args.at(4)).is_none();
         if new {
             group.add_consumer(args.at(4), now);
@@ -206,7 +206,7 @@ fn xgroup_createconsumer(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 /// `XGROUP DELCONSUMER key group consumer`
 fn xgroup_delconsumer(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let removed = with_stream(ctx, args, |stream, name| {
-        let group = stream.groups_mut().get_mut(name).ok_or_else(|| no_group(args))?;
+        let mut group = stream.groups_mut().get_mut(name).ok_or_else(|| no_group(args))?;
         Ok(group.remove_consumer(args.at(4)))
     })?;
     if removed.is_some() {
@@ -221,7 +221,7 @@ fn xgroup_delconsumer(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 fn xack(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (key, hash) = (args.at(1), ctx.hash(args, 1));
     let edited = ctx.edit::<Stream, _>(key, hash, Missing::Leave, |stream, _| {
-        let Some(group) = stream.groups_mut().get_mut(args.at(2)) else { return Ok(0) };
+        let Some(mut group) = stream.groups_mut().get_mut(args.at(2)) else { return Ok(0) };
         // Check all ids before changing anything.
         for at in 3..args.len() {
             parse_strict(args.at(at), 0)?;

@@ -73,7 +73,7 @@ fn xreadgroup(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         let (key, hash) = (args.at(at), ctx.data.hash(args.at(at)));
         let edited = ctx.edit_replying::<Stream, _>(key, hash, Missing::Leave, |stream, _, reply| {
             let mut delivered = Delivered::default();
-            if let Some((stream, group)) = stream.view_and_group(group) {
+            if let Some((stream, ref mut group)) = stream.view_and_group(group) {
                 deliver(stream, group, (key, consumer), source, &request, now, reply, &mut delivered);
                 (delivered.last, delivered.read) = (group.last, group.entries_read);
             }

@@ -145,11 +145,11 @@ impl Removal {
     }
 
     fn acknowledge_everywhere(&mut self, stream: &mut Stream, id: StreamId) {
-        for (name, group) in stream.groups_mut() {
+        stream.groups_mut().change_each(|name, group| {
             if group.acknowledge(id) {
-                self.acknowledged.entry(name.clone()).or_default().push(id);
+                self.acknowledged.entry(name.into()).or_default().push(id);
             }
-        }
+        });
     }
 
     fn remove(&mut self, stream: &mut Stream, id: StreamId, references: References) -> Fate {
@@ -235,7 +235,7 @@ fn remove_each(ctx: &mut Ctx<'_>, args: Args<'_, '_>, group: Option<&[u8]>) -> O
                 *fate = removal.remove(stream, id, references);
                 continue;
             };
-            if stream.groups_mut().get_mut(name).is_some_and(|group| group.acknowledge(id)) {
+            if stream.groups_mut().get_mut(name).is_some_and(|mut group| group.acknowledge(id)) {
                 removal.acknowledged.entry(name.into()).or_default().push(id);
                 let is_referenced = removal.remove(stream, id, references) == Fate::Referenced;
                 *fate = if is_referenced { Fate::Referenced } else { Fate::Deleted };

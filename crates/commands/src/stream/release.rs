@@ -89,7 +89,8 @@ fn xnack(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let (key, name, hash) = (args.at(1), args.at(2), ctx.hash(args, 1));
     let mut released = Vec::new();
     let edited = ctx.edit::<Stream, _>(key, hash, Missing::Leave, |stream, _| {
-        let (stream, group) = stream.view_and_group(name).ok_or_else(|| group_missing_at(key, name, ""))?;
+        let (stream, mut group) =
+            stream.view_and_group(name).ok_or_else(|| group_missing_at(key, name, ""))?;
         let request = Request::parse(args)?;
         for id in request.ids {
             let (old, exists) = (group.delivery(id), stream.contains(id));

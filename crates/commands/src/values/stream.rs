@@ -269,7 +269,7 @@ impl StreamBuilder {
         if !unassigned.is_empty() {
             return Err(Malformed("pending entry without a consumer"));
         }
-        self.stream.groups_mut().insert(name, group.into());
+        self.stream.groups_mut().get_or_insert(&name, group);
         Ok(())
     }
 

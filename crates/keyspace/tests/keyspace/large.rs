@@ -164,10 +164,7 @@ fn edit_stream(stream: &mut Stream, policy: &EncodingPolicy, rng: &mut Rng) {
         }
         (1, _) => _ = stream.trim(Trim::MaxLen(100), TrimLimits { whole_nodes: false, entries: 0 }),
         (2, Some(id)) => {
-            let group = stream
-                .groups_mut()
-                .entry(Box::from(&b"group"[..]))
-                .or_insert_with(|| Group::new(id, None).into());
+            let mut group = stream.groups_mut().get_or_insert(b"group", Group::new(id, None));
             let place =
                 group.consumer_index(b"consumer").unwrap_or_else(|| group.add_consumer(b"consumer", 1));
             group.deliver(id, place, 2, 1);

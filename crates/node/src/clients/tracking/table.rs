@@ -2,7 +2,7 @@
 
 use super::{ChangedBy, Pending};
 use crate::clients::session::SessionId;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use tanist_types::{HashSlot, SlotSet};
 
@@ -26,15 +26,13 @@ impl Readers {
     fn add(&mut self, id: SessionId) -> bool {
         match self {
             Readers::One(known) if *known == id => return false,
-            Readers::One(known) => *self = Readers::Many(Box::new(vec![*known, id])),
+            Readers::One(known) => *self = Readers::Many(Box::new(vec![id.min(*known), id.max(*known)])),
             Readers::Many(ids) => match ids.binary_search(&id) {
                 Ok(_) => return false,
                 Err(at) => ids.insert(at, id),
             },
         }
-        if let Readers::Many(ids) = self {
-            ids.sort_unstable();
-        }
+
         true
     }
 }
@@ -44,12 +42,6 @@ const KEY_OVERHEAD: usize = 56;
 
 /// Changed keys and the origin of their last change.
 pub(crate) type Changes = BTreeMap<Box<[u8]>, ChangedBy>;
-
-#[derive(Debug, Default)]
-struct Prefix {
-    listeners: Vec<SessionId>,
-    changes: Changes,
-}
 
 /// The search for the recorded keys of slots that have left this node.
 #[derive(Debug, Default)]
@@ -71,8 +63,10 @@ pub(crate) struct Table {
     names: usize,
     /// Key that was last removed because the table was full.
     cursor: Box<[u8]>,
-    prefixes: BTreeMap<Box<[u8]>, Prefix>,
-    changed: bool,
+    /// The sessions that track each prefix.
+    prefixes: BTreeMap<Box<[u8]>, BTreeSet<SessionId>>,
+    /// The changes that are not broadcast yet, by prefix.
+    changed: BTreeMap<Box<[u8]>, Changes>,
     /// Number of sessions that use tracking.
     pub(crate) clients: usize,
     /// Invalidations for the running session, sent after its command.
@@ -88,7 +82,7 @@ impl Table {
 
     #[inline]
     pub(crate) fn has_changes(&self) -> bool {
-        self.changed
+        !self.changed.is_empty()
     }
 
     #[inline]
@@ -184,34 +178,39 @@ impl Table {
 
     /// Records a change for the sessions that track its prefix.
     pub(super) fn note_change(&mut self, key: &[u8], by: ChangedBy) {
-        for (prefix, tracked) in &mut self.prefixes {
-            if key.starts_with(prefix) {
-                tracked.changes.insert(key.into(), by);
-                self.changed = true;
+        let mut longest = Some(key);
+        // Any further prefix of the key is also one of its predecessor in the tree.
+        while let Some(bound) = longest
+            && let Some((prefix, _)) =
+                self.prefixes.range::<[u8], _>((Bound::Unbounded, Bound::Included(bound))).next_back()
+        {
+            let common = prefix.iter().zip(key).take_while(|(a, b)| a == b).count();
+            let is_match = common == prefix.len();
+            if is_match {
+                self.changed.entry(prefix.clone()).or_default().insert(key.into(), by);
             }
+            longest = common.checked_sub(is_match.into()).map(|len| &key[..len]);
         }
     }
 
     /// Returns the changes since the last call and the sessions to notify.
-    pub(super) fn take_changes(&mut self) -> Vec<(Vec<SessionId>, Changes)> {
-        self.changed = false;
-        let changed = self.prefixes.values_mut().filter(|p| !p.changes.is_empty());
-        changed.map(|p| (p.listeners.clone(), std::mem::take(&mut p.changes))).collect()
+    pub(super) fn take_changes(&mut self) -> Vec<(BTreeSet<SessionId>, Changes)> {
+        let changed = std::mem::take(&mut self.changed).into_iter();
+        changed.filter_map(|(prefix, changes)| Some((self.prefixes.get(&prefix)?.clone(), changes))).collect()
     }
 
     pub(crate) fn join(&mut self, prefix: &[u8], id: SessionId) {
-        let listeners = &mut self.prefixes.entry(prefix.into()).or_default().listeners;
-        if !listeners.contains(&id) {
-            listeners.push(id);
-        }
+        self.prefixes.entry(prefix.into()).or_default().insert(id);
     }
 
     pub(super) fn leave(&mut self, prefix: &[u8], id: SessionId) {
-        if let Some(tracked) = self.prefixes.get_mut(prefix) {
-            tracked.listeners.retain(|&other| other != id);
-            if tracked.listeners.is_empty() {
-                self.prefixes.remove(prefix);
-            }
+        if self
+            .prefixes
+            .get_mut(prefix)
+            .is_some_and(|listeners| listeners.remove(&id) && listeners.is_empty())
+        {
+            self.prefixes.remove(prefix);
+            self.changed.remove(prefix);
         }
     }
 }
@@ -219,6 +218,25 @@ impl Table {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn change_reaches_exactly_the_prefixes_of_its_key() {
+        let words = ["", "a", "aa", "aab", "ab", "aba", "abb", "b", "ba"];
+        for chosen in 0..1 << words.len() {
+            let mut table = Table::default();
+            let prefixes = || (0..).zip(words).filter(|(id, _)| chosen >> id & 1 == 1);
+            prefixes().for_each(|(id, prefix)| table.join(prefix.as_bytes(), SessionId(id)));
+            for key in words {
+                table.note_change(key.as_bytes(), ChangedBy::NoClient);
+                let expected =
+                    prefixes().filter(|(_, prefix)| key.starts_with(prefix)).map(|(id, _)| SessionId(id));
+                assert!(
+                    table.take_changes().into_iter().flat_map(|(ids, _)| ids).eq(expected),
+                    "{chosen:b} {key}"
+                );
+            }
+        }
+    }
 
     #[test]
     fn readers_are_counted_once_per_key() {

@@ -5,6 +5,7 @@ use crate::clients::session::SessionId;
 use crate::clients::tracking::{Mode, Tracking};
 use crate::commands::prelude::*;
 use std::collections::BTreeSet;
+use std::ops::Bound::{Included, Unbounded};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("client|caching", 3, Family::Connection, caching, &[CONTROL, ALLOW_BUSY, NO_DATA])
@@ -113,19 +114,28 @@ impl<'a> Options<'a> {
 
     /// Prefixes of one session must not overlap: a key would be invalidated twice.
     fn check_prefixes(&self, old: Option<&Tracking>) -> Outcome {
-        let overlap = |a: &[u8], b: &[u8]| a.starts_with(b) || b.starts_with(a);
-        for (i, new) in self.prefixes.iter().enumerate() {
+        let mut earlier = BTreeSet::new();
+        for new in &self.prefixes {
             if let Some(Mode::Prefixes(prefixes)) = old.map(|t| &t.mode)
-                && let Some(existing) = prefixes.iter().find(|existing| overlap(new, existing))
+                && let Some(existing) = find_overlap(prefixes, new)
             {
                 return Err(overlapping(new, "an existing", existing));
             }
-            if let Some(other) = self.prefixes[i + 1..].iter().find(|other| overlap(new, other)) {
-                return Err(overlapping(new, "another provided", other));
+            if let Some(first) = find_overlap(&earlier, new) {
+                return Err(overlapping(first, "another provided", new));
             }
+            earlier.insert(Box::from(*new));
         }
         Ok(())
     }
+}
+
+/// Returns a prefix that overlaps with `new`. Among the others only the empty one can overlap, so the neighbours suffice.
+fn find_overlap<'a>(prefixes: &'a BTreeSet<Box<[u8]>>, new: &[u8]) -> Option<&'a [u8]> {
+    let before = prefixes.range::<[u8], _>((Unbounded, Included(new))).next_back();
+    let after = prefixes.range::<[u8], _>((Included(new), Unbounded)).next();
+    let mut candidates = [prefixes.first(), before, after].into_iter().flatten().map(|other| &**other);
+    candidates.find(|other| other.starts_with(new) || new.starts_with(other))
 }
 
 fn overlapping(prefix: &[u8], which: &str, other: &[u8]) -> Error {
@@ -161,18 +171,20 @@ fn start(ctx: &mut Ctx<'_>, options: &Options<'_>) {
     let old = ctx.session.tracking.take();
     let table = &mut ctx.node.clients.tracking;
     table.clients += usize::from(old.is_none());
+    let caching = old.as_ref().is_some_and(|t| t.caching);
     let mode = match (options.broadcast, options.opt_in, options.opt_out) {
         (true, ..) => {
-            let mut prefixes = match old.as_ref().map(|t| &t.mode) {
-                Some(Mode::Prefixes(prefixes)) => prefixes.clone(),
+            let mut prefixes = match old.map(|t| t.mode) {
+                Some(Mode::Prefixes(prefixes)) => prefixes,
                 _ => BTreeSet::new(),
             };
-            prefixes.extend(options.prefixes.iter().map(|p| Box::from(*p)));
-            if options.prefixes.is_empty() {
-                // The empty prefix matches all keys.
-                prefixes.insert(Box::default());
+            // The empty prefix matches all keys.
+            for prefix in
+                options.prefixes.iter().copied().chain(options.prefixes.is_empty().then_some(&b""[..]))
+            {
+                prefixes.insert(prefix.into());
+                table.join(prefix, ctx.session.id);
             }
-            prefixes.iter().for_each(|prefix| table.join(prefix, ctx.session.id));
             Mode::Prefixes(prefixes)
         }
         (_, true, _) => Mode::OptIn,
@@ -184,7 +196,7 @@ fn start(ctx: &mut Ctx<'_>, options: &Options<'_>) {
         no_loop: options.no_loop,
         redirect: options.redirect,
         broken: false,
-        caching: old.is_some_and(|t| t.caching),
+        caching,
     }));
 }
 

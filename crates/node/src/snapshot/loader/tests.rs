@@ -107,7 +107,7 @@ fn change(data: &mut Keyspace, n: i64) {
         if let Ok(id) = id
             && n % 50 == 0
         {
-            let group = stream.groups_mut().entry(Box::from(*b"group")).or_default();
+            let mut group = stream.groups_mut().get_or_insert(b"group", Default::default());
             let index = group.consumer_index(b"one").unwrap_or_else(|| group.add_consumer(b"one", 5));
             group.deliver(id, index, 7, 1);
         }
