@@ -11,6 +11,26 @@ use std::time::Duration;
 use tanist_sentinel_core::{is_private_epoch, orphan_age};
 use tanist_types::{HashSlot, LogPos, Mono, NodeId, Now, UnixMs};
 
+/// Why a shard waits on purpose, and what ends the wait.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+pub(crate) enum Stalemate {
+    #[error(
+        "This primary serves no keys, because most voters of its shard do not reply and may have replaced it. If they \
+         are gone for good, send it CLUSTER FAILOVER TAKEOVER."
+    )]
+    CutOff,
+    #[error(
+        "The primary does not reply, and too few voters of its shard do for an election. If that lasts, start them, or \
+         remove replaced replicas with CLUSTER FORGET. CLUSTER FAILOVER TAKEOVER needs no votes, but can lose writes."
+    )]
+    NoElection,
+    #[error(
+        "The primary of this shard was forgotten. If no node is elected, CLUSTER FAILOVER TAKEOVER continues with the \
+         data of this one, and can lose writes."
+    )]
+    ForgottenPrimary,
+}
+
 /// The state of another node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub(crate) enum Condition {
@@ -148,6 +168,17 @@ impl Health {
         replying >= majority
             && !self.is_cut_off(map)
             && (served == HashSlot::COUNT || !requires_full_coverage)
+    }
+
+    /// Returns why the shard of this node cannot continue by itself.
+    pub(crate) fn stalemate(&self, map: &Map) -> Option<Stalemate> {
+        let (shard, has_failed) = (map.own_shard(), |id| self.condition(id) >= Condition::Suspected);
+        if map.ban(shard.lead.node).is_active() {
+            return Some(Stalemate::ForgottenPrimary);
+        }
+        let lacks_voters =
+            shard.primary().is_some_and(has_failed) && !shard.most_voters(|id| !has_failed(id));
+        self.is_cut_off(map).then_some(Stalemate::CutOff).or(lacks_voters.then_some(Stalemate::NoElection))
     }
 
     /// CL8: whether this node is a primary that the voters which it does not reach may have replaced.

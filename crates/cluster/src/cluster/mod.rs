@@ -11,7 +11,7 @@ mod sentinels;
 
 use crate::bus::{Action, Bus, Level};
 
-use crate::health::{Contact, Health};
+use crate::health::{Contact, Health, Stalemate};
 use crate::map::Map;
 use crate::message::{Ability, Audience, Message};
 use crate::moves::Moves;
@@ -83,6 +83,7 @@ pub struct Cluster {
     /// The primaries whose connections have just ended, and until when clients wait for their successors.
     lost_primaries: Vec<(NodeId, Mono)>,
     is_up: bool,
+    stalemate: Option<Stalemate>,
     /// When [`Cluster::tick`] was last called; `None` before [`Cluster::start`].
     last_tick: Option<Mono>,
 }
@@ -132,6 +133,7 @@ impl Cluster {
             witnesses_surplus: None,
             lost_primaries: Vec::new(),
             is_up: false,
+            stalemate: None,
             last_tick: None,
         };
         cluster.configure(settings, now);
@@ -323,15 +325,14 @@ impl Cluster {
         let knows_all = self.health.contacts.len() >= self.map.others.len();
         let is_up = self.health.evaluate(&self.map, self.settings.requires_full_coverage)
             && (knows_all || self.last_tick.is_some());
+        let before = std::mem::replace(&mut self.stalemate, self.health.stalemate(&self.map));
+        if let Some(new) = self.stalemate.filter(|now| Some(*now) != before) {
+            self.bus.log(Level::Warning, new.to_string());
+        }
         match (std::mem::replace(&mut self.is_up, is_up), is_up) {
             (false, true) => self.bus.log(Level::Notice, "Cluster state changed: ok".to_owned()),
             (true, false) => {
                 self.bus.log(Level::Warning, "Cluster state changed: fail".to_owned());
-                if self.health.is_cut_off(&self.map) {
-                    let text = "This primary serves no keys, because most voters of its shard do not reply and may have replaced it. If they \
-            are gone for good, send it CLUSTER FAILOVER TAKEOVER.";
-                    self.bus.log(Level::Warning, text.to_owned());
-                }
                 self.bus.actions.push(Action::Down);
             }
             _ => {}

@@ -76,6 +76,8 @@ pub enum Primary {
 pub struct Mates {
     /// The known ids.
     pub ids: Vec<NodeId>,
+    /// Those of them that have not replied for the node timeout.
+    pub suspected: Vec<NodeId>,
     /// Whether all are known, so that any other member has left the shard.
     pub is_complete: bool,
     /// Whether the cluster has no other nodes, so that no witness can remain.
@@ -146,10 +148,11 @@ impl Cluster {
     #[must_use]
     pub fn mates(&self) -> Mates {
         let nodes = &self.map.own_shard().nodes;
-        let ids: Vec<NodeId> =
-            nodes.iter().filter_map(|id| Some(self.map.record(*id)?.process?.member)).collect();
+        let member = |id: &NodeId| Some(self.map.record(*id)?.process?.member);
+        let ids: Vec<NodeId> = nodes.iter().filter_map(member).collect();
+        let suspected = nodes.iter().filter(|id| !self.is_alive(**id)).filter_map(member).collect();
         let is_complete = ids.len() == nodes.len() && self.is_informed();
-        Mates { is_complete, are_all: is_complete && nodes.len() > self.map.others.len(), ids }
+        Mates { is_complete, are_all: is_complete && nodes.len() > self.map.others.len(), ids, suspected }
     }
 
     /// Whether this primary has a replica that the sentinels could promote now, by themselves or `on_request`.

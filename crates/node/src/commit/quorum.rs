@@ -150,7 +150,7 @@ impl<'a> Copies<'a> {
     }
 
     /// M2: returns the list with the next change of its nodes, if one is due. Only one node changes at a time. A new node
-    /// replaces the lost one at its address, or the lost one of two: three nodes have no witnesses, and would need both others.
+    /// replaces the lost one at its address, the lost one of two, or any lost one of a shard. Otherwise it would raise the majority.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn next_nodes(&self, mates: Option<&Mates>, now: Mono) -> Option<Members> {
         let members = self.members()?;
@@ -180,7 +180,8 @@ impl<'a> Copies<'a> {
                 .clone()
                 .map(|m| m.id)
                 .chain(members.dropped())
-                .find(|id| !self.is_present(*id, now))
+                .chain(mates.iter().flat_map(|mates| mates.suspected.iter().copied()))
+                .find(|id| members.contains(*id) && !self.is_present(*id, now))
             {
                 Some(lost) => members.without(lost),
                 None if at_address.any(may_be_lost) => None,

@@ -55,9 +55,13 @@ impl Node {
             now.mono,
         ) {
             let fate = if self.awaits_majority() { "wait" } else { "are refused" };
+            let remedy = match self.cluster {
+                Some(_) => "this node CLUSTER FAILOVER TAKEOVER",
+                None => "a sentinel SENTINEL FAILOVER <group> ACCEPT-LOSS",
+            };
             outs.log(
                 LogLevel::Warning,
-                format!("The majority of the members is lost: commands for data {fate}"),
+                format!("The majority of the members is lost: commands for data {fate}. If the missing ones are gone for good, send {remedy}."),
             );
             self.commit.close_held_sessions();
         }

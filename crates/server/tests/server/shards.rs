@@ -724,6 +724,8 @@ fn forgotten_successor_is_not_admitted_to_the_shard_that_has_continued_without_i
     let id = cluster.call(3, "CLUSTER MYID");
     cluster.kill(3);
     assert_eq!(cluster.call(1, &format!("CLUSTER FORGET {id}")), "OK");
+    // A node that learns of its successor first waits for an operator.
+    [2, 4, 5].into_iter().for_each(|i| cluster.await_reply(i, "CLUSTER INFO", "cluster_known_nodes:5"));
     cluster.restart(0);
     cluster.await_counter(0, "1");
     assert_eq!(cluster.call(0, &format!("INCR {TAG}n")), "2");
