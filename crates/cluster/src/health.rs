@@ -190,6 +190,7 @@ impl Health {
 
     /// CL10: whether this replica must take over, because its primary has just failed together with so many voters that no election is
     /// possible, and they cannot be serving clients elsewhere.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn is_orphaned(&self, map: &Map, timeout: Duration, now: Now) -> bool {
         let has_failed = |id| self.condition(id) == Condition::Failed;
         // After a cut has healed, the mark outlasts the reports.

@@ -50,7 +50,7 @@ pub use size_class::size_class;
 pub use skip_set::SkipSet;
 pub use sorted_set::{Member, SortedSet};
 pub use stream::{
-    AddError, Consumer, Delivery, Fields, Group, IdWindow, Limits as TrimLimits, NewId, Producers,
-    Range as StreamRange, Stream, StreamEntry, StreamExtras, StreamId, StreamMeta, StreamView, Trim,
-    node_entries as stream_node_entries,
+    AddError, Consumer, Delivery, Fields, Group, GroupMut, Groups, IdWindow, Limits as TrimLimits, NewId,
+    Producers, Range as StreamRange, Stream, StreamEntry, StreamExtras, StreamId, StreamMeta, StreamView,
+    Trim, node_entries as stream_node_entries,
 };

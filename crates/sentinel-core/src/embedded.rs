@@ -75,6 +75,7 @@ pub enum Urgency {
 
 /// Returns for how long after its last contact with the primary a replica may use [`Urgency::Orphaned`].
 #[must_use]
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 pub fn orphan_age(node_timeout: Duration) -> Duration {
     (node_timeout * 3).max(Duration::from_secs(10))
 }

@@ -3,7 +3,8 @@
 use crate::client::Client;
 use crate::clock::Clock;
 use crate::disk::Disk;
-use crate::net::{ConnId, HostId, Net, Side};
+use crate::names::Lookup;
+use crate::net::{ConnId, DOMAIN, HostId, Net, Side};
 use crate::node::NodeProcess;
 use crate::plan::DiskPlan;
 use crate::proxied::ProxyProcess;
@@ -101,7 +102,12 @@ pub(crate) struct Ctx<'a> {
 impl Ctx<'_> {
     /// Starts to connect. Unknown addresses never respond.
     pub(crate) fn dial(&mut self, address: &str, port: u16) -> ConnId {
-        self.net.connect(self.world, self.me, HostId::at(address), port, self.queue)
+        let to = if self.lookup(address) == Lookup::Succeeds { HostId::at(address) } else { HostId::NOWHERE };
+        self.net.connect(self.world, self.me, to, port, self.queue)
+    }
+
+    pub(crate) fn lookup(&self, address: &str) -> Lookup {
+        if address.ends_with(DOMAIN) && !self.me.is_client() { self.net.lookup } else { Lookup::Succeeds }
     }
 
     pub(crate) fn send(&mut self, conn: ConnId, side: Side, bytes: Vec<u8>) {

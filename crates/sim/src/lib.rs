@@ -31,6 +31,7 @@ mod leaders;
 mod mishaps;
 mod mixups;
 mod moves;
+mod names;
 mod net;
 mod node;
 mod operators;

@@ -5,12 +5,16 @@
 //! cut link holds back its data until it is repaired; data that a host had not sent before a power failure is
 //! lost.
 
-use crate::plan::NetPlan;
+use crate::names::Lookup;
+use crate::plan::{NetPlan, Plan};
 use crate::queue::Queue;
 use crate::world::Event;
 use std::collections::VecDeque;
 use std::fmt;
 use tanist_types::{Mono, Rng};
+
+/// The name of a host is its address with this suffix.
+pub(crate) const DOMAIN: &str = ".test";
 
 /// A simulated host. Data nodes, sentinels and clients have ten ids each.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -47,8 +51,14 @@ impl HostId {
         format!("10.0.{}.{}", self.0 / 10, self.0 % 10 + 1)
     }
 
-    /// Returns the host with this address.
+    /// The name or address under which a node is configured.
+    pub(crate) fn announced(self, plan: &Plan) -> String {
+        self.address() + if plan.has_names { DOMAIN } else { "" }
+    }
+
+    /// Returns the host with this address or name.
     pub(crate) fn at(address: &str) -> HostId {
+        let address = address.trim_end_matches(DOMAIN);
         let parts = address.strip_prefix("10.0.").and_then(|rest| rest.split_once('.'));
         let id = parts.and_then(|(kind, index)| {
             let (kind, index) = (kind.parse::<usize>().ok()?, index.parse::<usize>().ok()?);
@@ -204,6 +214,7 @@ pub(crate) struct Net {
     off: Vec<bool>,
     /// Factor for all delays.
     pub(crate) slowness: u32,
+    pub(crate) lookup: Lookup,
     rng: Rng,
 }
 
@@ -217,6 +228,7 @@ impl Net {
             cut: vec![vec![0; HostId::COUNT]; HostId::COUNT],
             off,
             slowness: 1,
+            lookup: Lookup::Succeeds,
             rng,
         }
     }

@@ -49,6 +49,8 @@ pub struct Plan {
     pub copies_snapshot: bool,
     /// The run begins with situations in which the rules of witnesses matter.
     pub tests_witnesses: bool,
+    /// The nodes have host names, and the run begins with failures of the name server.
+    pub has_names: bool,
     /// Whether the clients are applications behind proxies.
     pub has_proxies: bool,
     /// An operator moves slots between the shards while the faults are injected.
@@ -383,6 +385,7 @@ impl Plan {
             seeded_nodes: 0,
             copies_snapshot: false,
             tests_witnesses: false,
+            has_names: false,
             has_proxies: false,
             moves_slots: false,
             fails_over_early: false,

@@ -82,6 +82,9 @@ impl World {
             self.order_all(HostId::node(0), &fill(""));
             self.run_for(ms(100))?;
         }
+        if self.plan.has_names {
+            self.fail_over_without_names()?;
+        }
         if self.plan.tests_witnesses {
             self.test_witnesses()?;
         }
@@ -157,7 +160,7 @@ impl World {
     }
 
     pub(crate) fn all_follow(&self, primary: HostId) -> bool {
-        let address = Address { host: primary.address(), port: NODE_PORT };
+        let address = Address { host: primary.announced(&self.plan), port: NODE_PORT };
         let follows = |s: NodeStatus<'_>| {
             s.role == NodeRole::Replica && s.link == LinkState::Up && s.primary == Some(&address)
         };

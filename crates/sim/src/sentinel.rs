@@ -3,6 +3,7 @@
 
 use crate::disk::Disk;
 use crate::host::{Action, Ctx, Loss, ProcessEvent};
+use crate::names::Lookup;
 use crate::net::{ConnId, HostId, Side};
 use crate::plan::Plan;
 use crate::trace::Text;
@@ -37,6 +38,8 @@ struct Link {
 pub(crate) struct SentinelProcess {
     pub(crate) core: Sentinel,
     out: Vec<Output>,
+    /// Results for names, which follow the outputs of the current step.
+    lookups: Vec<Input>,
     sessions: BTreeMap<SessionId, Session>,
     links: BTreeMap<LinkId, Link>,
     /// The session or link of each connection.
@@ -61,6 +64,7 @@ impl SentinelProcess {
         SentinelProcess {
             core: Sentinel::new(config, facts, now, rng.next_u64()),
             out: Vec::new(),
+            lookups: Vec::new(),
             sessions: BTreeMap::new(),
             links: BTreeMap::new(),
             conns: BTreeMap::new(),
@@ -100,10 +104,18 @@ impl SentinelProcess {
             self.perform(output, ctx);
         }
         self.out = out;
+        std::mem::take(&mut self.lookups).into_iter().for_each(|result| self.step(result, ctx));
     }
 
     fn perform(&mut self, output: Output, ctx: &mut Ctx<'_>) {
         match output {
+            Output::Connect { link, host, .. } if ctx.lookup(&host) == Lookup::Fails => {
+                self.lookups.push(Input::LinkDown { link, why: LinkLoss::Unresolved });
+            }
+            Output::Resolve { host } => {
+                let ip = (ctx.lookup(&host) == Lookup::Succeeds).then(|| ip(&host));
+                self.lookups.push(Input::Resolved { host, ip });
+            }
             Output::Connect { link, host, port } => {
                 let conn = ctx.dial(&host, port);
                 self.conns.insert(conn, End::Link(link));
@@ -145,9 +157,8 @@ impl SentinelProcess {
                 }
             }
             Output::Exit { .. } => ctx.actions.push(Action::Exit),
-            // Not simulated: host names, scripts and users. Only embedded sentinels have reports.
-            Output::Resolve { .. }
-            | Output::Report(_)
+            // Not simulated: scripts and users. Only embedded sentinels have reports.
+            Output::Report(_)
             | Output::CheckScripts { .. }
             | Output::ReadUsers { .. }
             | Output::WriteUsers { .. }
@@ -292,5 +303,5 @@ fn vote(value: &Value) -> Option<(u64, RunId)> {
 }
 
 fn ip(host: &str) -> IpAddr {
-    host.parse().unwrap_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED))
+    HostId::at(host).address().parse().unwrap_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED))
 }

@@ -72,6 +72,10 @@ pub enum Stage {
     MovesShort,
     /// A shard gets old or foreign files or loses some, or meets a fault or an operator at a bad moment.
     Mishaps,
+    /// A cluster loses several nodes at once, or a site.
+    Recoveries,
+    /// Nodes with quorum commit have host names, and fail while the name server is down or silent.
+    Names,
     /// Two groups get each other's addresses, lose disks and files, and are restored.
     Mixups,
     /// Applications use proxies, and check each reply, while nodes fail and connections break.
@@ -110,6 +114,8 @@ impl Stage {
             | Stage::Moves
             | Stage::MovesShort
             | Stage::Mishaps
+            | Stage::Recoveries
+            | Stage::Names
             | Stage::Mixups
             | Stage::Proxies => {
                 vec![Kill, Pause, Isolate, Split, Pair, OneWay, Reset, Switchover, Force]
@@ -254,6 +260,11 @@ impl Stage {
             Stage::Moves => crate::moves::plan(&mut plan),
             Stage::MovesShort => crate::moves::short::plan(&mut plan),
             Stage::Mishaps => crate::mishaps::plan(&mut plan),
+            Stage::Recoveries => crate::mishaps::recoveries::plan(&mut plan),
+            Stage::Names => {
+                (plan.has_names, plan.settings.commits, plan.work.confirming) = (true, true, false);
+                (plan.faults.at_once, plan.work.think) = (1, ms(50));
+            }
             Stage::Mixups => crate::mixups::plan(&mut plan),
             Stage::Proxies => crate::proxied::plan(&mut plan),
             Stage::QuorumShort => shorten(&mut plan),

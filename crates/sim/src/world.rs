@@ -634,10 +634,12 @@ pub(crate) fn checker(plan: &Plan) -> InvariantChecker {
 /// The initial configuration of the sentinel with this index.
 pub(crate) fn sentinel_conf(plan: &Plan, index: usize) -> String {
     let s = &plan.settings;
-    let primary = HostId::node(index % plan.groups).address();
+    let primary = HostId::node(index % plan.groups).announced(plan);
+    let names =
+        if plan.has_names { "sentinel resolve-hostnames yes\nsentinel announce-hostnames yes\n" } else { "" };
     let yes = |b: bool| if b { "yes" } else { "no" };
     format!(
-        "port {SENTINEL_PORT}\n\
+        "port {SENTINEL_PORT}\n{names}\
          sentinel monitor {GROUP} {primary} {NODE_PORT} {}\n\
          sentinel down-after-milliseconds {GROUP} {}\n\
          sentinel silent-after-milliseconds {GROUP} {}\n\

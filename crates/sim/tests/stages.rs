@@ -35,6 +35,8 @@ fn seeds_pass_on_every_stage() {
         Stage::Moves,
         Stage::MovesShort,
         Stage::Mishaps,
+        Stage::Recoveries,
+        Stage::Names,
         Stage::Mixups,
         Stage::Proxies,
     ] {
@@ -43,7 +45,7 @@ fn seeds_pass_on_every_stage() {
             Stage::Starts | Stage::Files => 16,
             Stage::Mishaps => 9,
             Stage::Mixups => 8,
-            Stage::Moves => 6,
+            Stage::Moves | Stage::Recoveries => 6,
             Stage::MovesShort => 1,
             _ => 4,
         };

@@ -236,6 +236,8 @@ pub(super) const PARTS: &[Part] = &[
         computes("one node", "$BUILT/debug/tanist-sim --seeds 200 --stage lone-node"),
         computes("witnesses", "$BUILT/debug/tanist-sim --seeds 200 --stage witnesses"),
         computes("mishaps", "$BUILT/debug/tanist-sim --seeds 100 --stage mishaps"),
+        computes("recoveries", "$BUILT/debug/tanist-sim --seeds 100 --stage recoveries"),
+        computes("names", "$BUILT/debug/tanist-sim --seeds 100 --stage names"),
         computes("moves", "$BUILT/debug/tanist-sim --seeds 20 --stage moves-short"),
         computes("models of the data types", "MODEL_RUNS=1000 cargo test --workspace --lib tests::models::").after("debug"),
     ]),

@@ -205,7 +205,7 @@ fn lag_is_unknown_after_deletions() {
         if let Some(ms) = ms {
             group.advance(view, id(ms));
         }
-        (group.entries_read, view.lag(group))
+        (group.entries_read, view.lag(&group))
     };
     assert_eq!(counts(&mut stream, None), (None, Some(5)));
     assert_eq!(counts(&mut stream, Some(1)), (Some(1), Some(4)));

@@ -56,6 +56,28 @@ fn last_node_of_three_takes_over_by_the_reports_of_the_other_shards() {
 }
 
 #[test]
+fn primary_keeps_its_majority_while_replicas_are_replaced_and_not_forgotten() {
+    let mut cluster = Cluster::start("--quorum-commit yes --cluster-ping-interval 500");
+    for (new, lost) in [(6, 3), (7, 6), (8, 7)] {
+        cluster.nodes.push(cluster.spawn(new, directory("shards")));
+        cluster.meet(new);
+        cluster.await_reply(new, &format!("CLUSTER REPLICATE {}", cluster.call(0, "CLUSTER MYID")), "OK");
+        wait_until("all three members are online", || {
+            let info = cluster.call(0, "INFO replication");
+            let members: Vec<_> =
+                info.split_whitespace().filter(|line| line.starts_with("tanist_member")).collect();
+            members.len() == 3 && !members.concat().contains("lost")
+        });
+        cluster.call(0, "CONFIG SET cluster-node-timeout 5000");
+        cluster.kill(lost);
+        wait_until("the primary suspects it", || {
+            cluster.call(0, "CLUSTER NODES").matches(",fail").count() >= new - 5
+        });
+        cluster.await_counter(0, "1");
+    }
+}
+
+#[test]
 fn last_node_of_three_stays_a_replica_if_it_had_lost_its_primary_long_before() {
     let mut cluster = with_shard_of_three();
     assert_eq!(cluster.call_all(3, &["CONFIG SET masterauth wrong", "CLIENT KILL TYPE master"]), "1");

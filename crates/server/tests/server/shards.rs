@@ -23,7 +23,7 @@ pub(super) struct Cluster {
 impl Cluster {
     /// Returns when all replicas have their copy, and the first shard has the key `{b}n` with the value 1.
     pub(super) fn start(options: &str) -> Cluster {
-        let port = ports::free_block(4 * SHARDS as u16 + 2).unwrap();
+        let port = ports::free_block(6 * SHARDS as u16).unwrap();
         let mut cluster = Cluster { nodes: Vec::new(), port, options: options.to_owned() };
         cluster.nodes = (0..2 * SHARDS).map(|i| cluster.spawn(i, directory("shards"))).collect();
         for (i, slots) in ["0 5460", "5461 10922", "10923 16383"].into_iter().enumerate() {

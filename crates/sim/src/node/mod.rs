@@ -10,6 +10,7 @@ use crate::disk::Disk;
 use crate::host::{Action, Ctx, Loss, ProcessEvent};
 use crate::invariants::files::Checked;
 use crate::invariants::set_aside::OldData;
+use crate::names::Lookup;
 use crate::net::{ConnId, HostId, Side};
 use crate::plan::{FaultKind, Plan};
 use crate::threads::{OwnNode, Shared, Threads};
@@ -567,8 +568,11 @@ impl NodeProcess {
                     ctx.actions.push(Action::Later { input: ProcessEvent::Drained { conn } });
                 }
             }
-            Output::PrimaryConnect { attempt, host, port, .. } => {
+            Output::PrimaryConnect { attempt, host, fallback, port, .. } => {
                 self.drop_primary(ctx);
+                let host = fallback
+                    .filter(|_| ctx.lookup(&host) != Lookup::Succeeds)
+                    .map_or(host, |ip| ip.to_string());
                 self.primary = Some((attempt, ctx.dial(&host, port)));
             }
             Output::PrimarySend { attempt, bytes } => {

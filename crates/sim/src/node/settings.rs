@@ -13,7 +13,7 @@ pub(super) fn config(index: usize, plan: &Plan) -> ServerConfig {
     let backlog = s.backlog.to_string();
     let (min, delay) = (s.min_replicas.to_string(), s.sync_delay.to_string());
     let (lag, lease) = (MAX_LAG.to_string(), s.lease.to_string());
-    let primary = HostId::node(index % plan.groups).address();
+    let primary = HostId::node(index % plan.groups).announced(plan);
     let port = NODE_PORT.to_string();
     let mut lines: Vec<(&str, Vec<&str>)> = vec![
         ("repl-backlog-size", vec![&backlog]),
@@ -44,7 +44,10 @@ pub(super) fn config(index: usize, plan: &Plan) -> ServerConfig {
         lines.push(("databases", vec!["1"]));
     }
     let (own, timeout, silence) =
-        (HostId::node(index).address(), s.down_after.to_string(), s.silent_after.to_string());
+        (HostId::node(index).announced(plan), s.down_after.to_string(), s.silent_after.to_string());
+    if plan.has_names {
+        lines.push(("replica-announce-ip", vec![&own]));
+    }
     if plan.shards > 0 {
         lines.extend([
             ("cluster-enabled", vec!["yes"]),

@@ -3,6 +3,8 @@
 //! Random faults do not produce these sequences. The seed chooses one, with the order of the starts and the pauses between
 //! them. None justifies the loss of an acknowledged write, although most of the shards are asynchronous.
 
+pub(crate) mod recoveries;
+
 use crate::clock::ms;
 use crate::disk::{DiskFault, StopKind};
 use crate::net::HostId;
@@ -46,7 +48,12 @@ pub enum Mishap {
     AssignedPart,
     /// HO9: a source is cut off together with its target, just before its release.
     SourceCutOff,
+    /// A situation of the stage `recoveries`.
+    Outage(recoveries::Outage),
 }
+
+/// A mishap with the number of shards and of nodes, whether they have quorum commit, and their `appendfsync`.
+type Setup = (Mishap, usize, usize, bool, &'static str);
 
 /// Turns a plan into that of the stage.
 pub(crate) fn plan(plan: &mut Plan) {
@@ -54,7 +61,7 @@ pub(crate) fn plan(plan: &mut Plan) {
         AbsentWitnesses, AssignedPart, EarlyCrash, ForeignSnapshot, ForgottenReplica, FullDisk, LostState,
         OldMap, PrimariesCutOff, SourceCutOff,
     };
-    // Each with the number of shards and of nodes, whether they have quorum commit, and their `appendfsync`.
+
     let all = [
         (LostState, 3, 6, false, "everysec"),
         (OldMap, 3, 6, false, "everysec"),
@@ -67,6 +74,10 @@ pub(crate) fn plan(plan: &mut Plan) {
         (AssignedPart, 3, 6, true, "always"),
         (SourceCutOff, 5, 10, false, ""),
     ];
+    choose(plan, &all);
+}
+
+fn choose(plan: &mut Plan, all: &[Setup]) {
     crate::shards::plan(plan);
     let (mishap, shards, nodes, commits, fsync) = all[plan.seed as usize % all.len()];
     (plan.mishap, plan.shards, plan.nodes, plan.clients) = (Some(mishap), shards, nodes, shards);
@@ -91,6 +102,7 @@ impl World {
             Mishap::AbsentWitnesses => self.replace_replica_without_witnesses()?,
             Mishap::AssignedPart => self.assign_part_of_import()?,
             Mishap::SourceCutOff => self.cut_off_source()?,
+            Mishap::Outage(outage) => self.suffer_outage(outage)?,
         }
         self.start_in_any_order(self.nodes().collect())?;
         self.start_clients();
