@@ -80,7 +80,7 @@ pub(super) fn idle(setting: &Setting, contender: &Contender) -> Result<Vec<Sampl
 }
 
 /// Starts a cluster in which each shard has two nodes.
-fn form(setting: &Setting, contender: &Contender, shards: u16) -> Result<Vec<Server>> {
+pub(super) fn form(setting: &Setting, contender: &Contender, shards: u16) -> Result<Vec<Server>> {
     let cores = format!("0-{}", machine::cores().max(2) - 1);
     let start = |i| setting.start_on(contender, i, &cores, &ENABLED);
     let nodes: Vec<Server> = (0..2 * shards).map(start).collect::<Result<_>>()?;

@@ -19,6 +19,7 @@ mod machine;
 mod measurements;
 mod memory;
 mod moves;
+mod outages;
 mod page;
 mod probe;
 mod proxy;

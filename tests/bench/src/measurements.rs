@@ -39,7 +39,7 @@ impl Method {
     }
 }
 
-pub(super) static MEASUREMENTS: [Measurement; 40] = [
+pub(super) static MEASUREMENTS: [Measurement; 43] = [
     Measurement {
         name: "gap-crash",
         about: "Pause in writes after the primary is killed, in ms",
@@ -261,6 +261,24 @@ pub(super) static MEASUREMENTS: [Measurement; 40] = [
         about: "CPU time in ms and traffic in kB of each of 100 idle nodes, per second",
         rounds: 1,
         measure: Alone(cluster::idle),
+    },
+    Measurement {
+        name: "cluster-frozen",
+        about: "Time until 15 frozen primaries of 32 are replaced, with a node timeout of 5 s, in ms",
+        rounds: 3,
+        measure: Alone(super::outages::frozen_minority),
+    },
+    Measurement {
+        name: "cluster-throttled",
+        about: "Failovers in the first and second minute while six nodes pause in turn for 700 ms",
+        rounds: 1,
+        measure: Alone(super::outages::throttled),
+    },
+    Measurement {
+        name: "groups",
+        about: "100 groups: CPU time of an idle sentinel in ms per second, and time to replace all crashed primaries in ms",
+        rounds: 3,
+        measure: Alone(super::outages::groups),
     },
     Measurement {
         name: "move-slots",
