@@ -14,7 +14,7 @@ pub struct Settings {
     /// Other nodes must prove one of these, unless there is none. This node proves the first ten, of which earlier
     /// versions check two.
     pub passwords: Vec<Vec<u8>>,
-    /// Whether only a meeting needs that proof, so that the nodes of the map can differ in their passwords.
+    /// Whether a node of the map is accepted although it shares no password with this one.
     pub trusts_members: bool,
     /// A node that does not reply for this long is suspected.
     pub node_timeout: Duration,

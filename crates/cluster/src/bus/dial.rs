@@ -34,6 +34,17 @@ impl Attempts {
     }
 }
 
+/// Whether another node shares a password with this one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(super) enum Password {
+    #[default]
+    Unknown,
+    /// It has proved one at this time.
+    Shared(Mono),
+    /// The last connection to its address has brought no proof. It may also have moved, and changed its passwords.
+    Missing,
+}
+
 /// The connections that this node has dialed to another one.
 #[derive(Debug, Default)]
 pub(crate) struct Peer {
@@ -43,6 +54,7 @@ pub(crate) struct Peer {
     pub(crate) next_ping: Mono,
     /// The address at which the last control connection has found the node.
     pub(crate) reached_at: Option<IpAddr>,
+    pub(super) password: Password,
     /// The host and the port for the next attempt, if the node seems to have another node's former address.
     hint: Option<(String, u16)>,
 }
@@ -177,6 +189,8 @@ impl Bus {
         if link.is_open() {
             // Only the choice of the host stays.
             peer.attempts.count %= 2;
+        } else {
+            peer.password = Password::Missing;
         }
         peer.attempts.fail(why, now);
         // The messages may use the same broken path, and nothing tests their connection.

@@ -1,5 +1,6 @@
 //! The first messages of a connection, by which each end names itself and proves the password.
 
+use super::dial::Password;
 use super::{Bus, Direction, LinkId, Stage};
 use crate::map::Map;
 use crate::message::{Message, Purpose};
@@ -54,7 +55,9 @@ impl Bus {
             (Stage::Hello, Message::Hello { dialer, purpose, proofs }) => {
                 let statement = Statement { step: purpose.word(), dialer, acceptor: own };
                 let is_proved = statement.is_proved(passwords, &proofs);
-                if !is_proved && needs_proof(purpose) {
+                if is_proved && !passwords.is_empty() {
+                    self.note_password(dialer.node, Password::Shared(now));
+                } else if !is_proved && (needs_proof(purpose) || !self.lacks_password(dialer.node, now)) {
                     self.log_rejection(OTHER_PASSWORD, now);
                     return Err(self.refuse(id, OTHER_PASSWORD));
                 }
@@ -78,11 +81,16 @@ impl Bus {
                 Stage::Open(purpose, dialer)
             }
             (Stage::Welcome(purpose, acceptor), Message::Welcome { proofs }) => {
-                if needs_proof(purpose)
-                    && !(Statement { step: WELCOME, dialer: own, acceptor }).is_proved(passwords, &proofs)
-                {
+                let is_proved =
+                    Statement { step: WELCOME, dialer: own, acceptor }.is_proved(passwords, &proofs);
+                if !is_proved && needs_proof(purpose) {
                     return Err(OTHER_PASSWORD.to_owned());
                 }
+                let is_shared = is_proved && !passwords.is_empty();
+                self.note_password(
+                    acceptor.node,
+                    if is_shared { Password::Shared(now) } else { Password::Missing },
+                );
                 Stage::Open(purpose, acceptor)
             }
             (Stage::Challenge(..) | Stage::Welcome(..), Message::Refused(why)) => return Err(why),
@@ -96,6 +104,33 @@ impl Bus {
             queued.into_iter().for_each(|bytes| self.send_encoded(id, bytes, 1));
         }
         Ok(())
+    }
+
+    fn note_password(&mut self, node: NodeId, password: Password) {
+        self.peers.entry(node).and_modify(|peer| peer.password = password);
+    }
+
+    /// Returns whether a member may share no password. Any program can claim its id, so only a connection to its address shows
+    /// that. If the last proof is old, that connection is renewed.
+    fn lacks_password(&mut self, node: NodeId, now: Mono) -> bool {
+        let password = self.peers.get(&node).map(|peer| peer.password);
+        if matches!(password, Some(Password::Shared(at)) if now.since(at) >= MIN_LINK_TIMEOUT) {
+            self.repeat_handshakes(|other| other == node, now);
+        }
+        password == Some(Password::Missing)
+    }
+
+    /// Closes the control connections to these nodes, which are then dialed again.
+    pub(crate) fn repeat_handshakes(&mut self, is_meant: impl Fn(NodeId) -> bool, now: Mono) {
+        self.close_all(
+            |link, node, purpose| {
+                link.is_open()
+                    && link.direction == Direction::Dialed
+                    && purpose == Purpose::Control
+                    && is_meant(node)
+            },
+            now,
+        );
     }
 
     pub(crate) fn refuse(&mut self, id: LinkId, why: &str) -> String {

@@ -169,6 +169,9 @@ impl Cluster {
 
     /// Applies new settings.
     pub fn configure(&mut self, settings: Settings, now: Now) {
+        if settings.trusts_members && settings.passwords != self.settings.passwords {
+            self.bus.repeat_handshakes(|_| true, now.mono);
+        }
         self.settings = settings;
         self.bus.peers.values_mut().for_each(|peer| peer.next_ping = Mono::ZERO);
         self.update_address(now);

@@ -279,6 +279,7 @@ impl Node {
 
     /// Does the periodic work of the cluster.
     pub(crate) fn cluster_cron(&mut self, now: Now, outs: &mut Outputs) {
+        self.refresh_bus_passwords(now);
         let Some(cluster) = &mut self.cluster else { return };
         cluster.core.tick(now);
         if cluster.vacant_until.take_if(|until| *until <= now.mono).is_some() {

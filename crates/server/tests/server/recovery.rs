@@ -4,7 +4,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::thread::sleep;
 use std::time::Duration;
 
+use tanist_admin::client::{Client, flat};
 use tanist_lab::process::Signal;
+use tanist_lab::{TIMEOUT, ports};
 
 use super::shards::Cluster;
 use super::{directory, wait_until};
@@ -125,6 +127,36 @@ fn bus_follows_the_passwords_of_the_users() {
     (0..6).for_each(|i| _ = cluster.call(i, "CONFIG SET masterauth secret"));
     assert_eq!(cluster.call_all(6, &["CONFIG SET masterauth new", "ACL SETUSER default >secret >new"]), "OK");
     cluster.await_reply(6, "CLUSTER INFO", "cluster_known_nodes:7");
+}
+
+#[test]
+fn stranger_cannot_pose_as_a_member_that_shares_a_password() {
+    let mut cluster = Cluster::start("");
+    let ports = [0, 1].map(|i| cluster.port_of(i) + 1);
+    let bus = |i: usize| {
+        let mut link = Client::connect(ports::local(ports[i]), TIMEOUT).unwrap();
+        let challenge = flat(&link.read().unwrap());
+        (link, challenge)
+    };
+    let hello = bus(1).1.replace("CHALLENGE", "HELLO") + " votes";
+    let reply = || bus(0).0.call_line(&hello).unwrap_or_default();
+    assert!(reply().starts_with("WELCOME"));
+    on_all(&cluster, "ACL SETUSER default >secret");
+    wait_until("the refusal", || reply().contains("share no password"));
+
+    // A member whose administrator has another password stays in the cluster.
+    assert_eq!(cluster.call(1, "ACL SETUSER default resetpass >other"), "OK");
+    wait_until("the exception", || reply().starts_with("WELCOME"));
+    assert_eq!(
+        cluster.call_all(1, &["AUTH other", "CONFIG SET cluster-announce-hostname changed.test"]),
+        "OK"
+    );
+    cluster.await_reply(0, "CLUSTER NODES", "changed.test");
+
+    // So does one that returns without a password at another address.
+    stop(&mut cluster, 5, "NOSAVE");
+    cluster.nodes[5] = cluster.spawn(6, cluster.nodes[5].dir.clone());
+    cluster.await_reply(0, "CLUSTER NODES", &format!(":{}@", cluster.port_of(6)));
 }
 
 #[test]
