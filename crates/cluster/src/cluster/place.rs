@@ -144,6 +144,14 @@ impl Cluster {
         self.map.own_shard().nodes.len() == 1
     }
 
+    /// Whether the primary of this shard was promoted without a majority, and none of its other nodes replies.
+    #[must_use]
+    pub fn is_last_of_shard(&self) -> bool {
+        let shard = self.map.own_shard();
+        tanist_sentinel_core::is_private_epoch(shard.lead.epoch)
+            && !shard.replicas().any(|id| self.is_connected(id))
+    }
+
     /// Returns the ids of this shard's nodes in their replication group.
     #[must_use]
     pub fn mates(&self) -> Mates {

@@ -290,7 +290,10 @@ impl Node {
     /// keeps serving them while it gets its first replica.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn is_shard_forming(&self) -> bool {
-        self.lacks_second_member() && !self.is_replica() && self.data.total_keys() == 0
+        self.lacks_second_member()
+            && !self.is_replica()
+            && self.data.total_keys() == 0
+            && !self.cluster.as_ref().is_some_and(|cluster| cluster.core.is_last_of_shard())
     }
 
     /// Whether the data of this node is that of its shard, though perhaps not the latest.
