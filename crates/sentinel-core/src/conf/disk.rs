@@ -4,7 +4,8 @@
 //! nodes save the epoch of their primary themselves, and a sentinel that lost a switch gets it from them, so
 //! clients need not wait.
 //!
-//! A change marks the file as outdated; the end of the step emits one `Persist`. If others may rely on the
+//! A change marks the file as outdated; the end of the step, or of a running write, emits one `Persist`.
+//! If others may rely on the
 //! change, replies and published events are queued until that version is durable, and no hello is sent. A
 //! granted vote is only sent when it is durable; if the disk fails, it is revoked. Everything else is sent
 //! with a warning after a failure or after [`timing::DISK_TIMEOUT`], because the other sentinels have the
@@ -69,6 +70,8 @@ enum Outcome {
 pub(crate) struct Disk {
     needed: Write,
     issued: PersistId,
+    /// The last version that was passed to the shell.
+    emitted: PersistId,
     /// The last version whose write has ended, with or without success.
     tried: PersistId,
     barrier: Option<WriteBarrier>,
@@ -227,9 +230,20 @@ impl Sentinel {
         if self.embedded.is_some() {
             self.out.push(Output::Report(crate::Report::Promised(id, self.promises())));
         } else {
+            self.emit_file();
+        }
+    }
+
+    /// Emits the latest version, unless a write is running. So the file is rendered once for the changes of many groups.
+    fn emit_file(&mut self) {
+        if self.embedded.is_none()
+            && self.disk.emitted < self.disk.issued
+            && self.disk.has_tried(self.disk.emitted)
+        {
+            self.disk.emitted = self.disk.issued;
             let text = self.render_config();
             self.file.reload(&text);
-            self.out.push(Output::Persist { id, text });
+            self.out.push(Output::Persist { id: self.disk.issued, text });
         }
     }
 
@@ -238,6 +252,8 @@ impl Sentinel {
         let saved = result.is_ok();
         self.disk.failing = !saved;
         self.disk.tried = self.disk.tried.max(id);
+        // Before any vote is revoked: a reply that waits for the next version relies on its content.
+        self.emit_file();
         match result {
             Ok(()) => self.file_was_written(),
             // The warning at the start is enough.

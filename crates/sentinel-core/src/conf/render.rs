@@ -46,7 +46,7 @@ impl Sentinel {
         out.add(true, 1, &["current-epoch", &self.epoch.to_string()]);
         announcements(g, &mut out);
         out.0.extend(self.user_statements());
-        self.file.render(out.0)
+        self.file.render(&out.0)
     }
 
     fn group_statements(&self, g: &Group, out: &mut Statements) {

@@ -262,3 +262,30 @@ fn invalid_maxclients_is_rejected() {
         assert_eq!(why(line).map_err(|(number, _)| number), Err(2), "{line}");
     }
 }
+
+#[test]
+fn changes_during_a_write_are_saved_together_after_it() {
+    let (now, session) = (Now { mono: Mono::from_millis(1), wall_us: 0 }, tanist_sentinel_core::SessionId(1));
+    let mut sentinel = Sentinel::new(Config::parse("").unwrap(), ProcessInfo::default(), now, 7);
+    let mut step = |input| {
+        let mut outputs = Vec::new();
+        sentinel.step(now, input, &mut outputs);
+        outputs.retain(|o| matches!(o, Output::Persist { .. } | Output::Reply { .. }));
+        outputs
+    };
+    let [Output::Persist { id, .. }] =
+        step(Input::SessionOpened { session, remote: "127.0.0.1:1".into(), local: "127.0.0.1:2".into() })[..]
+    else {
+        panic!()
+    };
+    for group in 1..=20 {
+        let args =
+            format!("SENTINEL MONITOR g{group} 127.0.0.1 {group} 2").split(' ').map(Vec::from).collect();
+        assert!(step(Input::Command { session, args }).is_empty());
+    }
+    let [Output::Persist { id, ref text }] = step(Input::Persisted { id, result: Ok(()) })[..] else {
+        panic!()
+    };
+    assert_eq!(text.matches("sentinel monitor").count(), 20);
+    assert_eq!(step(Input::Persisted { id, result: Ok(()) }).len(), 20);
+}
