@@ -3,8 +3,9 @@
 use crate::failover::Failover;
 use crate::group::{DataNode, Group, GroupIx, NodeIx, PeerIx};
 use crate::links::{Awaiting, Link, LinkRole, connect_timeout};
-use crate::timing::Timing;
+use crate::timing::{self, Timing};
 use crate::{Level, Sentinel};
+use std::time::Duration;
 use tanist_types::Mono;
 
 /// A timer of a group, with the instance that it is for.
@@ -47,6 +48,7 @@ pub(crate) struct Basis {
     timing: Timing,
     in_tilt: bool,
     holds_replies: bool,
+    has_many_groups: bool,
 }
 
 impl Sentinel {
@@ -63,11 +65,39 @@ impl Sentinel {
         self.next = self.groups.earliest().into_iter().chain(self.earliest_global()).min();
     }
 
+    /// Returns whether so many groups have been added that periodic requests dominate the CPU time.
+    fn has_many_groups(&self) -> bool {
+        self.next_group >= timing::MANY_GROUPS
+    }
+
+    /// Returns when a periodic request is due. Those of many groups are due together, and share wakeups and packets.
+    pub(crate) fn next_turn(&self, last: Mono, every: Duration) -> Mono {
+        let passed = self
+            .has_many_groups()
+            .then(|| last.since(self.started.mono).as_nanos().checked_rem(every.as_nanos()))
+            .flatten();
+        last + (every - Duration::from_nanos(passed.unwrap_or(0) as u64))
+    }
+
+    /// Returns the time between two pings to a node, or without one to another sentinel.
+    pub(crate) fn ping_every(&self, g: &Group, node: Option<NodeIx>) -> Duration {
+        let share = if node == Some(g.primary) {
+            20
+        } else if self.has_many_groups() {
+            5
+        } else {
+            10
+        };
+        let (low, high) = timing::PING_RANGE;
+        (g.settings.down_after / share).clamp(low, high).min(self.timing.ping_period)
+    }
+
     fn check_basis(&mut self) {
         let basis = Basis {
             timing: self.timing.clone(),
             in_tilt: self.in_tilt(),
             holds_replies: self.disk.holds_replies(),
+            has_many_groups: self.has_many_groups(),
         };
         if basis != self.timer_basis {
             self.timer_basis = basis;
@@ -149,7 +179,10 @@ impl Sentinel {
             }
             if !n.cmd.awaits(Awaiting::Ping) {
                 let every = self.ping_interval(g, n);
-                f(n.detector.last_ping().map_or(Mono::ZERO, |at| at + every), Due::PingNode(n.ix));
+                f(
+                    n.detector.last_ping().map_or(Mono::ZERO, |at| self.next_turn(at, every)),
+                    Due::PingNode(n.ix),
+                );
             }
             if !n.cmd.awaits(Awaiting::Info) {
                 f(self.info_due(g, n), Due::Info(n.ix));
@@ -164,8 +197,11 @@ impl Sentinel {
                 f(at, Due::DownPeer(p.ix));
             }
             if p.link.is_up() && !p.link.awaits(Awaiting::Ping) {
-                let every = g.ping_every(None, self.timing.ping_period);
-                f(p.detector.last_ping().map_or(Mono::ZERO, |at| at + every), Due::PingPeer(p.ix));
+                let every = self.ping_every(g, None);
+                f(
+                    p.detector.last_ping().map_or(Mono::ZERO, |at| self.next_turn(at, every)),
+                    Due::PingPeer(p.ix),
+                );
             }
         }
         self.decision_timers(g, f);

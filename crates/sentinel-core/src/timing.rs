@@ -185,6 +185,8 @@ pub(crate) fn back_off(repeats: u32) -> Duration {
 
 /// Maximum number of times that the timeouts of a failover are doubled.
 pub(crate) const MAX_DOUBLINGS: u32 = 5;
+/// From this number of groups on, periodic requests are sent together.
+pub(crate) const MANY_GROUPS: u32 = 10;
 /// Maximum number of nodes per group: forged messages must not exhaust the memory.
 pub(crate) const MAX_NODES: usize = 1_024;
 /// Maximum number of other sentinels per group.

@@ -26,7 +26,7 @@ use crate::monitor::{KnownIdentity, Patience};
 use crate::peers::{Exclusions, Majorities};
 use crate::timing;
 use std::collections::BTreeMap;
-use std::time::Duration;
+
 use tanist_metrics::Failovers;
 use tanist_protocol::{NodeRole, NodeStatus, PickPolicy};
 use tanist_types::{ConfigEpoch, LogEnd, Mono, RunId};
@@ -239,13 +239,6 @@ impl Group {
     /// Returns the majority of the data nodes (rule G1).
     pub(crate) fn fence_quorum(&self) -> usize {
         self.nodes.len() / 2 + 1
-    }
-
-    /// Returns the time between two PINGs to a node, or else to a sentinel.
-    pub(crate) fn ping_every(&self, node: Option<NodeIx>, max: Duration) -> Duration {
-        let share = if node == Some(self.primary) { 20 } else { 10 };
-        let (low, high) = timing::PING_RANGE;
-        (self.settings.down_after / share).clamp(low, high).min(max)
     }
 
     /// Returns whether a majority of the sentinels has recently announced our configuration.

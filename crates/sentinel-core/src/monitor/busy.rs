@@ -76,7 +76,7 @@ impl Sentinel {
 
     /// Returns the time between two PINGs to a node: short while a script is being killed.
     pub(crate) fn ping_interval(&self, g: &Group, n: &DataNode) -> Duration {
-        let every = g.ping_every(Some(n.ix), self.timing.ping_period);
+        let every = self.ping_every(g, Some(n.ix));
         let killing = matches!(n.script, BusyScript::Killed { until } if self.now.mono < until);
         if killing { every.min(timing::SCRIPT_KILL_PING) } else { every }
     }

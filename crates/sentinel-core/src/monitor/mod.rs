@@ -37,7 +37,7 @@ impl Sentinel {
     pub(crate) fn ping_node(&mut self, g: &mut Group, ix: NodeIx) {
         let now = self.now.mono;
         let ping = g.settings.command("PING");
-        let every = g.ping_every(Some(ix), self.timing.ping_period);
+        let every = self.ping_every(g, Some(ix));
         if let Some(n) = g.nodes.get_mut(&ix)
             && self.send(&mut n.cmd, &[ping], Awaiting::Ping)
         {
@@ -69,7 +69,7 @@ impl Sentinel {
             _ if g.is_busy() => timing::INFO_BUSY.min(self.timing.info_period),
             _ => self.timing.info_period,
         };
-        n.poll.asked + every
+        self.next_turn(n.poll.asked, every)
     }
 
     /// Sends `TANIST STATUS` to a Tanist node.
@@ -86,7 +86,7 @@ impl Sentinel {
     /// Returns when the next status request to a Tanist node is due.
     pub(crate) fn status_due(&self, g: &Group, n: &DataNode) -> Mono {
         let every = if g.is_busy() { timing::INFO_BUSY } else { self.timing.info_period };
-        n.status_asked + every
+        self.next_turn(n.status_asked, every)
     }
 
     /// Handles a reply of a node.

@@ -24,7 +24,7 @@ impl Sentinel {
     /// Sends `PING` to a sentinel.
     pub(crate) fn ping_peer(&mut self, g: &mut Group, ix: PeerIx) {
         let now = self.now.mono;
-        let every = g.ping_every(None, self.timing.ping_period);
+        let every = self.ping_every(g, None);
         if let Some(p) = g.peers.get_mut(&ix)
             && self.send(&mut p.link, &[b"PING"], Awaiting::Ping)
         {
@@ -77,7 +77,7 @@ impl Sentinel {
     /// Publishes our configuration to the other sentinels directly, and through the nodes to sentinels that
     /// we do not know yet.
     pub(crate) fn publish_hello(&mut self, g: &mut Group) {
-        g.hello_at = self.now.mono + self.timing.publish_period;
+        g.hello_at = self.next_turn(self.now.mono, self.timing.publish_period);
         let Some(ip) = self.our_address() else { return };
         let port = self.globals.announce_port.unwrap_or(self.facts.port);
         let hello = tanist_protocol::Hello {
