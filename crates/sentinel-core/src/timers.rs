@@ -48,7 +48,7 @@ pub(crate) struct Basis {
     timing: Timing,
     in_tilt: bool,
     holds_replies: bool,
-    has_many_groups: bool,
+    pub(crate) groups: u32,
 }
 
 impl Sentinel {
@@ -65,9 +65,9 @@ impl Sentinel {
         self.next = self.groups.earliest().into_iter().chain(self.earliest_global()).min();
     }
 
-    /// Returns whether so many groups have been added that periodic requests dominate the CPU time.
-    fn has_many_groups(&self) -> bool {
-        self.next_group >= timing::MANY_GROUPS
+    /// Returns whether there are so many groups that their work must be batched.
+    pub(crate) fn has_many_groups(&self) -> bool {
+        self.timer_basis.groups >= timing::MANY_GROUPS
     }
 
     /// Returns when a periodic request is due. Those of many groups are due together, and share wakeups and packets.
@@ -97,7 +97,7 @@ impl Sentinel {
             timing: self.timing.clone(),
             in_tilt: self.in_tilt(),
             holds_replies: self.disk.holds_replies(),
-            has_many_groups: self.has_many_groups(),
+            groups: self.groups.len() as u32,
         };
         if basis != self.timer_basis {
             self.timer_basis = basis;

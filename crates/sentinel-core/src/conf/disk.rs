@@ -72,6 +72,8 @@ pub(crate) struct Disk {
     issued: PersistId,
     /// The last version that was passed to the shell.
     emitted: PersistId,
+    /// The next one waits until then.
+    paused_until: Option<Mono>,
     /// The last version whose write has ended, with or without success.
     tried: PersistId,
     barrier: Option<WriteBarrier>,
@@ -136,7 +138,12 @@ impl Disk {
     /// Returns when [`Sentinel::check_disk`] is due.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         let timeout = self.barrier.map(|g| g.since + timing::DISK_TIMEOUT);
-        timeout.into_iter().chain(self.retry_at).chain(self.votes.abstains_until).min()
+        timeout
+            .into_iter()
+            .chain(self.paused_until)
+            .chain(self.retry_at)
+            .chain(self.votes.abstains_until)
+            .min()
     }
 
     /// Returns whether this sentinel can grant votes, as far as is known.
@@ -234,16 +241,29 @@ impl Sentinel {
         }
     }
 
-    /// Emits the latest version, unless a write is running. So the file is rendered once for the changes of many groups.
+    /// Emits the latest version, unless a write is running or recent. So the file is rendered once for the changes of many groups.
     fn emit_file(&mut self) {
+        let now = self.now.mono;
+        self.disk.paused_until.take_if(|until| *until <= now || self.disk.failing);
         if self.embedded.is_none()
+            && self.disk.paused_until.is_none()
             && self.disk.emitted < self.disk.issued
             && self.disk.has_tried(self.disk.emitted)
         {
             self.disk.emitted = self.disk.issued;
+            self.disk.paused_until = Some(now + self.write_pause()).filter(|until| *until > now);
             let text = self.render_config();
             self.file.reload(&text);
             self.out.push(Output::Persist { id: self.disk.issued, text });
+        }
+    }
+
+    /// Returns the minimum time between two writes.
+    pub(crate) fn write_pause(&self) -> Duration {
+        if self.has_many_groups() {
+            (timing::WRITE_PAUSE * self.timer_basis.groups).min(timing::DISK_TIMEOUT / 8)
+        } else {
+            Duration::ZERO
         }
     }
 
@@ -326,6 +346,7 @@ impl Sentinel {
     pub(crate) fn check_disk(&mut self) {
         let now = self.now.mono;
         self.end_abstention();
+        self.emit_file();
         if self.disk.barrier.is_some_and(|g| now >= g.since + timing::DISK_TIMEOUT) {
             self.log(
                 Level::Warning,

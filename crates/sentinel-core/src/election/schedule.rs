@@ -86,7 +86,11 @@ impl Sentinel {
         }
         let rank = self.rank(g);
         let jitter = self.rng.between(Duration::ZERO, timing::RANK_STEP / 5);
-        let delay = if rank == 0 { Duration::ZERO } else { timing::RANK_STEP * rank + jitter };
+        let delay = if rank == 0 {
+            Duration::ZERO
+        } else {
+            (timing::RANK_STEP + self.write_pause() * 4) * rank + jitter
+        };
         g.candidacy.at = Some((self.now.mono + delay).max(g.candidacy.not_before));
     }
 
@@ -97,7 +101,9 @@ impl Sentinel {
         ids.sort_unstable();
         let n = ids.len() as u64;
         let mine = ids.iter().position(|id| *id == self.me).unwrap_or(0) as u64;
-        u32::try_from((mine + self.epoch.0) % n).unwrap_or(0)
+        // While many groups have elections, the sentinels do not agree on the current epoch.
+        let epoch = if self.has_many_groups() { g.ballot.vote.epoch } else { self.epoch };
+        u32::try_from((mine + epoch.0) % n).unwrap_or(0)
     }
 
     /// Schedules another election after a random time between `low` and `high`.
