@@ -454,10 +454,11 @@ impl Survey {
     fn quorum_note(&self, primary: &Reading) -> Option<String> {
         let quorum = primary.quorum()?;
         let size = 1 + self.map.replicas(primary.map.own()?).count();
+        let failing = self.map.replicas(primary.map.own()?).filter(|node| node.is_failing).count();
         let connected = quorum.witnesses_connected.filter(|_| size == 2 && self.map.nodes().len() > size);
         match (quorum.trouble(), connected) {
             (trouble, _) if !trouble.is_empty() => Some(format!("reports that {trouble}")),
-            _ if quorum.members.len() < size.min(crate::diagnosis::MAX_MEMBERS) => {
+            _ if quorum.members.len() < (size - failing).min(crate::diagnosis::MAX_MEMBERS) => {
                 Some("does not count all its replicas for quorum commit yet".to_owned())
             }
             _ if quorum.connected() < quorum.members.len() => {
@@ -475,6 +476,27 @@ impl Survey {
         Some(format!("{} {note}", node.address))
     }
 
+    /// Returns why a shard has stopped although one of its nodes runs, and the command that ends the wait.
+    fn stalemate(&self, primary: &Listed) -> Option<String> {
+        let nodes = || [primary].into_iter().chain(self.map.replicas(primary));
+        let absent = self.first_note(nodes().filter(|node| !self.replies(node)))?;
+        let (cause, heir) = match self.reading(primary) {
+            Some(reading) if reading.quorum()?.lacks_majority() => {
+                ("has no majority for quorum commit", primary)
+            }
+            None if !nodes().any(|node| self.has_keys_of_shard(node)) => (
+                "has elected no other primary",
+                nodes().filter(|node| self.replies(node)).max_by_key(|node| self.offset(node))?,
+            ),
+            _ => return None,
+        };
+        let remedy =
+            format!("`CLUSTER FAILOVER TAKEOVER` on {} ends the wait, and can lose writes", heir.address);
+        Some(format!(
+            "{absent}, and its shard {cause}; if that lasts and the missing nodes are gone for good, {remedy}"
+        ))
+    }
+
     /// Returns why the cluster is not in a steady state in which it serves all slots.
     pub fn disagreement(&self) -> Option<String> {
         // It may have the data of the slots without an owner, which a new owner would lack.
@@ -482,8 +504,7 @@ impl Survey {
             |node: &&Listed| node.primary.as_deref().is_some_and(|id| self.map.node(id).is_none());
         let orphan = self.map.nodes().iter().find(is_orphan);
         match self.map.unassigned() {
-            0 => self.first_note(self.map.nodes().iter()),
-            count if orphan.is_some() => orphan.map(|Listed { address, .. }| {
+            0 => self.map.owners().find_map(|primary| self.stalemate(primary)).or_else(|| self.first_note(self.map.nodes().iter())), count if orphan.is_some() => orphan.map(|Listed { address, .. }| {
                 format!("{count} slots have no owner; `CLUSTER FAILOVER TAKEOVER` on {address}, whose primary is gone, keeps its data")
             }),
             // With all slots, it would be a second cluster beside the one that it is meant for.

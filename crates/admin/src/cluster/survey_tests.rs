@@ -259,3 +259,16 @@ fn idle_node_without_replicas_is_stranded_only_without_slots_and_hand_overs() {
         assert!(survey.note(idle).unwrap().contains("has no replica"));
     }
 }
+
+#[test]
+fn takeover_is_named_only_if_the_replica_has_lost_its_primary_too() {
+    for (link, is_named) in [("up", false), ("down", true)] {
+        let survey = survey(MAP, |id, mut reading| {
+            reading.info.insert("master_link_status".into(), link.into());
+            if id == "a" { Err("does not reply".to_owned()) } else { Ok(reading) }
+        });
+        let text = survey.disagreement().unwrap();
+        assert!(text.starts_with("h1:1 does not reply"), "{text}");
+        assert_eq!(text.contains("`CLUSTER FAILOVER TAKEOVER` on h2:1"), is_named, "{text}");
+    }
+}

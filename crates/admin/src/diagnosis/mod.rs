@@ -180,6 +180,7 @@ impl Members<'_> {
         {
             missing.extend(rules::writes(primary, try_write(&mut client).as_deref(), self.access));
         }
+        missing.extend(sentinels.iter().filter_map(rules::sentinel_disk));
         // A node that rejects the sentinels is never reconfigured.
         self.test_sentinel_logins(&mut sentinels, &nodes);
         missing.extend(sentinels.iter().find_map(|sentinel| rules::sentinel_login(self.name, sentinel)));

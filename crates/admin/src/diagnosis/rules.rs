@@ -156,7 +156,7 @@ pub(crate) fn is_disk_full(info: &Fields) -> bool {
     info.text("tanist_disk_free").parse().is_ok_and(|free: u64| free < MIN_FREE_SPACE)
 }
 
-fn sentinel_disk(sentinel: &Sentinel) -> Option<String> {
+pub(super) fn sentinel_disk(sentinel: &Sentinel) -> Option<String> {
     has_disk_fault(&sentinel.info).then(|| {
         format!(
             "the disk of the sentinel {} is full, read-only or has failed, so it cannot vote. Free some space beside its \

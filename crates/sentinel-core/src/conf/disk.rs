@@ -83,6 +83,8 @@ pub(crate) struct Disk {
     retry_at: Option<Mono>,
     /// Whether the last write failed or takes too long.
     failing: bool,
+    /// Why the last write failed. The same reason is logged only once.
+    last_error: Option<String>,
     pub(crate) votes: VoteStore,
 }
 
@@ -271,6 +273,7 @@ impl Sentinel {
     pub(crate) fn persisted(&mut self, id: PersistId, result: Result<(), String>) {
         let saved = result.is_ok();
         self.disk.failing = !saved;
+        let last_error = std::mem::replace(&mut self.disk.last_error, result.clone().err());
         self.disk.tried = self.disk.tried.max(id);
         // Before any vote is revoked: a reply that waits for the next version relies on its content.
         self.emit_file();
@@ -281,8 +284,9 @@ impl Sentinel {
                 self.disk.retry_at = Some(self.now.mono + RETRY_UNWRITABLE);
             }
             Err(why) => {
-                let line = format!("The configuration file cannot be saved: {why}");
-                self.log(Level::Warning, line);
+                if last_error != self.disk.last_error {
+                    self.log(Level::Warning, format!("The configuration file cannot be saved: {why}"));
+                }
                 self.disk.retry_at = Some(self.now.mono + RETRY_DELAY);
             }
         }

@@ -73,6 +73,8 @@ impl Sentinel {
 
     /// Aborts a failover, and schedules the next attempt if its reason persists.
     pub(super) fn fail(&mut self, g: &mut Group, why: Abort) {
+        let has_primary =
+            g.failover.as_ref().is_some_and(|f| matches!(f.kind, Kind::Handover | Kind::DiskFailure));
         if !self.abort_attempt(g, why) {
             return;
         }
@@ -80,9 +82,29 @@ impl Sentinel {
             return self.retry_election_soon(g);
         }
         g.candidacy.failed_attempts = g.candidacy.failed_attempts.saturating_add(1);
+        // The first attempts also fail while nodes are starting.
+        if g.candidacy.failed_attempts == 3 && !has_primary {
+            self.explain_wait(g);
+        }
         let wait = g.candidacy.back_off();
         self.retry_election(g, wait, wait * 2);
         self.schedule_last_resort(g);
+    }
+
+    /// Logs why no node is promoted, and the command that ends the wait.
+    fn explain_wait(&mut self, g: &Group) {
+        let name = &g.name;
+        let cause = match g.commits_by_quorum() {
+            true => "too few members reply with their data to show that a node has all committed writes",
+            false => "those that reply may lack data, are loading it, or have the priority 0",
+        };
+        let command = match self.embedded {
+            Some(_) => "CLUSTER FAILOVER TAKEOVER on a remaining node".to_owned(),
+            None => format!("SENTINEL FAILOVER {name} ACCEPT-LOSS"),
+        };
+        let remedy =
+            format!("Start the missing nodes. If they are gone for good, {command} gives up their writes");
+        self.log(Level::Warning, format!("No node of {name} can be promoted: {cause}. {remedy}"));
     }
 
     /// Logs why a switchover cannot continue, and aborts it.
