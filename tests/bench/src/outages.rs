@@ -88,6 +88,10 @@ fn replace(primaries: &[Server], signal: Signal, replicas: &[Server]) -> f64 {
 /// Stops the six nodes of an idle cluster in turn for 700 ms, as an exhausted CPU quota does, and counts the failovers.
 pub(super) fn throttled(setting: &Setting, contender: &Contender) -> Result<Vec<Sample>> {
     let nodes = cluster::form(setting, contender, 3)?;
+    nodes
+        .iter()
+        .filter(|_| contender.own())
+        .try_for_each(|node| node.request("CONFIG SET cluster-silent-after 300").map(drop))?;
     sleep(Duration::from_secs(5));
     let leads = |node: &Server| -> Result<bool> { Ok(node.request("ROLE")?.starts_with("master")) };
     let minute = |name: &str| {
