@@ -389,6 +389,13 @@ def without_times(reply):
     return b":time" if reply[:1] == b":" and int(reply[1:]) > 10**12 else reply
 
 
+def without_lag(reply):
+    """Removes the lag of consumer groups, in which Valkey counts trimmed entries."""
+    if not isinstance(reply, list):
+        return reply
+    return [without_lag(part) for at, part in enumerate(reply) if not at or reply[at - 1] != b"$3\r\nlag\r\n"]
+
+
 def without_sign_of_zero(reply):
     """Valkey keeps the sign of zero in products and sums until the set is small enough for a listpack; Tanist
     never does."""
@@ -424,7 +431,7 @@ def shape(words, reply):
     if name == "XINFO" and isinstance(reply, list):
         if words[1] == "CONSUMERS":
             return without(reply, 6, 8)
-        return without_times(reply)
+        return without_lag(without_times(reply))
     if name[0] in "BZ":
         reply = without_sign_of_zero(reply)
     if name == "XPENDING" and isinstance(reply, list) and len(words) > 3:

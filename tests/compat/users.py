@@ -29,7 +29,8 @@ class Users:
         self.commands = both + sorted(subs[0] & subs[1])
         # Valkey 9.1.0 does not check all databases of these commands, which later versions have corrected.
         faulty = ["move", "copy"] if "valkey_version:9.1.0" in text(links[1].ask("INFO", "server")) else []
-        self.dry_runs = [name for name in self.commands if name not in faulty]
+        # Valkey checks no key of a PFMERGE without sources.
+        self.dry_runs = [name for name in self.commands if name not in [*faulty, "pfmerge"]]
 
     def rule(self, in_selector=False):
         r = self.rng
