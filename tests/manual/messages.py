@@ -202,6 +202,15 @@ CASES = [
         client="redis-cli -p 6382",
     ),
     Remedy(
+        """tanist up --detach --shards 2 --directive 'replicate-users no'
+        redis-cli -p 6382 CLUSTER REPLICATE NO ONE
+        for port in 6379 6380; do redis-cli -p $port ACL SETUSER app on '>word' +ping; done""",
+        "tanist cluster move 0 --to 127.0.0.1:6382 --yes",
+        ["CONFIG SET replicate-users yes"],
+        "tanist cluster move 0 --to 127.0.0.1:6382 --yes; prints OK redis-cli -p 6382 AUTH app word",
+        client="redis-cli -p 6382",
+    ),
+    Remedy(
         "tanist up --detach --shards 2",
         "redis-cli CLUSTER FORGET $(redis-cli -p 6379 CLUSTER MYID)",
         ["CLUSTER FORGET"],
