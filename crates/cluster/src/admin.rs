@@ -66,6 +66,8 @@ pub enum Refusal {
     CannotMove(NodeId),
     #[error("Can't assign hashslot {0} to a different node while I still hold keys for this hash slot.")]
     HasKeys(HashSlot),
+    #[error("The replica {0} does not reply, and the move needs it. Restart it, or send CLUSTER FORGET {0}")]
+    AbsentReplica(NodeId),
 }
 
 /// What `CLUSTER RESET` keeps.

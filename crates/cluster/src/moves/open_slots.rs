@@ -23,6 +23,29 @@ pub(super) struct OpenSlot {
 
 #[allow(clippy::missing_errors_doc)]
 impl Cluster {
+    /// Refuses a move with `peer` that a failed replica would stop (HO9). Tools leave their slot open after a later error, and
+    /// then refuse all moves. `has_quorum_commit`: the shard of this node has it.
+    pub fn check_replicas(
+        &self,
+        direction: Direction,
+        peer: NodeId,
+        has_quorum_commit: bool,
+    ) -> Result<(), Refusal> {
+        let Some(other) = self.map.record(peer).map(|record| self.map.shard_of(record)) else {
+            return Ok(());
+        };
+        let own = self.map.own_shard();
+        let target = if direction == Direction::Import { own } else { other };
+        let has_failed = |id: &NodeId| self.health.condition(*id) == Condition::Failed;
+        let needed = match has_quorum_commit {
+            true => target.replicas().next().filter(|_| target.replicas().all(|id| has_failed(&id))),
+            // The replicas of a target with quorum commit are that node's concern.
+            false if direction == Direction::Export => own.replicas().find(has_failed),
+            false => own.replicas().chain(other.replicas()).find(has_failed),
+        };
+        needed.map_or(Ok(()), |id| Err(Refusal::AbsentReplica(id)))
+    }
+
     /// Records that a slot is about to move to or from another primary.
     pub fn open_slot(
         &mut self,

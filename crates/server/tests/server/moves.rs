@@ -140,6 +140,20 @@ fn target_without_quorum_commit_imports_only_with_all_its_replicas() {
 }
 
 #[test]
+fn slot_is_not_opened_for_a_move_that_needs_a_failed_replica() {
+    let mut cluster = Cluster::start("");
+    let [source, dead] = [0, 3].map(|i| cluster.call(i, "CLUSTER MYID"));
+    cluster.kill(3);
+    (0..3).for_each(|i| assert_eq!(cluster.call(i, "CONFIG SET cluster-node-timeout 1000"), "OK"));
+    cluster.await_reply(1, "CLUSTER NODES", "slave,fail ");
+    let (open, remedy) =
+        (format!("CLUSTER SETSLOT {SLOT} IMPORTING {source}"), format!("CLUSTER FORGET {dead}"));
+    assert!(cluster.call(1, &open).ends_with(&remedy));
+    assert!(!cluster.call(1, "CLUSTER NODES").contains('['));
+    assert_eq!([cluster.call(1, &remedy), cluster.call(1, &open)], ["OK", "OK"]);
+}
+
+#[test]
 fn source_without_quorum_commit_exports_only_with_all_its_replicas() {
     let mut cluster = Cluster::start("");
     cluster.kill(3);

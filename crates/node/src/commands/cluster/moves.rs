@@ -246,6 +246,9 @@ fn setslot(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         (action @ (b"IMPORTING" | b"MIGRATING"), [node]) => {
             let node = known_node(cluster, node)?;
             let direction = if action == b"IMPORTING" { Direction::Import } else { Direction::Export };
+            if !cluster.core.is_open(slot) {
+                cluster.core.check_replicas(direction, node, ctx.node.log.has_members()).map_err(refused)?;
+            }
             core(ctx)?.open_slot(slot, direction, node, now).map_err(refused)?;
         }
         (b"NODE", [node]) => {
