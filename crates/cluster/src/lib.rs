@@ -41,7 +41,7 @@ pub use moves::{
 };
 pub use nodes_file::{FileError, MAX_FILE_SIZE, confirms_own_shard, count_nodes};
 pub use record::{Address, Record};
-pub use settings::Settings;
+pub use settings::{Settings, Trust};
 pub use shard::{Ticket, group_name, shard_of_group};
 pub use tanist_sentinel_core::Urgency;
 pub use tanist_types::SlotRange;

@@ -4,6 +4,18 @@ use crate::record::Address;
 use std::net::IpAddr;
 use std::time::Duration;
 
+/// When a member needs no password on the bus.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Trust {
+    /// A directive has set the password.
+    #[default]
+    Never,
+    /// While it replies at its address without one. Only users have passwords, and those may differ between nodes.
+    AtItsAddress,
+    /// Any client can read the passwords anyway.
+    Always,
+}
+
 /// The configuration of this node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Settings {
@@ -14,8 +26,8 @@ pub struct Settings {
     /// Other nodes must prove one of these, unless there is none. This node proves the first ten, of which earlier
     /// versions check two.
     pub passwords: Vec<Vec<u8>>,
-    /// Whether a node of the map is accepted although it shares no password with this one.
-    pub trusts_members: bool,
+    /// When a node of the map is accepted although it shares no password with this one.
+    pub trust: Trust,
     /// A node that does not reply for this long is suspected.
     pub node_timeout: Duration,
     /// Time between two pings to a node; `None` for half the timeout.

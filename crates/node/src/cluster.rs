@@ -7,7 +7,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 use tanist_acl::{User, Users};
-use tanist_cluster::{Address, Audience, Cluster, EndpointKind, JobId, Mates, SaveId, Settings, Viewer};
+use tanist_cluster::{
+    Address, Audience, Cluster, EndpointKind, JobId, Mates, SaveId, Settings, Trust, Viewer,
+};
 use tanist_config::ServerConfig;
 use tanist_config::choice::EndpointType;
 use tanist_text::lossless;
@@ -158,10 +160,14 @@ pub(crate) fn settings(
     // Then any client that reaches the bus can read the passwords, and the first one can be set on one node at a time.
     let is_open = users.default().is_open()
         && users.default().has_all_permissions()
-        && config.tls_port == 0
+        && (config.tls_port == 0 || config.tls_cluster)
         && (!config.protected_mode || !bound.is_empty() && bound.iter().all(IpAddr::is_loopback));
     Settings {
-        trusts_members: is_open || config.masterauth.is_empty() && config.requirepass.is_empty(),
+        trust: match config.masterauth.is_empty() && config.requirepass.is_empty() {
+            _ if is_open => Trust::Always,
+            true => Trust::AtItsAddress,
+            false => Trust::Never,
+        },
         address,
         bound,
         own_endpoint: (own_ip, if config.tls_replication { config.tls_port } else { config.port }),

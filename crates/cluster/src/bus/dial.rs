@@ -41,7 +41,7 @@ pub(super) enum Password {
     Unknown,
     /// It has proved one at this time.
     Shared(Mono),
-    /// The last connection to its address has brought no proof. It may also have moved, and changed its passwords.
+    /// It has replied to the last connection to its address, without a proof.
     Missing,
 }
 
@@ -189,8 +189,8 @@ impl Bus {
         if link.is_open() {
             // Only the choice of the host stays.
             peer.attempts.count %= 2;
-        } else {
-            peer.password = Password::Missing;
+        } else if matches!(link.stage, Stage::Challenge(..)) {
+            peer.password = Password::Unknown;
         }
         peer.attempts.fail(why, now);
         // The messages may use the same broken path, and nothing tests their connection.

@@ -5,7 +5,7 @@ use super::{Bus, Direction, LinkId, Stage};
 use crate::map::Map;
 use crate::message::{Message, Purpose};
 use crate::proof::{Party, Statement};
-use crate::settings::{MIN_LINK_TIMEOUT, Settings};
+use crate::settings::{MIN_LINK_TIMEOUT, Settings, Trust};
 use std::net::IpAddr;
 use tanist_types::{Mono, NodeId, Now};
 
@@ -42,7 +42,7 @@ impl Bus {
     ) -> Result<(), String> {
         let Some(link) = self.links.get(&id) else { return Ok(()) };
         let (own, passwords) = (link.own, &settings.passwords);
-        let needs_proof = |purpose: Purpose| purpose == Purpose::Meet || !settings.trusts_members;
+        let trust_in = |node| if map.others.contains_key(&node) { settings.trust } else { Trust::Never };
         let stage = match (link.stage, message) {
             (Stage::Challenge(_, Some(expected)), Message::Challenge(other)) if other.node != expected => {
                 return Err(format!("its address has the node {} now", other.node));
@@ -57,7 +57,7 @@ impl Bus {
                 let is_proved = statement.is_proved(passwords, &proofs);
                 if is_proved && !passwords.is_empty() {
                     self.note_password(dialer.node, Password::Shared(now));
-                } else if !is_proved && (needs_proof(purpose) || !self.lacks_password(dialer.node, now)) {
+                } else if !is_proved && !self.is_exempt(dialer.node, trust_in(dialer.node), now) {
                     self.log_rejection(OTHER_PASSWORD, now);
                     return Err(self.refuse(id, OTHER_PASSWORD));
                 }
@@ -83,7 +83,7 @@ impl Bus {
             (Stage::Welcome(purpose, acceptor), Message::Welcome { proofs }) => {
                 let is_proved =
                     Statement { step: WELCOME, dialer: own, acceptor }.is_proved(passwords, &proofs);
-                if !is_proved && needs_proof(purpose) {
+                if !is_proved && trust_in(acceptor.node) == Trust::Never {
                     return Err(OTHER_PASSWORD.to_owned());
                 }
                 let is_shared = is_proved && !passwords.is_empty();
@@ -93,7 +93,11 @@ impl Bus {
                 );
                 Stage::Open(purpose, acceptor)
             }
-            (Stage::Challenge(..) | Stage::Welcome(..), Message::Refused(why)) => return Err(why),
+            (Stage::Welcome(_, acceptor), Message::Refused(why)) => {
+                self.note_password(acceptor.node, Password::Missing);
+                return Err(why);
+            }
+            (Stage::Challenge(..), Message::Refused(why)) => return Err(why),
             _ => return Err("it has sent an unexpected message".to_owned()),
         };
         let Some(link) = self.links.get_mut(&id) else { return Ok(()) };
@@ -110,9 +114,12 @@ impl Bus {
         self.peers.entry(node).and_modify(|peer| peer.password = password);
     }
 
-    /// Returns whether a member may share no password. Any program can claim its id, so only a connection to its address shows
-    /// that. If the last proof is old, that connection is renewed.
-    fn lacks_password(&mut self, node: NodeId, now: Mono) -> bool {
+    /// Returns whether a node is accepted without a proof. Any program can claim its id, so only a connection to its address shows
+    /// that it has none. If its last proof is old, that connection is renewed.
+    fn is_exempt(&mut self, node: NodeId, trust: Trust, now: Mono) -> bool {
+        if trust != Trust::AtItsAddress {
+            return trust == Trust::Always;
+        }
         let password = self.peers.get(&node).map(|peer| peer.password);
         if matches!(password, Some(Password::Shared(at)) if now.since(at) >= MIN_LINK_TIMEOUT) {
             self.repeat_handshakes(|other| other == node, now);

@@ -17,7 +17,7 @@ use crate::message::{Ability, Audience, Message};
 use crate::moves::Moves;
 use crate::nodes_file::{self, Author, FileError};
 use crate::record::{Address, Record, Version};
-use crate::settings::Settings;
+use crate::settings::{Settings, Trust};
 use crate::shard::Process;
 use saving::Saving;
 use sentinels::Sentinels;
@@ -169,7 +169,7 @@ impl Cluster {
 
     /// Applies new settings.
     pub fn configure(&mut self, settings: Settings, now: Now) {
-        if settings.trusts_members && settings.passwords != self.settings.passwords {
+        if settings.trust == Trust::AtItsAddress && settings.passwords != self.settings.passwords {
             self.bus.repeat_handshakes(|_| true, now.mono);
         }
         self.settings = settings;

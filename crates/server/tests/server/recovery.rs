@@ -132,7 +132,7 @@ fn bus_follows_the_passwords_of_the_users() {
 #[test]
 fn stranger_cannot_pose_as_a_member_that_shares_a_password() {
     let mut cluster = Cluster::start("");
-    let ports = [0, 1].map(|i| cluster.port_of(i) + 1);
+    let ports = [0, 1, 5].map(|i| cluster.port_of(i) + 1);
     let bus = |i: usize| {
         let mut link = Client::connect(ports::local(ports[i]), TIMEOUT).unwrap();
         let challenge = flat(&link.read().unwrap());
@@ -153,10 +153,20 @@ fn stranger_cannot_pose_as_a_member_that_shares_a_password() {
     );
     cluster.await_reply(0, "CLUSTER NODES", "changed.test");
 
-    // So does one that returns without a password at another address.
+    // One that is down lends its id to no program.
+    let hello = bus(2).1.replace("CHALLENGE", "HELLO") + " votes";
     stop(&mut cluster, 5, "NOSAVE");
+    cluster.await_reply(0, "CLUSTER NODES", "disconnected");
+    for _ in 0..10 {
+        std::thread::sleep(std::time::Duration::from_millis(100));
+        assert!(bus(0).0.call_line(&hello).unwrap().contains("share no password"));
+    }
+
+    // It returns without a password at another address only with the consent of an administrator.
     cluster.nodes[5] = cluster.spawn(6, cluster.nodes[5].dir.clone());
-    cluster.await_reply(0, "CLUSTER NODES", &format!(":{}@", cluster.port_of(6)));
+    let port = cluster.port_of(6);
+    assert_eq!(cluster.call(0, &format!("CLUSTER MEET 127.0.0.1 {port} {}", port + 1)), "OK");
+    cluster.await_reply(2, "CLUSTER NODES", &format!(":{port}@"));
 }
 
 #[test]
