@@ -126,14 +126,14 @@ impl Cluster {
             Some(if self.map.leads(record) { "master" } else { "slave" }),
             (self.health.condition(*id) == Condition::Suspected).then_some("fail?"),
             (self.health.condition(*id) == Condition::Failed).then_some("fail"),
-            record.process.is_some_and(|process| !process.may_take_over).then_some("nofailover"),
+            (!self.may_take_over(record)).then_some("nofailover"),
         ];
         let flags = flags.into_iter().flatten().collect::<Vec<_>>().join(",");
         let named = primary
             .filter(|primary| primary.id != *id)
             .map_or("-".to_owned(), |primary| primary.id.to_string());
         let ping = contact.and_then(|contact| contact.waiting_since).map_or(0, |since| since.wall().0);
-        let pong = contact.and_then(|contact| contact.last_reply).map_or(0, |time| time.0);
+        let pong = contact.and_then(|contact| contact.last_reply).map_or(0, |time| time.wall().0);
         let link = if self.is_connected(*id) { "connected" } else { "disconnected" };
         let _ = write!(
             text,

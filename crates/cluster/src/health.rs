@@ -9,7 +9,7 @@ use crate::shard::{Lead, Shard};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_sentinel_core::{is_private_epoch, orphan_age};
-use tanist_types::{HashSlot, LogPos, Mono, NodeId, Now, UnixMs};
+use tanist_types::{HashSlot, LogPos, Mono, NodeId, Now};
 
 /// Why a shard waits on purpose, and what ends the wait.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -29,6 +29,11 @@ pub(crate) enum Stalemate {
          data of this one, and can lose writes."
     )]
     ForgottenPrimary,
+    #[error(
+        "This replica has not reached its primary for longer than cluster-replica-validity-factor allows. If no node is \
+         elected, start that primary. CLUSTER FAILOVER FORCE continues with the data of this one, and can lose writes."
+    )]
+    Outdated,
 }
 
 /// The state of another node.
@@ -47,11 +52,11 @@ pub(crate) struct Contact {
     pub(crate) condition: Condition,
     /// Since when a reply is awaited.
     pub(crate) waiting_since: Option<Now>,
-    pub(crate) last_reply: Option<UnixMs>,
+    pub(crate) last_reply: Option<Now>,
     /// When it has last become suspected.
     pub(crate) suspected_at: Mono,
-    /// The nodes that it suspects, by its last ping.
-    pub(crate) suspects: Vec<NodeId>,
+    /// The nodes that it suspects, by its last ping, and when it has first reported each.
+    pub(crate) suspects: BTreeMap<NodeId, Mono>,
     /// The end of its log, by its last reply.
     pub(crate) offset: LogPos,
     /// That of its version, by its last reply.
@@ -106,8 +111,33 @@ impl Health {
     /// Records a reply. Returns the condition before it.
     pub(crate) fn replied(&mut self, id: NodeId, now: Now) -> Condition {
         let Some(contact) = self.contacts.get_mut(&id) else { return Condition::Replying };
-        (contact.waiting_since, contact.refused_at, contact.last_reply) = (None, None, Some(now.wall()));
+        (contact.waiting_since, contact.refused_at, contact.last_reply) = (None, None, Some(now));
         std::mem::replace(&mut contact.condition, Condition::Replying)
+    }
+
+    fn last_reply(&self, id: NodeId) -> Option<Mono> {
+        Some(self.contacts.get(&id)?.last_reply?.mono)
+    }
+
+    /// Records the suspects in the ping of a node. Returns whether they have changed.
+    pub(crate) fn note_suspects(&mut self, id: NodeId, suspects: &[NodeId], now: Mono) -> bool {
+        let Some(contact) = self.contacts.get_mut(&id) else { return false };
+        let next =
+            suspects.iter().map(|id| (*id, contact.suspects.get(id).copied().unwrap_or(now))).collect();
+        std::mem::replace(&mut contact.suspects, next) != contact.suspects
+    }
+
+    /// CL11: whether the primary of a node has continued without it for longer than `limit`. The node itself cannot see when that
+    /// primary has stopped, so it counts all the time since the last reply, and leaves the decision to the other voters.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(crate) fn is_outdated(&self, node: &Record, map: &Map, limit: Duration, now: Mono) -> bool {
+        let primary = map.shard_of(node).lead.node;
+        let Some(last_reply) = self.last_reply(primary) else { return false };
+        let absence = match node.id == map.own.id {
+            true => Some(now.since(last_reply)),
+            false => self.contacts[&primary].suspects.get(&node.id).map(|since| last_reply.since(*since)),
+        };
+        absence.is_some_and(|absence| absence > limit)
     }
 
     /// Begins the waits again, because this process could not read replies.
@@ -148,11 +178,11 @@ impl Health {
     pub(crate) fn reports(&self, suspect: NodeId, map: &Map) -> usize {
         let owners = map.sizes().keys().filter_map(|id| self.contacts.get(id));
         owners
-            .filter(|owner| owner.condition == Condition::Replying && owner.suspects.contains(&suspect))
+            .filter(|owner| owner.condition == Condition::Replying && owner.suspects.contains_key(&suspect))
             .count()
     }
 
-    /// Marks the suspects that have failed. Returns whether the cluster serves clients.
+    /// Marks the suspects that have failed. Returns whether enough owners of slots reply to serve clients.
     pub(crate) fn evaluate(&mut self, map: &Map, requires_full_coverage: bool) -> bool {
         let owners = map.sizes();
         let majority = owners.len() / 2 + 1;
@@ -165,20 +195,20 @@ impl Health {
         let replying = owners.keys().filter(|id| self.condition(**id) == Condition::Replying).count();
         let served: usize =
             owners.iter().filter(|(id, _)| self.condition(**id) != Condition::Failed).map(|(_, n)| n).sum();
-        replying >= majority
-            && !self.is_cut_off(map)
-            && (served == HashSlot::COUNT || !requires_full_coverage)
+        replying >= majority && (served == HashSlot::COUNT || !requires_full_coverage)
     }
 
     /// Returns why the shard of this node cannot continue by itself.
     pub(crate) fn stalemate(&self, map: &Map) -> Option<Stalemate> {
         let (shard, has_failed) = (map.own_shard(), |id| self.condition(id) >= Condition::Suspected);
-        if map.ban(shard.lead.node).is_active() {
+        if self.is_cut_off(map) {
+            return Some(Stalemate::CutOff);
+        } else if map.ban(shard.lead.node).is_active() {
             return Some(Stalemate::ForgottenPrimary);
         }
         let lacks_voters =
             shard.primary().is_some_and(has_failed) && !shard.most_voters(|id| !has_failed(id));
-        self.is_cut_off(map).then_some(Stalemate::CutOff).or(lacks_voters.then_some(Stalemate::NoElection))
+        lacks_voters.then_some(Stalemate::NoElection)
     }
 
     /// CL8: whether this node is a primary that the voters which it does not reach may have replaced.
@@ -199,14 +229,7 @@ impl Health {
         };
         let shard = map.own_shard();
         // A replica that had lost its primary long before the failure would erase all later writes.
-        let is_recent = |id| {
-            let age = self
-                .contacts
-                .get(&id)
-                .and_then(|contact| contact.last_reply)
-                .map(|at| at.0.abs_diff(now.wall().0));
-            age.is_some_and(|ms| Duration::from_millis(ms) <= orphan_age(timeout))
-        };
+        let is_recent = |id| self.last_reply(id).is_some_and(|at| now.mono.since(at) <= orphan_age(timeout));
         // No vote decides between two survivors that do not reach each other.
         let is_able = |id| {
             map.record(id)
@@ -310,7 +333,7 @@ mod tests {
             1..=3 => Contact { condition: Condition::Failed, refused_at, ..Contact::default() },
             _ => Contact { condition: Condition::Replying, ..Contact::default() },
         };
-        Health { contacts: (1..6).map(|number| (id(number), contact(number))).collect() }.evaluate(&map, true)
+        !Health { contacts: (1..6).map(|number| (id(number), contact(number))).collect() }.is_cut_off(&map)
     }
 
     #[test]

@@ -46,6 +46,8 @@ pub struct Settings {
     pub failover_timeout: Duration,
     /// Whether this node replaces its primary only on request.
     pub stays_replica: bool,
+    /// A replica that its primary has not reached for longer than this replaces it only on request.
+    pub max_replica_age: Option<Duration>,
     /// Maximum number of ended jobs that are kept for the operator.
     pub max_ended_jobs: usize,
     /// The renamed commands, in upper case, with their new names.

@@ -157,6 +157,7 @@ pub(crate) fn settings(
         bound.get(required.unwrap_or(0)).map_or_else(|| loopback(config).to_owned(), IpAddr::to_string);
     let renames =
         config.lists.renames.iter().map(|rename| (rename.old.to_ascii_uppercase(), rename.new.clone()));
+    let node_timeout = Duration::from_millis(config.cluster_node_timeout.min(u32::MAX.into()));
     // Then any client that reaches the bus can read the passwords, and the first one can be set on one node at a time.
     let is_open = users.default().is_open()
         && users.default().has_all_permissions()
@@ -175,10 +176,15 @@ pub(crate) fn settings(
         silent_after: Duration::from_millis(config.cluster_silent_after.into()),
         failover_timeout: Duration::from_millis(config.cluster_manual_failover_timeout.into()),
         stays_replica: config.cluster_replica_no_failover,
+        // With quorum commit, the election compares the logs.
+        max_replica_age: (!config.quorum_commit && config.cluster_replica_validity_factor > 0).then(|| {
+            node_timeout * config.cluster_replica_validity_factor
+                + Duration::from_secs(config.repl_ping_replica_period.into())
+        }),
         max_ended_jobs: usize::try_from(config.cluster_slot_migration_log_max_len).unwrap_or(usize::MAX),
         renames: renames.collect(),
         passwords: bus_passwords(config, users, table),
-        node_timeout: Duration::from_millis(config.cluster_node_timeout.min(u32::MAX.into())),
+        node_timeout,
         ping_interval: (config.cluster_ping_interval > 0)
             .then(|| Duration::from_millis(config.cluster_ping_interval.min(u32::MAX.into()))),
         requires_full_coverage: config.cluster_require_full_coverage,

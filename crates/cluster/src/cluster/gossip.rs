@@ -176,9 +176,7 @@ impl Cluster {
                     Repair::Inventory => self.bus.send(id, [self.inventory()]),
                     Repair::Everything => self.send_missing(id, direction, &BTreeSet::new()),
                 }
-                let contact =
-                    self.health.contacts.get_mut(&other.node).filter(|contact| contact.suspects != suspects);
-                if contact.map(|contact| contact.suspects = suspects).is_some() {
+                if self.health.note_suspects(other.node, &suspects, now.mono) {
                     self.evaluate();
                 }
             }

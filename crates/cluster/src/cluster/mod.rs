@@ -326,9 +326,14 @@ impl Cluster {
     fn evaluate(&mut self) {
         self.sentinels.are_outdated = true;
         let knows_all = self.health.contacts.len() >= self.map.others.len();
-        let is_up = self.health.evaluate(&self.map, self.settings.requires_full_coverage)
-            && (knows_all || self.last_tick.is_some());
-        let before = std::mem::replace(&mut self.stalemate, self.health.stalemate(&self.map));
+        let has_owners = self.health.evaluate(&self.map, self.settings.requires_full_coverage);
+        let stalemate = self
+            .health
+            .stalemate(&self.map)
+            .or(self.is_outdated(&self.map.own).then_some(Stalemate::Outdated));
+        let is_up =
+            has_owners && stalemate != Some(Stalemate::CutOff) && (knows_all || self.last_tick.is_some());
+        let before = std::mem::replace(&mut self.stalemate, stalemate);
         if let Some(new) = self.stalemate.filter(|now| Some(*now) != before) {
             self.bus.log(Level::Warning, new.to_string());
         }

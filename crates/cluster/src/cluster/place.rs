@@ -177,6 +177,18 @@ impl Cluster {
             && shard.most_voters(|id| self.is_connected(id))
     }
 
+    /// Whether a node may replace a primary that does not reply, without an operator's request.
+    pub(crate) fn may_take_over(&self, node: &Record) -> bool {
+        node.process.is_none_or(|process| process.may_take_over) && !self.is_outdated(node)
+    }
+
+    pub(super) fn is_outdated(&self, node: &Record) -> bool {
+        self.settings
+            .max_replica_age
+            .zip(self.last_tick)
+            .is_some_and(|(limit, now)| self.health.is_outdated(node, &self.map, limit, now))
+    }
+
     /// Returns the number of replicas of this node's shard that it reaches on the bus.
     #[must_use]
     pub fn running_replicas(&self) -> usize {

@@ -21,6 +21,10 @@ pub enum Outage {
     Site,
     /// All nodes shut down, and one replica does not return.
     ReplicaAfterStop,
+    /// CL11: the primary, long after its replica has lost contact with it.
+    PrimaryAfterCut,
+    /// All nodes, which then start with each other's addresses.
+    Addresses,
 }
 
 /// Turns a plan into that of the stage.
@@ -31,6 +35,9 @@ pub(crate) fn plan(plan: &mut Plan) {
         (Outage::Site, 6, false),
         (Outage::Site, 6, true),
         (Outage::ReplicaAfterStop, 6, false),
+        (Outage::PrimaryAfterCut, 6, false),
+        (Outage::Addresses, 6, true),
+        (Outage::Addresses, 9, false),
     ];
     choose(plan, &all.map(|(outage, nodes, commits)| (Mishap::Outage(outage), 3, nodes, commits, "always")));
 }
@@ -46,6 +53,8 @@ impl World {
         match outage {
             Outage::TwoOfThree => [FIRST, THIRD].into_iter().for_each(|id| self.keep_down(id)),
             Outage::TwoAfterCut => return self.leave_outdated_replica(),
+            Outage::PrimaryAfterCut => return self.fail_primary_of_outdated_replica(),
+            Outage::Addresses => self.rotate_files_in_shards()?,
             Outage::Site => self.take_over_from_lost_site()?,
             Outage::ReplicaAfterStop => {
                 let nodes: Vec<HostId> = self.nodes().collect();
@@ -65,7 +74,7 @@ impl World {
         self.run_for(ms(20_000))?;
         self.start_clients();
         self.await_writes_in_shard()?;
-        // The shard has witnesses by now, which could elect the replica like any asynchronous one.
+        // The shard has witnesses by now, which may elect a replica of this age (CL11).
         self.nodes().skip(SECOND.0 + 1).chain([FIRST]).for_each(|id| self.keep_down(id));
         self.net.heal(self.now, &mut self.queue);
         self.run_for(ms(12_000))?;
@@ -73,6 +82,32 @@ impl World {
         self.keep_down(SECOND);
         self.start_in_any_order(self.nodes().filter(|id| *id != SECOND).collect())?;
         self.await_writes_in_shard()
+    }
+
+    fn fail_primary_of_outdated_replica(&mut self) -> Result<(), Failure> {
+        self.cut_off(SECOND, true);
+        self.run_for(ms(40_000))?;
+        self.start_clients();
+        self.await_writes_in_shard()?;
+        self.keep_down(FIRST);
+        self.cut_off(SECOND, false);
+        self.run_for(ms(8_000))?;
+        self.start_in_any_order(vec![FIRST])?;
+        self.await_writes_in_shard()
+    }
+
+    /// Moves the files of each node to the next host of its shard, because the checkers derive the shard from the host.
+    fn rotate_files_in_shards(&mut self) -> Result<(), Failure> {
+        self.start_clients();
+        self.await_writes_in_shard()?;
+        self.nodes().for_each(|id| self.keep_down(id));
+        self.trace.line(self.now, format_args!("FAULT the nodes exchange their addresses"));
+        for (one, other) in self.nodes().zip(self.nodes().skip(self.plan.shards)) {
+            if let Some((one, other)) = self.hosts.get(one).zip(self.hosts.get(other)) {
+                one.disk.volume.swap(&other.disk.volume);
+            }
+        }
+        self.start_in_any_order(self.nodes().collect())
     }
 
     fn take_over_from_lost_site(&mut self) -> Result<(), Failure> {

@@ -270,7 +270,7 @@ impl Cluster {
         let node = |record: &Record| AssignedNode {
             id: record.id,
             address: address(record).filter(|_| !is_replaced(record)),
-            may_take_over: record.process.is_none_or(|process| process.may_take_over),
+            may_take_over: self.may_take_over(record),
         };
         Assignment {
             group: group_name(id),
