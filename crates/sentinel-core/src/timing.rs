@@ -187,7 +187,7 @@ pub(crate) fn back_off(repeats: u32) -> Duration {
 pub(crate) const MAX_DOUBLINGS: u32 = 5;
 /// From this number of groups on, periodic requests and writes of the file are batched.
 pub(crate) const MANY_GROUPS: u32 = 10;
-/// Minimum time between two of those writes, for each group. Rendering takes about a fifth of it.
+/// Minimum time between two of those writes, for each group, since each write renders all groups.
 pub(crate) const WRITE_PAUSE: Duration = Duration::from_micros(500);
 /// Maximum number of nodes per group: forged messages must not exhaust the memory.
 pub(crate) const MAX_NODES: usize = 1_024;

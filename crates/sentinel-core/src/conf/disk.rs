@@ -5,11 +5,10 @@
 //! clients need not wait.
 //!
 //! A change marks the file as outdated; the end of the step, or of a running write, emits one `Persist`.
-//! If others may rely on the
-//! change, replies and published events are queued until that version is durable, and no hello is sent. A
-//! granted vote is only sent when it is durable; if the disk fails, it is revoked. Everything else is sent
-//! with a warning after a failure or after [`timing::DISK_TIMEOUT`], because the other sentinels have the
-//! same state. Only the reply to an operator's change then reports that it was not saved.
+//! If others may rely on the change, replies and published events are queued until that version is durable,
+//! and no hello is sent. A granted vote is only sent when it is durable; if the disk fails, it is revoked.
+//! Everything else is sent with a warning after a failure or after [`timing::DISK_TIMEOUT`], because the other
+//! sentinels have the same state. Only the reply to an operator's change then reports that it was not saved.
 //!
 //! If the file is not writable at all, votes are kept in memory: see `election/unwritable.rs`.
 
