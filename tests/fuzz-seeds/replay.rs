@@ -27,6 +27,7 @@ mod targets {
     mod resp_reply;
     mod sentinel_config;
     mod sentinel_messages;
+    mod tls_chain;
 }
 
 /// Number of mutations of each input.

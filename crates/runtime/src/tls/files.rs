@@ -83,6 +83,14 @@ pub(super) struct Loaded {
 }
 
 impl Loaded {
+    /// Returns `None` if the certificate is malformed.
+    pub(super) fn parse((directive, file): Setting<'_>, der: CertificateDer<'static>) -> Option<Loaded> {
+        let fields = Fields::parse(&der)?;
+        let facts =
+            Certificate { file: file.to_owned(), serial: fields.serial(), validity: fields.validity() };
+        Some(Loaded { directive, der, fields, facts })
+    }
+
     pub(super) fn error(&self, why: String) -> TlsError {
         TlsError::new(self.directive, &self.facts.file, why)
     }
@@ -135,11 +143,10 @@ fn certificates((directive, file): Setting<'_>) -> Result<Vec<Loaded>, TlsError>
     let mut found = Vec::new();
     for der in CertificateDer::pem_slice_iter(&text) {
         let der = der.map_err(|error| fail(format!("not valid PEM: {error}")))?;
-        let fields =
-            Fields::parse(&der).ok_or_else(|| fail("has a certificate that cannot be read".into()))?;
-        let facts =
-            Certificate { file: file.to_owned(), serial: fields.serial(), validity: fields.validity() };
-        found.push(Loaded { directive, der, fields, facts });
+        found.push(
+            Loaded::parse((directive, file), der)
+                .ok_or_else(|| fail("has a certificate that cannot be read".into()))?,
+        );
     }
     if found.is_empty() {
         let (text, file) = (String::from_utf8_lossy(&text), argument(file));

@@ -19,10 +19,11 @@ mod verify;
 mod x509;
 
 use adapted::HostName;
-use authorities::Authorities;
+use authorities::{Authorities, Peer};
 use files::Identity;
 use rustls::server::{NoServerSessionStorage, WantsServerCert};
 use rustls::{ClientConfig, CommonState, ConfigBuilder};
+use rustls_pki_types::{CertificateDer, UnixTime};
 use sessions::Sessions;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -303,6 +304,18 @@ pub fn client_with_password(files: &ClientFiles, password: &str) -> Result<Arc<C
         None => builder.with_no_client_auth(),
         Some(identity) => builder.with_client_cert_resolver(identity.resolver),
     }))
+}
+
+/// Returns whether a server that trusts `authority` accepts a client with this chain at the Unix time `now`. All are in DER.
+#[must_use]
+pub fn accepts_client(authority: &[u8], chain: &[&[u8]], now: Duration) -> bool {
+    let algorithms = rustls::crypto::aws_lc_rs::default_provider().signature_verification_algorithms;
+    let trusted = files::Loaded::parse(("tls-ca-cert-file", ""), authority.to_vec().into());
+    let authorities = trusted.and_then(|trusted| Authorities::new(vec![trusted], algorithms).ok());
+    let chain: Vec<CertificateDer<'_>> = chain.iter().map(|der| (*der).into()).collect();
+    authorities.zip(chain.split_first()).is_some_and(|(authorities, (own, issuers))| {
+        authorities.verify(own, issuers, Peer::Client, UnixTime::since_unix_epoch(now)).is_ok()
+    })
 }
 
 /// Where Debian and others keep the authorities that they trust.
