@@ -31,7 +31,7 @@ VALUES = {
     "host-memory": ["16gb", "64gb"],
 }
 # A group with witnesses, an asynchronous one, a single node, and a cluster in three zones.
-WRITTEN = ["", "--use cache --max-downtime 1s", "--survive process --max-downtime 1min", "--ops 60k --survive zone,power"]
+WRITTEN = ["", "--use cache --max-downtime 1s", "--survive process --max-downtime 1min", "--ops 100k --survive zone,power"]
 HOSTS = ",".join(f"127.0.2.{number}" for number in range(1, 7))
 
 

@@ -17,7 +17,7 @@ pub mod rules;
 pub mod text;
 pub mod units;
 
-pub use capacity::Capacity;
+pub use capacity::{Capacity, Throughput};
 pub use deployment::Deployment;
 pub use faults::Prediction;
 pub use outcome::{Downtime, Fault, Loss};

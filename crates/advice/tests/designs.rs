@@ -41,6 +41,20 @@ fn random(seed: u64) -> Requirements {
     needs
 }
 
+/// Parses requirements such as `data=1gb use=cache`.
+fn given(options: &str) -> Requirements {
+    let mut needs = Requirements::default();
+    for (name, value) in options.split(' ').filter_map(|option| option.split_once('=')) {
+        needs.set(Input::all().find(|input| input.name() == name).unwrap(), value).unwrap();
+    }
+    needs
+}
+
+fn designed(options: &str) -> Design {
+    let needs = given(options);
+    design(&needs, &Capacity::estimate(&needs), &Pins::default()).unwrap()
+}
+
 fn read(file: &str) -> Deployment {
     Deployment::of_topology(&Topology::parse(file.as_bytes(), "topology.conf").unwrap()).unwrap()
 }
@@ -128,10 +142,7 @@ fn impossible_requirements_are_refused_with_the_conflict() {
         ("hosts=4 data=200gb", "The requirements need 47 hosts"),
         ("data=900tb", "more than the 1024 nodes"),
     ] {
-        let mut needs = Requirements::default();
-        for (name, value) in options.split(' ').filter_map(|option| option.split_once('=')) {
-            needs.set(Input::all().find(|input| input.name() == name).unwrap(), value).unwrap();
-        }
+        let needs = given(options);
         let text = design(&needs, &Capacity::estimate(&needs), &Pins::default())
             .unwrap_err()
             .text()
@@ -173,4 +184,14 @@ fn files_name_the_choices_of_the_user() {
         file.contains(" --choose replicas=2 --choose persistence=none --choose silent-after=1000ms\n"),
         "{file}"
     );
+}
+
+#[test]
+fn throughput_is_a_rounded_range_that_grows_with_the_cores() {
+    assert_eq!(designed("data=500mb ops=60k").choices.shards, 1);
+    assert!(designed("data=500mb ops=60k host-cores=1").choices.shards > 1);
+    for (cores, range) in [(1, "40,000 to 80,000"), (8, "110,000 to 220,000"), (64, "110,000 to 220,000")] {
+        let text = designed(&format!("host-cores={cores}")).capacity.text;
+        assert!(text.contains(range), "{text}");
+    }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tanist_topology::{DEFAULT_NAME, Directives, Endpoint, Kind, Topology};
 
-use crate::capacity::{self, Capacity};
+use crate::capacity::{self, Capacity, MAX_CORES, Throughput};
 use crate::requirements::{Requirements, Usage};
 use crate::rules::MAX_HOST_SHARE;
 use crate::units::Bytes;
@@ -128,9 +128,21 @@ impl Choices {
     /// Returns the number of hosts that the nodes fill; `None` if one node does not fit, or gets too many operations.
     pub(super) fn filled_hosts(&self, needs: &Requirements, capacity: &Capacity) -> Option<usize> {
         let by_memory = (needs.host_memory.0 as f64 * MAX_HOST_SHARE) as u64 / self.maxmemory;
-        let max_ops = capacity.max_ops(needs, self.replication == Replication::QuorumCommit);
-        (by_memory > 0 && needs.ops.div_ceil(self.shards as u64) <= max_ops)
-            .then(|| self.nodes().div_ceil(by_memory.min(needs.host_cores) as usize))
+        let ops = needs.ops.div_ceil(self.shards as u64);
+        let cores = (1..=needs.host_cores.min(MAX_CORES))
+            .find(|cores| ops <= self.throughput(needs, capacity, *cores).max_ops())?;
+        (by_memory > 0).then(|| self.nodes().div_ceil(by_memory.min(needs.host_cores / cores) as usize))
+    }
+
+    pub(super) fn throughput(&self, needs: &Requirements, capacity: &Capacity, cores: u64) -> Throughput {
+        capacity.throughput(needs, cores, self.replication == Replication::QuorumCommit)
+    }
+
+    /// Returns the number of nodes on the fullest host.
+    pub(super) fn nodes_per_host(&self) -> u64 {
+        let mut counts = vec![0; self.hosts];
+        self.place_nodes().into_iter().for_each(|host| counts[host] += 1);
+        counts.into_iter().max().unwrap_or(1)
     }
 
     /// Returns the directives that all nodes have, besides quorum commit and passwords.

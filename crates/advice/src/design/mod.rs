@@ -8,11 +8,11 @@ mod search;
 use serde::Serialize;
 use tanist_topology::Topology;
 
-use crate::capacity::Capacity;
+use crate::capacity::{Capacity, Throughput};
 use crate::deployment::Deployment;
 use crate::report::{Report, examine};
 use crate::requirements::{Input, Requirements};
-use crate::units::{Bytes, count, time};
+use crate::units::{Bytes, count, counted, time};
 pub use choices::{Choices, Persistence, Replication};
 pub use reasons::Decision;
 pub use search::Pins;
@@ -73,6 +73,8 @@ pub struct Figures {
     pub ops: u64,
     #[allow(missing_docs)]
     pub max_ops: u64,
+    /// What it can handle with its share of the cores.
+    pub throughput: Throughput,
     /// The time to load or copy its keys.
     pub load_ms: u64,
     /// All of this as a sentence.
@@ -163,13 +165,17 @@ fn hosts(topology: &Topology, deployment: &Deployment) -> Vec<Host> {
 fn figures(choices: &Choices, needs: &Requirements, capacity: &Capacity) -> Figures {
     let (memory, load) = (capacity.memory(needs, choices.shards), capacity.load_time(needs, choices.shards));
     let ops = needs.ops.div_ceil(choices.shards as u64);
-    let max_ops = capacity.max_ops(needs, choices.replication == Replication::QuorumCommit);
+    let cores = (needs.host_cores / choices.nodes_per_host()).max(1);
+    let throughput = choices.throughput(needs, capacity, cores);
+    let max_ops = throughput.max_ops();
     let source =
         if capacity.is_measured { "Measured on this machine" } else { "Estimated from the benchmarks" };
     let text = format!(
-        "{source}: a node needs {} for its keys, and loads them in {}. A primary gets {} of at most {} operations per second.",
+        "{source}: a node needs {} for its keys, and loads them in {}. With {} and many connections, a primary handles \
+         {throughput} operations per second. It gets {}, and should get at most {}.",
         Bytes(memory.0),
         time(load),
+        counted(cores as usize, "core"),
         count(ops),
         count(max_ops)
     );
@@ -178,6 +184,7 @@ fn figures(choices: &Choices, needs: &Requirements, capacity: &Capacity) -> Figu
         memory: memory.0,
         ops,
         max_ops,
+        throughput,
         load_ms: load.as_millis() as u64,
         text,
     }

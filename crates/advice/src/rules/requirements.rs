@@ -32,8 +32,8 @@ pub(super) const RULES: &[Rule] = &[
         "operate/memory.md#what-the-limit-covers",
     ]).of(Input::HostMemory),
     Rule::new("too-many-operations", operations, [
-        "One primary runs its commands on one core.",
-        "Add shards, or let the clients use pipelines.",
+        "A primary runs one command at a time, and uses further cores only for its connections.",
+        "Add cores or shards, or let the clients use pipelines.",
         "operate/design.md#capacity",
     ]).of(Input::Ops),
     Rule::new("too-few-cores", cores, [
@@ -116,12 +116,18 @@ fn host_memory(case: &Case<'_>, found: &mut Found) {
 }
 
 fn operations(case: &Case<'_>, found: &mut Found) {
-    let limit = case.capacity.max_ops(case.needs, case.configured().any(|node| node.config.quorum_commit));
+    let nodes = by_host(case).values().map(Vec::len).max().unwrap_or(1);
+    // Redis and Valkey have no I/O threads by default.
+    let cores = if case.is_only_tanist() { (case.needs.host_cores / nodes as u64).max(1) } else { 1 };
+    let throughput =
+        case.capacity.throughput(case.needs, cores, case.configured().any(|node| node.config.quorum_commit));
+    let limit = throughput.max_ops();
     let share = case.needs.ops.div_ceil(case.shards.len().max(1) as u64);
     if case.needs.checks(Input::Ops) && share > limit {
         let evidence = format!(
-            "a primary gets {} operations per second, and should get at most about {}",
+            "a primary gets {} operations per second; with {} it handles {throughput}, and should get at most {}",
             count(share),
+            counted(cores as usize, "core"),
             count(limit)
         );
         found.add(Critical, evidence, Fix::Remedy);

@@ -14,14 +14,26 @@ const DATA: u64 = 128 << 20;
 const MAX_KEYS: u64 = 300_000;
 /// Maximum number of bytes in one pipeline. The client reads no reply before it has sent all of it.
 const MAX_PIPELINE_BYTES: u64 = 4 << 20;
+/// Number of connections that send at the same time, as in the benchmarks.
+const CONNECTIONS: usize = 50;
 /// Time for which operations are measured.
 const DURATION: Duration = Duration::from_secs(2);
 
 pub(super) fn capacity(needs: &Requirements) -> Result<Capacity> {
     let size = needs.value_size.0;
     ensure!(size <= MAX_PIPELINE_BYTES, "--measure needs values of at most 4 MB");
-    let options =
-        ["--bind", "127.0.0.1", "--save", "", "--enable-debug-command", "yes", "--rdbcompression", "no"];
+    let options = [
+        "--bind",
+        "127.0.0.1",
+        "--save",
+        "",
+        "--enable-debug-command",
+        "yes",
+        "--rdbcompression",
+        "no",
+        "--io-threads",
+        "1",
+    ];
     let server = Server::node(
         Program::Own.command(Kind::Node, &[])?,
         ports::free_block(1)?,
@@ -29,7 +41,7 @@ pub(super) fn capacity(needs: &Requirements) -> Result<Capacity> {
         &options,
     )?;
     let mut load = Load {
-        client: server.connect()?,
+        clients: vec![server.connect()?],
         value: vec![b'v'; size as usize],
         keys: (DATA / size).min(MAX_KEYS),
         sent: 0,
@@ -42,6 +54,9 @@ pub(super) fn capacity(needs: &Requirements) -> Result<Capacity> {
     }
     let key_memory = (load.figure("memory", &["used_memory"])? - empty) / load.keys as f64;
 
+    while load.clients.len() < CONNECTIONS {
+        load.clients.push(server.connect()?);
+    }
     const CPU: [&str; 2] = ["used_cpu_sys", "used_cpu_user"];
     let (start, before, sent) = (Instant::now(), load.figure("cpu", &CPU)?, load.sent);
     while start.elapsed() < DURATION {
@@ -52,7 +67,7 @@ pub(super) fn capacity(needs: &Requirements) -> Result<Capacity> {
 
     // It saves and loads the data, like the two ends of a full resync.
     let start = Instant::now();
-    load.client.request(&["DEBUG", "RELOAD"]).context("cannot measure the time to load the data")?;
+    load.clients[0].request(&["DEBUG", "RELOAD"]).context("cannot measure the time to load the data")?;
     Ok(Capacity {
         key_memory,
         operation_time,
@@ -62,7 +77,7 @@ pub(super) fn capacity(needs: &Requirements) -> Result<Capacity> {
 }
 
 struct Load {
-    client: Client,
+    clients: Vec<Client>,
     value: Vec<u8>,
     keys: u64,
     /// The number of commands so far.
@@ -70,23 +85,26 @@ struct Load {
 }
 
 impl Load {
-    /// Sends one pipeline, in which this share of the commands writes.
+    /// Sends one pipeline on each connection, in which this share of the commands writes.
     fn send(&mut self, length: u64, writes: f64) -> Result<()> {
-        for number in self.sent..self.sent + length {
-            let key = format!("key:{:012}", number % self.keys);
-            if ((number + 1) as f64 * writes).floor() > (number as f64 * writes).floor() {
-                self.client.queue(&[b"SET", key.as_bytes(), &self.value]);
-            } else {
-                self.client.queue(&[b"GET", key.as_bytes()]);
+        for client in &mut self.clients {
+            for number in self.sent..self.sent + length {
+                let key = format!("key:{:012}", number % self.keys);
+                if ((number + 1) as f64 * writes).floor() > (number as f64 * writes).floor() {
+                    client.queue(&[b"SET", key.as_bytes(), &self.value]);
+                } else {
+                    client.queue(&[b"GET", key.as_bytes()]);
+                }
             }
+            self.sent += length;
+            client.flush()?;
         }
-        self.sent += length;
-        Ok(self.client.complete(length as usize)?)
+        Ok(self.clients.iter_mut().try_for_each(|client| client.complete(length as usize))?)
     }
 
     /// Returns the sum of some fields of `INFO`.
     fn figure(&mut self, section: &str, fields: &[&str]) -> Result<f64> {
-        let info = self.client.info(section)?;
+        let info = self.clients[0].info(section)?;
         fields
             .iter()
             .map(|field| info.text(field).parse::<f64>().with_context(|| format!("INFO lacks {field}")))
