@@ -36,6 +36,11 @@ impl Bytes {
         Bytes(((self.0 as f64 * factor / Bytes::MB.0 as f64).ceil() as u64).saturating_mul(Bytes::MB.0))
     }
 
+    /// Rounds down to megabytes.
+    pub(crate) fn whole_megabytes(self) -> Bytes {
+        Bytes(self.0 - self.0 % Bytes::MB.0)
+    }
+
     /// Returns the value for a directive, rounded up to megabytes.
     #[must_use]
     pub fn directive(self) -> String {

@@ -195,3 +195,11 @@ fn throughput_is_a_rounded_range_that_grows_with_the_cores() {
         assert!(text.contains(range), "{text}");
     }
 }
+
+#[test]
+fn store_gets_room_to_grow_within_its_hosts_and_cache_keeps_its_size() {
+    let megabytes = |options| designed(options).choices.maxmemory >> 20;
+    assert!(megabytes("data=1gb") > 4 << 10);
+    assert_eq!(megabytes("data=6gb"), 12 << 10);
+    assert!(megabytes("data=1gb use=cache") < 1536);
+}

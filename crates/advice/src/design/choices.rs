@@ -21,6 +21,8 @@ const BACKLOG_SECONDS: f64 = 30.0;
 const BASE_MEMORY: Bytes = Bytes(32 << 20);
 /// Memory for the keys, relative to the estimate. Shards are not equal, and data grows.
 const MARGIN: f64 = 1.1;
+/// The same for a store whose hosts have memory to spare.
+const MAX_GROWTH: f64 = 4.0;
 
 /// When a write is acknowledged, from the cheapest way to the safest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -119,6 +121,22 @@ impl Choices {
             replica_limit: resync.max(DEFAULT_REPLICA_LIMIT).0,
             ..self.clone()
         }
+    }
+
+    /// Raises `maxmemory` of a store into the spare memory of its hosts, because a full store refuses writes. A cache would
+    /// fill any limit, so it keeps the requested size.
+    pub(super) fn with_room_to_grow(&self, needs: &Requirements, capacity: &Capacity) -> Choices {
+        let share = (needs.host_memory.0 as f64 * MAX_HOST_SHARE) as u64 / self.nodes_per_host();
+        let spare = Bytes(share).whole_megabytes().0.saturating_sub(self.maxmemory);
+        let growth =
+            if self.evicts { 0 } else { capacity.memory(needs, self.shards).times(MAX_GROWTH - MARGIN).0 };
+        Choices { maxmemory: self.maxmemory + growth.min(spare), ..self.clone() }
+    }
+
+    /// Returns how many times the required data fits into `maxmemory`.
+    pub(super) fn growth(&self, needs: &Requirements, capacity: &Capacity) -> f64 {
+        let for_keys = self.maxmemory.saturating_sub(self.backlog).saturating_sub(BASE_MEMORY.0);
+        for_keys as f64 / capacity.memory(needs, self.shards).0.max(1) as f64
     }
 
     pub(super) fn nodes(&self) -> usize {

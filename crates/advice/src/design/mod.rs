@@ -105,10 +105,11 @@ struct Brief<'a> {
 pub fn design(needs: &Requirements, capacity: &Capacity, pins: &Pins) -> Result<Design, Conflict> {
     let needs = needs.clone().checking(Input::all());
     let brief = Brief { needs: &needs, capacity, pins };
-    let choices = brief.search()?;
+    let smallest = brief.search()?;
+    let choices = smallest.with_room_to_grow(&needs, capacity);
     let deployment = Deployment { gaps: Vec::new(), ..brief.deployment(&choices) };
     Ok(Design {
-        decisions: brief.decisions(&choices),
+        decisions: brief.decisions(&smallest),
         hosts: hosts(&choices.topology(&needs), &deployment),
         capacity: figures(&choices, &needs, capacity),
         report: Report { unchecked: Vec::new(), ..examine(&deployment, &needs, capacity) },

@@ -64,6 +64,7 @@ impl Persistence {
 }
 
 impl Brief<'_> {
+    /// Takes the choices before they get room to grow, which is no reason against a cheaper alternative.
     pub(super) fn decisions(&self, chosen: &Choices) -> Vec<Decision> {
         let known = self.objections(chosen, usize::MAX);
         let decide = |(topic, choice, cheaper): (&'static str, String, Option<Cheaper>)| {
@@ -129,9 +130,15 @@ impl Brief<'_> {
     }
 
     fn memory(&self, chosen: &Choices) -> Vec<(&'static str, String, Option<Cheaper>)> {
-        let per_host = chosen.nodes().div_ceil(chosen.hosts) as u64;
-        let whole = Choices { maxmemory: self.needs.host_memory.0 / per_host, ..chosen.clone() };
-        let free = Bytes(self.needs.host_memory.0.saturating_sub(chosen.maxmemory.saturating_mul(per_host)));
+        let grown = chosen.with_room_to_grow(self.needs, self.capacity);
+        let purpose = match chosen.evicts {
+            true => "at which it evicts keys".to_owned(),
+            false => format!("enough for {:.1} times the data", grown.growth(self.needs, self.capacity)),
+        };
+        let tight = Cheaper {
+            otherwise: "writes are refused once the data has grown by a tenth",
+            ..cheaper(Bytes(chosen.maxmemory), chosen.clone())
+        };
         let evicting = Cheaper {
             input: Some(Input::Use),
             ..cheaper("allkeys-lru", Choices { evicts: true, ..chosen.clone() })
@@ -152,8 +159,8 @@ impl Brief<'_> {
             ),
             (
                 "memory",
-                format!("maxmemory {} for each node, which leaves a host {free}", Bytes(chosen.maxmemory)),
-                Some(cheaper("no headroom", whole)),
+                format!("maxmemory {} for each node, {purpose}", Bytes(grown.maxmemory)),
+                (grown != *chosen).then_some(tight),
             ),
         ];
         if chosen.replicas > 0 {
