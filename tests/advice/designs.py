@@ -75,6 +75,15 @@ def run_written_files(tanist, requirements):
         run_topology(tanist, out / "topology.conf", *requirements)
 
 
+def verify_only_given_requirements(tanist):
+    with Machine() as machine:
+        (file := machine.directory / "cache.conf").write_text("node a\nnode b\nnode c\nnode-directive maxmemory 1gb\nnode-directive maxmemory-policy allkeys-lru\n")
+        output = run(tanist, "design", "--verify", file)
+        assert "critical" not in output and "No requirements were given" in output, output
+        findings = json.loads(run(tanist, "design", "--verify", file, "--max-loss", 0, "--json", status=1))["findings"]
+        assert {finding["requirement"] for finding in findings} == {"--max-loss 0", None}, findings
+
+
 def render_chart(values, choices):
     if HELM:
         text = run(HELM, "template", "r", ROOT / "deploy/helm/tanist", "--kube-version", "1.35", "--values", values)
@@ -139,6 +148,7 @@ def main():
         raise SystemExit(not all(results))
     for option in [[], ["--node"]]:
         assert "secret" not in run(tanist, "doctor", *option, "redis://:secret@127.0.0.1", status=2)
+    verify_only_given_requirements(tanist)
     for requirements in WRITTEN:
         run_written_files(tanist, requirements)
     for shipped in [None, ROOT / "deploy/docker/topology.conf", ROOT / "deploy/docker/cluster.conf"]:

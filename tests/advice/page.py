@@ -68,6 +68,7 @@ def use(browser, address):
     browser.shows("Met by a group of 3 nodes")
     browser.shows("Forced by --max-downtime 1 s --survive host")
     browser.type("survive", "zone")
+    browser.shows("use --survive zone,power")
     browser.type("zones", "2")
     browser.shows("cannot be met")
     browser.type("zones", "<b>x</b>")

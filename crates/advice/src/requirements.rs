@@ -204,6 +204,22 @@ impl Requirements {
         (self.checks(Input::Use) || limits_loss) && self.usage == Usage::Store
     }
 
+    /// Returns a notice if the given `--survive` lacks faults that its default has.
+    pub(crate) fn omitted_faults(&self) -> Option<String> {
+        let omitted = [Fault::Host, Fault::Power].into_iter().filter(|fault| !self.faults.contains(fault));
+        let words: Vec<&str> = omitted.map(Fault::word).collect();
+        let all: Vec<&str> = list(self.text(Input::Survive)).chain(words.iter().copied()).collect();
+        (!words.is_empty()).then(|| {
+            format!(
+                "A {} failure need not be survived, because your --survive replaces the default of {}. To require that too, \
+                 use `--survive {}`.",
+                words.join(" or "),
+                Input::Survive.default(),
+                all.join(",")
+            )
+        })
+    }
+
     /// Returns an input as an option of the command line.
     pub(crate) fn option(&self, input: Input) -> String {
         format!("--{} {}", input.name(), self.text(input))

@@ -69,7 +69,8 @@ pub fn requirements(needs: &Requirements) -> String {
         .filter(|(_, list)| !list.is_empty())
         .map(|(label, list)| paragraph(label, list))
         .collect();
-    text.replace('\u{a0}', " ")
+    let omitted = needs.omitted_faults().map(|notice| paragraph("Left out:   ", &notice));
+    text.replace('\u{a0}', " ") + &omitted.unwrap_or_default()
 }
 
 impl Conflict {

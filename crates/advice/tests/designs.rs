@@ -138,7 +138,7 @@ fn impossible_requirements_are_refused_with_the_conflict() {
     for (options, expected) in [
         ("survive=zone zones=2", "--survive zone, --zones 2"),
         ("max-downtime=200ms", "--max-downtime 200ms, --survive host,power"),
-        ("hosts=2", "2 of 3 sentinels are there; no majority"),
+        ("hosts=2", "that takes out 2 of 3 sentinels; no majority remains"),
         ("hosts=4 data=200gb", "The requirements need 47 hosts"),
         ("data=900tb", "more than the 1024 nodes"),
     ] {
@@ -202,4 +202,11 @@ fn store_gets_room_to_grow_within_its_hosts_and_cache_keeps_its_size() {
     assert!(megabytes("data=1gb") > 4 << 10);
     assert_eq!(megabytes("data=6gb"), 12 << 10);
     assert!(megabytes("data=1gb use=cache") < 1536);
+}
+
+#[test]
+fn default_fault_that_survive_leaves_out_is_named() {
+    let text = |options| tanist_advice::text::requirements(&given(options));
+    assert!(text("survive=zone").contains("`--survive zone,power`"));
+    assert!(!text("survive=zone,power").contains("Left out"));
 }

@@ -108,7 +108,7 @@ fn missed_requirement_has_the_story_of_the_failure() {
         "node a; node b; sentinel a; sentinel b; sentinel c; {}",
         zones.join("; ")
     )));
-    let story = "zone a fails; 2 of 3 sentinels are there; no majority; no failover";
+    let story = "zone a fails; that takes out 2 of 3 sentinels; no majority remains; no failover";
     assert!(
         !report.meets_requirements
             && report.findings.iter().any(|finding| finding.evidence.starts_with(story)),
@@ -1062,7 +1062,10 @@ fn reported_witnesses_replace_the_best_ones() {
         cluster.witnesses.entry(0).or_default().push(name.into());
     }
     let seen = report(&cluster).faults.into_iter().find(|seen| seen.fault == Fault::Host).unwrap();
-    assert_eq!(seen.downtime_story, "host d fails; 3 of 5 voters of its shard are there; no majority");
+    assert_eq!(
+        seen.downtime_story,
+        "host d fails; that takes out 3 of 5 voters of its shard; no majority remains"
+    );
 }
 
 #[test]

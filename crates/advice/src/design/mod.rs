@@ -112,7 +112,10 @@ pub fn design(needs: &Requirements, capacity: &Capacity, pins: &Pins) -> Result<
         decisions: brief.decisions(&smallest),
         hosts: hosts(&choices.topology(&needs), &deployment),
         capacity: figures(&choices, &needs, capacity),
-        report: Report { unchecked: Vec::new(), ..examine(&deployment, &needs, capacity) },
+        report: Report {
+            unchecked: Vec::from_iter(needs.omitted_faults()),
+            ..examine(&deployment, &needs, capacity)
+        },
         choices,
         needs,
         pins: pins.clone(),

@@ -199,12 +199,12 @@ impl<'a> Scene<'_, 'a> {
             return Ok(());
         }
         let steps = [
-            (hit > 0).then(|| format!("{hit} of {all} {noun} {} there", if hit == 1 { "is" } else { "are" })),
+            (hit > 0).then(|| format!("that takes out {hit} of {all} {noun}")),
             (down > 0).then(|| {
                 format!("{down} of {all} {noun} {} down already", if down == 1 { "is" } else { "are" })
             }),
             Some(if left < majority(all) {
-                "no majority".to_owned()
+                "no majority remains".to_owned()
             } else {
                 format!("the quorum is {needed}")
             }),

@@ -95,7 +95,7 @@ impl<'a> Scene<'_, 'a> {
         let rival = self.nodes.iter().find(|node| self.hits(&node.member)).filter(|_| is_at_risk)?;
         let there = || self.case.sentinels().filter(|sentinel| self.hits(&sentinel.member));
         let how = if self.case.deployment.is_cluster {
-            self.has_voters_there().then_some("most voters of its shard are there, and elect")
+            self.has_voters_there().then_some("most voters of its shard are cut off too, and elect")
         } else if there().count() >= self.case.needed_votes(|_| true) {
             Some("the sentinels there promote")
         } else {

@@ -428,7 +428,8 @@ fn store_evicts(case: &Case<'_>, found: &mut Found) {
         let evidence = format!("maxmemory-policy is {}, and {content}", node.setting("maxmemory-policy"));
         let severity = if case.needs.is_store() { Critical } else { Warning };
         let finding = found.at(&node.member, severity, evidence, Fix::set("maxmemory-policy", "noeviction"));
-        finding.requirement = case.needs.is_store().then(|| case.needs.option(Input::Use));
+        let input = if case.needs.checks(Input::Use) { Input::Use } else { Input::MaxLoss };
+        finding.requirement = case.needs.is_store().then(|| case.needs.option(input));
     }
 }
 

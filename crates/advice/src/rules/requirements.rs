@@ -49,9 +49,10 @@ pub(super) const RULES: &[Rule] = &[
 ];
 
 fn missed(case: &Case<'_>, found: &mut Found, (input, fault): (Input, Fault), evidence: String) {
-    let option = if case.needs.checks(input) { case.needs.option(input) + " " } else { String::new() };
-    found.add(Critical, evidence, Fix::Remedy).requirement =
-        Some(format!("{option}--survive {}", fault.word()));
+    let limit = case.needs.checks(input).then(|| case.needs.option(input));
+    let survive = case.needs.checks(Input::Survive).then(|| format!("--survive {}", fault.word()));
+    let options: Vec<String> = limit.into_iter().chain(survive).collect();
+    found.add(Critical, evidence, Fix::Remedy).requirement = Some(options.join(" "));
 }
 
 fn loss(case: &Case<'_>, found: &mut Found) {

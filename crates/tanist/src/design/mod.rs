@@ -14,7 +14,7 @@ use clap::Args;
 use serde::Serialize;
 use tanist_admin::output::{print_report, print_result, print_stderr};
 use tanist_advice::design::{Design, Pins, design};
-use tanist_advice::{Capacity, Deployment, Input, Requirements, examine, text};
+use tanist_advice::{Capacity, Deployment, Input, Report, Requirements, examine, text};
 use tanist_runtime::durable;
 
 use crate::requirements::{self, RequirementOptions};
@@ -73,16 +73,11 @@ impl Designer {
         let needs = if is_bare { requirements::ask()? } else { self.requirements.0.clone() };
         let capacity = if self.measure { measure::capacity(&needs)? } else { Capacity::estimate(&needs) };
         if let Some(deployment) = self.files.deployment()? {
-            let needs = needs.checking([Input::MaxLoss, Input::MaxDowntime, Input::Survive, Input::Use]);
             let report = examine(&deployment, &needs, &capacity);
-            let verdict = match (report.meets_requirements, report.doubts.is_empty()) {
-                (true, true) => "All requirements are met.",
-                (true, false) => {
-                    "All requirements are met. The warnings above can still make a fault worse than predicted."
-                }
-                (false, _) => "Requirements are missed.",
-            };
-            let text = format!("{}{}\n{verdict}", text::requirements(&needs), report.text());
+            let text =
+                format!("{}{}\n{}", text::requirements(&needs), report.text(), verdict(&report, &needs));
+            // Without `--survive`, a proof causes the default faults.
+            let needs = needs.checking([Input::Survive]);
             return Ok(self.finish(&report, text, || Ok(deployment.clone()), &needs, can_cut_links)?
                 && report.meets_requirements);
         }
@@ -134,6 +129,21 @@ impl Designer {
             pins.set(name, value).map_err(Error::msg).with_context(|| format!("--choose {choice:?}"))?;
         }
         Ok(pins)
+    }
+}
+
+/// Returns the last line of `--verify`.
+fn verdict(report: &Report, needs: &Requirements) -> &'static str {
+    if report.findings.iter().any(|finding| finding.requirement.is_some()) {
+        "Requirements are missed."
+    } else if !report.meets_requirements {
+        "The critical findings above can make a fault worse than predicted."
+    } else if !Input::all().any(|input| needs.is_given(input)) {
+        "No requirements were given. To check some, add options such as --max-loss 0 --survive host."
+    } else if report.doubts.is_empty() {
+        "All requirements are met."
+    } else {
+        "All requirements are met. The warnings above can still make a fault worse than predicted."
     }
 }
 
