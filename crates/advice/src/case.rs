@@ -179,6 +179,13 @@ impl<'a> Case<'a> {
         if self.needs.checks(Input::Data) { present.max(required) } else { present }
     }
 
+    /// Whether a node has no file to load. Redis and Valkey leave a snapshot behind after a full resync.
+    pub(crate) fn starts_empty(&self, node: &Node) -> bool {
+        let may_have_snapshot =
+            node.host().map_or(self.has_replicas && !node.member.is_tanist(), |host| host.has_snapshot);
+        !node.config.has_persistence() && !node.is_config_hidden && !may_have_snapshot
+    }
+
     /// Returns the time in which a node starts: it loads its data, and applies the writes since its last rewrite.
     pub(crate) fn start_time(&self, node: &Node) -> Duration {
         let replay = node.state.as_ref().map(|NodeState { info, .. }| {

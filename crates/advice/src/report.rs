@@ -10,7 +10,8 @@ use crate::capacity::Capacity;
 use crate::case::Case;
 use crate::deployment::{Deployment, Program};
 use crate::faults::Prediction;
-use crate::requirements::Requirements;
+use crate::outcome::Loss;
+use crate::requirements::{Requirements, Usage};
 use crate::rules::{Finding, Rule, Severity, Source};
 
 /// What makes each fix safe in a running deployment, whatever the rules have not seen.
@@ -29,6 +30,8 @@ pub struct Report {
     pub meets_requirements: bool,
     /// The worst loss and downtime of each fault.
     pub faults: Vec<Prediction>,
+    /// What those losses mean for a cache, as sentences; empty for a store.
+    pub consequences: Vec<&'static str>,
     /// The rules whose findings can make a fault worse than that.
     pub doubts: BTreeSet<&'static str>,
     /// Whether each replica would work as the primary.
@@ -94,6 +97,7 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
             && doubtful().all(|(_, finding)| !deployment.is_running && finding.severity < Severity::Critical),
         doubts: doubtful().map(|(rule, _)| rule.name).collect(),
         faults: case.predictions().to_vec(),
+        consequences: consequences(&case),
         replicas: deployment.nodes.iter().filter(|node| !node.is_primary).map(successor).collect(),
         unchecked: deployment
             .gaps
@@ -133,6 +137,20 @@ fn summary(case: &Case<'_>) -> String {
         false => format!("a group of {nodes} and {}", counted(deployment.sentinels.len(), "sentinel")),
     };
     format!("{members} on {} ({})", counted(hosts, "host"), programs.join(" and "))
+}
+
+fn consequences(case: &Case<'_>) -> Vec<&'static str> {
+    let of_loss = |seen: &Prediction| match seen.loss {
+        Loss::None => None,
+        Loss::Writes(_) | Loss::Unlimited => Some(
+            "A cache that loses writes also loses invalidations and serves stale values, so let its keys expire.",
+        ),
+        Loss::All => Some(
+            "After the loss of all data, the source of the cache gets every request until the cache has filled again.",
+        ),
+    };
+    let predictions = case.predictions().iter().filter(|_| case.needs.usage == Usage::Cache);
+    predictions.filter_map(of_loss).collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 /// Returns a sentence about the rules that lack their source.

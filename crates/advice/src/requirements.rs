@@ -204,6 +204,11 @@ impl Requirements {
         (self.checks(Input::Use) || limits_loss) && self.usage == Usage::Store
     }
 
+    /// Whether the user has declared a cache without a limit for its loss.
+    pub(crate) fn is_disposable(&self) -> bool {
+        self.usage == Usage::Cache && self.max_loss == Loss::All
+    }
+
     /// Returns a notice if the given `--survive` lacks faults that its default has.
     pub(crate) fn omitted_faults(&self) -> Option<String> {
         let omitted = [Fault::Host, Fault::Power].into_iter().filter(|fault| !self.faults.contains(fault));

@@ -159,7 +159,7 @@ impl Report {
     }
 }
 
-fn faults(Report { faults: predictions, doubts, .. }: &Report) -> String {
+fn faults(Report { faults: predictions, consequences, doubts, .. }: &Report) -> String {
     let has_requirements = predictions.iter().any(|seen| seen.is_required);
     let row = |seen: &Prediction| {
         let verdict = match (seen.is_missed, seen.is_required) {
@@ -172,7 +172,9 @@ fn faults(Report { faults: predictions, doubts, .. }: &Report) -> String {
         [seen.description.clone(), seen.loss.to_string(), seen.downtime.to_string(), verdict.to_owned()]
     };
     let head = ["fault", "worst loss", "worst downtime", ""].map(str::to_owned);
-    "Faults\n".to_owned() + &table(&[head].into_iter().chain(predictions.iter().map(row)).collect::<Vec<_>>())
+    "Faults\n".to_owned()
+        + &table(&[head].into_iter().chain(predictions.iter().map(row)).collect::<Vec<_>>())
+        + &consequences.iter().map(|text| paragraph("  - ", text)).collect::<String>()
 }
 
 fn findings(all: &[Finding], least: Severity) -> String {

@@ -210,3 +210,12 @@ fn default_fault_that_survive_leaves_out_is_named() {
     assert!(text("survive=zone").contains("`--survive zone,power`"));
     assert!(!text("survive=zone,power").contains("Left out"));
 }
+
+#[test]
+fn cache_without_files_restarts_empty_whatever_its_size() {
+    let cache = designed("use=cache data=8gb survive=process,power");
+    let (crash, power) = (&cache.report.faults[0], cache.report.faults.last().unwrap());
+    assert_eq!([crash, power].map(|seen| seen.downtime.to_string()), ["3 s", "7 s"]);
+    assert!(cache.report.findings.is_empty() && !cache.text().contains("loads"), "{}", cache.text());
+    assert_eq!((cache.report.consequences.len(), designed("").report.consequences.len()), (1, 0));
+}

@@ -59,7 +59,7 @@ fn worst_case_follows_from_the_settings_and_the_placement() {
         ("abc; sentinel-directive down-after-milliseconds 5000", Fault::Host, "1 s of writes, 6.25 s"),
         ("abc; +appendonly yes; +appendfsync always", Fault::Power, "1 s of writes, 7.01 s"),
         ("abc; +masteruser absent", Fault::Host, "all data, until repaired"),
-        ("abc; +save \"\"", Fault::Power, "all data, 7.01 s"),
+        ("abc; +save \"\"", Fault::Power, "all data, 7 s"),
         ("abc; quorum-commit yes", Fault::HostCutOff, "nothing, 550 ms"),
         ("abc; quorum-commit yes; +quorum-commit-lease 400", Fault::Process, "nothing, 650 ms"),
         ("abc; quorum-commit yes; +appendonly yes", Fault::Power, "nothing, 7.01 s"),

@@ -174,11 +174,15 @@ fn figures(choices: &Choices, needs: &Requirements, capacity: &Capacity) -> Figu
     let max_ops = throughput.max_ops();
     let source =
         if capacity.is_measured { "Measured on this machine" } else { "Estimated from the benchmarks" };
+    let loading = match (choices.persistence, choices.replicas) {
+        (Persistence::None, 0) => String::new(),
+        (Persistence::None, _) => format!(", and copies them from its primary in {}", time(load)),
+        _ => format!(", and loads them in {}", time(load)),
+    };
     let text = format!(
-        "{source}: a node needs {} for its keys, and loads them in {}. With {} and many connections, a primary handles \
+        "{source}: a node needs {} for its keys{loading}. With {} and many connections, a primary handles \
          {throughput} operations per second. It gets {}, and should get at most {}.",
         Bytes(memory.0),
-        time(load),
         counted(cores as usize, "core"),
         count(ops),
         count(max_ops)

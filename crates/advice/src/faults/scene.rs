@@ -307,6 +307,9 @@ impl<'a> Scene<'_, 'a> {
     /// Returns the downtime if writes stop until the victims are back.
     fn until_return(&self, why: String) -> (Downtime, String) {
         match self.fault {
+            Fault::Process if self.nodes.len() == 1 && self.case.starts_empty(self.primary) => {
+                (Downtime::Time(RESTART), format!("{why}; it restarts empty"))
+            }
             Fault::Process => {
                 let wait = RESTART.saturating_add(self.case.start_time(self.primary));
                 (Downtime::Time(wait), format!("{why}; it restarts and loads its data"))
@@ -495,14 +498,16 @@ impl<'a> Scene<'_, 'a> {
             let why = "without quorum commit and appendfsync always, no node can prove that it has all writes; the group waits for an operator";
             (Downtime::UntilRepair, why.to_owned())
         } else {
-            let load = running().map(|node| self.case.start_time(node)).max().unwrap_or_default();
+            let loading = running().filter(|node| !self.case.starts_empty(node));
+            let load = loading.map(|node| self.case.start_time(node)).max();
             // A primary that needs a replica may have to give it a full resync first.
             let delays = running()
                 .filter(|node| node.min_replicas() > 0)
                 .map(|node| node.config.repl_diskless_sync_delay);
             let delay = Duration::from_secs(delays.max().unwrap_or(0).into());
-            let wait = (RESTART + FIRST_ELECTION + delay).saturating_add(load);
-            (Downtime::Time(wait), "the nodes restart and load their files".to_owned())
+            let wait = (RESTART + FIRST_ELECTION + delay).saturating_add(load.unwrap_or_default());
+            let how = if load.is_some() { "and load their files" } else { "empty" };
+            (Downtime::Time(wait), format!("the nodes restart {how}"))
         };
         Effect { loss, downtime }
     }

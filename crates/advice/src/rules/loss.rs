@@ -147,6 +147,9 @@ pub(super) const RULES: &[Rule] = &[
 ];
 
 fn no_persistence(case: &Case<'_>, found: &mut Found) {
+    if case.needs.is_disposable() {
+        return;
+    }
     for node in case.configured().filter(|node| !node.config.appendonly && node.config.save.is_empty()) {
         let empties_replicas =
             !case.is_only_tanist() && case.replicated().any(|other| std::ptr::eq(other, node));
@@ -191,6 +194,9 @@ fn isolated_primary(case: &Case<'_>, found: &mut Found) {
 }
 
 fn snapshots_only(case: &Case<'_>, found: &mut Found) {
+    if case.needs.is_disposable() {
+        return;
+    }
     for node in case.configured().filter(|node| node.has_only_snapshots()) {
         let (loss, needs) = (snapshot_loss(case, node), case.needs);
         // No save point fires while a node sends its data, which can take any time.
