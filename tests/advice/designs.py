@@ -66,7 +66,7 @@ def run_written_files(tanist, requirements):
         for file in files:
             address = ["-h", file.parts[-3], "-p", file.parts[-2].split("-")[1]]
             wait(f"the start of {file}", lambda address=address: "uptime" in run("redis-cli", *address, "INFO", status=None), 60)
-        [script] = re.findall(r"```sh\n(.*)```", (out / "README.md").read_text(), re.DOTALL)
+        *_, script = re.findall(r"```sh\n(.*?)```", (out / "README.md").read_text(), re.DOTALL)
         run("sh", "-ec", script, env={**os.environ, "PATH": f"{os.path.dirname(tanist)}:{os.environ['PATH']}"})
         assert_only_notes(tanist, "--node", "127.0.2.1", *requirements)
         for process in machine.processes:

@@ -33,6 +33,12 @@ impl Design {
                 ));
             }
         }
+        for host in &self.hosts {
+            files.push((
+                format!("hosts/{}/install.sh", host.name),
+                self.header() + &self.install_script(host),
+            ));
+        }
         files
     }
 
@@ -151,12 +157,14 @@ impl Design {
             let goal = if self.choices.replicas == 0 { " --agree" } else { "" };
             format!("{founding}tanist status --wait 60{goal} --sentinel {}", address(&topology.sentinels[0]))
         };
+        let package = self.package_instructions(&last_step);
         format!(
             "# How to run this design\n\n\
              It is {}. All members have the password in the `requirepass` line of `topology.conf`.\n\n\
              **These files are only for a new deployment, in directories without data.** Never copy them over an existing one: \
              its nodes can replace their data with that of an empty node, or stop loading their files. Change its hosts and \
              directives while it runs, as `operate/maintenance.md` in the manual describes.\n\n\
+             ## On hosts with the package\n\n{package}\n\
              ## On this machine, or in containers\n\n\
              Run `tanist up --topology topology.conf`, or give that file to each container as `TANIST_TOPOLOGY`. Run the \
              containers of a cluster on the network of their hosts, and give each its `--port`. Nodes take each address for a \
@@ -164,7 +172,7 @@ impl Design {
              hold.\n\n\
              ## In Kubernetes\n\n\
              Pass `--values values.yaml` to `helm install`. The chart makes a password of its own.\n\n\
-             ## On hosts\n\n\
+             ## On hosts without the package\n\n\
              Copy each directory in `hosts` to its host. Let a supervisor run `tanist-server` with each `tanist.conf`, and \
              `tanist-sentinel` with each `sentinel.conf`. A member keeps its data beside its file. When all of them run for the \
              first time, set `REDISCLI_AUTH` to the password, and run this once:\n\n```sh\n{last_step}\n```\n\n\

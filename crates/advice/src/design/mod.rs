@@ -2,6 +2,7 @@
 
 mod choices;
 mod files;
+mod package;
 mod reasons;
 mod search;
 
