@@ -267,6 +267,17 @@ def replica_was_flushed(site):
 
 
 @case("memory-limit", tanist=True)
+def fixes_in_their_order_end_all_findings(site):
+    site.everywhere("CONFIG SET appendonly no no-appendfsync-on-rewrite yes maxmemory 0 repl-timeout 10")
+    site.nodes[2].order("CONFIG SET maxmemory 100mb")
+    site.everywhere("CONFIG REWRITE")
+    for finding in site.report()["findings"]:
+        site.apply(finding)
+    wait("a deployment without findings", site.is_flawless, TIMEOUT)
+    site.everywhere("CONFIG SET maxmemory 0")
+
+
+@case("memory-limit", tanist=True)
 def store_is_full(site):
     site.everywhere("CONFIG SET maxmemory 100kb")
     site.nodes[0].call("DEBUG", "POPULATE", 10000)

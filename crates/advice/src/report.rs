@@ -12,7 +12,7 @@ use crate::deployment::{Deployment, Program};
 use crate::faults::Prediction;
 use crate::outcome::Loss;
 use crate::requirements::{Requirements, Usage};
-use crate::rules::{Finding, Rule, Severity, Source};
+use crate::rules::{Finding, Rule, Severity, Source, rehearse};
 
 /// What makes each fix safe in a running deployment, whatever the rules have not seen.
 const PRECAUTIONS: [&str; 3] = [
@@ -69,6 +69,9 @@ pub fn examine(deployment: &Deployment, needs: &Requirements, capacity: &Capacit
         .flat_map(|rule| rule.apply(&case).into_iter().map(move |finding| (rule, finding)))
         .collect();
     findings.sort_by_key(|(_, finding)| Reverse((finding.severity, finding.guards_data)));
+    if deployment.is_running {
+        rehearse(&case, findings.iter_mut().map(|(_, finding)| finding));
+    }
     if let Some(first) = findings.first().filter(|(_, first)| first.guards_data).map(|(rule, _)| rule.name) {
         for (_, finding) in findings.iter_mut().filter(|(_, finding)| !finding.guards_data) {
             finding.fix = format!("Resolve {first} first, or this could delete data. {}", finding.fix);

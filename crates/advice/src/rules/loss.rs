@@ -10,7 +10,7 @@ use super::{Fix, Found, Rule, Source, unsaved};
 use crate::case::Case;
 use crate::deployment::{Node, NodeState, host_name, is_loopback};
 use crate::faults::{conflict_with_files, obstacle_to_replay, renamed_logged_command, snapshot_loss};
-use crate::outcome::{Fault, Loss};
+use crate::outcome::{Downtime, Fault, Loss};
 use crate::requirements::Input;
 
 pub(super) const RULES: &[Rule] = &[
@@ -179,14 +179,23 @@ fn isolated_primary(case: &Case<'_>, found: &mut Found) {
             true if !case.deployment.nodes.iter().all(Node::is_in_sync) => Fix::text(
                 "Bring all replicas in sync first, so that each of them becomes a member. Then turn on quorum commit.",
             ),
-            true if case.deployment.is_running => Fix::text(
+            true if case.needs.forbids_downtime(Fault::Power, Downtime::UntilRepair)
+                && !case.configured().all(Node::syncs_each_write) =>
+            {
+                Fix::text(
+                    "Give all nodes an append-only file with `appendfsync always` first, without which a group with quorum commit waits for an operator after a power failure. Then turn that on.",
+                )
+            }
+            true if case.deployment.is_running => Fix::everywhere(
                 "Send the primary `CONFIG SET quorum-commit yes`, and then every node `CONFIG REWRITE`.",
+                &[("quorum-commit", "yes")],
             ),
             true => Fix::text(
                 "Send the primary `CONFIG SET quorum-commit yes` once the group runs, and only then add that line to the files.",
             ),
-            false => Fix::text(
+            false => Fix::everywhere(
                 "With two replicas or more, give every node `CONFIG SET min-replicas-to-write 1 min-replicas-max-lag 1` and `CONFIG REWRITE`.",
+                &[("min-replicas-to-write", "1"), ("min-replicas-max-lag", "1")],
             ),
         };
         found.at(&node.member, severity, "it has neither quorum commit nor min-replicas-to-write", fix);

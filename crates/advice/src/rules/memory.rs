@@ -7,6 +7,7 @@ use super::Severity::{Critical, Note, Warning};
 use super::{Fix, Found, Rule, Source};
 use crate::case::Case;
 use crate::deployment::{Node, NodeState};
+use crate::requirements::Usage;
 use crate::units::{Bytes, count};
 
 /// The share of a host's memory that the limits of its Tanist nodes may add up to.
@@ -23,7 +24,7 @@ const MANY_SCRIPTS: u64 = 400;
 pub(super) const RULES: &[Rule] = &[
     Rule::new("memory-limit", memory_limit, [
         "A node that outgrows its host or its container is killed. Redis and Valkey need room for a fork, too.",
-        "Set `maxmemory` to three quarters of the memory, or to half of it for Redis and Valkey.",
+        "Set `maxmemory` to three quarters of the memory, or to half of it for Redis and Valkey. Divide that among the nodes of a host.",
         "operate/memory.md",
     ]),
     Rule::new("nothing-to-evict", nothing_to_evict, [
@@ -48,24 +49,43 @@ pub(super) const RULES: &[Rule] = &[
     ]).seen_in(Source::Members),
 ];
 
-/// Returns the memory of a running node's host, or of its container if that is less.
-fn available(state: &NodeState) -> Option<Bytes> {
-    let of_host = Some(Bytes(state.info.number("total_system_memory"))).filter(|total| total.0 > 0);
+/// Returns a running node's part of a host with this many nodes, or the memory of its container if that is less.
+fn available(state: &NodeState, nodes: usize) -> Option<Bytes> {
+    let of_host =
+        Some(Bytes(state.info.number("total_system_memory") / nodes as u64)).filter(|total| total.0 > 0);
     of_host.into_iter().chain(state.host.as_ref().and_then(|host| host.memory_limit)).min()
+}
+
+fn usable_share(node: &Node) -> f64 {
+    if node.member.is_tanist() { MAX_HOST_SHARE } else { MAX_FORKING_SHARE }
+}
+
+/// Returns the highest `maxmemory` that fits every node of a group or shard, if the nodes of a host get equal parts of it.
+fn fitting_limit(case: &Case<'_>, shard: usize) -> Option<Bytes> {
+    let part = |(node, state): (&Node, &NodeState)| {
+        // Nodes on the observer's host share its memory, whatever their addresses.
+        let is_beside =
+            |other: &&Node| other.member.host == node.member.host || other.host().and(node.host()).is_some();
+        let nodes =
+            case.deployment.nodes.iter().chain(&case.deployment.spare_nodes).filter(is_beside).count();
+        Some(Bytes((available(state, nodes)?.0 as f64 * usable_share(node)) as u64).whole_megabytes())
+    };
+    case.running().filter(|(node, _)| node.shard == shard).filter_map(part).min()
 }
 
 fn memory_limit(case: &Case<'_>, found: &mut Found) {
     for node in case.configured() {
-        let share = if node.member.is_tanist() { MAX_HOST_SHARE } else { MAX_FORKING_SHARE };
-        let (limit, memory) = (Bytes(node.config.maxmemory), node.state.as_ref().and_then(available));
+        let share = usable_share(node);
+        let (limit, memory) =
+            (Bytes(node.config.maxmemory), node.state.as_ref().and_then(|state| available(state, 1)));
         let used = node.state.as_ref().map_or(0, |state| state.info.number("used_memory"));
         let may_evict = node.config.maxmemory_policy != MaxmemoryPolicy::NoEviction;
-        let fix = match memory.map(|memory| Bytes((memory.0 as f64 * share) as u64 >> 20 << 20)) {
+        let fix = match memory.and_then(|_| fitting_limit(case, node.shard)) {
             None => Fix::Remedy,
             Some(fitting) if fitting.0 <= used => Fix::text(
                 "Give it more memory first. A limit that fits now would evict keys, or stop the writes.",
             ),
-            Some(fitting) if may_evict => Fix::text(format!(
+            Some(fitting) if may_evict && case.needs.usage != Usage::Cache => Fix::text(format!(
                 "Make maxmemory-policy noeviction unless its keys may be lost, and then set maxmemory to {fitting}."
             )),
             Some(fitting) => Fix::set("maxmemory", fitting.directive()),
@@ -129,7 +149,11 @@ fn nothing_to_evict(case: &Case<'_>, found: &mut Found) {
                 count(expiring),
                 count(keys)
             );
-            found.at(&node.member, Warning, evidence, Fix::text("If every key may be lost, send `CONFIG SET maxmemory-policy allkeys-lru` and `CONFIG REWRITE`. Otherwise make it noeviction."));
+            let fix = Fix::everywhere(
+                "If every key may be lost, send every node `CONFIG SET maxmemory-policy allkeys-lru` and `CONFIG REWRITE`. Otherwise make it noeviction.",
+                &[("maxmemory-policy", "allkeys-lru")],
+            );
+            found.at(&node.member, Warning, evidence, fix);
         }
     }
 }

@@ -3,6 +3,7 @@
 mod cluster;
 mod loss;
 mod memory;
+mod rehearsal;
 mod replication;
 mod requirements;
 mod security;
@@ -16,6 +17,7 @@ use crate::case::Case;
 use crate::deployment::Member;
 use crate::requirements::Input;
 pub(crate) use memory::MAX_HOST_SHARE;
+pub(crate) use rehearsal::rehearse;
 
 /// The rules by topic, in the order of the manual.
 pub const TOPICS: [(&str, &[Rule]); 8] = [
@@ -96,7 +98,34 @@ pub struct Finding {
     /// Whether its fix saves data that those of other findings could destroy, so that it comes first.
     #[serde(skip)]
     pub guards_data: bool,
+    /// The settings that its fix changes.
+    #[serde(skip)]
+    changes: Vec<Change>,
+    /// The directive, if the finding is that nodes have different values of it.
+    #[serde(skip)]
+    differing: Option<&'static str>,
 }
+
+/// A new value of a setting.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Change {
+    scope: Scope,
+    name: &'static str,
+    value: String,
+}
+
+/// The members that a change applies to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Scope {
+    /// The nodes that the finding names.
+    Members,
+    /// All nodes of their group or shards.
+    Shards,
+    Sentinels,
+}
+
+/// Stands for a password in a fix.
+const PASSWORD: &str = "PASSWORD";
 
 /// What ends a finding.
 pub(crate) enum Fix {
@@ -104,6 +133,8 @@ pub(crate) enum Fix {
     Set(&'static str, String),
     /// A setting of the sentinels for the group, with its value.
     Watch(&'static str, String),
+    /// A sentence of its own, which sets these directives on all nodes of the group or shard.
+    Everywhere(String, Vec<(&'static str, String)>),
     /// A sentence of its own.
     Text(String),
     /// The remedy of the rule.
@@ -193,6 +224,25 @@ impl Fix {
         ))
     }
 
+    fn everywhere(text: impl ToString, settings: &[(&'static str, &str)]) -> Fix {
+        Fix::Everywhere(
+            text.to_string(),
+            settings.iter().map(|(name, value)| (*name, (*value).to_owned())).collect(),
+        )
+    }
+
+    fn changes(&self) -> Vec<Change> {
+        let change = |scope, name, value: &str| Change { scope, name, value: value.to_owned() };
+        match self {
+            Fix::Set(name, value) if value != PASSWORD => vec![change(Scope::Members, *name, value)],
+            Fix::Watch(name, value) if value != PASSWORD => vec![change(Scope::Sentinels, name, value)],
+            Fix::Everywhere(_, all) => {
+                all.iter().map(|(name, value)| change(Scope::Shards, name, value)).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
     fn text(text: impl ToString) -> Fix {
         Fix::Text(text.to_string())
     }
@@ -201,6 +251,7 @@ impl Fix {
 impl Found {
     /// Adds a finding about the whole deployment.
     fn add(&mut self, severity: Severity, evidence: impl ToString, fix: Fix) -> &mut Finding {
+        let changes = fix.changes();
         let fix = match (fix, &self.running) {
             (Fix::Set("appendonly", _), Some(_)) => {
                 "If the node has the current data, and no other node uses its `dir`, send `CONFIG SET appendonly yes`. Send \
@@ -224,7 +275,7 @@ impl Found {
                 format!("Send every sentinel `SENTINEL SET {} {name} {value}`.", quoted(group))
             }
             (Fix::Watch(name, value), None) => format!("Give every sentinel `{name} {value}` for the group."),
-            (Fix::Text(text), _) => text,
+            (Fix::Text(text) | Fix::Everywhere(text, _), _) => text,
             (Fix::Remedy, _) => self.rule.remedy.to_owned(),
         };
         let (Rule { name, reason, manual, .. }, evidence) = (*self.rule, evidence.to_string());
@@ -242,6 +293,8 @@ impl Found {
                 manual,
                 requirement: None,
                 guards_data: false,
+                changes,
+                differing: None,
             });
         }
         &mut self.all[at]

@@ -62,11 +62,14 @@ fn short_backlog(case: &Case<'_>, found: &mut Found) {
             let wanted = rate.times(60.0);
             let fix = match node.config.maxmemory {
                 0 => Fix::set("repl-backlog-size", wanted.directive()),
-                limit => Fix::Text(format!(
-                    "The backlog counts towards `maxmemory`. If the hosts have the memory, first raise that to {} on every node, and only then `repl-backlog-size` to {}.",
-                    Bytes(limit.saturating_add(wanted.0)).directive(),
-                    wanted.directive()
-                )),
+                limit => {
+                    let [limit, backlog] =
+                        [Bytes(limit.saturating_add(wanted.0)), wanted].map(Bytes::directive);
+                    let text = format!(
+                        "The backlog counts towards `maxmemory`. If the hosts have the memory, send every node of the group or shard `CONFIG SET maxmemory {limit} repl-backlog-size {backlog}` and `CONFIG REWRITE`."
+                    );
+                    Fix::everywhere(text, &[("maxmemory", &limit), ("repl-backlog-size", &backlog)])
+                }
             };
             found.at(&node.member, Warning, evidence, fix);
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tanist_topology::majority;
 
 use super::Severity::{Critical, Note, Warning};
-use super::{Fix, Found, Rule, Source, quoted};
+use super::{Fix, Found, PASSWORD, Rule, Source, quoted};
 use crate::case::Case;
 use crate::deployment::{Lapse, Listed, Member, Node, Sentinel, Watch, host_name, is_loopback};
 use crate::faults::FAILOVER;
@@ -354,7 +354,7 @@ fn cannot_log_in(case: &Case<'_>, found: &mut Found) {
     for sentinel in
         case.sentinels().filter(|sentinel| case.configured().any(|node| sentinel.is_refused_by(node)))
     {
-        let fix = Fix::Watch("auth-pass", "PASSWORD".to_owned());
+        let fix = Fix::Watch("auth-pass", PASSWORD.to_owned());
         found.at(&sentinel.member, Critical, "its auth-pass is not the password of the nodes", fix);
     }
     for sentinel in case.sentinels() {

@@ -6,7 +6,7 @@ use tanist_config::Rename;
 
 use super::Severity::{Critical, Warning};
 use super::sentinels::is_hidden;
-use super::{Fix, Found, Rule, Source};
+use super::{Fix, Found, PASSWORD, Rule, Source};
 use crate::case::Case;
 use crate::deployment::{Lapse, Node, NodeState};
 use crate::requirements::Usage;
@@ -294,7 +294,7 @@ fn cannot_rejoin(case: &Case<'_>, found: &mut Found) {
                 &node.member,
                 Critical,
                 format!("other nodes require a password, but {evidence}"),
-                unless_foreign(&[node], Fix::set("masterauth", "PASSWORD")),
+                unless_foreign(&[node], Fix::set("masterauth", PASSWORD)),
             );
         }
     }
@@ -378,7 +378,8 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
                     || name.ends_with("databases")
                         && safety(replica, name) < safety(primary, name)
                         && (name == "databases" || !replica.member.is_tanist());
-                found.at(&node.member, if is_short { Critical } else { Warning }, evidence, fix);
+                found.at(&node.member, if is_short { Critical } else { Warning }, evidence, fix).differing =
+                    Some(name);
             }
         }
     }

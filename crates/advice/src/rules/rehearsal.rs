@@ -1,0 +1,157 @@
+//! Tries the fixes of a report on a copy of the deployment, in their order, so that none causes a new finding.
+//!
+//! Each rule proposes a value without regard to the others. If another rule would object to the result, the fix is extended
+//! to the other nodes, or by the setting that this rule needs. If neither helps, the conflict replaces the command.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use std::sync::Arc;
+
+use tanist_protocol::MAX_MEMBERS;
+
+use super::{Change, Finding, Rule, Scope, quoted};
+use crate::case::Case;
+use crate::deployment::{Deployment, Node};
+
+/// Maximum number of fixes that are tried. Each applies all rules again.
+const MAX_FIXES: usize = 50;
+
+/// A deployment after some fixes, and its findings.
+struct Outcome {
+    deployment: Deployment,
+    findings: Vec<Finding>,
+}
+
+/// Amends the fixes of a running deployment.
+pub(crate) fn rehearse<'f>(case: &Case<'_>, findings: impl Iterator<Item = &'f mut Finding>) {
+    let mut present = None;
+    for finding in findings.filter(|finding| !finding.changes.is_empty()).take(MAX_FIXES) {
+        let present = present.get_or_insert_with(|| Outcome::of(without_files(case.deployment), case));
+        match present.complete(finding, case) {
+            Ok((next, changes)) => {
+                finding.fix = extended_fix(finding, &changes, case);
+                *present = next;
+            }
+            Err(_) if !present.findings.iter().any(|other| other.has_topic_of(finding)) => {
+                "The fixes above resolve this too.".clone_into(&mut finding.fix);
+            }
+            Err(conflict) => finding.fix = conflict,
+        }
+    }
+}
+
+impl Outcome {
+    fn of(deployment: Deployment, original: &Case<'_>) -> Outcome {
+        let case = Case::new(&deployment, original.needs, original.capacity);
+        let findings = Rule::all().flat_map(|rule| rule.apply(&case)).collect();
+        Outcome { deployment, findings }
+    }
+
+    /// Adds to the changes of a fix until they cause no new finding. Returns them with their outcome, or else the conflict.
+    fn complete(&self, finding: &Finding, case: &Case<'_>) -> Result<(Outcome, Vec<Change>), String> {
+        let is_new = |new: &&Finding| {
+            !self.findings.iter().any(|old| old.has_topic_of(new) && old.severity >= new.severity)
+        };
+        let mut changes = finding.changes.clone();
+        // Each round widens a change, or adds one for another directive.
+        loop {
+            let mut deployment = self.deployment.clone();
+            changes.iter().for_each(|change| change.apply(&mut deployment, &finding.members));
+            let next = Outcome::of(deployment, case);
+            let Some(new) = next
+                .findings
+                .iter()
+                .filter(is_new)
+                .min_by_key(|new| (new.differing.is_none(), new.changes.is_empty()))
+            else {
+                return Ok((next, changes));
+            };
+            let is_partial =
+                |change: &&mut Change| change.scope == Scope::Members && new.differing == Some(change.name);
+            if let Some(change) = changes.iter_mut().find(is_partial) {
+                change.scope = Scope::Shards;
+            } else if let [needed @ Change { scope: Scope::Members, .. }] = &new.changes[..]
+                // The append-only file needs the precautions in its own fix.
+                && needed.name != "appendonly"
+                && changes.iter().all(|change| change.name != needed.name && change.scope != Scope::Sentinels)
+            {
+                changes.push(Change { scope: Scope::Shards, ..needed.clone() });
+            } else {
+                return Err(conflict(finding, new));
+            }
+        }
+    }
+}
+
+impl Finding {
+    fn has_topic_of(&self, other: &Finding) -> bool {
+        (self.rule, &self.requirement, self.differing) == (other.rule, &other.requirement, other.differing)
+    }
+}
+
+impl Change {
+    fn apply(&self, deployment: &mut Deployment, members: &[String]) {
+        let Change { scope, name, value } = self;
+        if *scope == Scope::Sentinels {
+            return deployment.sentinels.iter_mut().for_each(|sentinel| sentinel.watch.set(name, value));
+        }
+        let is_named = |node: &Node| members.contains(&node.member.name);
+        let shards: BTreeSet<usize> =
+            deployment.nodes.iter().filter(|node| is_named(node)).map(|node| node.shard).collect();
+        let voters = deployment.nodes.len().min(MAX_MEMBERS);
+        let is_target =
+            |node: &&mut Node| is_named(node) || *scope == Scope::Shards && shards.contains(&node.shard);
+        for node in deployment.nodes.iter_mut().filter(is_target) {
+            // A node would refuse an invalid value too.
+            _ = Arc::make_mut(&mut node.config).set(name, &Vec::from_iter(value.split(' ')));
+            if let ("quorum-commit", Some(state)) = (*name, &mut node.state) {
+                state.info.0.insert("tanist_quorum_members".to_owned(), voters.to_string());
+            }
+        }
+    }
+}
+
+/// Returns a copy without the observed state of the files, which each fix rewrites.
+fn without_files(deployment: &Deployment) -> Deployment {
+    let mut copy = deployment.clone();
+    for host in copy.nodes.iter_mut().filter_map(|node| node.state.as_mut()?.host.as_mut()) {
+        (host.file, host.lacks_append_only_file, host.has_snapshot) = (None, false, true);
+    }
+    copy
+}
+
+fn extended_fix(finding: &Finding, changes: &[Change], case: &Case<'_>) -> String {
+    let everywhere = if case.deployment.is_cluster { "every node of these shards" } else { "every node" };
+    let (own, added) = changes.split_at(finding.changes.len());
+    let mut text = String::new();
+    for Change { name, value, .. } in added {
+        _ = write!(
+            text,
+            "First send {everywhere} `CONFIG SET {name} {}` and `CONFIG REWRITE`. ",
+            quoted(value)
+        );
+    }
+    text += &finding.fix;
+    if own != finding.changes {
+        _ = write!(text, " Do the same on {everywhere}.");
+    }
+    for Change { name, .. } in changes {
+        if case.running().any(|(_, state)| state.info.start_options(true).any(|option| option == *name)) {
+            _ = write!(text, " Also change the option --{name} where the nodes are started.");
+        }
+    }
+    text
+}
+
+fn conflict(finding: &Finding, new: &Finding) -> String {
+    let settings = finding.changes.iter().map(|change| format!("{} {}", change.name, quoted(&change.value)));
+    // A fix with a command would only undo this one.
+    let remedy = if new.fix.contains('`') { "" } else { &new.fix };
+    let text = format!(
+        "It needs {}, but that would cause {}: {}. Remove that obstacle first. {remedy}",
+        Vec::from_iter(settings).join(" and "),
+        new.rule,
+        new.evidence
+    );
+    text.trim_end().to_owned()
+}

@@ -1,0 +1,185 @@
+//! An operator who sends the commands of the doctor's fixes in their order never gets a new finding.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tanist_advice::deployment::{Fields, NodeState, Program};
+use tanist_advice::rules::Finding;
+use tanist_advice::units::Bytes;
+use tanist_advice::{Capacity, Deployment, Input, Requirements, examine};
+use tanist_topology::Topology;
+use tanist_types::Rng;
+
+const LAYOUTS: [&str; 5] = [
+    "node a",
+    "node a; node b; node c",
+    "node a 1; node a 2; node a 3",
+    "node a; node b; sentinel a; sentinel b; sentinel c",
+    "shards 3; node a; node b; node c; node b 1; node c 1; node a 1",
+];
+const DIRECTIVES: [(&str, &[&str]); 12] = [
+    ("maxmemory", &["0", "1gb", "6gb", "30gb"]),
+    ("maxmemory-policy", &["noeviction", "allkeys-lru", "volatile-lru"]),
+    ("appendonly", &["yes", "no"]),
+    ("appendfsync", &["always", "everysec", "no"]),
+    ("save", &["", "60 1"]),
+    ("no-appendfsync-on-rewrite", &["yes", "no"]),
+    ("aof-load-truncated", &["yes", "no"]),
+    ("min-replicas-to-write", &["0", "1", "2"]),
+    ("replica-read-only", &["yes", "no"]),
+    ("replica-ignore-maxmemory", &["yes", "no"]),
+    ("repl-timeout", &["5", "60"]),
+    ("cluster-node-timeout", &["50", "30000"]),
+];
+const WATCHES: [(&str, &[&str]); 3] = [
+    ("quorum", &["1", "2", "3"]),
+    ("down-after-milliseconds", &["50", "2000", "30000"]),
+    ("silent-after-milliseconds", &["0", "300"]),
+];
+const NEEDS: [(Input, &[&str]); 6] = [
+    (Input::Use, &["store", "cache"]),
+    (Input::MaxLoss, &["0", "5s"]),
+    (Input::MaxDowntime, &["1s", "10s"]),
+    (Input::Survive, &["process", "host,power"]),
+    (Input::Data, &["2gb", "20gb"]),
+    (Input::HostMemory, &["8gb"]),
+];
+
+fn pick<T: Copy>(rng: &mut Rng, values: &[T]) -> T {
+    values[rng.below(values.len() as u64) as usize]
+}
+
+/// Returns one of the values in one of `odds` calls.
+fn sometimes<T: Copy>(rng: &mut Rng, odds: u64, values: &[T]) -> Option<T> {
+    (rng.below(odds) == 0).then(|| pick(rng, values))
+}
+
+/// Returns a running deployment whose nodes use this many bytes. Host `a` has 24 GB, and the others have 16.
+fn running(layout: &str, used: u64) -> Deployment {
+    let topology = Topology::parse(layout.replace("; ", "\n").as_bytes(), "t").unwrap();
+    let mut deployment = Deployment { is_running: true, ..Deployment::of_topology(&topology).unwrap() };
+    for node in &mut deployment.nodes {
+        let total: u64 = if node.member.host == "a" { 24 << 30 } else { 16 << 30 };
+        let info = [
+            ("used_memory", used.to_string()),
+            ("total_system_memory", total.to_string()),
+            ("db0", "keys=1000,expires=0".to_owned()),
+        ];
+        let info = Fields(info.map(|(name, value)| (name.to_owned(), value)).into());
+        node.state = Some(NodeState { info, ..NodeState::default() });
+    }
+    deployment
+}
+
+fn random(rng: &mut Rng) -> (Deployment, Requirements) {
+    let mut deployment = running(pick(rng, &LAYOUTS), pick(rng, &[1 << 20, 1 << 30, 7 << 30]));
+    let program = pick(rng, &[Program::Tanist, Program::Redis]);
+    for (name, values) in DIRECTIVES {
+        let usual = sometimes(rng, 2, values);
+        for node in &mut deployment.nodes {
+            if let Some(value) = sometimes(rng, 12, values).or(usual) {
+                Arc::make_mut(&mut node.config).set(name, &Vec::from_iter(value.split(' '))).unwrap();
+            }
+        }
+    }
+    for node in &mut deployment.nodes {
+        let state = node.state.as_mut().unwrap();
+        state.log_rate = Bytes(sometimes(rng, 4, &[2 << 20, 60 << 20]).unwrap_or(0));
+        state.slowest_command = Duration::from_secs(sometimes(rng, 12, &[2, 8]).unwrap_or(0));
+        node.member.program = program;
+    }
+    for sentinel in &mut deployment.sentinels {
+        sentinel.member.program = program;
+        for (name, values) in WATCHES {
+            sometimes(rng, 4, values).into_iter().for_each(|value| sentinel.watch.set(name, value));
+        }
+    }
+    let mut needs = Requirements::default();
+    for (input, values) in NEEDS {
+        sometimes(rng, 4, values).into_iter().for_each(|value| needs.set(input, value).unwrap());
+    }
+    (deployment, needs)
+}
+
+fn findings(deployment: &Deployment, needs: &Requirements) -> Vec<Finding> {
+    examine(deployment, needs, &Capacity::estimate(needs)).findings
+}
+
+/// Sends the commands in the text of a fix to the members that it names. Returns their number.
+fn follow(finding: &Finding, deployment: &mut Deployment) -> usize {
+    let named = deployment.nodes.iter().filter(|node| finding.members.contains(&node.member.name));
+    let (shards, count) = (Vec::from_iter(named.map(|node| node.shard)), deployment.nodes.len());
+    let mut sent = 0;
+    for sentence in finding.fix.split(". ") {
+        let is_for_all = sentence.contains("every node") || finding.fix.contains("the same on every node");
+        for command in sentence.split('`').skip(1).step_by(2) {
+            let words = tanist_text::words::split(command.as_bytes()).unwrap();
+            match &Vec::from_iter(words.iter().map(|word| str::from_utf8(word).unwrap()))[..] {
+                ["SENTINEL", "SET", _, name, value] => {
+                    deployment.sentinels.iter_mut().for_each(|sentinel| sentinel.watch.set(name, value));
+                }
+                ["CONFIG", "SET", pairs @ ..] => {
+                    for node in deployment.nodes.iter_mut().filter(|node| {
+                        finding.members.contains(&node.member.name)
+                            || is_for_all && shards.contains(&node.shard)
+                    }) {
+                        for pair in pairs.chunks(2) {
+                            Arc::make_mut(&mut node.config)
+                                .set(pair[0], &Vec::from_iter(pair[1].split(' ')))
+                                .unwrap();
+                        }
+                        if node.config.quorum_commit {
+                            let info = &mut node.state.as_mut().unwrap().info;
+                            info.0.insert("tanist_quorum_members".to_owned(), count.to_string());
+                        }
+                    }
+                }
+                _ => continue,
+            }
+            sent += 1;
+        }
+    }
+    sent
+}
+
+fn topic(finding: &Finding) -> (&str, Option<&str>, Option<&str>) {
+    let directive = finding.evidence.split(' ').next().filter(|_| finding.rule == "settings-differ");
+    (finding.rule, finding.requirement.as_deref(), directive)
+}
+
+#[test]
+fn fixes_in_their_order_create_no_finding_and_make_none_more_severe() {
+    let (mut sent, mut conflicts) = (0, 0);
+    for seed in 0..1000 {
+        let (mut deployment, needs) = random(&mut Rng::from_seed(seed));
+        let mut before = findings(&deployment, &needs);
+        for finding in before.clone() {
+            conflicts += usize::from(finding.fix.contains("would cause"));
+            let commands @ 1.. = follow(&finding, &mut deployment) else { continue };
+            let after = findings(&deployment, &needs);
+            for new in &after {
+                let is_old =
+                    before.iter().any(|old| topic(old) == topic(new) && old.severity >= new.severity);
+                assert!(is_old, "seed {seed}: {finding:#?} has caused {new:#?}");
+            }
+            (before, sent) = (after, sent + commands);
+        }
+    }
+    // A doctor without commands would pass too.
+    assert!(sent > 5 * conflicts, "{sent} commands, {conflicts} conflicts");
+}
+
+#[test]
+fn proposed_limit_divides_a_host_and_fits_the_smallest_one() {
+    for (layout, limit) in
+        [("node a", "18432mb"), ("node a 1; node a 2; node a 3", "6144mb"), ("node a; node b", "12288mb")]
+    {
+        let all = findings(&running(layout, 0), &Requirements::default());
+        let fixes =
+            all.into_iter().filter(|finding| finding.rule == "memory-limit").map(|finding| finding.fix);
+        assert_eq!(
+            Vec::from_iter(fixes),
+            [format!("Send `CONFIG SET maxmemory {limit}` and `CONFIG REWRITE`.")]
+        );
+    }
+}
