@@ -64,9 +64,9 @@ class Browser:
 def use(browser, address):
     browser.call("Page.navigate", url=address)
     browser.shows("Met by a group of 2 nodes and 3 sentinels on 3 hosts")
-    browser.type("max-downtime", "1 s")
+    browser.type("max-downtime", "500 ms")
     browser.shows("Met by a group of 3 nodes")
-    browser.shows("Forced by --max-downtime 1 s --survive host")
+    browser.shows("Forced by --max-downtime 500 ms --survive host")
     browser.type("survive", "zone")
     browser.shows("use --survive zone,power")
     browser.type("zones", "2")

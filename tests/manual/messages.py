@@ -558,6 +558,7 @@ ELSEWHERE = [
     ("CONFIG SET appendonly yes", "tests/advice/doctor.py", 'setting("snapshots-only"'),
     ("CONFIG SET appendonly", "crates/tanist/tests/commands/local_group.rs", "fn change_of_appendonly"),
     ("CONFIG SET maxmemory-policy", "tests/advice/doctor.py", "def keys_without_expiry"),
+    ("CONFIG SET maxmemory {limit} repl-backlog-size", "tests/advice/doctor.py", "def backlog_of_a_second"),
     ("CONFIG SET repl-diskless-load", "tests/advice/doctor.py", "def resync_skips_the_snapshot"),
     ("CONFIG SET masterauth", "tests/advice/doctor.py", "def no_password"),
     ("CLUSTER SAVECONFIG", "tests/advice/doctor.py", "CLUSTER SAVECONFIG"),

@@ -141,7 +141,7 @@ fn sentinels_of_redis_wait_for_a_primary_that_applies_a_long_log() {
     assert_eq!(outcome(&group, Fault::Process), "15 s of writes, 8 s");
     let info = Fields([("aof_current_size".to_owned(), "840000000".to_owned())].into());
     group.nodes[0].state = Some(NodeState { info, ..NodeState::default() });
-    assert!(outcome(&group, Fault::Process).ends_with(", 30.2 s"), "{}", outcome(&group, Fault::Process));
+    assert!(outcome(&group, Fault::Process).ends_with(", 35 s"), "{}", outcome(&group, Fault::Process));
 }
 
 #[test]

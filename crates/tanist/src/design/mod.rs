@@ -76,8 +76,6 @@ impl Designer {
             let report = examine(&deployment, &needs, &capacity);
             let text =
                 format!("{}{}\n{}", text::requirements(&needs), report.text(), verdict(&report, &needs));
-            // Without `--survive`, a proof causes the default faults.
-            let needs = needs.checking([Input::Survive]);
             return Ok(self.finish(&report, text, || Ok(deployment.clone()), &needs, can_cut_links)?
                 && report.meets_requirements);
         }
