@@ -99,7 +99,8 @@ impl Load {
             self.sent += length;
             client.flush()?;
         }
-        Ok(self.clients.iter_mut().try_for_each(|client| client.complete(length as usize))?)
+        // In the order of sending, each reply would wake this thread, at the expense of the node.
+        Ok(self.clients.iter_mut().rev().try_for_each(|client| client.complete(length as usize))?)
     }
 
     /// Returns the sum of some fields of `INFO`.
