@@ -115,7 +115,7 @@ impl Health {
         std::mem::replace(&mut contact.condition, Condition::Replying)
     }
 
-    fn last_reply(&self, id: NodeId) -> Option<Mono> {
+    pub(crate) fn last_reply(&self, id: NodeId) -> Option<Mono> {
         Some(self.contacts.get(&id)?.last_reply?.mono)
     }
 
@@ -125,19 +125,6 @@ impl Health {
         let next =
             suspects.iter().map(|id| (*id, contact.suspects.get(id).copied().unwrap_or(now))).collect();
         std::mem::replace(&mut contact.suspects, next) != contact.suspects
-    }
-
-    /// CL11: whether the primary of a node has continued without it for longer than `limit`. The node itself cannot see when that
-    /// primary has stopped, so it counts all the time since the last reply, and leaves the decision to the other voters.
-    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    pub(crate) fn is_outdated(&self, node: &Record, map: &Map, limit: Duration, now: Mono) -> bool {
-        let primary = map.shard_of(node).lead.node;
-        let Some(last_reply) = self.last_reply(primary) else { return false };
-        let absence = match node.id == map.own.id {
-            true => Some(now.since(last_reply)),
-            false => self.contacts[&primary].suspects.get(&node.id).map(|since| last_reply.since(*since)),
-        };
-        absence.is_some_and(|absence| absence > limit)
     }
 
     /// Begins the waits again, because this process could not read replies.

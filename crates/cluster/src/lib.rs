@@ -9,7 +9,7 @@
 //! A shard is a replication group. Its nodes and up to three witnesses each run a sentinel for it, which elect its primary.
 //!
 //! Modules from the bottom up: `claims`, `shard`, `record`, `map`, `witnesses`, `nodes_file`, `votes_file`, `message`,
-//! `proof`, `health`, `bus` (connections), `cluster` (the state, its changes by other nodes, and the sentinels), `admin`
+//! `proof`, `health`, `outdated`, `bus` (connections), `cluster` (the state, its changes by other nodes, and the sentinels), `admin`
 //! (changes by the operator), `moves` (slots that move to another shard with their keys), `describe` (replies).
 
 #![forbid(unsafe_code)]
@@ -24,6 +24,7 @@ mod map;
 mod message;
 mod moves;
 mod nodes_file;
+mod outdated;
 mod proof;
 mod record;
 mod settings;

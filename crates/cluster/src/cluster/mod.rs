@@ -16,6 +16,7 @@ use crate::map::Map;
 use crate::message::{Ability, Audience, Message};
 use crate::moves::Moves;
 use crate::nodes_file::{self, Author, FileError};
+use crate::outdated::Outdated;
 use crate::record::{Address, Record, Version};
 use crate::settings::{Settings, Trust};
 use crate::shard::Process;
@@ -68,6 +69,7 @@ pub struct Cluster {
     /// The address that the file had at the start.
     stored_ip: Option<IpAddr>,
     pub(crate) health: Health,
+    outdated: Outdated,
     pub(crate) bus: Bus,
     saving: Saving,
     author: Author,
@@ -122,6 +124,7 @@ impl Cluster {
             stored_ip: map.own.address.ip.parse().ok(),
             map,
             health: Health::default(),
+            outdated: Outdated::default(),
             bus: Bus::new(rng),
             saving,
             author,
@@ -326,11 +329,17 @@ impl Cluster {
     fn evaluate(&mut self) {
         self.sentinels.are_outdated = true;
         let knows_all = self.health.contacts.len() >= self.map.others.len();
+        match self.settings.max_replica_age.zip(self.last_tick) {
+            Some((limit, now)) => {
+                self.outdated.update(&self.map, &self.health, self.member.offset, limit, now)
+            }
+            None => self.outdated = Outdated::default(),
+        }
         let has_owners = self.health.evaluate(&self.map, self.settings.requires_full_coverage);
         let stalemate = self
             .health
             .stalemate(&self.map)
-            .or(self.is_outdated(&self.map.own).then_some(Stalemate::Outdated));
+            .or(self.outdated.contains(self.map.own.id).then_some(Stalemate::Outdated));
         let is_up =
             has_owners && stalemate != Some(Stalemate::CutOff) && (knows_all || self.last_tick.is_some());
         let before = std::mem::replace(&mut self.stalemate, stalemate);

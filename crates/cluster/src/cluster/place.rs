@@ -179,14 +179,7 @@ impl Cluster {
 
     /// Whether a node may replace a primary that does not reply, without an operator's request.
     pub(crate) fn may_take_over(&self, node: &Record) -> bool {
-        node.process.is_none_or(|process| process.may_take_over) && !self.is_outdated(node)
-    }
-
-    pub(super) fn is_outdated(&self, node: &Record) -> bool {
-        self.settings
-            .max_replica_age
-            .zip(self.last_tick)
-            .is_some_and(|(limit, now)| self.health.is_outdated(node, &self.map, limit, now))
+        node.process.is_none_or(|process| process.may_take_over) && !self.outdated.contains(node.id)
     }
 
     /// Returns the number of replicas of this node's shard that it reaches on the bus.

@@ -71,7 +71,7 @@ impl World {
         for (from, to) in [(SECOND, FIRST), (FIRST, SECOND), (SECOND, THIRD), (THIRD, SECOND)] {
             self.net.set_cut(self.now, from, to, true, &mut self.queue);
         }
-        self.run_for(ms(20_000))?;
+        self.run_for(ms(12_000))?;
         self.start_clients();
         self.await_writes_in_shard()?;
         // The shard has witnesses by now, which may elect a replica of this age (CL11).
@@ -89,6 +89,8 @@ impl World {
         self.run_for(ms(40_000))?;
         self.start_clients();
         self.await_writes_in_shard()?;
+        // The voters get the end of the log from a ping.
+        self.run_for(ms(1_500))?;
         self.keep_down(FIRST);
         self.cut_off(SECOND, false);
         self.run_for(ms(8_000))?;
