@@ -158,7 +158,14 @@ groups:
           summary: "Writes to {{ $labels.instance }} had to wait for its disk"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#slowdisk
       - alert: MemoryAlmostFull
-        expr: redis_memory_max_bytes > 0 and redis_memory_used_bytes / redis_memory_max_bytes > 0.9
+        # A cache is meant to be full. A volatile policy can evict only keys that expire.
+        expr: >-
+          redis_memory_max_bytes > 0 and redis_memory_used_bytes / redis_memory_max_bytes > 0.9
+          unless on (job, namespace, instance) (
+            redis_instance_info{maxmemory_policy=~"allkeys-.*"}
+            or redis_instance_info{maxmemory_policy=~"volatile-.*"} and on (job, namespace, instance)
+              sum without (db) (redis_db_keys_expiring) > sum without (db) (redis_db_keys) / 2
+          )
         for: 5m
         labels: { severity: warning }
         annotations:

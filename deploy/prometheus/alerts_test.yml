@@ -207,6 +207,33 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 8m
         exp_samples: [{ labels: '{alertname="MemoryAlmostFull"}', value: 1 }]
+  - name: MemoryAlmostFull is silent for a cache that has keys to evict
+    interval: 1m
+    input_series:
+      - { series: 'redis_memory_max_bytes{instance="cache"}', values: '100x10' }
+      - { series: 'redis_memory_used_bytes{instance="cache"}', values: '100x10' }
+      - { series: 'redis_instance_info{instance="cache",maxmemory_policy="allkeys-lru"}', values: '1x10' }
+      - { series: 'redis_db_keys{instance="cache",db="db0"}', values: '100x10' }
+      - { series: 'redis_db_keys_expiring{instance="cache",db="db0"}', values: '0x10' }
+      - { series: 'redis_memory_max_bytes{instance="expiring"}', values: '100x10' }
+      - { series: 'redis_memory_used_bytes{instance="expiring"}', values: '100x10' }
+      - { series: 'redis_instance_info{instance="expiring",maxmemory_policy="volatile-ttl"}', values: '1x10' }
+      - { series: 'redis_db_keys{instance="expiring",db="db0"}', values: '100x10' }
+      - { series: 'redis_db_keys_expiring{instance="expiring",db="db0"}', values: '90x10' }
+      - { series: 'redis_memory_max_bytes{instance="permanent"}', values: '100x10' }
+      - { series: 'redis_memory_used_bytes{instance="permanent"}', values: '100x10' }
+      - { series: 'redis_instance_info{instance="permanent",maxmemory_policy="volatile-lru"}', values: '1x10' }
+      - { series: 'redis_db_keys{instance="permanent",db="db0"}', values: '100x10' }
+      - { series: 'redis_db_keys_expiring{instance="permanent",db="db0"}', values: '10x10' }
+      - { series: 'redis_memory_max_bytes{instance="store"}', values: '100x10' }
+      - { series: 'redis_memory_used_bytes{instance="store"}', values: '100x10' }
+      - { series: 'redis_instance_info{instance="store",maxmemory_policy="noeviction"}', values: '1x10' }
+      - { series: 'redis_db_keys{instance="store",db="db0"}', values: '100x10' }
+      - { series: 'redis_db_keys_expiring{instance="store",db="db0"}', values: '100x10' }
+    promql_expr_test:
+      - expr: 'count by (instance) (ALERTS{alertstate="firing"})'
+        eval_time: 8m
+        exp_samples: [{ labels: '{instance="permanent"}', value: 1 }, { labels: '{instance="store"}', value: 1 }]
   - name: ManyConnections
     interval: 1m
     input_series:

@@ -257,6 +257,19 @@ def memory_fills_up(case):
     yield lambda: node.call("SET", "key", "value")
 
 
+@fires("MemoryAlmostFull")
+def only_the_full_store_is_reported(case):
+    nodes = [case.node("maxmemory 32mb", f"maxmemory-policy {policy}") for policy in ("allkeys-lru", "volatile-lru", "noeviction")]
+    yield
+    for node in nodes:
+        for key in range(200):
+            node.call("SET", key, "x" * 200_000, "EX", "10000")
+    case.wait("full nodes", lambda: len(case.series("redis_memory_used_bytes", condition="/ redis_memory_max_bytes > 0.9")) == 3)
+    case.await_alerts()
+    reported = [series["instance"] for series in case.series("ALERTS", 'alertname="MemoryAlmostFull"')]
+    assert reported == [f"127.0.0.1:{nodes[-1].metrics_port}"], reported
+
+
 @fires("SavingFails", "WritesRefused")
 def disk_fills_up(case):
     node = case.node("appendonly yes")
