@@ -15,7 +15,8 @@ is "owner of the configuration" "$(stat -c %U:%a /etc/tanist/tanist.conf)" tanis
 is "the server" "$(systemctl is-enabled tanist-server)" enabled
 is "the sentinel" "$(systemctl is-enabled tanist-sentinel || true)" disabled
 tanist check /etc/tanist/tanist.conf || fail "the default configuration is refused"
-for file in man/man1/tanist.1.gz man/man1/tanist-server.1.gz bash-completion/completions/tanist doc/tanist/docs/start/install.md; do
+for file in man/man1/tanist.1.gz man/man1/tanist-server.1.gz bash-completion/completions/tanist doc/tanist/docs/start/install.md \
+    tanist/prometheus/alerts.yml tanist/grafana/tanist.json; do
     [ -s "/usr/share/$file" ] || fail "$file is not installed"
 done
 

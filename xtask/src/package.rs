@@ -14,9 +14,11 @@ use xtask::shell::{output, root, shipped_binary, step, target_dir};
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// Files of the repository and their place on a host.
-const FILES: [(&str, &str); 18] = [
+const FILES: [(&str, &str); 20] = [
     ("deploy/tanist.conf", "usr/share/tanist/tanist.conf"),
     ("deploy/sentinel.conf", "usr/share/tanist/sentinel.conf"),
+    ("deploy/prometheus/alerts.yml", "usr/share/tanist/prometheus/alerts.yml"),
+    ("deploy/grafana/tanist.json", "usr/share/tanist/grafana/tanist.json"),
     ("deploy/logrotate.conf", "etc/logrotate.d/tanist"),
     ("deploy/systemd/sysusers.conf", "usr/lib/sysusers.d/tanist.conf"),
     ("deploy/systemd/tmpfiles.conf", "usr/lib/tmpfiles.d/tanist.conf"),
