@@ -1,0 +1,68 @@
+"""Drives Chromium, which can reach only 127.0.0.1."""
+
+import base64
+import json
+import pathlib
+import subprocess
+import sys
+
+from .processes import wait
+
+TIMEOUT = 60
+
+
+class Browser:
+    """One tab, controlled over Chromium's pipes 3 and 4."""
+
+    def __init__(self, machine):
+        options = f"--headless --no-sandbox --disable-gpu --no-first-run --remote-debugging-pipe --user-data-dir={machine.directory}/profile"
+        options += " --disable-background-networking --disable-component-update '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'"
+        script = f"exec chromium {options} about:blank 3<&0 4>&1 >/dev/null 2>&1"
+        self.process = subprocess.Popen(["sh", "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+        self.number, self.received, self.session, self.errors = 0, b"", {}, []
+        tab = self.call("Target.createTarget", url="about:blank")["targetId"]
+        self.session = {"sessionId": self.call("Target.attachToTarget", targetId=tab, flatten=True)["sessionId"]}
+        self.call("Runtime.enable")
+
+    def call(self, method, **params):
+        self.number += 1
+        self.process.stdin.write(json.dumps({"id": self.number, "method": method, "params": params, **self.session}).encode() + b"\0")
+        while True:
+            while b"\0" not in self.received:
+                self.received += self.process.stdout.read(1 << 20) or sys.exit("the browser has ended")
+            text, self.received = self.received.split(b"\0", 1)
+            message = json.loads(text)
+            if message.get("method") == "Runtime.exceptionThrown":
+                self.errors.append(message)
+            if message.get("id") == self.number:
+                assert "error" not in message, message
+                return message["result"]
+
+    def value(self, expression):
+        return self.call("Runtime.evaluate", expression=expression, returnByValue=True)["result"].get("value")
+
+    def shows(self, text):
+        wait(f"'{text}' on the page", lambda: text in (self.value("document.body?.innerText") or ""), TIMEOUT)
+
+    def type(self, name, text):
+        self.value(f"document.forms[0].elements['{name}'].select(); document.forms[0].elements['{name}'].focus()")
+        self.call("Input.insertText", text=text)
+
+    def close(self):
+        self.session = {}
+        self.call("Browser.close")
+        self.process.wait(TIMEOUT)
+
+
+def look(browser, directory, name):
+    """Checks the page wide and as on a phone, light and dark. Writes screenshots if there is a directory."""
+    colours = set()
+    for width, scheme in [(1280, "light"), (1280, "dark"), (360, "light"), (360, "dark")]:
+        browser.call("Emulation.setDeviceMetricsOverride", width=width, height=800, deviceScaleFactor=1, mobile=width < 500)
+        browser.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
+        assert browser.value("document.documentElement.scrollWidth") <= width, f"the page is wider than {width}"
+        colours.add(browser.value("getComputedStyle(document.body).backgroundColor"))
+        if directory:
+            picture = browser.call("Page.captureScreenshot", captureBeyondViewport=True)["data"]
+            pathlib.Path(directory, f"{name}-{width}-{scheme}.png").write_bytes(base64.b64decode(picture))
+    assert len(colours) == 2, colours
