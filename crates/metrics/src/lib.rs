@@ -5,6 +5,7 @@
 
 #![forbid(unsafe_code)]
 
+mod failover;
 mod info;
 mod names;
 mod node;
@@ -14,6 +15,7 @@ mod sentinel;
 pub mod status;
 mod text;
 
+pub use failover::{FailoverInfo, PastFailover, Step};
 pub use node::{Config, SlowLog, node};
 pub use proxy::{ProxyCounts, proxy};
 pub use quorum::{QuorumMember, QuorumStatus};

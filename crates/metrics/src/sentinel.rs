@@ -1,9 +1,9 @@
 //! The metrics of a sentinel.
 
+use crate::PastFailover;
 use crate::info::{common, number};
-use crate::status::PastFailover;
 use crate::text::{Text, counter, gauge};
-use std::collections::{HashMap, VecDeque};
+use std::collections::HashMap;
 use std::time::Duration;
 
 /// A group as a sentinel sees it.
@@ -43,7 +43,15 @@ pub struct Failovers {
     /// Duration of each step of the last one that succeeded.
     pub steps: Vec<(&'static str, Duration)>,
     /// The last ones, oldest first.
-    pub recent: VecDeque<PastFailover>,
+    pub recent: Vec<PastFailover>,
+}
+
+impl Failovers {
+    /// Adds a record to the recent ones.
+    pub fn add(&mut self, record: PastFailover) {
+        self.recent.push(record);
+        PastFailover::trim(&mut self.recent);
+    }
 }
 
 type Value = fn(&Group) -> f64;
@@ -150,7 +158,7 @@ mod tests {
             failovers: Failovers {
                 counts: vec![("crash", "done", 2)],
                 steps: vec![("election", Duration::from_millis(3))],
-                recent: VecDeque::new(),
+                recent: Vec::new(),
             },
             ..Group::default()
         };

@@ -1,14 +1,14 @@
 //! The status page: a group's nodes, its sentinels and its last failovers.
 
-use crate::QuorumStatus;
 use crate::node::part;
-use serde::{Serialize, Serializer};
+use crate::{FailoverInfo, PastFailover, QuorumStatus};
+use serde::Serialize;
 use std::collections::HashMap;
-use std::time::Duration;
 use tanist_protocol::info::{self, is_replica};
 
 /// The page. It needs no other file, and reads the state every second from `status.json` beside it.
-pub const PAGE: &str = include_str!("status.html");
+pub const PAGE: &str =
+    concat!(include_str!("page.html"), "<script>\n", include_str!("page.js"), "</script>\n</html>\n");
 
 /// What the page shows.
 #[derive(Clone, PartialEq, Debug, Default, Serialize)]
@@ -85,24 +85,6 @@ pub struct SentinelStatus {
     pub view: String,
 }
 
-/// A finished failover.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
-#[allow(missing_docs)]
-pub struct PastFailover {
-    /// Its end in milliseconds since 1970.
-    pub at: u64,
-    pub reason: String,
-    pub result: String,
-    #[serde(rename = "milliseconds", serialize_with = "in_ms")]
-    pub duration: Option<Duration>,
-    /// The primary after it.
-    pub primary: String,
-}
-
-fn in_ms<S: Serializer>(time: &Option<Duration>, serializer: S) -> Result<S::Ok, S::Error> {
-    time.map(|time| time.as_secs_f64() * 1000.0).serialize(serializer)
-}
-
 impl Status {
     /// Returns the text of `status.json`.
     #[must_use]
@@ -153,6 +135,8 @@ pub fn node(info: &str) -> Status {
         group.nodes = std::iter::once(node).chain(replicas.map(|(_, line)| replica(line))).collect();
     }
     group.quorum = QuorumStatus::read(|name| fields.get(name).copied());
+    let past = FailoverInfo::read(|name| fields.get(name).copied());
+    group.failovers = past.own_group.iter().flat_map(|name| past.of(name)).cloned().collect();
     if field("loading") == "1" {
         group.trouble = "The data is being loaded.".to_owned();
     }

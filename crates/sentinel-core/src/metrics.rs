@@ -1,58 +1,16 @@
-//! Metrics of the groups, and the record of failovers that they need.
+//! Metrics of the groups, and their status page.
 
 use crate::Sentinel;
-use crate::failover::Failover;
-use crate::group::{DataNode, Group, NodeIx, Peer};
+use crate::group::{DataNode, Group, Peer};
 use crate::links::Addr;
 use std::collections::BTreeMap;
-use std::time::Duration;
 use tanist_metrics::QuorumStatus;
-use tanist_metrics::status::{GroupStatus, NodeStatus, PastFailover, SentinelStatus, Status};
+use tanist_metrics::status::{GroupStatus, NodeStatus, SentinelStatus, Status};
 use tanist_protocol::DiskCondition;
 
-/// Number of failovers that are kept for the status page.
-const RECENT: usize = 20;
-
 impl Sentinel {
-    /// Records the end of a failover that this sentinel has led. `promoted` is the new primary.
-    pub(crate) fn record_failover(&self, g: &mut Group, failover: &Failover, promoted: Option<NodeIx>) {
-        let (reason, result) = (failover.kind.reason(), if promoted.is_some() { "done" } else { "aborted" });
-        let failovers = &mut g.failovers;
-        match failovers.counts.iter_mut().find(|(r, s, _)| (*r, *s) == (reason, result)) {
-            Some((.., count)) => *count += 1,
-            None => failovers.counts.push((reason, result, 1)),
-        }
-        if promoted.is_some() {
-            failovers.steps.clone_from(&failover.steps);
-        }
-        let duration = promoted.map(|_| failover.steps.iter().map(|(_, time)| *time).sum());
-        let primary = g.nodes.get(&promoted.unwrap_or(g.primary)).map(|node| self.address(&node.addr));
-        self.remember(g, reason, result, duration, primary.unwrap_or_default());
-    }
-
-    /// Records that another sentinel has replaced the primary.
-    pub(crate) fn record_foreign_failover(&self, g: &mut Group, addr: &Addr) {
-        self.remember(g, "by another sentinel", "done", None, self.address(addr));
-    }
-
-    fn remember(
-        &self,
-        g: &mut Group,
-        reason: &str,
-        result: &str,
-        duration: Option<Duration>,
-        primary: String,
-    ) {
-        let recent = &mut g.failovers.recent;
-        if recent.len() == RECENT {
-            recent.pop_front();
-        }
-        let at = u64::try_from(self.now.wall_us / 1000).unwrap_or(0);
-        let (reason, result) = (reason.to_owned(), result.to_owned());
-        recent.push_back(PastFailover { at, reason, result, duration, primary });
-    }
-
-    fn address(&self, addr: &Addr) -> String {
+    /// Returns an address as clients receive it.
+    pub(crate) fn address(&self, addr: &Addr) -> String {
         format!("{}:{}", addr.shown(self.globals.announce_hostnames), addr.port())
     }
 
@@ -110,7 +68,7 @@ impl Sentinel {
             quorum: quorum(g),
             nodes: g.nodes.values().map(node).collect(),
             sentinels: std::iter::once(this).chain(g.peers.values().map(peer)).collect(),
-            failovers: g.failovers.recent.iter().cloned().collect(),
+            failovers: g.failovers.recent.clone(),
             ..GroupStatus::default()
         }
     }

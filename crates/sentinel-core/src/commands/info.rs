@@ -16,7 +16,11 @@ impl Sentinel {
         let all =
             asked.is_empty() || asked.iter().any(|s| matches!(s.as_str(), "all" | "default" | "everything"));
         let is_requested = |section: &str| all || asked.iter().any(|name| name == section);
-        let text = self.info_sections(is_requested);
+        let mut text = self.info_sections(is_requested);
+        // Redis has no such section, so `all` does not include it.
+        if asked.iter().any(|name| name == "failovers") {
+            self.info_failovers(&mut text);
+        }
         r.verbatim(*b"txt", text.as_bytes());
         Ok(Done::Now)
     }
@@ -41,6 +45,16 @@ impl Sentinel {
             }
         }
         text
+    }
+
+    fn info_failovers(&self, out: &mut String) {
+        if !out.is_empty() {
+            out.push_str("\r\n");
+        }
+        section(out, "Failovers", &[]);
+        for (i, record) in self.past_failovers().enumerate() {
+            let _ = write!(out, "tanist_failover{i}:{}\r\n", OneLine(record));
+        }
     }
 
     fn info_server(&self, out: &mut String) {

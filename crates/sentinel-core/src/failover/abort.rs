@@ -25,7 +25,7 @@ pub(crate) enum Abort {
 }
 
 impl Abort {
-    fn event(self) -> &'static str {
+    pub(super) fn event(self) -> &'static str {
         match self {
             Abort::NotElected => "-failover-abort-not-elected",
             Abort::PrimaryIsBack => "-failover-abort-primary-is-back",
@@ -43,7 +43,7 @@ impl Sentinel {
     /// Aborts a failover, and resumes writes.
     pub(crate) fn abort_failover(&mut self, g: &mut Group, why: Abort) {
         let Some(f) = g.failover.take() else { return };
-        self.record_failover(g, &f, None);
+        self.record_failover(g, &f, Err(why));
         if f.kind == Kind::Handover && f.undo.preparation {
             // Each attempt may hold writes.
             g.handover_not_before = self.now.mono + g.settings.failover_timeout;

@@ -27,6 +27,7 @@ mod pick;
 mod pick_tests;
 mod prepare;
 mod promote;
+mod record;
 mod repoint;
 mod returning;
 mod state;
@@ -39,6 +40,7 @@ pub(crate) use abort::Abort;
 pub(crate) use compare::rules_out;
 pub(crate) use disk_failure::DiskFailure;
 pub use pick::pick_by_majority;
+pub(crate) use record::Onset;
 pub(crate) use repoint::{Reconf, Repoint, epoch_of_primary};
 pub(crate) use state::{Failover, Kind, Order, OwnVote, Phase};
 

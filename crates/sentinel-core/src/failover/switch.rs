@@ -13,7 +13,7 @@ impl Sentinel {
         let Some(mut f) = g.failover.take() else { return };
         let Some(ix) = f.target else { return };
         f.end_step(self.now.mono);
-        self.record_failover(g, &f, Some(ix));
+        self.record_failover(g, &f, Ok(ix));
         self.event(g, Level::Warning, "+promoted-slave", Subject::Node(ix), "");
         // The promotion has ended the claim of a restored node.
         let report = g.nodes.get_mut(&ix).and_then(|n| n.report.as_mut());
@@ -51,6 +51,9 @@ impl Sentinel {
         let sharing = self.ids_sharing(g);
         let Some(ix) = g.node_at(addr).or_else(|| g.add_node(addr.clone(), now)) else { return };
         let names = self.globals.announce_hostnames;
+        if !leading {
+            self.record_foreign_failover(g, addr);
+        }
         // It will be reported as down again, as a replica.
         g.primary_mut().detector.set_down(false, now);
         g.primary = ix;
@@ -62,9 +65,6 @@ impl Sentinel {
         self.reset_after_switch(g);
         self.disk.mark_switch(g);
         self.event_text(Some(g), Level::Warning, "+switch-master", &text);
-        if !leading {
-            self.record_foreign_failover(g, addr);
-        }
         let role = if leading { "leader" } else { "observer" };
         self.run_reconfig_script(g, role, &old, addr);
         let replicas: Vec<NodeIx> = g.replicas().map(|n| n.ix).collect();

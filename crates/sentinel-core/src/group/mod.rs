@@ -19,7 +19,7 @@ pub(crate) use table::Groups;
 
 use crate::conf::GroupSettings;
 use crate::election::{Ballot, Candidacy};
-use crate::failover::{DiskFailure, Failover, Repoint};
+use crate::failover::{DiskFailure, Failover, Onset, Repoint};
 use crate::guesses::History;
 use crate::links::Addr;
 use crate::monitor::{KnownIdentity, Patience};
@@ -77,6 +77,8 @@ pub(crate) struct Group {
 /// What is wrong with the current primary, besides what its detector shows. A switch clears all of it.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct Outage {
+    /// Set while it is subjectively down.
+    pub(crate) onset: Option<Onset>,
     /// Since when it has been objectively down.
     pub(crate) odown_since: Option<Mono>,
     /// Since when it has reported that it is idle.

@@ -20,6 +20,7 @@ pub(crate) use identity::KnownIdentity;
 pub(crate) use patience::Patience;
 pub(crate) use repair::Placement;
 
+use crate::failover::Onset;
 use crate::failover::{Reconf, epoch_of_primary};
 use crate::group::{DataNode, Group, NodeInfo, NodeIx, Report, Role};
 use crate::guesses::record_place;
@@ -160,6 +161,9 @@ impl Sentinel {
         }
         let Some(n) = g.nodes.get_mut(&ix) else { return };
         if n.detector.set_down(down, now) {
+            if is_primary {
+                g.outage.onset = down.then(|| Onset::of(n, deposed, now));
+            }
             let name = if down { "+sdown" } else { "-sdown" };
             self.event(g, Level::Warning, name, Subject::Node(ix), "");
             if down {

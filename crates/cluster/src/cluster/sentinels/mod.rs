@@ -82,6 +82,13 @@ impl Sentinels {
 }
 
 impl Cluster {
+    /// Returns the fields of `INFO failovers`, with the records of all sentinels in this node.
+    pub fn describe_failovers(&self) -> impl Iterator<Item = (String, String)> {
+        let records = self.sentinels.running.values().flat_map(|running| running.core.past_failovers());
+        std::iter::once(("tanist_shard_group".to_owned(), group_name(self.map.own.shard)))
+            .chain(records.enumerate().map(|(i, record)| (format!("tanist_failover{i}"), record)))
+    }
+
     /// Continues with the content of the file of the votes. Called before [`Cluster::start`].
     pub fn load_votes(&mut self, file: &[u8]) {
         match VotesFile::parse(file, self.map.own.id) {

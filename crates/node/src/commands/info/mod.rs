@@ -55,7 +55,7 @@ struct Section {
     write: fn(&Source<'_>, &mut Fields),
 }
 
-const SECTIONS: [Section; 20] = [
+const SECTIONS: [Section; 21] = [
     section("server", "Server", ByDefault, server::server),
     section("tls", "TLS", InAll, server::tls),
     section("clients", "Clients", ByDefault, server::clients),
@@ -76,6 +76,7 @@ const SECTIONS: [Section; 20] = [
     // Scripts that take the keyspace for the last section of `INFO ALL` keep working.
     section("keysizes", "Keysizes", InAll, stats::key_sizes),
     section("keyspace", "Keyspace", ByDefault, stats::keyspace),
+    section("failovers", "Failovers", Never, server::failovers),
     section("debug", "Debug", Never, server::debug),
 ];
 
@@ -140,10 +141,10 @@ impl Node {
         self.stats.count_cycle(time);
     }
 
-    /// Returns the reply to `INFO ALL`, without a client.
+    /// Returns the reply to `INFO ALL FAILOVERS`, without a client.
     #[must_use]
     pub fn info(&self, now: Now) -> String {
-        sections(&Source { node: self, now, session: None }, &["all".to_owned()])
+        sections(&Source { node: self, now, session: None }, &["all", "failovers"].map(str::to_owned))
     }
 }
 

@@ -135,6 +135,13 @@ pub(super) fn cluster_state(from: &Source<'_>, f: &mut Fields) {
     }
 }
 
+/// The failovers of the shards in which this node votes.
+pub(super) fn failovers(from: &Source<'_>, f: &mut Fields) {
+    for (name, value) in from.node.cluster.iter().flat_map(|cluster| cluster.core.describe_failovers()) {
+        f.put(&name, value);
+    }
+}
+
 /// The only engine is the built-in Lua.
 pub(super) fn scripting(from: &Source<'_>, f: &mut Fields) {
     let scripting = &from.node.scripting;
