@@ -97,7 +97,7 @@ struct Term {
     unclaimed: Option<(SlotSet, LogPos)>,
     /// The end of the last entry of the ledger that this node has appended.
     written: Option<LogPos>,
-    /// The voters that were pinged after that entry, in place of a replica that is not connected.
+    /// The voters and owners that were pinged after that entry, in place of a replica that is not connected.
     asked: BTreeSet<NodeId>,
     /// The slots that `CLUSTER DELSLOTS` has given up, until the log has that.
     unlogged: Claims,
@@ -264,7 +264,7 @@ impl Cluster {
         self.limit_wait(now);
     }
 
-    /// Pings the voters after an entry of the ledger, if a replica cannot confirm it.
+    /// Pings the voters and the owners after an entry of the ledger, if a replica cannot confirm it.
     fn ask_voters(&mut self, store: &dyn Store, now: Now) {
         let (shard, term) = (self.map.own_shard(), &self.moves.term);
         if term.written.is_none()
@@ -275,7 +275,8 @@ impl Cluster {
         }
         let is_due =
             |id: &NodeId| *id != self.map.own.id && !term.asked.contains(id) && self.has_replied(*id);
-        for voter in shard.voters().filter(is_due).collect::<Vec<_>>() {
+        let all = shard.voters().chain(self.map.sizes().keys().copied());
+        for voter in all.filter(is_due).collect::<BTreeSet<_>>() {
             self.moves.term.asked.insert(voter);
             self.ping(voter, now);
         }
@@ -395,13 +396,16 @@ impl Cluster {
     }
 
     /// Returns the end of the log that a successor has too. Without quorum commit, that is what all running replicas have.
-    /// A replica that is not connected may be a successor already, unless most voters have replied after the last
-    /// entry of the ledger (HO9).
+    /// A replica that is not connected may be a successor already, unless most voters and half of the owners have
+    /// replied after the last entry of the ledger (HO9).
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn committed(&self, store: &dyn Store, progress: &Progress) -> LogPos {
         let shard = self.map.own_shard();
         let has_confirmed = |id| self.moves.term.asked.contains(&id) && self.has_replied(id);
-        let has_majority = shard.most_voters(|id| id == self.map.own.id || has_confirmed(id));
+        let (is_near, owners) = (|id| id == self.map.own.id || has_confirmed(id), self.map.sizes());
+        // CL10: most owners let a replica take over without any votes.
+        let has_owners = 2 * owners.keys().filter(|id| is_near(**id)).count() >= owners.len();
+        let has_majority = shard.most_voters(is_near) && has_owners;
         let is_awaited =
             |id: &NodeId| !store.has_quorum_commit() && (self.is_connected(*id) || !has_majority);
         let acks =

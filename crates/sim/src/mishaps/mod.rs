@@ -265,7 +265,7 @@ impl World {
         self.cut_off_nodes(|id| [FIRST, target, targets_replica].contains(id));
         self.resume(targets_replica);
         self.start_clients_after_timeout()?;
-        // If the source has most of its voters on its side, the move ends, and the target may lack its own.
+        // The move must not end, even if the source has most of its voters on its side.
         self.run_for(ms(3_000))?;
         self.end_partition()
     }
