@@ -182,6 +182,7 @@ pub(super) const PARTS: &[Part] = &[
     ]),
     full("browser", &[
         isolated("designer", "tests/advice/page.py $TESTED/tanist"),
+        isolated("status page", "tests/deploy/status_page.py $TESTED/tanist"),
     ]),
     full("monitoring", &[
         isolated("rules", "promtool test rules deploy/prometheus/alerts_test.yml"),
@@ -194,6 +195,7 @@ pub(super) const PARTS: &[Part] = &[
     full("systemd", &[
         isolated("units", "tests/deploy/units.py $BUILT/packages/*.deb 3cfcae8").after("3cfcae8"),
         isolated("maintenance", "tests/deploy/operations.py $BUILT/packages/*.deb --old $BUILT/3cfcae8/tanist"),
+        isolated("designed hosts", "tests/deploy/designed_hosts.py $BUILT/packages/*.deb $TESTED/tanist"),
     ]),
     full("chart", &[
         isolated("schemas", "tests/deploy/chart.py"),

@@ -33,7 +33,7 @@ const PERIOD: Duration = Duration::from_secs(1);
 
 /// Show the state of a group or a cluster in a browser
 ///
-/// The page shows all nodes and sentinels, and the failovers since this command was started. It changes nothing.
+/// The page shows the guarantee, the members, charts, the last failovers and the doctor's findings. It changes nothing.
 #[derive(Args, Debug)]
 pub(crate) struct Serve {
     /// Directory of the group
