@@ -10,14 +10,17 @@ use tanist_topology::{Endpoint, Kind};
 use crate::client::{Client, Login};
 use crate::environment::Group;
 
+/// The heading of the options for users and TLS.
+pub(crate) const LOGIN: &str = "Login and TLS";
+
 /// Options for a group whose user `default` is switched off or lacks permissions.
 #[derive(Args, Clone, Debug, Default)]
 pub struct Users {
     /// Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]
-    #[arg(long)]
+    #[arg(long, help_heading = LOGIN)]
     user: Option<String>,
     /// Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]
-    #[arg(long, value_name = "USER")]
+    #[arg(long, value_name = "USER", help_heading = LOGIN)]
     sentinel_user: Option<String>,
 }
 
@@ -34,6 +37,14 @@ impl Users {
     /// Returns the options of a command that logs in to nodes only.
     pub(crate) fn of_nodes(user: Option<String>) -> Users {
         Users { user, sentinel_user: None }
+    }
+
+    /// Returns these options, with this user for one kind of member unless they name one.
+    pub(crate) fn or(&self, kind: Kind, user: Option<&str>) -> Users {
+        let mut users = self.clone();
+        let option = if kind == Kind::Node { &mut users.user } else { &mut users.sentinel_user };
+        *option = option.take().or(user.map(str::to_owned));
+        users
     }
 
     /// Returns the options as arguments of a command.

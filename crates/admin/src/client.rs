@@ -22,25 +22,27 @@ use tanist_runtime::stream::blocking::BlockingStream;
 use tanist_runtime::tls::{self, ClientFiles};
 use tanist_topology::{Configuration, Endpoint, TlsFiles};
 
+use crate::account::LOGIN;
+
 pub use tanist_resp::Value;
 
 /// Options to connect to servers with TLS.
 #[derive(Args, Clone, Debug, Default)]
 pub struct TlsOptions {
-    /// Connect with TLS; a temporary group then uses it, too
-    #[arg(long)]
+    /// Connect with TLS, as rediss:// and the following options also do
+    #[arg(long, help_heading = LOGIN)]
     pub tls: bool,
     /// Certificates of the authorities that issued those of the servers [default: the authorities of this system]
-    #[arg(long, value_name = "FILE", requires = "tls")]
+    #[arg(long, value_name = "FILE", help_heading = LOGIN)]
     cacert: Option<String>,
     /// Certificate to show to the servers (tls-auth-clients)
-    #[arg(long, value_name = "FILE", requires = "tls", requires = "key")]
+    #[arg(long, value_name = "FILE", requires = "key", help_heading = LOGIN)]
     cert: Option<String>,
     /// Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted
-    #[arg(long, value_name = "FILE", requires = "cert")]
+    #[arg(long, value_name = "FILE", requires = "cert", help_heading = LOGIN)]
     key: Option<String>,
     /// Accept certificates of the authorities for any host
-    #[arg(long, requires = "tls")]
+    #[arg(long, help_heading = LOGIN)]
     any_host: bool,
 }
 
@@ -61,9 +63,14 @@ impl TlsOptions {
         all
     }
 
+    /// Returns whether any of the options is given.
+    pub fn is_on(&self) -> bool {
+        !self.arguments().is_empty()
+    }
+
     /// Uses TLS for all later connections, if the options say so.
     pub fn apply(&self) -> Result<()> {
-        if !self.tls {
+        if !self.is_on() {
             return Ok(());
         }
         use_tls(&ClientFiles {

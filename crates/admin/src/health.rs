@@ -42,7 +42,7 @@ impl Health {
             // Any reply will do: LOADING, MASTERDOWN, BUSY and NOAUTH also come from a running process.
             return match login(None)?.call(&["PING"]) {
                 // The request was no TLS handshake, which the server has noticed: it runs.
-                Err(error) if !self.tls.tls && error.kind() == ErrorKind::InvalidData => Ok(true),
+                Err(error) if !self.tls.is_on() && error.kind() == ErrorKind::InvalidData => Ok(true),
                 reply => Ok(reply.map(|_| true)?),
             };
         }

@@ -1,89 +1,29 @@
 //! Groups that `tanist` did not start: everything is asked from one of their sentinels.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::io::{self, ErrorKind};
-use std::net::{Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
-use clap::Args;
+use tanist_advice::units::time;
 use tanist_metrics::QuorumStatus;
 use tanist_metrics::status::{GroupStatus, NodeStatus, SentinelStatus};
-use tanist_topology::{Endpoint, Kind};
+use tanist_topology::Endpoint;
 
-use crate::account::{Account, Users};
-use crate::client::{Client, Fields, Lookup, TlsOptions, fields, items};
+use crate::account::Account;
+use crate::client::{Client, Fields, Lookup, fields, items};
 use crate::diagnosis::{Findings, Members};
+use crate::host;
 use crate::sentinels::{self, PASSWORD_HINT, USER_HINT};
 use crate::suggest::Access;
 use crate::switchover::{Request, Switchover};
-use crate::{environment, host};
+use crate::target::Target;
 
 /// Time limit for each reply.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// The view of a sentinel that lacks the group, or most of its other sentinels.
 const NAMES_NONE: &str = "names no primary";
-
-/// A group, named by one of its sentinels.
-#[derive(Args, Clone, Debug)]
-pub struct Target {
-    /// A sentinel of the group. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and
-    /// TANIST_SENTINEL_PASSWORD for the sentinels
-    #[arg(long, value_name = "HOST:PORT", value_parser = with_sentinel_port)]
-    pub sentinel: String,
-    /// Name of the group, if the sentinel has several
-    #[arg(long)]
-    pub name: Option<String>,
-    #[command(flatten)]
-    tls: TlsOptions,
-}
-
-impl Target {
-    pub(crate) fn new(sentinel: &str, name: Option<String>, tls: TlsOptions) -> Target {
-        Target { sentinel: sentinel.to_owned(), name, tls }
-    }
-
-    /// Connects to the sentinel and chooses the group.
-    pub fn group(&self) -> Result<Group> {
-        Group::find(&self.sentinel, self.name.as_deref(), &self.tls, None)
-    }
-
-    /// Like [`Target::group`], for a command that can log in as named users.
-    pub fn group_as(&self, users: &Users) -> Result<Group> {
-        Group::find(&self.sentinel, self.name.as_deref(), &self.tls, Some(users))
-    }
-}
-
-/// A group instead of a directory: the same options, but not required.
-#[derive(Args, Clone, Debug)]
-pub struct Remote {
-    /// A sentinel of a group that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from
-    /// TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels
-    #[arg(long, value_name = "HOST:PORT", value_parser = with_sentinel_port)]
-    pub sentinel: Option<String>,
-    /// A node of a cluster that `tanist up` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD
-    #[arg(long, value_name = "HOST:PORT", value_parser = crate::cluster::with_node_port, conflicts_with = "sentinel")]
-    pub cluster: Option<String>,
-    /// Name of the group, if the sentinel has several
-    #[arg(long, requires = "sentinel")]
-    pub name: Option<String>,
-    #[allow(missing_docs)]
-    #[command(flatten)]
-    pub tls: TlsOptions,
-}
-
-impl Remote {
-    /// Connects to this sentinel and chooses the group.
-    pub fn group(&self, sentinel: &str) -> Result<Group> {
-        Group::find(sentinel, self.name.as_deref(), &self.tls, None)
-    }
-
-    /// Like [`Remote::group`], for a command that can log in as named users.
-    pub fn group_as(&self, sentinel: &str, users: &Users) -> Result<Group> {
-        Group::find(sentinel, self.name.as_deref(), &self.tls, Some(users))
-    }
-}
 
 /// A connection to a sentinel, and the group that was chosen.
 pub struct Group {
@@ -96,24 +36,6 @@ pub struct Group {
     pub sentinel_account: Account,
     /// Its name on the sentinels.
     pub name: String,
-}
-
-/// Returns the address of the sentinel of this host's services.
-#[must_use]
-pub fn packaged_sentinel() -> String {
-    crate::sentinels::OwnSentinel::Packaged.find().to_string()
-}
-
-/// Adds the default port of sentinels to an address that has none.
-pub(crate) fn with_sentinel_port(address: &str) -> Result<String, Infallible> {
-    let port = Kind::Sentinel.default_port();
-    let is_ipv6 = |text: &str| text.parse::<Ipv6Addr>().is_ok();
-    Ok(match address.rsplit_once(':') {
-        // Sentinels list IPv6 addresses without brackets, so `::1:5000` has a port.
-        Some((host, _)) if is_ipv6(address) && !is_ipv6(host) => format!("[{address}]:{port}"),
-        Some(_) if !address.ends_with(']') => address.to_owned(),
-        _ => format!("{address}:{port}"),
-    })
 }
 
 /// Returns the first address of `HOST:PORT`.
@@ -135,36 +57,24 @@ pub fn connect(address: &str, password: Option<&str>) -> Result<Client> {
 }
 
 impl Group {
-    /// Connects to the sentinel and chooses the group. `users` is `None` for a command that only logs in as `default`.
-    fn find(sentinel: &str, name: Option<&str>, tls: &TlsOptions, users: Option<&Users>) -> Result<Group> {
-        tls.apply()?;
-        let access = Access {
-            sentinel: sentinel.to_owned(),
-            name: name.map(str::to_owned),
-            users: users.cloned().unwrap_or_default(),
-            tls: tls.clone(),
-            passwords: Vec::new(),
-        };
-        let variables = environment::Group::for_client()?;
-        variables.use_tls()?;
-        let [node_account, sentinel_account] = [Kind::Node, Kind::Sentinel].map(|kind| match users {
-            Some(users) => users.account(kind, &variables),
-            None => Account::of_default(kind, &variables),
-        });
-        let user_hint = if users.is_some() { USER_HINT } else { "" };
+    /// Connects to a sentinel of the target, and chooses the group.
+    pub fn open(sentinel: &str, target: &Target) -> Result<Group> {
+        let Target { node_account, sentinel_account, name, preferred_name, access, .. } = target.clone();
+        let access = Access { sentinel: sentinel.to_owned(), ..access };
         let mut client = connect(sentinel, None)?;
         let refusal = |e: io::Error| match e.kind() {
             ErrorKind::PermissionDenied => {
-                anyhow!("{sentinel} is no sentinel, or refuses: {e} {PASSWORD_HINT}{user_hint}")
+                anyhow!("{sentinel} is no sentinel, or refuses: {e} {PASSWORD_HINT}{USER_HINT}")
             }
             ErrorKind::Other => anyhow!("{sentinel} is no sentinel, or refuses: {e}"),
             _ => anyhow!(e).context(format!("cannot connect to {sentinel}")),
         };
         let is_accepted = sentinels::log_in(&mut client, &sentinel_account).map_err(refusal)?;
         let groups = sentinels::groups(&mut client).map_err(refusal)?;
-        let name =
-            sentinels::choose(&groups, name, |group| Some(group.text("name")) == variables.given_name())
-                .map_err(|e| anyhow!("{sentinel} {e}"))?;
+        let name = sentinels::choose(&groups, name.as_deref(), |group| {
+            Some(group.text("name")) == preferred_name.as_deref()
+        })
+        .map_err(|e| anyhow!("{sentinel} {e}"))?;
         let sentinel_account = if is_accepted { sentinel_account } else { Account::default() };
         Ok(Group { sentinel: client, access, node_account, sentinel_account, name })
     }
@@ -350,11 +260,25 @@ impl Group {
                 return Ok((new, start.elapsed()));
             }
         }
-        let (seconds, why) = (limit.as_secs(), switchover.explanation());
+        let (limit, why) = (time(limit), switchover.explanation());
         Err(anyhow!(
-            "no switchover within {seconds} s; {why}. The last attempt can still complete in the next seconds"
+            "no switchover within {limit}; {why}. The last attempt can still complete in the next seconds"
         ))
     }
+}
+
+/// Returns the state of a node that has no sentinels, which is never healthy.
+pub fn lone_status(address: &str, account: &Account) -> GroupStatus {
+    let (mut node, info) = node(address, "primary", account);
+    if info.text("role") == "slave" {
+        node = self::node(address, "replica", account).0;
+    }
+    let trouble = match node.is_up {
+        true => format!("no sentinel is connected to {address}, so there is no automatic failover"),
+        false => format!("{address}: no reply"),
+    };
+    let primary = (node.is_up && node.role == "primary").then(|| address.to_owned());
+    GroupStatus { primary, trouble, nodes: vec![node], ..GroupStatus::default() }
 }
 
 /// Returns the address in a sentinel's description of a member.
@@ -416,7 +340,9 @@ pub fn table(group: &GroupStatus) -> String {
         out += line.trim_end();
         out.push('\n');
     }
-    out += &format!("\n{:<width$}  view\n", "sentinel");
+    if !group.sentinels.is_empty() {
+        out += &format!("\n{:<width$}  view\n", "sentinel");
+    }
     for sentinel in &group.sentinels {
         out += &format!("{:<width$}  {}\n", sentinel.address, sentinel.view);
     }
@@ -441,14 +367,5 @@ mod tests {
             chained(&info, &["b:1".to_owned()]).unwrap(),
             "it follows the replica b:1, not the primary"
         );
-    }
-
-    #[test]
-    fn sentinel_without_a_port_gets_the_default() {
-        let given =
-            ["10.0.0.1", "[::1]", "a:1", "[::1]:1"].map(|address| with_sentinel_port(address).unwrap());
-        assert_eq!(given, ["10.0.0.1:26379", "[::1]:26379", "a:1", "[::1]:1"]);
-        let given = ["fd00::1", "::1:5000"].map(|address| with_sentinel_port(address).unwrap());
-        assert_eq!(given, ["[fd00::1]:26379", "::1:5000"]);
     }
 }

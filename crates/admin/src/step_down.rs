@@ -16,7 +16,7 @@ use crate::output::print_progress;
 use crate::sentinels::OwnSentinel;
 use crate::successors::require_fit;
 use crate::switchover::{Request, Switchover};
-use crate::{local_node, sentinels};
+use crate::{duration, local_node, sentinels};
 
 /// Pause between attempts.
 const RETRY: Duration = Duration::from_millis(100);
@@ -36,9 +36,9 @@ pub struct StepDown {
     /// Switch over even if that can lose writes: with only sentinels of Redis, or if the sentinel cannot reach the primary
     #[arg(long)]
     allow_lost_writes: bool,
-    /// Give up after this many seconds
-    #[arg(long, default_value_t = 20)]
-    timeout: u64,
+    /// How long to wait for the new primary; a bare number means seconds
+    #[arg(long, value_name = "TIME", default_value = "20s", value_parser = duration::seconds)]
+    timeout: Duration,
     #[command(flatten)]
     users: Users,
     #[command(flatten)]
@@ -48,9 +48,7 @@ pub struct StepDown {
 impl StepDown {
     /// Returns when the node is not the primary.
     pub fn execute(&self) -> Result<()> {
-        self.tls.apply()?;
-        let group = Group::for_client()?;
-        group.use_tls()?;
+        let group = Group::for_command(&self.tls)?;
         let port = self.port.unwrap_or_else(|| group.port(Kind::Node));
         let [account, sentinel_account] =
             [Kind::Node, Kind::Sentinel].map(|kind| self.users.account(kind, &group));
@@ -61,7 +59,11 @@ impl StepDown {
         }
         let run_id = client.info("server")?.text("run_id").to_owned();
         let given = self.name.as_deref().or(group.given_name());
-        let sentinels = group.sentinels_to_ask(OwnSentinel::Packaged);
+        let sentinels = if group.has_members() {
+            group.topology.sentinels.clone()
+        } else {
+            vec![OwnSentinel::Packaged.find()]
+        };
         if let (Some(name), Some(address)) = (given, sentinels.first())
             && let Ok(mut sentinel) = address.login(None)
             && sentinel_account.log_in(&mut sentinel).is_ok()
@@ -75,7 +77,7 @@ impl StepDown {
             print_progress("nothing to do: this node is not a primary with replicas that are connected");
             return Ok(());
         }
-        let deadline = Instant::now() + Duration::from_secs(self.timeout);
+        let deadline = Instant::now() + self.timeout;
         let mut node = Node { address, account: &account, client: Some(client) };
         let mut switchover = Switchover::new(Request::any(self.allow_lost_writes), &sentinel_account);
         // A sentinel may be stopping too, so the next one is asked after each failure.

@@ -17,6 +17,7 @@ use tanist_admin::step_down::StepDown;
 
 use crate::check::Check;
 use crate::design::Designer;
+use crate::directories::Local;
 use crate::doctor::Doctor;
 use crate::drill::Drill;
 use crate::durability::Durability;
@@ -136,11 +137,11 @@ fn execute(command: &Command) -> Result<bool> {
         Command::Up(up) => up.execute().map(|()| true),
         Command::Down(down) => down.execute().map(|()| true),
         Command::Join(join) => join.execute().map(|()| true),
-        Command::Leave(leave) => leave.execute().map(|()| true),
-        Command::Cluster(reshard) => reshard.execute(),
+        Command::Leave(leave) => leave.execute(&Local).map(|()| true),
+        Command::Cluster(reshard) => reshard.execute(&Local),
         Command::Status(status) => status.execute(),
         Command::Serve(serve) => serve.execute(),
-        Command::Failover(failover) => failover.execute().map(|()| true),
+        Command::Failover(failover) => failover.execute(&Local).map(|()| true),
         Command::Watch(watch) => watch.execute(),
         Command::Drill(drill) => drill.execute(),
         Command::Durability(durability) => durability.execute(),
@@ -151,7 +152,7 @@ fn execute(command: &Command) -> Result<bool> {
         Command::SetAside(command) => command.execute().map(|()| true),
         Command::Health(health) => health.execute(),
         Command::StepDown(command) => command.execute().map(|()| true),
-        Command::Proxy(proxy) => proxy.execute().map(|()| true),
+        Command::Proxy(proxy) => proxy.execute(&Local).map(|()| true),
         // `roles` has already handled these.
         Command::Server(program) | Command::Sentinel(program) | Command::Container(program) => {
             bail!("unexpected {:?}", program.args)

@@ -11,6 +11,7 @@ pub mod cli;
 pub mod configuration;
 mod container;
 mod design;
+mod directories;
 mod doctor;
 mod drill;
 mod durability;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::net::{IpAddr, SocketAddr};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -11,21 +11,21 @@ use anyhow::{Result, bail};
 use clap::Args;
 use serde::Serialize;
 use serde_json::Value;
-use tanist_admin::account::{Account, Users};
-use tanist_admin::client::{Lookup, TlsOptions};
+use tanist_admin::account::Account;
+use tanist_admin::client::Lookup;
 use tanist_admin::cluster::{Cluster, Survey};
 use tanist_admin::diagnosis::{Findings, Members};
+use tanist_admin::duration;
 use tanist_admin::output::{print_result, to_json};
-use tanist_admin::remote::{self, Remote};
-use tanist_admin::suggest::{Access, DEFAULT_DIR, command};
+use tanist_admin::remote::{self, Group};
+use tanist_admin::suggest::command;
+use tanist_admin::target::{Fallback, Reached, TargetOptions};
 use tanist_lab::group::{Layout, NodeView, SentinelView, View, Watcher};
-use tanist_topology::Kind;
+
+use crate::directories::{self, Local};
 
 /// Time limit for the reply of a member in a directory.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// The configuration file of the sentinel that the packages install.
-const PACKAGED_SENTINEL: &str = "/etc/tanist/sentinel.conf";
 
 /// Show the state of a group or a cluster
 ///
@@ -34,26 +34,22 @@ const PACKAGED_SENTINEL: &str = "/etc/tanist/sentinel.conf";
 /// --wait, agreement is enough for a group with a single sentinel and quorum 1.
 #[derive(Args, Debug)]
 pub(crate) struct Status {
-    /// Directory of the group
-    #[arg(long, default_value = DEFAULT_DIR, conflicts_with_all = ["sentinel", "cluster"])]
-    dir: PathBuf,
-    #[command(flatten)]
-    remote: Remote,
-    #[command(flatten)]
-    users: Users,
     /// Print the status as JSON
     #[arg(long)]
     json: bool,
-    /// Wait up to this many seconds until the group is healthy
-    #[arg(long, value_name = "S", default_value_t = 0)]
-    wait: u64,
+    /// Wait up to this time until the group is healthy; a bare number means seconds
+    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = duration::seconds)]
+    wait: Duration,
     /// Require only that all members agree, for a group that is too small to survive a failure
     #[arg(long)]
     agree: bool,
+    #[command(flatten)]
+    target: TargetOptions,
 }
 
 /// The state at one time.
 struct Report {
+    is_of_directory: bool,
     agrees: bool,
     /// Whether one sentinel decides alone, so that the group is not meant to survive every failure.
     has_one_sentinel: bool,
@@ -67,17 +63,10 @@ struct Report {
 impl Status {
     /// Prints the status. Returns whether the group is healthy.
     pub(crate) fn execute(&self) -> Result<bool> {
-        if self.is_of_directory() && self.users.arguments().next().is_some() {
-            bail!("--user and --sentinel-user need --sentinel or --cluster");
-        }
-        let deadline = Instant::now() + Duration::from_secs(self.wait);
+        let deadline = Instant::now() + self.wait;
         loop {
-            let report = match (&self.remote.sentinel, &self.remote.cluster) {
-                (Some(sentinel), _) => self.of_group(sentinel),
-                (_, Some(node)) => self.of_cluster(node),
-                _ => self.of_directory(),
-            };
-            let needs_only_agreement = |r: &Report| self.agree || self.wait == 0 && r.has_one_sentinel;
+            let report = self.report();
+            let needs_only_agreement = |r: &Report| self.agree || self.wait.is_zero() && r.has_one_sentinel;
             let is_good = report
                 .as_ref()
                 .is_ok_and(|r| r.findings.missing.is_empty() || r.agrees && needs_only_agreement(r));
@@ -89,20 +78,39 @@ impl Status {
         }
     }
 
-    fn is_of_directory(&self) -> bool {
-        self.remote.sentinel.is_none() && self.remote.cluster.is_none()
+    /// Finds the target each time, because its directory may be created while the command waits.
+    fn report(&self) -> Result<Report> {
+        let target = self.target.find(Fallback::First, &Local)?;
+        if let Some(dir) = &target.dir {
+            if self.target.users.arguments().next().is_some() {
+                bail!("--user and --sentinel-user need --url, --sentinel or --cluster");
+            }
+            return Status::of_directory(dir);
+        }
+        match target.connect()? {
+            Reached::Group(mut group) => Status::of_group(&mut group),
+            Reached::Cluster(mut cluster) => Status::of_cluster(&mut cluster, target.source()),
+            Reached::Node(address) => Ok(Status::of_node(&address, &target.node_account)),
+        }
     }
 
     fn text(&self, report: Report, is_good: bool) -> String {
-        let Report { agrees, findings: Findings { missing, warnings }, mut json, table, verdict, .. } =
-            report;
+        let Report {
+            is_of_directory,
+            agrees,
+            findings: Findings { missing, warnings },
+            mut json,
+            table,
+            verdict,
+            ..
+        } = report;
         if self.json {
             (json["healthy"], json["missing"]) = (missing.is_empty().into(), missing.into());
             json["warnings"] = warnings.into();
-            return if self.is_of_directory() { format!("{json:#}") } else { json.to_string() };
+            return if is_of_directory { format!("{json:#}") } else { json.to_string() };
         }
         // For a directory, the verdict has the first finding.
-        let has_disagreement = !agrees && self.is_of_directory();
+        let has_disagreement = !agrees && is_of_directory;
         let mut lines: Vec<String> = warnings.iter().map(|warning| format!("warning: {warning}")).collect();
         lines.extend(missing.iter().skip(has_disagreement.into()).map(|lack| format!("not healthy: {lack}")));
         // Scripts may look for the line about the agreement, so it is missing when that is not enough.
@@ -112,19 +120,8 @@ impl Status {
         table + &lines.join("\n")
     }
 
-    fn of_directory(&self) -> Result<Report> {
-        // Other users may not look into the directory of the file.
-        let is_packaged = || Path::new(PACKAGED_SENTINEL).try_exists().unwrap_or(true);
-        if self.dir == Path::new(DEFAULT_DIR) && !self.dir.exists() && is_packaged() {
-            bail!(
-                "there is no group in the directory {DEFAULT_DIR}. `{}` shows the group of this host's services",
-                command(
-                    &format!("status --sentinel {}", tanist_admin::remote::packaged_sentinel()),
-                    Path::new("")
-                )
-            );
-        }
-        let layout = Layout::load(&self.dir)?;
+    fn of_directory(dir: &Path) -> Result<Report> {
+        let layout = Layout::load(dir)?;
         let view = Watcher::new(REPLY_TIMEOUT).poll(&layout);
         let findings = match (&view.cluster, view.agreement()) {
             (Some(cluster), Ok(_)) => cluster.findings(),
@@ -136,6 +133,7 @@ impl Status {
             verdict = format!("`{}` starts the members that are down\n{verdict}", command("up", &layout.dir));
         }
         Ok(Report {
+            is_of_directory: true,
             agrees: view.agreement().is_ok(),
             has_one_sentinel: view.sentinels.len() == 1,
             findings,
@@ -145,23 +143,36 @@ impl Status {
         })
     }
 
-    fn of_cluster(&self, node: &str) -> Result<Report> {
-        let survey = Cluster::at(node, &self.remote.tls, &self.users)?.survey()?;
+    fn of_node(address: &str, account: &Account) -> Report {
+        let status = remote::lone_status(address, account);
+        Report {
+            is_of_directory: false,
+            agrees: status.nodes.iter().all(|node| node.is_up && node.note.is_empty()),
+            has_one_sentinel: false,
+            findings: Findings { missing: vec![status.trouble.clone()], ..Findings::default() },
+            table: remote::table(&status) + "\n",
+            verdict: format!("{address} replies"),
+            json: to_json(tanist_metrics::status::Status {
+                source: format!("the node {address}"),
+                groups: vec![status],
+            }),
+        }
+    }
+
+    fn of_cluster(cluster: &mut Cluster, source: String) -> Result<Report> {
+        let survey = cluster.survey()?;
         Ok(Report {
+            is_of_directory: false,
             agrees: survey.disagreement().is_none(),
             has_one_sentinel: false,
             findings: survey.findings(),
-            json: to_json(tanist_metrics::status::Status {
-                source: format!("the node {node}"),
-                groups: survey.shards(),
-            }),
+            json: to_json(tanist_metrics::status::Status { source, groups: survey.shards() }),
             table: survey.table() + "\n",
             verdict: survey.verdict(),
         })
     }
 
-    fn of_group(&self, sentinel: &str) -> Result<Report> {
-        let mut group = self.remote.group_as(sentinel, &self.users)?;
+    fn of_group(group: &mut Group) -> Result<Report> {
         let status = group.status()?;
         let has_one_sentinel = status.sentinels.len() == 1 && group.describe()?.number("quorum") == 1;
         let (agrees, findings, table) =
@@ -169,10 +180,11 @@ impl Status {
         let verdict =
             format!("all members agree: the primary is {}", status.primary.as_deref().unwrap_or("unknown"));
         let all = tanist_metrics::status::Status {
-            source: format!("the sentinel {sentinel}"),
+            source: format!("the sentinel {}", group.access.sentinel),
             groups: vec![status],
         };
         Ok(Report {
+            is_of_directory: false,
             agrees,
             has_one_sentinel,
             findings,
@@ -190,10 +202,11 @@ fn diagnose(layout: &Layout, view: &View) -> Findings {
     let mut nodes: Vec<SocketAddr> =
         view.nodes.iter().filter(|node| node.answers).map(|node| node.addr).collect();
     nodes.sort_by_key(|node| Some(*node) != primary);
-    let access = access(layout);
+    let target = directories::target(layout);
+    let access = &target.access;
     let members = Members {
         name: &layout.name,
-        access: &access,
+        access,
         nodes: nodes.iter().map(ToString::to_string).collect(),
         silent_nodes: view.nodes.len() - nodes.len(),
         sentinels: view
@@ -202,8 +215,8 @@ fn diagnose(layout: &Layout, view: &View) -> Findings {
             .filter(|sentinel| sentinel.answers)
             .map(|sentinel| sentinel.addr.to_string())
             .collect(),
-        node_account: &Account::with_password(layout.password(Kind::Node)),
-        sentinel_account: &Account::with_password(layout.password(Kind::Sentinel)),
+        node_account: &target.node_account,
+        sentinel_account: &target.sentinel_account,
     };
     let mut findings = match view.agreement() {
         Ok(_) => members.diagnose(),
@@ -213,19 +226,6 @@ fn diagnose(layout: &Layout, view: &View) -> Findings {
     let instead = format!("Start a larger group with `{up}`");
     findings.missing.iter_mut().for_each(|lack| *lack = lack.replace(&access.add_host(), &instead));
     findings
-}
-
-/// Returns what other commands need to reach the group in a directory. They do not read its files.
-fn access(layout: &Layout) -> Access {
-    let variables = [(Kind::Node, "TANIST_PASSWORD"), (Kind::Sentinel, "TANIST_SENTINEL_PASSWORD")];
-    let needed = variables.into_iter().filter(|(kind, _)| layout.password(*kind).is_some());
-    Access {
-        sentinel: layout.sentinels().next().map(|sentinel| sentinel.addr().to_string()).unwrap_or_default(),
-        name: None,
-        users: Users::default(),
-        tls: TlsOptions::trusting(layout.authority().as_deref()),
-        passwords: needed.map(|(_, variable)| variable).collect(),
-    }
 }
 
 /// Returns one line that says whether all members agree.

@@ -8,44 +8,43 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use clap::{ArgGroup, Args};
+use clap::Args;
 use serde::Serialize;
 use serde_json::json;
-use tanist_admin::account::Users;
 use tanist_admin::cluster::Cluster;
 use tanist_admin::output::{ms, print_report, print_stderr};
-use tanist_admin::remote::Remote;
-use tanist_admin::signals;
+use tanist_admin::target::{Fallback, Reached, TargetOptions};
+use tanist_admin::{duration, signals};
 use tanist_lab::clients::checker::Tally;
 use tanist_lab::clients::remote::{Clients, Findings};
 use tanist_lab::clients::writers::{Load, WriterRecord};
 
 use crate::cli::at_least_one;
+use crate::directories::Local;
 
 /// Write to a group, or to each shard of a cluster, while you work on it, and report gaps and lost writes
 ///
 /// Ends with Ctrl-C. The group's data is not touched: the writes have keys of their own, which are deleted at the end. The
 /// exit status is 1 if an acknowledged write was lost, or if no write was acknowledged for longer than --max-gap.
 #[derive(Args, Debug)]
-#[command(group = ArgGroup::new("target").args(["sentinel", "cluster"]).required(true))]
 pub(crate) struct Watch {
-    #[command(flatten)]
-    target: Remote,
-    /// End after this many seconds
-    #[arg(long = "for", value_name = "S")]
-    limit: Option<u64>,
+    /// End after this time; a bare number means seconds
+    #[arg(long = "for", value_name = "TIME", value_parser = duration::seconds)]
+    limit: Option<Duration>,
     /// Number of clients that write; in a cluster, to each shard
     #[arg(long, default_value_t = 4, value_parser = at_least_one)]
     writers: usize,
     /// Writes per second and client
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
     rate: u32,
-    /// Longest accepted time without an acknowledged write, in milliseconds
-    #[arg(long, value_name = "MS")]
-    max_gap: Option<f64>,
+    /// Longest accepted time without an acknowledged write; a bare number means milliseconds
+    #[arg(long, value_name = "TIME", value_parser = duration::millis)]
+    max_gap: Option<Duration>,
     /// Print the report as JSON
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    target: TargetOptions,
 }
 
 /// What the clients have noticed.
@@ -78,14 +77,18 @@ impl Watch {
     /// Runs until Ctrl-C or the time limit. Returns whether the group kept all writes without a long gap.
     pub(crate) fn execute(&self) -> Result<bool> {
         let stop = signals::stop_flag()?;
-        let all = self.start()?;
-        let name = self
-            .target
-            .cluster
-            .as_ref()
-            .map_or_else(|| all[0].0.clone(), |_| format!("{} shards", all.len()));
+        let load =
+            Load { writers: self.writers, confirming: 0, pipeline: 1, rate: Some(f64::from(self.rate)) };
+        let (all, is_cluster) = match self.target.find(Fallback::Only, &Local)?.connect()? {
+            Reached::Group(mut group) => {
+                (vec![(group.name.clone(), Clients::start(&mut group, load)?)], false)
+            }
+            Reached::Cluster(mut cluster) => (start_in_shards(&mut cluster, load)?, true),
+            Reached::Node(address) => return Err(Reached::lone(&address)),
+        };
+        let name = if is_cluster { format!("{} shards", all.len()) } else { all[0].0.clone() };
         print_stderr(format_args!("writing to {name}; Ctrl-C ends and reports"));
-        let deadline = self.limit.map(|limit| Instant::now() + Duration::from_secs(limit));
+        let deadline = self.limit.map(|limit| Instant::now() + limit);
         while !stop.load(Ordering::Relaxed) && deadline.is_none_or(|deadline| Instant::now() < deadline) {
             sleep(Duration::from_millis(20));
         }
@@ -98,37 +101,29 @@ impl Watch {
             .map(|((name, clients), time)| Report::of(name, clients, time))
             .collect();
         let reports = reports.into_iter().collect::<Result<Vec<_>>>()?;
-        let json =
-            || if self.target.cluster.is_some() { json!({ "shards": reports }) } else { json!(reports[0]) };
+        let json = || if is_cluster { json!({ "shards": reports }) } else { json!(reports[0]) };
         print_report(self.json, json, || reports.iter().map(Report::text).collect::<Vec<_>>().join("\n"))?;
         let is_good = |r: &Report| {
-            self.max_gap.is_none_or(|max| r.gap_ms <= max) && r.lost + r.wrong + r.refused_present == 0
+            self.max_gap.is_none_or(|max| r.gap_ms <= ms(max)) && r.lost + r.wrong + r.refused_present == 0
         };
         Ok(reports.iter().all(is_good))
     }
+}
 
-    /// Starts the clients of the group, or of each shard. Returns them with its name.
-    fn start(&self) -> Result<Vec<(String, Clients)>> {
-        let load =
-            Load { writers: self.writers, confirming: 0, pipeline: 1, rate: Some(f64::from(self.rate)) };
-        let Some(node) = &self.target.cluster else {
-            let mut group = self.target.group(self.target.sentinel.as_deref().unwrap_or_default())?;
-            return Ok(vec![(group.name.clone(), Clients::start(&mut group, load)?)]);
-        };
-        let mut cluster = Cluster::at(node, &self.target.tls, &Users::default())?;
-        let (map, mut all) = (cluster.survey()?.map, Vec::new());
-        ensure!(map.owners().next().is_some(), "no node of that cluster has slots");
-        for primary in map.owners() {
-            match Clients::of_shard(&cluster, &map, primary, load) {
-                Ok(clients) => all.push((primary.shard_name(), clients)),
-                Err(error) => {
-                    all.into_iter().for_each(|(_, clients)| _ = clients.finish());
-                    return Err(error.context(primary.shard_name()));
-                }
+/// Starts the clients of each shard. Returns them with its name.
+fn start_in_shards(cluster: &mut Cluster, load: Load) -> Result<Vec<(String, Clients)>> {
+    let (map, mut all) = (cluster.survey()?.map, Vec::new());
+    ensure!(map.owners().next().is_some(), "no node of that cluster has slots");
+    for primary in map.owners() {
+        match Clients::of_shard(cluster, &map, primary, load) {
+            Ok(clients) => all.push((primary.shard_name(), clients)),
+            Err(error) => {
+                all.into_iter().for_each(|(_, clients)| _ = clients.finish());
+                return Err(error.context(primary.shard_name()));
             }
         }
-        Ok(all)
     }
+    Ok(all)
 }
 
 impl Report {

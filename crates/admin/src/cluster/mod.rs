@@ -3,7 +3,6 @@
 mod map;
 mod survey;
 
-use std::convert::Infallible;
 use std::io::ErrorKind;
 use std::thread;
 
@@ -30,12 +29,6 @@ pub struct Cluster {
     last: Option<Map>,
     /// The login on the nodes.
     pub account: Account,
-}
-
-/// Adds the default port of nodes to an address that has none.
-pub(crate) fn with_node_port(address: &str) -> Result<String, Infallible> {
-    let endpoint = Endpoint::parse(address, Kind::Node.default_port());
-    Ok(endpoint.map_or_else(|_| address.to_owned(), |endpoint| address_of(&endpoint)))
 }
 
 /// Returns `HOST:PORT`, with an IPv6 address in brackets.
@@ -67,7 +60,8 @@ pub fn slots_of_stopped_node(
     note_host_names(&stored);
     others.sort_by_key(|node| node.slots.is_empty());
     let ask = |node: &Listed| {
-        let mut cluster = Cluster::at(&node.address, tls, &Users::default())?;
+        let account = Users::default().account(Kind::Node, &environment::Group::for_command(tls)?);
+        let mut cluster = Cluster::with_account(&node.address, account);
         cluster.account.password = cluster.account.password.or(password.map(str::to_owned));
         let map = cluster.read(&node.address)?.map;
         let primary =
@@ -79,17 +73,14 @@ pub fn slots_of_stopped_node(
 }
 
 impl Cluster {
-    /// Prepares to ask the node at this address.
-    pub fn at(node: &str, tls: &TlsOptions, users: &Users) -> Result<Cluster> {
-        tls.apply()?;
-        let variables = environment::Group::for_client()?;
-        variables.use_tls()?;
-        Ok(Cluster::with_account(node, users.account(Kind::Node, &variables)))
+    /// Prepares to ask the first of these nodes that replies.
+    pub(crate) fn of_nodes(known: Vec<String>, account: Account) -> Cluster {
+        Cluster { known, last: None, account }
     }
 
-    /// Like [`Cluster::at`], in a process that has set up TLS already.
+    /// Prepares to ask the node at this address.
     pub(crate) fn with_account(node: &str, account: Account) -> Cluster {
-        Cluster { known: vec![node.to_owned()], last: None, account }
+        Cluster::of_nodes(vec![node.to_owned()], account)
     }
 
     /// Asks only these nodes for the map from now on, because the others are about to leave.

@@ -11,8 +11,7 @@ use anyhow::{Context, Result, bail};
 use tanist_runtime::durable;
 use tanist_topology::{DEFAULT_NAME, Directives, Endpoint, Kind, TlsFiles, Topology, yes_or_no};
 
-use crate::client::{self, Client, Login};
-use crate::sentinels::OwnSentinel;
+use crate::client::{self, Client, Login, TlsOptions};
 
 /// Time for all sentinels to answer, including name lookups.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -65,11 +64,18 @@ impl Group {
         Group::read_for_client(&|name| std::env::var(name).ok())
     }
 
-    /// Returns the sentinels in the variables, or else the one on this host.
-    pub(crate) fn sentinels_to_ask(&self, preferred: OwnSentinel) -> Vec<Endpoint> {
-        let is_default = self.topology.nodes.is_empty()
-            && std::env::var_os("TANIST_SENTINELS").is_none_or(|list| list.is_empty());
-        if is_default { vec![preferred.find()] } else { self.topology.sentinels.clone() }
+    /// Like [`Group::for_client`], and sets up TLS: by the options, or else by the variables.
+    pub(crate) fn for_command(tls: &TlsOptions) -> Result<Group> {
+        tls.apply()?;
+        let group = Group::for_client()?;
+        group.use_tls()?;
+        Ok(group)
+    }
+
+    /// Returns whether the variables name nodes or sentinels.
+    pub(crate) fn has_members(&self) -> bool {
+        !self.topology.nodes.is_empty()
+            || std::env::var_os("TANIST_SENTINELS").is_some_and(|list| !list.is_empty())
     }
 
     pub(crate) fn read_for_client(variable: &dyn Fn(&str) -> Option<String>) -> Result<Group> {
@@ -253,6 +259,10 @@ const DESCRIPTION: [&str; 4] = ["TANIST_NODES", "TANIST_SHARDS", "TANIST_SENTINE
 
 /// Parses a list of members.
 fn endpoints(text: &str, kind: Kind) -> Result<Vec<Endpoint>> {
+    // Later errors would repeat the password of a URL as part of a host name.
+    if text.contains(['@', '/']) {
+        bail!("expected HOST or HOST:PORT instead of a URL");
+    }
     let words = text.split([',', ' ', '\r', '\n']).filter(|word| !word.is_empty());
     words.map(|word| Endpoint::parse(word, kind.default_port())).collect()
 }

@@ -23,15 +23,16 @@ use self::checks::{
 use self::local::Local;
 use self::removal::{Departure, Remaining};
 use self::turn::Turn;
-use crate::account::Users;
-use crate::client::{TlsOptions, fields};
+use crate::client::fields;
 use crate::diagnosis::QuorumMember;
 use crate::output::{print_progress, print_result, print_stderr};
-use crate::remote::{Group, Target, connect, resolve, with_sentinel_port};
+use crate::remote::{Group, connect, resolve};
 use crate::sentinels::OwnSentinel;
 use crate::suggest::Access;
 use crate::switchover::Request;
-use crate::{environment, host, local_node, sentinels};
+use crate::target::address::HOST;
+use crate::target::{Directories, Fallback, Place, Target, TargetOptions};
+use crate::{duration, environment, host, local_node, sentinels};
 
 /// Pause between two attempts.
 const RETRY: Duration = Duration::from_millis(100);
@@ -41,28 +42,22 @@ const RETRY: Duration = Duration::from_millis(100);
 /// On the host that leaves, run it without arguments: it moves the primary away, and stops and disables the node and the
 /// sentinel. The data files stay. For a host that is gone, run it with that host on any other one. Afterwards the host does not
 /// count for quorum commit, and no sentinel lists its node or its sentinel.
+///
+/// Without HOST, --sentinel names the sentinel that leaves. By default, that is 127.0.0.1:26379 if it replies, or else the one in
+/// /etc/tanist/sentinel.conf.
 #[derive(Args, Debug)]
 pub struct Leave {
     /// Hosts that are gone, or single members that have stopped [default: this host]
-    #[arg(value_name = "HOST[:PORT]")]
+    #[arg(value_name = "HOST[:PORT]", value_parser = HOST)]
     gone: Vec<String>,
-    /// A sentinel of the group; without HOST, the one that leaves. Passwords are read as for 'tanist status' [default:
-    /// 127.0.0.1:26379 if it replies, or the one in /etc/tanist/sentinel.conf]
-    #[arg(long, value_name = "HOST:PORT", value_parser = with_sentinel_port)]
-    sentinel: Option<String>,
-    /// Name of the group, if the sentinel has several
-    #[arg(long)]
-    name: Option<String>,
     /// Port of the node that leaves [default: that in TANIST_TOPOLOGY, or 6379]
     #[arg(long, conflicts_with = "gone")]
     port: Option<u16>,
-    /// How long to wait for each step, in seconds
-    #[arg(long, default_value_t = 60)]
-    timeout: u64,
+    /// How long to wait for each step; a bare number means seconds
+    #[arg(long, value_name = "TIME", default_value = "60s", value_parser = duration::seconds)]
+    timeout: Duration,
     #[command(flatten)]
-    users: Users,
-    #[command(flatten)]
-    tls: TlsOptions,
+    target: TargetOptions,
     #[arg(skip)]
     origin: Origin,
 }
@@ -83,13 +78,32 @@ impl Leave {
     }
 
     /// Returns when no member counts the host any more.
-    pub fn execute(&self) -> Result<()> {
-        // The port of the sentinel on this host depends on TLS.
-        self.tls.apply()?;
-        environment::Group::for_client()?.use_tls()?;
-        let sentinel = self.sentinel.clone().unwrap_or_else(|| OwnSentinel::OnDefaultPort.find().to_string());
-        let target = Target::new(&sentinel, self.name.clone(), self.tls.clone());
-        let mut group = target.group_as(&self.users).inspect_err(|error| {
+    pub fn execute(&self, directories: &dyn Directories) -> Result<()> {
+        if !self.gone.is_empty() {
+            return self.leave(&self.target.find(Fallback::Own(Kind::Sentinel), directories)?);
+        }
+        // The sentinel that is asked is stopped, so there must be no choice.
+        let mut options = self.target.clone();
+        match options.place.option() {
+            None => {
+                // The port of the sentinel on this host depends on TLS.
+                environment::Group::for_command(&options.tls)?;
+                options.place = Place::of_sentinel(&OwnSentinel::OnDefaultPort.find().to_string());
+            }
+            Some("--sentinel") => {}
+            Some(option) => {
+                bail!("{option} needs a HOST that is gone; --sentinel names the sentinel that leaves")
+            }
+        }
+        let target = options.find_named()?;
+        if target.members.len() > 1 {
+            bail!("without a HOST that is gone, --sentinel must name only the sentinel that leaves");
+        }
+        self.leave(&target)
+    }
+
+    fn leave(&self, target: &Target) -> Result<()> {
+        let mut group = target.group().inspect_err(|error| {
             let is_refused = |cause: &std::io::Error| cause.kind() == std::io::ErrorKind::ConnectionRefused;
             if self.gone.is_empty() && error.chain().filter_map(|cause| cause.downcast_ref()).any(is_refused) {
                 print_stderr(
@@ -301,7 +315,7 @@ impl Leave {
     }
 
     fn limit(&self) -> Duration {
-        Duration::from_secs(self.timeout)
+        self.timeout
     }
 
     /// Repeats a step while it returns a reason to wait. At the time limit, that is the error.

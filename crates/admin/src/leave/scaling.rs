@@ -3,18 +3,21 @@
 //! The list of nodes may be outdated. So a host is removed only while it is down and all listed sentinels reply: a partition
 //! never lets its smaller side forget the larger one. A host that is removed by mistake is added again when it returns.
 
+use std::time::Duration;
+
 use anyhow::{Context, Result};
 use tanist_topology::{Endpoint, Kind};
 
 use super::{Leave, Origin};
-use crate::account::{Account, Users};
-use crate::client::{Client, TlsOptions};
+use crate::account::Account;
+use crate::client::Client;
 use crate::diagnosis::QuorumMember;
 use crate::environment::Group;
 use crate::sentinels;
+use crate::target::{Place, TargetOptions};
 
-/// Time limit of each step of a removal, in seconds.
-const STEP_TIMEOUT: u64 = 10;
+/// Time limit of each step of a removal.
+const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Removes the hosts that this host's sentinel or `node` still counts, but that are down and no longer in the list of all
 /// nodes. `account` is that for the sentinels. Returns the hosts.
@@ -44,17 +47,10 @@ pub fn remove_surplus(group: &Group, node: &mut Client, account: &Account) -> Re
         let ask = || -> Result<_> { Ok(account.reach(&address)?.request(&["PING"])?) };
         ask().with_context(|| format!("sentinel {address}"))?;
     }
-    let leave = Leave {
-        gone,
-        sentinel: Some(own.to_string()),
-        name: Some(group.topology.name.clone()),
-        port: None,
-        timeout: STEP_TIMEOUT,
-        users: Users::default(),
-        tls: TlsOptions::default(),
-        origin: Origin::Orchestrator,
-    };
-    leave.execute().map(|()| leave.gone)
+    let (place, name) = (Place::of_sentinel(&own.to_string()), Some(group.topology.name.clone()));
+    let target = TargetOptions { place, name, ..TargetOptions::default() };
+    let leave = Leave { gone, port: None, timeout: STEP_TIMEOUT, target, origin: Origin::Orchestrator };
+    leave.leave(&leave.target.find_named()?).map(|()| leave.gone)
 }
 
 /// Whether two host names are the same but for one number. Other hosts were added by an operator, and stay.

@@ -14,11 +14,12 @@ use tanist_advice::Deployment;
 use tanist_advice::deployment::{Fields, Member, Node, Program, Sentinel};
 use tanist_topology::{Endpoint, Kind};
 
-use crate::account::{Account, Users};
-use crate::client::{Client, TlsOptions};
+use crate::account::Account;
+use crate::client::Client;
 use crate::remote::{connect, resolve};
-use crate::{environment, sentinels};
+use crate::sentinels;
 use node::NodeVisit;
+pub(crate) use sentinel::hellos;
 
 /// Number of members that are asked at the same time, so that silent ones do not add up.
 const AT_ONCE: usize = 128;
@@ -46,16 +47,6 @@ enum Visit {
 }
 
 impl Observer {
-    /// Takes the passwords from the environment, and sets up TLS.
-    pub fn new(tls: &TlsOptions, users: &Users, name: Option<String>) -> Result<Observer> {
-        tls.apply()?;
-        let variables = environment::Group::for_client()?;
-        variables.use_tls()?;
-        let [node_account, sentinel_account] =
-            [Kind::Node, Kind::Sentinel].map(|kind| users.account(kind, &variables));
-        Ok(Observer { node_account, sentinel_account, name })
-    }
-
     /// Asks these members, and all others that they name.
     pub fn observe(mut self, start: &[(Kind, String)]) -> Result<Deployment> {
         let (mut visits, mut next, mut has_listened) =

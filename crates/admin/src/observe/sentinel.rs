@@ -141,7 +141,7 @@ fn is_open(client: &mut Client, member: &Member, info: &Fields) -> bool {
 }
 
 /// Listens on a node for this many different announcements. Returns the address of the sentinel and the group of each.
-pub(super) fn hellos(mut node: Client, count: usize) -> BTreeSet<(String, String)> {
+pub(crate) fn hellos(mut node: Client, count: usize) -> BTreeSet<(String, String)> {
     let (deadline, mut found) = (Instant::now() + HELLO_PERIOD, BTreeSet::new());
     let mut reply = node.request(&["SUBSCRIBE", "__sentinel__:hello"]);
     while let Ok(message) = reply {

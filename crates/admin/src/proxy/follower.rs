@@ -10,7 +10,7 @@ use anyhow::{Result, bail};
 use tanist_protocol::Address;
 use tanist_proxy_core::{Route, View};
 use tanist_runtime::clock::Clock;
-use tanist_topology::{DEFAULT_NAME, Endpoint};
+use tanist_topology::{DEFAULT_NAME, Endpoint, Kind};
 use tanist_types::Mono;
 use tokio::sync::watch;
 
@@ -18,10 +18,10 @@ use super::RETRY;
 
 use crate::account::Account;
 use crate::client::{Client, Login, Lookup, fields};
-use crate::environment::Group;
 use crate::host;
 use crate::output::print_progress;
-use crate::sentinels::{self, OwnSentinel, PASSWORD_HINT};
+use crate::sentinels::{self, PASSWORD_HINT};
+use crate::target::Target;
 
 /// Maximum time between two requests to a sentinel.
 const POLL: Duration = Duration::from_millis(50);
@@ -40,19 +40,21 @@ pub(super) struct Follower {
     pub(super) clock: Clock,
     /// The name of the group: the given one, or the one that a sentinel has listed.
     name: OnceLock<String>,
-    password: Option<String>,
+    account: Account,
     threads: OnceLock<Vec<Thread>>,
 }
 
 impl Follower {
-    pub(super) fn start(group: Group, name: Option<String>) -> Arc<Follower> {
-        let sentinels = group.sentinels_to_ask(OwnSentinel::OnDefaultPort);
+    pub(super) fn start(target: &Target) -> Result<Arc<Follower>> {
+        let sentinels = target.addresses(Kind::Sentinel).map(|address| Endpoint::parse(address, 0));
+        let sentinels = sentinels.collect::<Result<Vec<_>>>()?;
+        let name = target.name.clone().or(target.preferred_name.clone());
         let follower = Arc::new(Follower {
             route: watch::Sender::new(Route::new(sentinels.len())),
             primary: watch::Sender::new(None),
             clock: Clock::start(),
             name: name.map_or_else(OnceLock::new, OnceLock::from),
-            password: group.sentinel_password,
+            account: target.sentinel_account.clone(),
             threads: OnceLock::new(),
         });
         let threads = sentinels.into_iter().enumerate().map(|(index, sentinel)| {
@@ -68,7 +70,7 @@ impl Follower {
             thread::spawn(move || follower.run(index, &sentinel)).thread().clone()
         });
         follower.threads.get_or_init(|| threads.collect());
-        follower
+        Ok(follower)
     }
 
     /// Returns the name of the group, once a sentinel has reported on it. Without a primary, its clients wait in the proxy.
@@ -114,7 +116,7 @@ impl Follower {
 
     fn connect(&self, sentinel: &Endpoint) -> Result<Client> {
         let mut client = sentinel.login(None)?;
-        sentinels::log_in(&mut client, &Account::with_password(self.password.as_deref()))?;
+        sentinels::log_in(&mut client, &self.account)?;
         Ok(client)
     }
 

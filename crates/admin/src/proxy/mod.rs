@@ -26,15 +26,15 @@ use tanist_runtime::http::{self, Page};
 use tanist_runtime::signals::Signals;
 use tanist_runtime::stream::Stream;
 use tanist_runtime::{listen, tls};
-use tanist_topology::Endpoint;
+use tanist_topology::{Endpoint, Kind};
 use tokio::io::{AsyncWriteExt, copy, sink};
 use tokio::net::{TcpListener, TcpSocket, UnixListener};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use crate::client;
-use crate::environment::Group;
 use crate::output::print_progress;
+use crate::target::{Directories, Fallback, Shape, Target};
 use counts::Counts;
 use follower::Follower;
 pub use options::Proxy;
@@ -76,15 +76,22 @@ struct Shared {
 
 impl Proxy {
     /// Runs until the process ends.
-    pub fn execute(&self) -> Result<()> {
-        self.tls.apply()?;
-        let group = Group::for_client()?;
-        ensure!(!group.is_cluster(), "a cluster has no single primary; its clients must support clusters");
-        group.use_tls()?;
+    pub fn execute(&self, directories: &dyn Directories) -> Result<()> {
+        let mut target = self.target.find(Fallback::Service, directories)?;
+        ensure!(
+            target.shape != Shape::Cluster,
+            "a cluster has no single primary; its clients must support clusters"
+        );
+        if target.shape == Shape::Unknown {
+            let mut group = target.group()?;
+            target.members =
+                group.sentinels()?.into_iter().map(|address| (Kind::Sentinel, address)).collect();
+            target.name = Some(group.name);
+        }
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         runtime.block_on(async {
             let mut signals = Signals::listen()?;
-            let shared = self.serve(group, &mut signals).await?;
+            let shared = self.serve(&target, &mut signals).await?;
             shared.phase.send_replace(Phase::Draining);
             let began = Instant::now();
             while shared.counts.sessions.get() + shared.counts.plain.get() > 0
@@ -97,7 +104,7 @@ impl Proxy {
     }
 
     /// Accepts clients until a signal arrives.
-    async fn serve(&self, group: Group, signals: &mut Signals) -> Result<Arc<Shared>> {
+    async fn serve(&self, target: &Target, signals: &mut Signals) -> Result<Arc<Shared>> {
         let encryption = client::tls().filter(|_| self.encrypt);
         ensure!(
             encryption.is_some() == self.encrypt,
@@ -124,9 +131,8 @@ impl Proxy {
         let unix = self.unixsocket.as_ref().map(|_| listen_on_socket(&config)).transpose()?;
         print_progress(format_args!("listening on {own}"));
 
-        let name = self.name.clone().or_else(|| group.given_name().map(str::to_owned));
         let shared = Arc::new(Shared {
-            follower: Follower::start(group, name),
+            follower: Follower::start(target)?,
             counts: Counts::default(),
             capacity,
             keeps_sessions: !self.no_sessions,

@@ -7,15 +7,15 @@ use clap::Args;
 use tanist_config::ServerConfig;
 use tanist_config::choice::TlsAuthClients;
 
-use crate::client::TlsOptions;
+use crate::target::TargetOptions;
 
 /// Seconds between two checks for a renewed certificate.
 const RELOAD_SECONDS: u32 = 10;
 
 /// Give applications one address, and keep their connections through failovers
 ///
-/// The sentinels are taken from TANIST_SENTINELS, or the one on this host is asked. TANIST_SENTINEL_PASSWORD is their
-/// password, if clients need one.
+/// Without a target, the sentinels are taken from TANIST_SENTINELS, or the one on this host is asked.
+/// TANIST_SENTINEL_PASSWORD is their password, if clients need one.
 #[derive(Args, Debug)]
 pub struct Proxy {
     /// Port to listen on
@@ -24,9 +24,6 @@ pub struct Proxy {
     /// Address to listen on
     #[arg(long, default_value_t = Ipv4Addr::UNSPECIFIED.into())]
     pub(super) bind: IpAddr,
-    /// Name of the group [default: TANIST_GROUP, or the only group of the sentinels]
-    #[arg(long)]
-    pub(super) name: Option<String>,
     /// Also listen on this Unix socket
     #[arg(long, value_name = "FILE")]
     pub(super) unixsocket: Option<String>,
@@ -58,7 +55,7 @@ pub struct Proxy {
     #[arg(long)]
     pub(super) encrypt: bool,
     #[command(flatten)]
-    pub(super) tls: TlsOptions,
+    pub(super) target: TargetOptions,
 }
 
 impl Proxy {

@@ -33,12 +33,15 @@ use clap::{Args, Subcommand};
 use tanist_topology::Kind;
 use tanist_types::SlotSet;
 
-use crate::account::Users;
+use crate::account::{LOGIN, Users};
 use crate::client::TlsOptions;
-use crate::cluster::{Cluster, Survey, with_node_port};
+use crate::cluster::Survey;
+use crate::duration;
 use crate::environment::Group;
 use crate::output::{confirm, print_progress, print_result, print_stderr};
 use crate::signals::stop_flag;
+use crate::target::address::{Addresses, HOST, NODE, ONE_NODE};
+use crate::target::{Directories, Fallback, Place, Target, TargetOptions};
 pub use converge::Convergence;
 pub use create::even_layout;
 pub(crate) use enrol::enrol;
@@ -65,7 +68,7 @@ enum Change {
     /// The nodes of a shard are chosen from different zones and hosts.
     Create {
         /// Running nodes with 'cluster-enabled yes' and no keys
-        #[arg(required = true, value_name = "HOST:PORT", value_parser = with_node_port)]
+        #[arg(required = true, value_name = "HOST:PORT", value_parser = NODE)]
         nodes: Vec<String>,
         /// Number of replicas in a shard
         #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = clap::value_parser!(u8).range(..=50))]
@@ -80,7 +83,7 @@ enum Change {
     /// replicas. The nodes of a shard are chosen from different zones and hosts.
     Add {
         /// Running nodes with 'cluster-enabled yes' and no keys
-        #[arg(required = true, value_name = "HOST:PORT")]
+        #[arg(required = true, value_name = "HOST:PORT", value_parser = HOST)]
         nodes: Vec<String>,
         /// Number of replicas in a shard [default: as in most shards]
         #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(..=50))]
@@ -94,7 +97,7 @@ enum Change {
     /// primary that leaves hands over to a replica.
     Remove {
         /// Addresses or ids of the nodes
-        #[arg(required = true, value_name = "NODE")]
+        #[arg(required = true, value_name = "NODE", value_parser = HOST)]
         nodes: Vec<String>,
         #[command(flatten)]
         options: Options,
@@ -109,9 +112,9 @@ enum Change {
         /// Slots and ranges, such as 0-99,200
         #[arg(value_parser = parse_slots)]
         slots: Box<SlotSet>,
-        /// Any node of the shard that gets them. The password is read from REDISCLI_AUTH or TANIST_PASSWORD
-        #[arg(long, value_name = "HOST:PORT", value_parser = with_node_port)]
-        to: String,
+        /// Any node of the shard that gets them, as HOST:PORT or as a URL
+        #[arg(long, value_name = "ADDRESS", value_parser = ONE_NODE)]
+        to: Addresses,
         #[command(flatten)]
         run: Run,
     },
@@ -120,17 +123,17 @@ enum Change {
     /// The description is read from TANIST_TOPOLOGY or TANIST_NODES. When the command has ended, the other containers can be
     /// stopped.
     Wait {
-        /// Give up after this many seconds [default: never]
-        #[arg(long, value_name = "SECONDS")]
-        timeout: Option<u64>,
+        /// Give up after this time; a bare number means seconds [default: never]
+        #[arg(long, value_name = "TIME", value_parser = duration::seconds)]
+        timeout: Option<Duration>,
     },
 }
 
 #[derive(Args, Debug)]
+#[command(mut_arg("sentinel", |option| option.hide(true)))]
 struct Options {
-    /// A node of the cluster. The password is read from REDISCLI_AUTH or TANIST_PASSWORD
-    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:6379", value_parser = with_node_port)]
-    cluster: String,
+    #[command(flatten)]
+    place: Place,
     #[command(flatten)]
     balancing: Balancing,
     #[command(flatten)]
@@ -146,11 +149,12 @@ struct Run {
     /// Carry out the plan without asking
     #[arg(long)]
     yes: bool,
-    /// How long to wait for the nodes to agree and for a replica to be in sync, in seconds
-    #[arg(long, default_value_t = TIMEOUT, value_parser = clap::value_parser!(u64).range(1..))]
-    timeout: u64,
+    /// How long to wait for the nodes to agree and for a replica to be in sync; a bare number means seconds
+    #[arg(long, value_name = "TIME", default_value = "5min")]
+    #[arg(value_parser = duration::within(duration::seconds, Duration::from_millis(1)..=Duration::MAX))]
+    timeout: Duration,
     /// Log in as this user, which needs all permissions [default: TANIST_USER, or default]
-    #[arg(long)]
+    #[arg(long, help_heading = LOGIN)]
     user: Option<String>,
     #[command(flatten)]
     tls: TlsOptions,
@@ -181,17 +185,20 @@ enum Answer {
 
 impl Reshard {
     /// Makes the plan and carries it out. Returns `false` if the operator has declined it.
-    pub fn execute(&self) -> Result<bool> {
+    pub fn execute(&self, directories: &dyn Directories) -> Result<bool> {
         match &self.change {
             Change::Create { nodes, replicas, run } => {
-                let (mut worker, size) = (run.worker(&nodes[0])?, usize::from(*replicas) + 1);
+                let (mut worker, size) =
+                    (run.worker_at(Addresses::of(&nodes[0]))?, usize::from(*replicas) + 1);
                 ensure!(nodes.len() >= size, "a shard needs {size} nodes. Name more, or lower --replicas");
                 let plan = creation(&mut worker, nodes, &create::even_layout(nodes.len() / size))?;
                 run.offer(&plan, worker)
             }
             Change::Migrate(migrate) => migrate.execute(),
             Change::Add { nodes, replicas, options } => {
-                options.change(Worker::settle_living, |planner| planner.add(nodes, replicas.map(usize::from)))
+                options.change(directories, Worker::settle_living, |planner| {
+                    planner.add(nodes, replicas.map(usize::from))
+                })
             }
             Change::Remove { nodes, options } => {
                 // A node that is to be removed may be gone already.
@@ -200,18 +207,18 @@ impl Reshard {
                         survey.motion().filter(|_| survey.map.nodes().iter().all(|node| survey.replies(node)))
                     })
                 };
-                options.change(await_moves, |planner| planner.remove(nodes))
+                options.change(directories, await_moves, |planner| planner.remove(nodes))
             }
             Change::Rebalance { options } => {
-                options.change(Worker::settle_living, |planner| planner.rebalance())
+                options.change(directories, Worker::settle_living, |planner| planner.rebalance())
             }
             Change::Move { slots, to, run } => {
-                let mut worker = run.worker(to)?;
+                let mut worker = run.worker_at(to.clone())?;
                 let survey = worker.settle_living()?;
                 let planner = Planner { cluster: &worker.cluster, survey: &survey, balancing: &BY_MEMORY };
-                run.offer(&planner.gather(slots, to)?, worker)
+                run.offer(&planner.gather(slots, &to.members[0])?, worker)
             }
-            Change::Wait { timeout } => await_description(timeout.map(Duration::from_secs)).map(|()| true),
+            Change::Wait { timeout } => await_description(*timeout).map(|()| true),
         }
     }
 }
@@ -219,10 +226,12 @@ impl Reshard {
 impl Options {
     fn change(
         &self,
+        directories: &dyn Directories,
         survey: impl FnOnce(&mut Worker) -> Result<Survey>,
         plan: impl FnOnce(&Planner<'_>) -> Result<Plan>,
     ) -> Result<bool> {
-        let mut worker = self.run.worker(&self.cluster)?;
+        let target = self.run.target(self.place.clone()).find(Fallback::Own(Kind::Node), directories)?;
+        let mut worker = self.run.worker(&target)?;
         let survey = survey(&mut worker)?;
         let plan = plan(&Planner { cluster: &worker.cluster, survey: &survey, balancing: &self.balancing })?;
         self.run.offer(&plan, worker)
@@ -230,9 +239,16 @@ impl Options {
 }
 
 impl Run {
-    fn worker(&self, node: &str) -> Result<Worker> {
-        let cluster = Cluster::at(node, &self.tls, &Users::of_nodes(self.user.clone()))?;
-        Ok(Worker::new(cluster, Duration::from_secs(self.timeout)))
+    fn target(&self, place: Place) -> TargetOptions {
+        TargetOptions { place, name: None, users: Users::of_nodes(self.user.clone()), tls: self.tls.clone() }
+    }
+
+    fn worker(&self, target: &Target) -> Result<Worker> {
+        Ok(Worker::new(target.cluster()?, self.timeout))
+    }
+
+    fn worker_at(&self, node: Addresses) -> Result<Worker> {
+        self.worker(&self.target(Place::of_cluster(node)).find_named()?)
     }
 
     fn ask(&self) -> Result<Answer> {
@@ -297,9 +313,8 @@ fn carry_out(plan: &Plan, worker: &mut Worker) -> Result<()> {
 }
 
 fn await_description(limit: Option<Duration>) -> Result<()> {
-    let group = Group::for_client()?;
+    let group = Group::for_command(&TlsOptions::default())?;
     ensure!(group.is_cluster(), "set TANIST_TOPOLOGY or TANIST_SHARDS, as in the containers of the cluster");
-    group.use_tls()?;
     let (account, start, mut reported) = (Users::default().account(Kind::Node, &group), Instant::now(), None);
     while let Some(why) = converge::surplus(&group.topology, &account) {
         if limit.is_some_and(|limit| start.elapsed() >= limit) {

@@ -108,7 +108,7 @@ impl Worker {
             ensure!(!self.is_stopped(), INTERRUPTED);
             let Some(why) = obstacle(&survey) else { return Ok(survey) };
             if start.elapsed() >= self.timeout {
-                bail!("after {} seconds, {why}", self.timeout.as_secs());
+                bail!("after {} seconds, {why}", self.timeout.as_secs_f64());
             }
             if start.elapsed() >= REPORT && reported.replace(why.clone()).is_none_or(|last| last != why) {
                 print_progress(format_args!("   waiting: {why}"));

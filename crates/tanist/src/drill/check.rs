@@ -12,16 +12,17 @@ impl Drill {
     /// Rejects options that would have no effect.
     pub(super) fn check(&self) -> Result<()> {
         if let Some(down_for) = self.down_for {
-            self.check_down_for(Duration::from_millis(down_for))?;
+            self.check_down_for(down_for)?;
         }
         if self.fault == Fault::CutOff && self.writers < 2 {
             bail!("cut-off needs --writers 2 or more: half of the clients are on the primary's host");
         }
-        let remote = [("--sentinel", &self.remote.sentinel), ("--cluster", &self.remote.cluster)];
-        match (&self.dir, remote.into_iter().find(|(_, address)| address.is_some())) {
-            (Some(_), Some((remote, _))) => bail!("--dir and {remote} are two groups: use one of them"),
-            (Some(dir), None) => self.check_existing(dir),
-            (None, Some((remote, _))) => self.check_group(remote),
+        match (&self.target.place.dir, self.target.place.option()) {
+            (Some(dir), _) => self.check_existing(dir),
+            (None, Some(option)) => self.check_group(option),
+            (None, None) if self.target.name.is_some() => {
+                bail!("--name needs a running group; add --sentinel")
+            }
             (None, None) => self.check_temporary(),
         }
     }
@@ -29,12 +30,12 @@ impl Drill {
     fn check_temporary(&self) -> Result<()> {
         let down_after = Duration::from_millis(self.group.down_after());
         let waits_for_failover = self.fault == Fault::Hang && self.down_for.is_none();
-        if waits_for_failover && down_after >= Duration::from_secs(self.patience) {
+        if waits_for_failover && down_after >= self.patience {
             bail!(
-                "--down-after {} is too long for --patience {}: the sentinels would not detect the hang in time. Use \
-                 --patience {} or more",
+                "--down-after {}ms is too long for --patience {}s: the sentinels would not detect the hang in time. Use \
+                 --patience {}s or more",
                 down_after.as_millis(),
-                self.patience,
+                self.patience.as_secs_f64(),
                 down_after.saturating_add(STABLE_TIME).as_millis().div_ceil(1000)
             );
         }
@@ -47,12 +48,12 @@ impl Drill {
             bail!("--down-for does not work with planned: a planned switchover does not stop the primary");
         }
         let needed = down_for.saturating_add(STABLE_TIME);
-        if needed > Duration::from_secs(self.patience) {
+        if needed > self.patience {
             bail!(
-                "--down-for {} is too long for --patience {}: the drill needs {} s more after that time. Use \
-                 --patience {} or more",
+                "--down-for {}ms is too long for --patience {}s: the drill needs {} s more after that time. Use \
+                 --patience {}s or more",
                 down_for.as_millis(),
-                self.patience,
+                self.patience.as_secs_f64(),
                 STABLE_TIME.as_secs(),
                 needed.as_millis().div_ceil(1000)
             );
@@ -80,7 +81,7 @@ impl Drill {
         };
         let Some(option) = self.temporary_option() else { return Ok(()) };
         let instead = match option {
-            "--down-after" => restart("--down-after MS"),
+            "--down-after" => restart("--down-after TIME"),
             "--directive" | "--sentinel-directive" => restart(&format!("{option} LINE")),
             "--shards" | "--nodes" | "--sentinels" => create(&format!(" {option} N")),
             "--proxies" => "run cut-off without --dir".to_owned(),
@@ -147,7 +148,7 @@ mod tests {
     }
 
     fn checked_for(fault: &str, options: &[&str]) -> Result<(), String> {
-        let line = Line::try_parse_from([&["drill", fault], options].concat()).unwrap();
+        let line = Line::try_parse_from([&["drill", fault], options].concat()).map_err(|e| e.to_string())?;
         line.drill.check().map_err(|e| e.to_string())
     }
 
@@ -156,7 +157,7 @@ mod tests {
         for fault in ["crash", "hang", "reboot"] {
             assert_eq!(checked_for(fault, &["--down-for", "55000"]), Ok(()));
             let error = checked_for(fault, &["--down-for", "55001"]).unwrap_err();
-            assert!(error.ends_with("Use --patience 61 or more"), "{error}");
+            assert!(error.ends_with("Use --patience 61s or more"), "{error}");
             assert_eq!(checked_for(fault, &["--down-for", "55001", "--patience", "61"]), Ok(()));
             assert!(checked_for(fault, &["--down-for", &u64::MAX.to_string()]).is_err());
         }
@@ -194,7 +195,7 @@ mod tests {
     fn settings_under_which_the_drill_cannot_work_are_rejected() {
         let (three, quorum) = ("min-replicas-to-write 3", "quorum-commit yes");
         for (options, expected) in [
-            (&["--down-after", "60000"][..], "Use --patience 65 or more"),
+            (&["--down-after", "60000"][..], "Use --patience 65s or more"),
             (&["--directive", three], "Use --nodes 4, or 'min-replicas-to-write 2'"),
             (&["--directive", quorum, "--nodes", "6"], "Use --nodes 5"),
         ] {

@@ -4,7 +4,7 @@ mod check;
 pub(crate) mod options;
 
 use std::io::IsTerminal;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -12,9 +12,9 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
-use tanist_admin::account::{Account, Users};
-use tanist_admin::cluster::Cluster;
-use tanist_admin::remote::Remote;
+use tanist_admin::account::Account;
+use tanist_admin::duration::{millis, seconds, within};
+use tanist_admin::target::{Fallback, Reached, Shape, Target, TargetOptions};
 use tanist_admin::{output, signals};
 use tanist_lab::clients::writers::Load;
 use tanist_lab::drill::existing::{Running, replace_primary};
@@ -24,15 +24,18 @@ use tanist_lab::group::temporary::{abandon_on_stop, version};
 use tanist_lab::group::{LocalGroup, view};
 
 use crate::cli::at_least_one;
+use crate::directories::Local;
 use options::GroupOptions;
 
 /// Heading of the options that apply only to a temporary group.
-const TEMPORARY: &str = "Options for the temporary group (without --dir, --sentinel and --cluster)";
+const TEMPORARY: &str = "Options for the temporary group (without a target)";
 
 /// Limit of the times in options: a year.
-const MAX_SECONDS: u64 = 365 * 24 * 3600;
+const MAX_TIME: Duration = Duration::from_secs(365 * 24 * 3600);
 
-/// Make the primary fail and report which writes were lost.
+/// Make the primary fail and report which writes were lost
+///
+/// Without a target, the drill starts a temporary group, which uses TLS with --tls. It never looks for a running one by itself.
 #[derive(Args, Debug)]
 pub(crate) struct Drill {
     /// What happens to the primary
@@ -43,14 +46,9 @@ pub(crate) struct Drill {
     /// Print the report as JSON
     #[arg(long)]
     json: bool,
-    /// Use the running group in this directory instead of a temporary one
-    #[arg(long)]
-    dir: Option<PathBuf>,
     /// With --dir: also cause a fault that deletes the group's own data, such as an outage without append-only files
     #[arg(long, requires = "dir")]
     accept_loss: bool,
-    #[command(flatten)]
-    remote: Remote,
     /// Number of clients that write
     #[arg(long, default_value_t = 8, value_parser = at_least_one)]
     writers: usize,
@@ -63,22 +61,24 @@ pub(crate) struct Drill {
     /// Maximum writes per second and client [default: no limit]
     #[arg(long, value_parser = rate, allow_negative_numbers = true)]
     rate: Option<f64>,
-    /// Time of writing before the fault, in milliseconds
-    #[arg(long, value_name = "MS", default_value_t = 1000, value_parser = clap::value_parser!(u64).range(..=MAX_SECONDS * 1000))]
-    warm_up: u64,
-    /// Time limit for the failover, and then for the recovery, in seconds
-    #[arg(long, value_name = "S", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=MAX_SECONDS))]
-    patience: u64,
-    /// How long the primary stays down, stopped or cut off, in milliseconds [default: 0 for reboot and outage, 8000 for
-    /// cut-off, else until the failover is complete]
-    #[arg(long, value_name = "MS")]
-    down_for: Option<u64>,
+    /// Time of writing before the fault; a bare number means milliseconds
+    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = within(millis, Duration::ZERO..=MAX_TIME))]
+    warm_up: Duration,
+    /// Time limit for the failover, and then for the recovery; a bare number means seconds
+    #[arg(long, value_name = "TIME", default_value = "60s", value_parser = within(seconds, Duration::from_secs(1)..=MAX_TIME))]
+    patience: Duration,
+    /// How long the primary stays down, stopped or cut off; a bare number means milliseconds [default: 0 for reboot and
+    /// outage, 8s for cut-off, else until the failover is complete]
+    #[arg(long, value_name = "TIME", value_parser = millis)]
+    down_for: Option<Duration>,
     /// Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist's failover is always coordinated
     #[arg(long)]
     coordinated: bool,
     /// Let as many clients again write through tanist proxy, and report their errors and duplicates
-    #[arg(long, conflicts_with_all = ["sentinel", "cluster", "shards"])]
+    #[arg(long, conflicts_with_all = ["node", "sentinel", "cluster", "shards"])]
     proxy: bool,
+    #[command(flatten)]
+    target: TargetOptions,
     #[command(flatten, next_help_heading = TEMPORARY)]
     group: GroupOptions,
 }
@@ -87,6 +87,7 @@ impl Drill {
     /// Runs the drill and prints the report. Returns whether every promise was kept.
     pub(crate) fn execute(&self) -> Result<bool> {
         self.check()?;
+        let target = (!self.is_temporary()).then(|| self.target.find(Fallback::Only, &Local)).transpose()?;
         let bar = progress(self.runs as usize, "{pos}/{len}");
         let temporary_dir = Arc::new(Mutex::new(None));
         let mut stop = Arc::default();
@@ -100,17 +101,24 @@ impl Drill {
             fault: self.fault,
             version: String::new(),
             coordinated: self.coordinated,
-            setting: self.setting(),
+            setting: self.setting(target.as_ref()),
             runs: Vec::new(),
         };
         for _ in 0..self.runs {
-            let (run, version) = match (&self.dir, &self.remote.sentinel) {
-                (Some(dir), _) => self.on_existing(dir, &bar, &stop)?,
-                (_, Some(sentinel)) => self.on_group(sentinel, &bar, &stop)?,
-                _ if self.remote.cluster.is_some() => self.on_cluster(&bar, &stop)?,
-                _ => {
+            let (run, version) = match &target {
+                Some(Target { dir: Some(dir), .. }) => self.on_existing(dir, &bar, &stop)?,
+                Some(target) => match target.connect()? {
+                    Reached::Group(mut group) => {
+                        self.on_running(&mut *group, &target.node_account, &bar, &stop)?
+                    }
+                    Reached::Cluster(mut cluster) => {
+                        self.on_running(&mut *cluster, &target.node_account, &bar, &stop)?
+                    }
+                    Reached::Node(address) => return Err(Reached::lone(&address)),
+                },
+                None => {
                     bar.set_message("starting a group");
-                    self.group.clone().with_tls(self.remote.tls.tls).drill(
+                    self.group.clone().with_tls(self.target.tls.is_on()).drill(
                         &self.options(&stop),
                         &temporary_dir,
                         &mut |phase| show(&bar, phase),
@@ -126,23 +134,20 @@ impl Drill {
     }
 
     fn is_temporary(&self) -> bool {
-        self.dir.is_none() && self.remote.sentinel.is_none() && self.remote.cluster.is_none()
+        self.target.place.option().is_none()
     }
 
     /// `None`: until the failover is complete.
     fn down_for(&self) -> Option<Duration> {
-        self.down_for.map(Duration::from_millis).or(self.fault.default_downtime())
+        self.down_for.or(self.fault.default_downtime())
     }
 
-    fn setting(&self) -> String {
-        let group = match (&self.dir, &self.remote.sentinel) {
-            (Some(dir), _) => format!("group in {}", dir.display()),
-            (_, Some(sentinel)) => format!("group of the sentinel {sentinel}"),
-            _ => self
-                .remote
-                .cluster
-                .as_ref()
-                .map_or_else(|| self.group.setting(), |node| format!("cluster of the node {node}")),
+    fn setting(&self, target: Option<&Target>) -> String {
+        let group = match target {
+            Some(Target { dir: Some(dir), .. }) => format!("group in {}", dir.display()),
+            Some(target) if target.shape == Shape::Cluster => format!("cluster of {}", target.source()),
+            Some(target) => format!("group of {}", target.source()),
+            None => self.group.setting(),
         };
         format!("{group}, {} writers, pipeline {}", self.writers, self.pipeline)
     }
@@ -156,9 +161,9 @@ impl Drill {
                 pipeline: self.pipeline,
                 rate: self.rate.filter(|r| *r > 0.0),
             },
-            warm_up: Duration::from_millis(self.warm_up),
+            warm_up: self.warm_up,
             down_for: self.down_for(),
-            patience: Duration::from_secs(self.patience),
+            patience: self.patience,
             is_temporary: self.is_temporary(),
             uses_proxy: self.proxy,
             coordinated: self.coordinated,
@@ -182,29 +187,13 @@ impl Drill {
             );
         }
         let check_stopped = || if stop.load(Ordering::Relaxed) { Err(stopped()) } else { Ok(()) };
-        group.wait_agreement(Duration::from_secs(self.patience), check_stopped)?;
+        group.wait_agreement(self.patience, check_stopped)?;
         own_data::require_majority(&group.layout, self.fault)?;
         if !self.accept_loss {
             own_data::require_safe(&group.layout, &self.options(stop))?;
         }
         let run = run(&mut group, &self.options(stop), &mut |phase| show(bar, phase))?;
         Ok((run, version(&group.layout)))
-    }
-
-    fn on_group(&self, sentinel: &str, bar: &ProgressBar, stop: &Arc<AtomicBool>) -> Result<(Run, String)> {
-        let mut group = self.remote.group(sentinel)?;
-        let account = group.node_account.clone();
-        self.on_running(&mut group, &account, bar, stop)
-    }
-
-    fn on_cluster(&self, bar: &ProgressBar, stop: &Arc<AtomicBool>) -> Result<(Run, String)> {
-        let mut cluster = Cluster::at(
-            self.remote.cluster.as_deref().unwrap_or_default(),
-            &self.remote.tls,
-            &Users::default(),
-        )?;
-        let account = cluster.account.clone();
-        self.on_running(&mut cluster, &account, bar, stop)
     }
 
     fn on_running(

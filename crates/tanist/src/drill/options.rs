@@ -1,11 +1,14 @@
 //! The options of the temporary group of a drill.
 
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::PoisonError;
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use tanist_admin::diagnosis::MAX_MEMBERS;
+use tanist_admin::duration::{self, whole_millis};
 use tanist_config::ServerConfig;
 use tanist_lab::drill::full_disk::require_stored;
 use tanist_lab::drill::report::Run;
@@ -20,12 +23,17 @@ use tanist_topology::{Directives, Network, Topology};
 
 use crate::configuration;
 
+/// The values that the directives accept.
+const DOWN_AFTER_RANGE: RangeInclusive<Duration> =
+    Duration::from_millis(1)..=Duration::from_millis(u32::MAX as u64);
+
 /// Size, programs and settings of a temporary group.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct GroupOptions {
-    /// down-after-milliseconds of the sentinels, or cluster-node-timeout [default: 1000, and silent-after-milliseconds 300]
-    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..=u64::from(u32::MAX)))]
-    pub(super) down_after: Option<u64>,
+    /// down-after-milliseconds of the sentinels, or cluster-node-timeout; a bare number means milliseconds [default: 1s, and
+    /// silent-after-milliseconds 300]
+    #[arg(long, value_name = "TIME", value_parser = duration::within(duration::millis, DOWN_AFTER_RANGE))]
+    pub(super) down_after: Option<Duration>,
     /// Test a cluster with this many shards instead of a group with sentinels; the fault hits the first shard
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=512), conflicts_with_all = ["sentinels", "sentinel_directive", "sentinel_bin", "proxies"])]
     pub(super) shards: Option<u16>,
@@ -178,7 +186,7 @@ impl GroupOptions {
 
     /// Returns `down-after-milliseconds`.
     pub(crate) fn down_after(&self) -> u64 {
-        self.down_after.unwrap_or(config::DOWN_AFTER_MS)
+        self.down_after.map_or(config::DOWN_AFTER_MS, whole_millis)
     }
 
     fn cluster(&self, shards: u16) -> Result<Topology> {
@@ -213,7 +221,7 @@ impl GroupOptions {
         topology.directives.extend(Directives::of_options(
             &self.directive,
             &self.sentinel_directive,
-            self.down_after,
+            self.down_after.map(whole_millis),
         ));
         configuration::add_detection(
             &mut topology,

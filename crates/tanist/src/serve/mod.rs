@@ -12,7 +12,6 @@ mod source;
 mod tests;
 
 use std::net::TcpListener;
-use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant, SystemTime};
@@ -20,11 +19,11 @@ use std::time::{Duration, Instant, SystemTime};
 use anyhow::{Context, Result};
 use clap::Args;
 use tanist_admin::output::print_result;
-use tanist_admin::remote::Remote;
-use tanist_admin::suggest::DEFAULT_DIR;
+use tanist_admin::target::{Fallback, TargetOptions};
 use tanist_metrics::status::PAGE;
 use tanist_runtime::http::{self, Page};
 
+use crate::directories::Local;
 use page::Content;
 use source::Source;
 
@@ -36,17 +35,14 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// The page shows the guarantee, the members, charts, the last failovers and the doctor's findings. It changes nothing.
 #[derive(Args, Debug)]
 pub(crate) struct Serve {
-    /// Directory of the group
-    #[arg(long, default_value = DEFAULT_DIR, conflicts_with_all = ["sentinel", "cluster"])]
-    dir: PathBuf,
-    #[command(flatten)]
-    remote: Remote,
     /// Address to listen on
     #[arg(long, default_value = "127.0.0.1:8080", value_name = "HOST:PORT")]
     listen: String,
     /// A public name under which browsers reach the page; IP addresses and private names are always accepted
     #[arg(long, value_name = "NAME")]
     allow_host: Vec<String>,
+    #[command(flatten)]
+    target: TargetOptions,
 }
 
 impl Serve {
@@ -55,7 +51,7 @@ impl Serve {
         let listener =
             TcpListener::bind(&self.listen).with_context(|| format!("cannot listen on {}", self.listen))?;
         let addr = listener.local_addr()?;
-        let mut source = Source::open(self)?;
+        let mut source = Source::open(self.target.find(Fallback::First, &Local)?)?;
         let shared = Arc::new(Shared::new(Content::new(source.name())));
         shared.observe(&mut source);
         let hosts = http::Hosts::PrivateAnd(self.allow_host.iter().chain([&self.listen]).cloned().collect());

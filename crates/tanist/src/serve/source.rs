@@ -4,21 +4,20 @@ use std::collections::BTreeMap;
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
-use tanist_admin::account::{Account, Users};
-use tanist_admin::client::TlsOptions;
+use anyhow::{Result, ensure};
 use tanist_admin::cluster::{Cluster, Survey};
 use tanist_admin::diagnosis::{Findings, Members};
 use tanist_admin::observe::Observer;
-use tanist_admin::remote::Remote;
+use tanist_admin::remote::lone_status;
 use tanist_admin::suggest::Access;
+use tanist_admin::target::{Reached, Shape, Target};
 use tanist_advice::{Capacity, Report, Requirements, examine};
 use tanist_lab::group::{Layout, View, Watcher};
 use tanist_metrics::status::{GroupStatus, NodeStatus, SentinelStatus};
 use tanist_topology::Kind;
 
-use super::Serve;
 use super::observation::{Health, Observation, Reading};
+use crate::directories;
 
 /// Number of members that are asked at the same time, so that silent ones do not add up.
 const AT_ONCE: usize = 32;
@@ -26,47 +25,48 @@ const AT_ONCE: usize = 32;
 /// A group or cluster, and the logins on its members.
 pub(super) struct Source {
     target: Target,
+    subject: Subject,
     logins: Observer,
     /// The members of the last observation that succeeded, those that replied first.
     members: Vec<(Kind, String)>,
 }
 
-enum Target {
+enum Subject {
     Directory(Box<Layout>, Watcher),
-    /// With the sentinel that was given.
-    Group(Remote, String),
-    /// With the node that was given.
-    Cluster(Cluster, String),
+    Group,
+    Cluster(Box<Cluster>),
+    Node(String),
 }
 
 impl Source {
-    /// Finds the target. Fails if there is none.
-    pub(super) fn open(Serve { dir, remote, .. }: &Serve) -> Result<Source> {
-        let (target, logins) = if let Some(sentinel) = &remote.sentinel {
-            let group = remote.group(sentinel)?;
-            let name = Some(group.name);
-            (
-                Target::Group(Remote { name: name.clone(), ..remote.clone() }, sentinel.clone()),
-                Observer { node_account: group.node_account, sentinel_account: group.sentinel_account, name },
-            )
-        } else if let Some(node) = &remote.cluster {
-            let mut cluster = Cluster::at(node, &remote.tls, &Users::default())?;
-            cluster.survey()?;
-            let logins = Observer { node_account: cluster.account.clone(), ..Observer::default() };
-            (Target::Cluster(cluster, node.clone()), logins)
-        } else {
-            let watcher = Watcher::new(Duration::from_secs(1));
-            (Target::Directory(Box::new(Layout::load(dir)?), watcher), Observer::default())
+    /// Connects to the target.
+    pub(super) fn open(mut target: Target) -> Result<Source> {
+        let subject = match &target.dir {
+            Some(dir) => {
+                Subject::Directory(Box::new(Layout::load(dir)?), Watcher::new(Duration::from_secs(1)))
+            }
+            None => match target.connect()? {
+                Reached::Group(group) => {
+                    if target.shape == Shape::Unknown {
+                        (target.shape, target.members) =
+                            (Shape::Group, vec![(Kind::Sentinel, group.access.sentinel)]);
+                    }
+                    (target.name, target.access.name) = (Some(group.name.clone()), Some(group.name));
+                    target.sentinel_account = group.sentinel_account;
+                    Subject::Group
+                }
+                Reached::Cluster(mut cluster) => cluster.survey().map(|_| Subject::Cluster(cluster))?,
+                Reached::Node(address) => Subject::Node(address),
+            },
         };
-        Ok(Source { target, logins, members: Vec::new() })
+        Ok(Source { logins: target.observer(), target, subject, members: Vec::new() })
     }
 
     /// Returns the target in words.
     pub(super) fn name(&self) -> String {
-        match &self.target {
-            Target::Directory(layout, _) => format!("`tanist serve` for {}", layout.dir.display()),
-            Target::Group(_, sentinel) => format!("the sentinel {sentinel}"),
-            Target::Cluster(_, node) => format!("the node {node}"),
+        match &self.subject {
+            Subject::Directory(layout, _) => format!("`tanist serve` for {}", layout.dir.display()),
+            _ => self.target.source(),
         }
     }
 
@@ -112,29 +112,26 @@ impl Source {
     }
 
     fn status(&mut self) -> Result<(Vec<GroupStatus>, Findings)> {
-        match &mut self.target {
-            Target::Cluster(cluster, _) => Ok(shards(&cluster.survey()?)),
-            Target::Group(remote, given) => {
-                let known = self.members.iter().filter(|(kind, _)| *kind == Kind::Sentinel);
-                let mut attempts = known.map(|(_, address)| address).chain([&*given]).map(|sentinel| {
-                    let mut group = remote.group(sentinel)?;
-                    let status = group.status()?;
-                    let findings = group.diagnose(&status);
-                    Ok((vec![status], findings))
-                });
-                attempts
-                    .next()
-                    .context("there is no sentinel")?
-                    .or_else(|error| attempts.flatten().next().ok_or(error))
+        match &mut self.subject {
+            Subject::Cluster(cluster) => Ok(shards(&cluster.survey()?)),
+            Subject::Group => {
+                let members = [&self.members[..], &self.target.members].concat();
+                let mut group = Target { members, ..self.target.clone() }.group()?;
+                let status = group.status()?;
+                let findings = group.diagnose(&status);
+                Ok((vec![status], findings))
             }
-            Target::Directory(layout, watcher) => {
+            Subject::Node(address) => {
+                let status = lone_status(address, &self.target.node_account);
+                let findings = Findings { missing: vec![status.trouble.clone()], ..Findings::default() };
+                Ok((vec![status], findings))
+            }
+            Subject::Directory(layout, watcher) => {
                 // The group may have been stopped and started; an unreadable file keeps the old state.
                 if let Ok(new) = Layout::load(&layout.dir) {
                     **layout = new;
                 }
-                let [node_account, sentinel_account] =
-                    [Kind::Node, Kind::Sentinel].map(|kind| Account::with_password(layout.password(kind)));
-                self.logins = Observer { node_account, sentinel_account, name: Some(layout.name.clone()) };
+                self.logins = directories::target(layout).observer();
                 let view = watcher.poll(layout);
                 let Some(survey) = &view.cluster else {
                     return Ok((vec![group(layout, &view)], findings(layout, &view, &self.logins)));
@@ -177,10 +174,7 @@ fn findings(layout: &Layout, view: &View, logins: &Observer) -> Findings {
         name: &layout.name,
         access: &Access {
             sentinel: sentinels.first().cloned().unwrap_or_default(),
-            name: None,
-            users: Users::default(),
-            tls: TlsOptions::trusting(layout.authority().as_deref()),
-            passwords: Vec::new(),
+            ..directories::target(layout).access
         },
         silent_nodes: view.nodes.len() - nodes.len(),
         nodes,

@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Error, Result, bail};
 use clap::Args;
+use tanist_admin::duration::whole_millis;
 use tanist_admin::environment::read_topology;
 use tanist_admin::output::{print_progress, print_stderr};
 use tanist_admin::signals;
@@ -57,9 +58,10 @@ pub(crate) struct Up {
     /// Name that clients send to the sentinels [default in a new group: tanist]
     #[arg(long)]
     name: Option<String>,
-    /// How long a node must be unreachable before the sentinels consider it down, in milliseconds [default in a new group: 1000]
-    #[arg(long, value_name = "MS")]
-    down_after: Option<u64>,
+    /// How long a node must be unreachable before the sentinels consider it down; a bare number means milliseconds
+    /// [default in a new group: 1s]
+    #[arg(long, value_name = "TIME", value_parser = tanist_admin::duration::millis)]
+    down_after: Option<Duration>,
     /// Acknowledge a write when a majority of the nodes has it; the same as --directive 'quorum-commit yes'
     #[arg(long)]
     quorum_commit: bool,
@@ -184,8 +186,11 @@ impl Up {
 
     /// Returns the directives that were given as options.
     fn directives(&self) -> Directives {
-        let mut directives =
-            Directives::of_options(&self.directive, &self.sentinel_directive, self.down_after);
+        let mut directives = Directives::of_options(
+            &self.directive,
+            &self.sentinel_directive,
+            self.down_after.map(whole_millis),
+        );
         directives.node.extend(self.quorum_commit.then(|| "quorum-commit yes".to_owned()));
         directives
     }

@@ -17,8 +17,9 @@ use super::{Answer, BY_MEMORY, Run, carry_out, converge, creation, show};
 use crate::account::Account;
 use crate::client::Lookup;
 use crate::client::{Client, text};
-use crate::cluster::{Cluster, Listed, Map, Survey, with_node_port};
+use crate::cluster::{Cluster, Listed, Map, Survey};
 use crate::output::{print_progress, print_result};
+use crate::target::address::{Addresses, NODE, ONE_NODE};
 use source::Source;
 
 /// Copy a running cluster of Redis or Valkey, and end its writes
@@ -29,11 +30,11 @@ use source::Source;
 #[derive(Args, Debug)]
 pub(super) struct Migrate {
     /// Running nodes with 'cluster-enabled yes' and no keys, or one node of an empty cluster with as many shards
-    #[arg(required = true, value_name = "HOST:PORT", value_parser = with_node_port)]
+    #[arg(required = true, value_name = "HOST:PORT", value_parser = NODE)]
     nodes: Vec<String>,
-    /// A node of the old cluster
-    #[arg(long, value_name = "HOST:PORT", value_parser = with_node_port)]
-    from: String,
+    /// A node of the old cluster, as HOST:PORT or as a URL
+    #[arg(long, value_name = "ADDRESS", value_parser = ONE_NODE)]
+    from: Addresses,
     /// Log in to the old cluster as this user, which needs all permissions [default: as to the new nodes]
     #[arg(long, value_name = "USER")]
     source_user: Option<String>,
@@ -46,23 +47,23 @@ pub(super) struct Migrate {
 
 impl Migrate {
     pub(super) fn execute(&self) -> Result<bool> {
-        let mut worker = self.run.worker(&self.nodes[0])?;
+        // Both clusters use TLS, or neither does.
+        let new = Addresses { has_tls: self.from.has_tls, ..Addresses::of(&self.nodes[0]) };
+        let (mut worker, from, of_url) =
+            (self.run.worker_at(new)?, &self.from.members[0], self.from.account.clone());
         let account = worker.cluster.account.clone();
-        let password = std::env::var("TANIST_SOURCE_PASSWORD").ok().or(account.password);
+        let password = of_url.password.or(std::env::var("TANIST_SOURCE_PASSWORD").ok()).or(account.password);
         let of_source = Account {
-            user: self.source_user.clone().or(account.user).filter(|user| user != "default"),
+            user: self.source_user.clone().or(of_url.user).or(account.user).filter(|user| user != "default"),
             password: password.filter(|password| !password.is_empty()),
         };
-        let mut source = Source::find(Cluster::with_account(&self.from, of_source))?;
+        let mut source = Source::find(Cluster::with_account(from, of_source))?;
         let plan = self.plan(&source, &mut worker)?;
         if self.discard_data {
             announce_deletion(&mut worker)?;
         }
         show(&plan)?;
-        print_result(format_args!(
-            "the data of {} is then copied, and its cluster refuses writes",
-            self.from
-        ))?;
+        print_result(format_args!("the data of {from} is then copied, and its cluster refuses writes"))?;
         match self.run.ask()? {
             Answer::Accepted => {}
             answer => return Ok(answer == Answer::Shown),
