@@ -4,6 +4,7 @@
 
 use libfuzzer_sys::fuzz_target;
 use tanist_advice::deployment::{MemberFile, Program};
+use tanist_advice::text::Width;
 use tanist_advice::{Capacity, Deployment, Input, Requirements, examine};
 
 fuzz_target!(|data: &[u8]| {
@@ -14,7 +15,7 @@ fuzz_target!(|data: &[u8]| {
     let Ok(files) = parts.take(8).map(parse).collect::<Result<Vec<_>, _>>() else { return };
     for (program, shards) in [(Program::Redis, None), (Program::Tanist, None), (Program::Tanist, Some(2))] {
         if let Ok(deployment) = Deployment::of_files(&files, program, shards, None) {
-            assert!(!examine(&deployment, &needs, &Capacity::estimate(&needs)).text().is_empty());
+            assert!(!examine(&deployment, &needs, &Capacity::estimate(&needs)).text(Width::Fixed).is_empty());
         }
     }
 });

@@ -59,7 +59,7 @@ class ConnectHelp:
     def run(self, sandbox):
         lines = printed_help(sandbox, self.options, ["primary", "sentinels"])
         password = "echo secret | " if "--askpass" in lines["primary"] else ""
-        sandbox.run(f"python3 -c {shlex.quote(lines['Python client'].replace('<password>', 'secret'))}")
+        sandbox.run(f"python3 -c {shlex.quote(lines['Python client'].replace('PASSWORD', 'secret'))}")
         sandbox.run(f"{password}prints value {lines['primary']} GET key; {password}prints master {lines['primary']} ROLE")
         sandbox.run(f"{password}prints 6379 {lines['sentinels']}")
         # Without --dir, the drill has a temporary group, so it is the same for all options.
@@ -80,7 +80,7 @@ class ClusterHelp:
     def run(self, sandbox):
         lines = printed_help(sandbox, f"--shards 2 {self.options}", ["any node"])
         sandbox.run(
-            f"python3 -c {shlex.quote(lines['Python client'].replace('<password>', 'secret'))}"
+            f"python3 -c {shlex.quote(lines['Python client'].replace('PASSWORD', 'secret'))}"
         )
         sandbox.run(
             f"{'echo secret | ' if '--askpass' in lines['any node'] else ''}prints value {lines['any node']} GET key"
@@ -326,9 +326,9 @@ CASES = [
     Remedy(
         EDITED,
         "tanist check --accept-edit appendonlydir",
-        ["tanist restore --config <file>"],
+        ["tanist restore --config FILE"],
         "tanist-server tanist.conf --daemonize yes; eventually prints other redis-cli GET key",
-        fill={"<file>": "tanist.conf"},
+        fill={"FILE": "tanist.conf"},
     ),
     Remedy(
         f"{REPLACED_SNAPSHOT}; tanist-server tanist.conf --daemonize yes; redis-cli SHUTDOWN; {HAS_ENDED}",

@@ -350,7 +350,10 @@ impl Login for Endpoint {
 fn reply_error(error: &[u8]) -> io::Error {
     let is_denied = [&b"NOAUTH"[..], b"NOPERM", b"WRONGPASS"].iter().any(|word| error.starts_with(word));
     let kind = if is_denied { io::ErrorKind::PermissionDenied } else { io::ErrorKind::Other };
-    io::Error::new(kind, lossy(&error))
+    // A server without `AUTH` repeats its arguments.
+    let text = lossy(&error);
+    let has_password = text.to_ascii_uppercase().replace('`', "'").starts_with("ERR UNKNOWN COMMAND 'AUTH'");
+    io::Error::new(kind, if has_password { "ERR unknown command 'AUTH'".to_owned() } else { text })
 }
 
 fn lossy(bytes: &impl AsRef<[u8]>) -> String {

@@ -16,7 +16,7 @@ use crate::client::{Client, Fields, Lookup, fields, items};
 use crate::diagnosis::{Findings, Members};
 use crate::host;
 use crate::sentinels::{self, PASSWORD_HINT, USER_HINT};
-use crate::suggest::Access;
+use crate::suggest::{Access, for_shell};
 use crate::switchover::{Request, Switchover};
 use crate::target::Target;
 
@@ -133,7 +133,7 @@ impl Group {
                 silent.join(", ")
             ),
             Some(address) => {
-                let leave = self.access.suggest(&format!("leave {address}"));
+                let leave = self.access.suggest(&format!("leave {}", for_shell(address.as_ref())));
                 format!("Start {address}, or remove it with `{leave}` if it is gone for good")
             }
             None if status.trouble.ends_with(NAMES_NONE) => format!(

@@ -103,6 +103,12 @@ pub fn similar<'k>(word: &str, known: impl IntoIterator<Item = &'k str>) -> Opti
     (nearest.0 <= max_distance).then_some(nearest.1)
 }
 
+/// Returns whether the value of a directive or an option with this name is a password.
+pub fn is_secret(name: &str) -> bool {
+    let name = name.trim_start_matches('-').to_ascii_lowercase();
+    name.contains("pass") || name == "a" || Directive::find(&name).is_some_and(Directive::sensitive)
+}
+
 /// Returns advice for a command that takes `--directive`, if its `unexpected` argument was meant as a directive or as the
 /// value of one.
 pub fn for_unexpected(args: &[OsString], unexpected: &str) -> Option<String> {
@@ -113,7 +119,10 @@ pub fn for_unexpected(args: &[OsString], unexpected: &str) -> Option<String> {
     args.windows(3).find_map(|words| {
         let (option, name, value) = (&words[0], &words[1], &words[2]);
         let is_split = matches!(&**option, "--directive" | "--sentinel-directive") && value == unexpected;
-        is_split.then(|| format!("put quotes around a directive and its value: {option} '{name} {value}'"))
+        let line = format!("{name} {}", if is_secret(name) { "VALUE" } else { value });
+        is_split.then(|| {
+            format!("put quotes around a directive and its value: {option} {}", for_shell(line.as_ref()))
+        })
     })
 }
 

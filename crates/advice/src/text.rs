@@ -14,6 +14,15 @@ const WIDTH: usize = 100;
 /// Number of members that a finding names.
 const NAMED_MEMBERS: usize = 6;
 
+/// Where the lines of a paragraph end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Width {
+    /// At about 100 columns.
+    Fixed,
+    /// Only at its end, for a caller that wraps it.
+    Unlimited,
+}
+
 /// Returns rows as aligned columns.
 #[must_use]
 pub fn table<const N: usize>(rows: &[[String; N]]) -> String {
@@ -28,13 +37,12 @@ pub fn table<const N: usize>(rows: &[[String; N]]) -> String {
 }
 
 /// Returns a paragraph after a label. Its other lines are indented as far as the label reaches.
-#[must_use]
-pub fn paragraph(label: &str, text: &str) -> String {
+fn paragraph(width: Width, label: &str, text: &str) -> String {
     let indent = label.chars().count();
     let (mut all, mut length, mut is_code) = (label.to_owned(), indent, false);
     for word in printable(text).split(' ') {
         // A command stays on one line, so that it can be copied.
-        if length > indent && length + word.chars().count() >= WIDTH && !is_code {
+        if width == Width::Fixed && length > indent && length + word.chars().count() >= WIDTH && !is_code {
             _ = write!(all, "\n{:indent$}", "");
             length = indent;
         } else if length > indent {
@@ -55,7 +63,7 @@ fn printable(text: &str) -> String {
 
 /// Returns the requirements that are checked, with a mark on the defaults.
 #[must_use]
-pub fn requirements(needs: &Requirements) -> String {
+pub fn requirements(needs: &Requirements, width: Width) -> String {
     let list = |is_given: bool| {
         let inputs = Input::all().filter(|input| needs.checks(*input) && needs.is_given(*input) == is_given);
         inputs
@@ -67,25 +75,25 @@ pub fn requirements(needs: &Requirements) -> String {
     let text: String = lines
         .iter()
         .filter(|(_, list)| !list.is_empty())
-        .map(|(label, list)| paragraph(label, list))
+        .map(|(label, list)| paragraph(width, label, list))
         .collect();
-    let omitted = needs.omitted_faults().map(|notice| paragraph("Left out:   ", &notice));
+    let omitted = needs.omitted_faults().map(|notice| paragraph(width, "Left out:   ", &notice));
     text.replace('\u{a0}', " ") + &omitted.unwrap_or_default()
 }
 
 impl Conflict {
     /// Returns the refusal.
     #[must_use]
-    pub fn text(&self) -> String {
-        paragraph("", &format!("These requirements conflict: {}", self.requirements.join(", ")))
-            + &paragraph("", &self.reason)
+    pub fn text(&self, width: Width) -> String {
+        paragraph(width, "", &format!("These requirements conflict: {}", self.requirements.join(", ")))
+            + &paragraph(width, "", &self.reason)
     }
 }
 
 impl Design {
     /// Returns the hosts, the choices with their reasons, and what each fault does.
     #[must_use]
-    pub fn text(&self) -> String {
+    pub fn text(&self, width: Width) -> String {
         let host = |Host { name, zone, members }: &Host| {
             let member = |placed: &crate::design::Placed| match placed.shard {
                 Some(shard) => format!("{} {shard}", placed.role),
@@ -101,8 +109,8 @@ impl Design {
         );
         text += "\nChoices\n";
         for Decision { topic, choice, forced_by, alternative, gives_up } in &self.decisions {
-            text += &paragraph(&format!("  {topic:13}"), choice);
-            let detail = |label: &str, text: &str| paragraph(&format!("{:15}{label}", ""), text);
+            text += &paragraph(width, &format!("  {topic:13}"), choice);
+            let detail = |label: &str, text: &str| paragraph(width, &format!("{:15}{label}", ""), text);
             text.extend(forced_by.iter().map(|requirement| detail("forced by: ", requirement)));
             text.extend(
                 alternative
@@ -112,21 +120,22 @@ impl Design {
             );
         }
         text + "\n"
-            + &faults(&self.report)
+            + &faults(&self.report, width)
             + "\n"
-            + &paragraph("", &self.capacity.text)
-            + &findings(&self.report.findings, Severity::Warning)
+            + &paragraph(width, "", &self.capacity.text)
+            + &findings(&self.report.findings, Severity::Warning, width)
     }
 }
 
 impl Report {
     /// Returns what each fault does, whether the replicas would work, the findings, and what was not checked.
     #[must_use]
-    pub fn text(&self) -> String {
-        let mut text = format!("This is {}.\n\n{}", self.summary, faults(self));
+    pub fn text(&self, width: Width) -> String {
+        let mut text = format!("This is {}.\n\n{}", self.summary, faults(self, width));
         if !self.doubts.is_empty() {
             let rules = Vec::from_iter(self.doubts.iter().copied()).join(", ");
-            text += &paragraph("", &format!("A fault can be worse than that until you resolve: {rules}."));
+            text +=
+                &paragraph(width, "", &format!("A fault can be worse than that until you resolve: {rules}."));
         }
         let (able, unable): (Vec<_>, Vec<_>) =
             self.replicas.iter().partition(|replica| replica.obstacles.is_empty());
@@ -148,18 +157,18 @@ impl Report {
         }
         if !self.precautions.is_empty() {
             text += "\nBefore you apply a fix\n";
-            text.extend(self.precautions.iter().map(|step| paragraph("  - ", step)));
+            text.extend(self.precautions.iter().map(|step| paragraph(width, "  - ", step)));
         }
-        text += &findings(&self.findings, Severity::Note);
+        text += &findings(&self.findings, Severity::Note, width);
         if !self.unchecked.is_empty() {
             text += "\nNot checked\n";
-            text.extend(self.unchecked.iter().map(|gap| paragraph("  - ", gap)));
+            text.extend(self.unchecked.iter().map(|gap| paragraph(width, "  - ", gap)));
         }
         text
     }
 }
 
-fn faults(Report { faults: predictions, consequences, doubts, .. }: &Report) -> String {
+fn faults(Report { faults: predictions, consequences, doubts, .. }: &Report, width: Width) -> String {
     let has_requirements = predictions.iter().any(|seen| seen.is_required);
     let row = |seen: &Prediction| {
         let verdict = match (seen.is_missed, seen.is_required) {
@@ -174,10 +183,10 @@ fn faults(Report { faults: predictions, consequences, doubts, .. }: &Report) -> 
     let head = ["fault", "worst loss", "worst downtime", ""].map(str::to_owned);
     "Faults\n".to_owned()
         + &table(&[head].into_iter().chain(predictions.iter().map(row)).collect::<Vec<_>>())
-        + &consequences.iter().map(|text| paragraph("  - ", text)).collect::<String>()
+        + &consequences.iter().map(|text| paragraph(width, "  - ", text)).collect::<String>()
 }
 
-fn findings(all: &[Finding], least: Severity) -> String {
+fn findings(all: &[Finding], least: Severity, width: Width) -> String {
     let one = |finding: &Finding| {
         let severity = format!("{:?}", finding.severity).to_lowercase();
         let mut members = finding.members.iter().take(NAMED_MEMBERS).cloned().collect::<Vec<_>>().join(", ");
@@ -195,7 +204,7 @@ fn findings(all: &[Finding], least: Severity) -> String {
         let lines = parts
             .iter()
             .filter(|(_, text)| !text.is_empty())
-            .map(|(label, text)| paragraph(&format!("  {label}"), text));
+            .map(|(label, text)| paragraph(width, &format!("  {label}"), text));
         format!("\n{severity}: {}\n{}", finding.rule, lines.collect::<String>())
     };
     all.iter().filter(|finding| finding.severity >= least).map(one).collect()
@@ -207,7 +216,7 @@ mod tests {
 
     #[test]
     fn paragraph_keeps_commands_whole_and_drops_control_characters() {
-        let text = paragraph("- ", &format!("{} `a b c d e f` \u{1b}[2J", "x".repeat(92)));
+        let text = paragraph(Width::Fixed, "- ", &format!("{} `a b c d e f` \u{1b}[2J", "x".repeat(92)));
         assert_eq!(text, format!("- {} `a b c d e f`\n  \u{fffd}[2J\n", "x".repeat(92)));
     }
 }

@@ -2,6 +2,7 @@
 
 use tanist_advice::design::{Design, Pins, design};
 use tanist_advice::rules::Severity;
+use tanist_advice::text::Width;
 use tanist_advice::{Capacity, Deployment, Input, Report, Requirements, examine};
 use tanist_topology::Topology;
 use tanist_types::Rng;
@@ -87,7 +88,7 @@ fn design_passes_and_fails_without_any_host_or_safety_setting_unless_that_is_exp
         assert!(
             report.meets_requirements && report.severity() <= Some(Severity::Note),
             "{options}\n{}",
-            report.text()
+            report.text(Width::Fixed)
         );
         // The hosts of a large design are alike.
         for host in design.hosts.iter().step_by(design.hosts.len() / 8 + 1) {
@@ -120,7 +121,7 @@ fn design_passes_and_fails_without_any_host_or_safety_setting_unless_that_is_exp
         assert!(
             ["hosts", "zones", "replicas", "replication", "persistence"].into_iter().all(is_forced),
             "{options}\n{}",
-            design.text()
+            design.text(Width::Fixed)
         );
     }
 }
@@ -129,7 +130,12 @@ fn design_passes_and_fails_without_any_host_or_safety_setting_unless_that_is_exp
 fn miniature_has_the_guarantees_of_its_design() {
     for (needs, design) in designs() {
         let small = verify(&Deployment::of_topology(&design.miniature()).unwrap(), &needs.without_load());
-        assert!(small.faults.iter().all(|fault| !fault.is_missed), "{}\n{}", design.text(), small.text());
+        assert!(
+            small.faults.iter().all(|fault| !fault.is_missed),
+            "{}\n{}",
+            design.text(Width::Fixed),
+            small.text(Width::Fixed)
+        );
     }
 }
 
@@ -145,7 +151,7 @@ fn impossible_requirements_are_refused_with_the_conflict() {
         let needs = given(options);
         let text = design(&needs, &Capacity::estimate(&needs), &Pins::default())
             .unwrap_err()
-            .text()
+            .text(Width::Fixed)
             .replace('\n', " ");
         assert!(text.contains(expected), "{options}: {text}");
     }
@@ -206,7 +212,7 @@ fn store_gets_room_to_grow_within_its_hosts_and_cache_keeps_its_size() {
 
 #[test]
 fn default_fault_that_survive_leaves_out_is_named() {
-    let text = |options| tanist_advice::text::requirements(&given(options));
+    let text = |options| tanist_advice::text::requirements(&given(options), Width::Fixed);
     assert!(text("survive=zone").contains("`--survive zone,power`"));
     assert!(!text("survive=zone,power").contains("Left out"));
 }
@@ -216,6 +222,10 @@ fn cache_without_files_restarts_empty_whatever_its_size() {
     let cache = designed("use=cache data=8gb survive=process,power");
     let (crash, power) = (&cache.report.faults[0], cache.report.faults.last().unwrap());
     assert_eq!([crash, power].map(|seen| seen.downtime.to_string()), ["3 s", "7 s"]);
-    assert!(cache.report.findings.is_empty() && !cache.text().contains("loads"), "{}", cache.text());
+    assert!(
+        cache.report.findings.is_empty() && !cache.text(Width::Fixed).contains("loads"),
+        "{}",
+        cache.text(Width::Fixed)
+    );
     assert_eq!((cache.report.consequences.len(), designed("").report.consequences.len()), (1, 0));
 }

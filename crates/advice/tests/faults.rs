@@ -5,6 +5,7 @@ use tanist_advice::deployment::{
     Fields, Lapse, Member, MemberFile, Node, NodeHost, NodeState, Program, read_node_file,
 };
 use tanist_advice::rules::Severity;
+use tanist_advice::text::Width;
 use tanist_advice::{Capacity, Deployment, Fault, Input, Report, Requirements, examine};
 use tanist_topology::Topology;
 
@@ -113,7 +114,7 @@ fn missed_requirement_has_the_story_of_the_failure() {
         !report.meets_requirements
             && report.findings.iter().any(|finding| finding.evidence.starts_with(story)),
         "{}",
-        report.text()
+        report.text(Width::Fixed)
     );
 }
 
@@ -532,7 +533,7 @@ proptest! {
         let extra: String = lines.iter().map(|(name, values)| format!("; {name}{values}")).collect();
         let sentinel = format!("sentinel monitor g a 1 1{extra}");
         for texts in [[&*extra, &*extra, "sentinel monitor g a 1 1"], ["", "", &*sentinel]] {
-            files(&texts).iter().for_each(|group| drop(report(group).text()));
+            files(&texts).iter().for_each(|group| drop(report(group).text(Width::Fixed)));
         }
     }
 }

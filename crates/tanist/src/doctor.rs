@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use clap::{Args, ValueEnum};
-use tanist_admin::output::print_report;
+use tanist_admin::output::{paragraph_width, print_report};
 use tanist_admin::target::{Fallback, TargetOptions};
 use tanist_advice::deployment::Program;
 use tanist_advice::rules::Severity;
@@ -55,10 +55,11 @@ impl Doctor {
         check_as_server(&mut deployment);
         ensure!(!deployment.nodes.is_empty(), "no node of this cluster has slots");
         let report = examine(&deployment, needs, &Capacity::estimate(needs));
+        let width = paragraph_width();
         print_report(
             self.json,
             || &report,
-            || format!("{}{}\n{}", text::requirements(needs), report.text(), totals(&report)),
+            || format!("{}{}\n{}", text::requirements(needs, width), report.text(width), totals(&report)),
         )?;
         let threshold = match self.fail_on {
             Threshold::Note => Severity::Note,

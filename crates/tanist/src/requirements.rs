@@ -4,7 +4,7 @@ use std::io::{Write as _, stdin, stdout};
 
 use anyhow::{Result, ensure};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
-use tanist_admin::output::print_result;
+use tanist_admin::output::{print_result, print_verbatim};
 use tanist_advice::{Input, Requirements};
 
 /// The requirements on the command line.
@@ -82,7 +82,7 @@ pub(crate) fn ask() -> Result<Requirements> {
             }
         }
     }
-    print_result(format_args!("\nTo repeat this, run: {}\n", command_line(&needs)))?;
+    print_verbatim(format_args!("\nTo repeat this, run: {}\n", command_line(&needs)))?;
     Ok(needs)
 }
 

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Error, Result, ensure};
 use clap::Args;
 use serde::Serialize;
-use tanist_admin::output::{print_report, print_result, print_stderr};
+use tanist_admin::output::{paragraph_width, print_report, print_result, print_stderr};
 use tanist_advice::design::{Design, Pins, design};
 use tanist_advice::{Capacity, Deployment, Input, Report, Requirements, examine, text};
 use tanist_runtime::durable;
@@ -72,10 +72,15 @@ impl Designer {
         let is_bare = std::env::args_os().count() == 2 && stdin().is_terminal() && stdout().is_terminal();
         let needs = if is_bare { requirements::ask()? } else { self.requirements.0.clone() };
         let capacity = if self.measure { measure::capacity(&needs)? } else { Capacity::estimate(&needs) };
+        let width = paragraph_width();
         if let Some(deployment) = self.files.deployment()? {
             let report = examine(&deployment, &needs, &capacity);
-            let text =
-                format!("{}{}\n{}", text::requirements(&needs), report.text(), verdict(&report, &needs));
+            let text = format!(
+                "{}{}\n{}",
+                text::requirements(&needs, width),
+                report.text(width),
+                verdict(&report, &needs)
+            );
             return Ok(self.finish(&report, text, || Ok(deployment.clone()), &needs, can_cut_links)?
                 && report.meets_requirements);
         }
@@ -84,10 +89,10 @@ impl Designer {
             Ok(design) => design,
             Err(conflict) => {
                 let json = || serde_json::json!({ "meets_requirements": false, "conflict": conflict });
-                return Ok(print_report(self.json, json, || conflict.text()).map(|()| false)?);
+                return Ok(print_report(self.json, json, || conflict.text(width)).map(|()| false)?);
             }
         };
-        let mut text = format!("{}\n{}", text::requirements(&needs), design.text());
+        let mut text = format!("{}\n{}", text::requirements(&needs, width), design.text(width));
         if let Some(dir) = &self.out {
             write(&design, dir).with_context(|| format!("cannot write the files into {}", dir.display()))?;
             text += &format!("\nThe files are in {}; its README.md says how to run them.", dir.display());

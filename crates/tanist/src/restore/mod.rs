@@ -66,7 +66,7 @@ impl Restore {
         let has_state = run_blocking(own.can_be_found(&Os, &config));
         if lossless::path(&config.dir).is_relative() && !has_state && !self.is_for_directory(&dir) {
             bail!(
-                "'dir' is relative, and {} has no state file of this node. Name its directory: add -- --dir <path>",
+                "'dir' is relative, and {} has no state file of this node. Name its directory: add -- --dir PATH",
                 dir.display()
             );
         }

@@ -90,7 +90,7 @@ impl Shard {
             print_stderr(format_args!(
                 "warning: the backup may have keys that this shard would keep without serving them, because it lacks their slots. \
                  To restore those too, in place of the keys that these slots have now, {first}run `tanist cluster move {elsewhere} \
-                 --to <this node>` while the node runs, and {again}"
+                 --to NODE` with the address of this node while it runs, and {again}"
             ));
         }
         if !remainder.is_empty() {
@@ -108,8 +108,8 @@ impl Shard {
         ensure!(
             lacking.is_empty(),
             "nothing was changed: the backup lacks {} slots of this shard, so a restore would delete their keys. It is older than \
-             a move, or of another shard. To keep these keys, {first}start the node, run `tanist cluster move {lacking} --to <node \
-             of another shard>`, and {again}. To replace them with what the backup has of these slots, which may be nothing \
+             a move, or of another shard. To keep these keys, {first}start the node, run `tanist cluster move {lacking} --to NODE` \
+             with a node of another shard, and {again}. To replace them with what the backup has of these slots, which may be nothing \
              or a part of a key, add --ignore-slots",
             lacking.len()
         );

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use tanist_admin::suggest::command;
+use tanist_admin::suggest::{command, for_shell};
 use tanist_lab::group::Layout;
 use tanist_topology::Kind;
 
@@ -25,7 +25,7 @@ pub(super) fn text(layout: &Layout, primary: SocketAddr, detached: bool) -> Stri
 }
 
 fn of_group(layout: &Layout, node: &str) -> String {
-    let name = &layout.name;
+    let (name, quoted) = (&layout.name, for_shell(layout.name.as_ref()));
     let sentinel = layout.sentinels().next().map(|s| layout.cli(s)).unwrap_or_default();
     let sentinels: Vec<String> = layout.sentinels().map(|s| format!("(\"{}\", {})", s.ip, s.port)).collect();
     let node_arguments = python_arguments(layout, Kind::Node);
@@ -40,7 +40,7 @@ fn of_group(layout: &Layout, node: &str) -> String {
         .unwrap_or_default();
     format!(
         r#"{proxy}primary:        {node}
-sentinels:      {sentinel} sentinel get-master-addr-by-name {name}
+sentinels:      {sentinel} sentinel get-master-addr-by-name {quoted}
 Python client:  from redis.sentinel import Sentinel
                 s = Sentinel([{}]{sentinel_arguments})
                 s.master_for("{name}"{node_arguments}).set("key", "value")"#,
@@ -59,7 +59,7 @@ Python client:  from redis.cluster import RedisCluster
 
 /// Returns the arguments with which redis-py connects to members of this kind, each after a comma.
 fn python_arguments(layout: &Layout, kind: Kind) -> String {
-    let password = layout.password(kind).map_or("", |_| ", password=\"<password>\"");
+    let password = layout.password(kind).map_or("", |_| ", password=\"PASSWORD\"");
     match layout.authority() {
         // Python reads a string of JSON.
         Some(file) => {

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::Result;
 use rustix::termios::tcgetwinsize;
-use tanist_admin::output::print_progress;
+use tanist_admin::output::{coloured, print_progress, wrap};
 use tanist_lab::clients::events::{Event, EventLog, Listeners};
 use tanist_lab::group::{Layout, LocalGroup, Member, View, Watcher};
 
@@ -48,7 +48,8 @@ fn show_on_terminal(group: &mut LocalGroup, log: &EventLog, stop: &AtomicBool) -
         if drawn > 0 {
             write!(out, "\x1b[{drawn}A")?;
         }
-        write!(out, "{}", size.with_clear_codes(&text))?;
+        let drawing = coloured(&size.with_clear_codes(&text), &out);
+        write!(out, "{drawing}")?;
         out.flush()?;
         drawn = size.rows_of(&text);
         wait_or_stop(stop, REDRAW);
@@ -58,7 +59,7 @@ fn show_on_terminal(group: &mut LocalGroup, log: &EventLog, stop: &AtomicBool) -
 
 /// Returns the text to draw: the table, and as many of the last events as fit.
 fn render(view: &View, recent: &Recent, size: Size) -> String {
-    let mut text = table(view) + &verdict(view) + "\n\n";
+    let mut text = table(view) + &wrap(&verdict(view), size.width) + "\n\n";
     // The cursor is in the row below. The terminal must not scroll, since lines that have scrolled away cannot be
     // redrawn.
     let free_rows = size.height.saturating_sub(size.rows_of(&text) + 1);

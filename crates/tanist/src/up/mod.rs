@@ -16,7 +16,7 @@ use anyhow::{Context, Error, Result, bail};
 use clap::Args;
 use tanist_admin::duration::whole_millis;
 use tanist_admin::environment::read_topology;
-use tanist_admin::output::{print_progress, print_stderr};
+use tanist_admin::output::{print_progress, print_stderr, print_verbatim};
 use tanist_admin::signals;
 use tanist_admin::suggest::DEFAULT_DIR;
 use tanist_lab::group::{GroupSpec, Layout, LocalGroup, View};
@@ -122,7 +122,7 @@ impl Up {
             }
         }
         group.unlock();
-        print_progress(connect_help::text(&group.layout, primary, self.detach).trim_end());
+        _ = print_verbatim(connect_help::text(&group.layout, primary, self.detach).trim_end());
         if let Some(warning) = connect_help::warning(&group.layout) {
             print_progress(warning);
         }

@@ -11,7 +11,7 @@ const INTRODUCTION: &str = "\
 # Command line
 
 This page lists every command of `tanist` with its options. `tanist COMMAND --help` and `man tanist-COMMAND` show the \
-same text. For the output of `--json` and the exit statuses, see [Output for programs](json.md).
+same text. For the output of `--json` and the exit statuses, see [Output for programs](json.md). [Targets, times and output](targets.md) explains the options that the commands share.
 
 | Command | Purpose |
 |---|---|
@@ -48,11 +48,17 @@ fn section(command: &Command) -> String {
         out.push_str("\n| Argument | Meaning |\n|---|---|\n");
         out.extend(group.iter().copied().map(row));
     }
+    let after = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+    if let Some((_, examples)) = after.split_once("Examples:\n  ") {
+        let _ = writeln!(out, "\nExamples:\n\n```\n{}\n```", examples.replace("\n  ", "\n"));
+    }
     out
 }
 
 fn row(argument: &Arg) -> String {
     let short = argument.get_short().map(|letter| format!("`-{letter}`, ")).unwrap_or_default();
+    let aliases = argument.get_visible_aliases().unwrap_or_default();
+    let short = aliases.iter().fold(short, |names, alias| format!("{names}`--{alias}`, "));
     let mut meaning = prose(argument.get_long_help().or(argument.get_help()), " ");
     if argument.get_action().takes_values() {
         for value in argument.get_possible_values() {

@@ -1,19 +1,24 @@
 //! The command line of `tanist`.
 
+mod examples;
+mod help;
+
 use std::ffi::OsString;
+use std::io::Write as _;
 use std::process::ExitCode;
 
 use anyhow::{Result, bail};
-use clap::error::{ContextKind, ContextValue};
-use clap::{Args, CommandFactory, Parser, Subcommand};
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use tanist_admin::failover::Failover;
 use tanist_admin::health::Health;
 use tanist_admin::join::Join;
 use tanist_admin::leave::Leave;
-use tanist_admin::output::print_stderr;
+use tanist_admin::output::{print_stderr, without_passwords};
 use tanist_admin::proxy::Proxy;
 use tanist_admin::reshard::Reshard;
 use tanist_admin::step_down::StepDown;
+use tanist_admin::suggest::{for_unexpected, is_secret};
 
 use crate::check::Check;
 use crate::design::Designer;
@@ -86,18 +91,25 @@ struct Program {
 
 /// Returns the description of the command line, from which its reference, manual pages and completions are generated.
 pub fn command() -> clap::Command {
-    Cli::command()
+    help::complete(Cli::command(), "")
 }
 
 /// Runs the command in `args`, which start with the program name.
 pub fn run(args: Vec<OsString>) -> ExitCode {
-    let cli = match Cli::try_parse_from(&args) {
+    let matches = help::for_terminal(command()).try_get_matches_from(&args);
+    let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
+        // This is also the way of --help and --version, which exit with 0. Errors such as a closed pipe are ignored.
+        Err(e) if !e.use_stderr() => {
+            _ = anstream::stdout().write_all(help::rendered(&e).as_bytes());
+            return ExitCode::SUCCESS;
+        }
         Err(e) => {
-            // This also prints --help and --version, which exit with 0. Errors such as a closed pipe are ignored.
-            let e = with_advice(e, &args);
-            let _ = e.print();
-            return ExitCode::from(e.exit_code() as u8);
+            let is_help = e.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand;
+            let text = help::rendered(&with_advice(e, &args));
+            _ = anstream::stderr()
+                .write_all(if is_help { text } else { without_passwords(&text) }.as_bytes());
+            return ExitCode::from(2);
         }
     };
     match execute(&cli.command) {
@@ -110,22 +122,29 @@ pub fn run(args: Vec<OsString>) -> ExitCode {
     }
 }
 
-/// Adds advice to the error about an unexpected argument, if the command takes directives and that was meant as one.
+/// Adds advice to the error about an unexpected argument, and leaves the argument out if it may be a password.
 fn with_advice(mut error: clap::Error, args: &[OsString]) -> clap::Error {
-    let cli = command();
-    let called = args.get(1).and_then(|name| cli.find_subcommand(name));
-    if called.is_some_and(|called| called.get_name() == "doctor")
-        && matches!(error.get(ContextKind::InvalidArg), Some(ContextValue::String(word)) if !word.starts_with('-'))
-    {
-        // It is not repeated, because it may be a password or a URL with one.
-        let text = "unexpected argument; name a member with --node HOST:PORT or --sentinel HOST:PORT\n";
-        return clap::Error::raw(error.kind(), text);
+    let (ErrorKind::UnknownArgument, Some(ContextValue::String(word))) =
+        (error.kind(), error.get(ContextKind::InvalidArg))
+    else {
+        return error;
+    };
+    let (word, cli) = (word.clone(), command());
+    let called =
+        args.iter().skip(1).fold(&cli, |called, name| called.find_subcommand(name).unwrap_or(called));
+    let has_option = |id: &str| called.get_arguments().any(|option| option.get_id() == id);
+    let mut advice = for_unexpected(args, &word).filter(|_| has_option("directive"));
+    let is_value = !word.starts_with('-');
+    let is_member = is_value && has_option("node") && advice.is_none();
+    if is_member {
+        advice = Some("name a member with --url, --sentinel or --cluster".to_owned());
     }
-    if called.is_some_and(|called| called.get_arguments().any(|option| option.get_id() == "directive"))
-        && error.kind() == clap::error::ErrorKind::UnknownArgument
-        && let Some(ContextValue::String(unexpected)) = error.get(ContextKind::InvalidArg)
-        && let Some(advice) = tanist_admin::suggest::for_unexpected(args, unexpected)
+    if is_member
+        || is_value && args.windows(2).any(|pair| pair[1] == *word && is_secret(&pair[0].to_string_lossy()))
     {
+        error.insert(ContextKind::InvalidArg, ContextValue::String("***".to_owned()));
+    }
+    if let Some(advice) = advice {
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![advice.into()]));
     }
     error
