@@ -66,12 +66,34 @@ impl PartialEq for SourceLine {
 
 impl Eq for SourceLine {}
 
+/// Returns a line for a message, with `***` instead of its password and all that follows.
+///
+/// The line may be invalid, so a directive also counts if it is misspelt, or written as `name=value`.
+#[must_use]
+pub fn without_password(line: &str) -> String {
+    let mut start = 0;
+    for word in line.split_inclusive([' ', '\t', '=', ':']) {
+        let name = word.trim_matches([' ', '\t', '=', ':', '"', '\'']).to_ascii_lowercase();
+        let is_directive = name.bytes().all(|byte| byte.is_ascii_alphabetic() || byte == b'-');
+        // The rules of a user that add and remove a password.
+        if name.starts_with(['>', '<']) {
+            return format!("{}***", &line[..start]);
+        }
+        start += word.len();
+        if is_directive && (name.contains("pas") || name.ends_with("auth")) && start < line.len() {
+            return format!("{}***", &line[..start]);
+        }
+    }
+    line.to_owned()
+}
+
 /// An invalid line. Prints as Redis' message, because scripts parse it.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error(
     "\n*** Invalid configuration (Tanist {version}) ***\nIn the configuration file, at line {line}\n\
-     >>> '{text}'\n{reason}",
-    version = env!("CARGO_PKG_VERSION")
+     >>> '{shown}'\n{reason}",
+    version = env!("CARGO_PKG_VERSION"),
+    shown = without_password(.text)
 )]
 pub struct LineError {
     /// Line number, starting at 1.
@@ -164,6 +186,24 @@ mod tests {
         assert!(error.to_string().ends_with(
             "***\nIn the configuration file, at line 2\n>>> 'dir \"x'\nA quote is not closed, or is not followed by a blank"
         ));
+    }
+
+    #[test]
+    fn error_hides_a_password() {
+        for (line, shown) in [
+            ("requirepass a b", "requirepass ***"),
+            ("REQUIREPAS=a", "REQUIREPAS=***"),
+            ("node-directive masterauth \"a", "node-directive masterauth ***"),
+            ("sentinel auth-pass g a", "sentinel auth-pass ***"),
+            ("user u on \">a b\" +x", "user u on ***"),
+            ("requirepass", "requirepass"),
+            ("tls-auth-clients x", "tls-auth-clients x"),
+        ] {
+            assert!(
+                LineError::raw(1, line.as_bytes(), "").to_string().contains(&format!(">>> '{shown}'")),
+                "{line}"
+            );
+        }
     }
 
     proptest! {

@@ -83,7 +83,10 @@ impl Directives {
     pub fn move_to_cluster(&mut self) -> anyhow::Result<()> {
         for line in std::mem::take(&mut self.sentinel) {
             let Some(("down-after-milliseconds", time)) = line.split_once(' ') else {
-                anyhow::bail!("'{line}': a cluster has no sentinels");
+                anyhow::bail!(
+                    "'{}': a cluster has no sentinels",
+                    tanist_config::file::without_password(&line)
+                );
             };
             self.node.push(format!("cluster-node-timeout {time}"));
         }

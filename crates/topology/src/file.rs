@@ -17,7 +17,12 @@ impl Topology {
     /// The first invalid line, with its number.
     pub fn parse(text: &[u8], path: &str) -> Result<Topology> {
         let file = ConfigFile::parse(text).map_err(|error| {
-            anyhow::anyhow!("{path}, line {}: '{}': {}", error.line, error.text, error.reason)
+            anyhow::anyhow!(
+                "{path}, line {}: '{}': {}",
+                error.line,
+                tanist_config::file::without_password(&error.text),
+                error.reason
+            )
         })?;
         let mut topology = Topology {
             shards: 0,

@@ -46,7 +46,9 @@ impl fmt::Display for BadConfig {
         write!(
             f,
             "In the configuration file{file}, at line {}\n>>> '{}'\n{}",
-            self.number, self.line, self.why
+            self.number,
+            tanist_config::file::without_password(&self.line),
+            self.why
         )
     }
 }

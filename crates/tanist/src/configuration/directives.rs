@@ -26,7 +26,7 @@ pub(crate) fn check(directives: &Directives, layout: &Layout) -> Result<Vec<Stri
     for (_, _, line) in &directives.member {
         if words(line).is_ok_and(|words| words[0].eq_ignore_ascii_case("requirepass")) {
             let place = directives.places.get(line).map_or(String::new(), |place| format!("{place}: "));
-            bail!("{place}'{line}': all nodes need the same password, and so do all sentinels");
+            bail!("{place}'requirepass': all nodes need the same password, and so do all sentinels");
         }
     }
     Ok(warnings)

@@ -56,9 +56,10 @@ pub(crate) fn check_each(
     };
     let of_members = directives.member.iter().map(|(kind, _, text)| (*kind, text, directives.lines(*kind)));
     for (kind, text, earlier) in of_kind(Kind::Node).chain(of_kind(Kind::Sentinel)).chain(of_members) {
+        let shown = tanist_config::file::without_password(text);
         let (origin, place) = match directives.places.get(text) {
-            Some(place) => (Origin::File, format!("{place}: '{text}'")),
-            None => (Origin::Option, format!("{} '{text}'", Origin::Option.word(kind))),
+            Some(place) => (Origin::File, format!("{place}: '{shown}'")),
+            None => (Origin::Option, format!("{} '{shown}'", Origin::Option.word(kind))),
         };
         check(Line { text, kind, origin, group, earlier }, &place)?;
     }
