@@ -312,16 +312,16 @@ CASES = [
     Remedy(
         "saved_files; echo garbage | tee -a appendonlydir/*.incr.aof",
         "tanist-server tanist.conf --logfile ''",
-        ["tanist check --fix <filename.manifest>"],
+        ["tanist check --fix MANIFEST"],
         "tanist-server tanist.conf --daemonize yes; prints value redis-cli GET key",
-        fill={"<filename.manifest>": "appendonlydir/appendonly.aof.manifest --yes"},
+        fill={"MANIFEST": "appendonlydir/appendonly.aof.manifest --yes"},
     ),
     Remedy(
         EDITED,
         "tanist-server tanist.conf --logfile ''",
-        ["tanist check --accept-edit <filename.manifest>"],
+        ["tanist check --accept-edit MANIFEST"],
         "tanist-server tanist.conf --daemonize yes; prints other redis-cli GET key",
-        fill={"<filename.manifest>": "appendonlydir/appendonly.aof.manifest"},
+        fill={"MANIFEST": "appendonlydir/appendonly.aof.manifest"},
     ),
     Remedy(
         EDITED,
@@ -333,16 +333,16 @@ CASES = [
     Remedy(
         f"{REPLACED_SNAPSHOT}; tanist-server tanist.conf --daemonize yes; redis-cli SHUTDOWN; {HAS_ENDED}",
         "sed 's,/[^ ]*/dump.rdb.not,dump.rdb.not,g' node.log",
-        ["tanist restore dump.rdb.not-loaded-1 --config <file>"],
+        ["tanist restore BACKUP --config FILE"],
         "tanist-server tanist.conf --daemonize yes; eventually prints value redis-cli GET key",
-        fill={"<file>": "tanist.conf"},
+        fill={"BACKUP": "dump.rdb.not-loaded-1", "FILE": "tanist.conf"},
     ),
     Remedy(
         "diverged",
         "cat node.log",
-        ["tanist set-aside show <file>"],
+        ["tanist set-aside show FILE"],
         "prints order:17 tanist set-aside show set-aside/*.aof",
-        fill={"<file>": "set-aside/*.aof"},
+        fill={"FILE": "set-aside/*.aof"},
     ),
     Remedy(
         "lone_writes; touch set-aside; redis-cli REPLICAOF 127.0.0.1 6380",
@@ -360,16 +360,16 @@ CASES = [
     Remedy(
         "node",
         "redis-cli LATENCY DOCTOR",
-        ["CONFIG SET latency-monitor-threshold <milliseconds>"],
+        ["CONFIG SET latency-monitor-threshold MILLISECONDS"],
         "fails prints 'is off' redis-cli LATENCY DOCTOR",
-        fill={"<milliseconds>": "100"},
+        fill={"MILLISECONDS": "100"},
     ),
     Remedy(
         'node "requirepass secret"' + SENTINEL.format(""),
         "cat sentinel.log",
-        ["SENTINEL SET mymaster auth-pass <password>"],
+        ["SENTINEL SET mymaster auth-pass PASSWORD"],
         ACCEPTED,
-        fill={"<password>": "secret"},
+        fill={"PASSWORD": "secret"},
         client="redis-cli -p 26379",
     ),
     Remedy(
@@ -383,9 +383,9 @@ CASES = [
         for port in 26380 26381; do redis-cli -p $port ACL SETUSER default '<old'; done
         """,
         "tanist status",
-        ["SENTINEL CONFIG SET sentinel-pass <password>"],
+        ["SENTINEL CONFIG SET sentinel-pass PASSWORD"],
         "tanist status --wait 30",
-        fill={"<password>": "secret"},
+        fill={"PASSWORD": "secret"},
         client="env REDISCLI_AUTH=secret redis-cli -p 26379",
     ),
     Remedy(

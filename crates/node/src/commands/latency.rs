@@ -133,7 +133,7 @@ fn diagnosis(ctx: &Ctx<'_>) -> String {
     let threshold = ctx.node.config.latency_monitor_threshold;
     let events = &ctx.node.stats.latency.events;
     if threshold == 0 && events.is_empty() {
-        return "The latency monitor is off. Turn it on with CONFIG SET latency-monitor-threshold <milliseconds>.\n"
+        return "The latency monitor is off. Turn it on with CONFIG SET latency-monitor-threshold MILLISECONDS.\n"
             .to_owned();
     }
     if events.is_empty() {

@@ -114,7 +114,7 @@ impl Node {
                 if let Some(path) = path {
                     let text = format!(
                         "The new primary lacks data of this node, which is set aside in {path}. To see it, run 'tanist \
-                         set-aside show <file>'"
+                         set-aside show FILE'"
                     );
                     outs.log(LogLevel::Warning, text);
                 }

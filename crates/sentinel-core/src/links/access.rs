@@ -138,7 +138,7 @@ fn needs_no_password(error: &str) -> bool {
 fn remedy(error: &str, setting: &str) -> String {
     let is = |starts: &[&str]| starts.iter().any(|start| error.starts_with(start));
     if is(&["NOAUTH", "WRONGPASS", "ERR invalid password"]) {
-        format!(" (set the right password with {setting} <password>)")
+        format!(" (set the right password with {setting} PASSWORD)")
     } else if needs_no_password(error) {
         format!(" (it needs no password: remove ours with {setting} \"\")")
     } else if is(&["NOPERM"]) {

@@ -21,7 +21,7 @@ pub(super) async fn keep(host: &impl Host, files: DataFiles, note: &str) {
             if let Some(kept) = keep_file(fs, &path, &dir, (now, tag), note).await? {
                 tracing::warn!(
                     "{} has data that the primary may lack, and is set aside as {}. To see it, run 'tanist set-aside \
-                     show <file>'",
+                     show FILE'",
                     path.display(),
                     kept.display()
                 );

@@ -154,7 +154,7 @@ async fn load_file(host: &impl Host, path: &Path, is_last: bool, start: Mono) ->
 
 /// The log line for a file that cannot be loaded.
 fn explain(failure: &Failure, name: &str, is_last: bool) -> String {
-    let fix = "copy the directory of the file, then run `tanist check --fix <filename.manifest>`";
+    let fix = "copy the directory of the file, then run `tanist check --fix MANIFEST`";
     match failure {
         Failure::Emptied => format!(
             "The AOF file {name} is empty, so the data from before the last rewrite is missing. Restore that file, or \
@@ -173,7 +173,7 @@ fn explain(failure: &Failure, name: &str, is_last: bool) -> String {
         ),
         Failure::File(FileError::Format(error)) if error.fault == tanist_aof::Fault::BadChecksum => format!(
             "Bad file format reading the append only file {name} ({error}). If you have edited it, run \
-             `tanist check --accept-edit <filename.manifest>`. Otherwise {fix}"
+             `tanist check --accept-edit MANIFEST`. Otherwise {fix}"
         ),
         Failure::File(FileError::Format(error)) if error.fault == tanist_aof::Fault::ShortenedBase => {
             format!("Can't load the append-only file {name}: {error}")

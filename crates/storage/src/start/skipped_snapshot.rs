@@ -93,8 +93,8 @@ impl SkippedSnapshot {
         );
         match self.keep(host.fs()).await {
             Ok(kept) => tracing::warn!(
-                "{skipped} It is kept as {0}. To load it, stop the node and run 'tanist restore {0} --config <file>'; \
-                 otherwise delete it.",
+                "{skipped} It is kept as {}. To load it, stop the node and run 'tanist restore BACKUP --config FILE' \
+                 with that path; otherwise delete it.",
                 host.fs().absolute(&kept).display()
             ),
             Err(error) => tracing::warn!(
