@@ -23,6 +23,14 @@ pub enum Width {
     Unlimited,
 }
 
+impl Width {
+    /// Returns the maximum length of a line in a report whose fixed width is this.
+    #[must_use]
+    pub fn limit(self, fixed: usize) -> usize {
+        if self == Width::Fixed { fixed } else { usize::MAX }
+    }
+}
+
 /// Returns rows as aligned columns.
 #[must_use]
 pub fn table<const N: usize>(rows: &[[String; N]]) -> String {
@@ -42,7 +50,7 @@ fn paragraph(width: Width, label: &str, text: &str) -> String {
     let (mut all, mut length, mut is_code) = (label.to_owned(), indent, false);
     for word in printable(text).split(' ') {
         // A command stays on one line, so that it can be copied.
-        if width == Width::Fixed && length > indent && length + word.chars().count() >= WIDTH && !is_code {
+        if length > indent && length + word.chars().count() >= width.limit(WIDTH) && !is_code {
             _ = write!(all, "\n{:indent$}", "");
             length = indent;
         } else if length > indent {

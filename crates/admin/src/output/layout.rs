@@ -30,11 +30,23 @@ const STATES: [(Style, &[&str]); 4] = [
     ),
     (BAD, &["down", "silent", "does not reply", "would not", "BROKEN", "EXCEEDED"]),
     (DOUBTFUL, &["warning", "in doubt", "loading", "waiting", "names no primary"]),
-    (GOOD, &["all members agree", "all nodes agree", "met"]),
+    (GOOD, &["all members agree", "all nodes agree", "met", "every promise kept"]),
 ];
 /// Other labels and lines that stand out.
-const HEADINGS: [&str; 7] =
-    ["note", "fix", "Design", "Choices", "Faults", "Before you apply a fix", "Not checked"];
+const HEADINGS: [&str; 12] = [
+    "note",
+    "fix",
+    "Design",
+    "Choices",
+    "Faults",
+    "Before you apply a fix",
+    "Not checked",
+    "What happened",
+    "What was promised",
+    "How to prevent this loss",
+    "Times after the fault",
+    "Active settings, as the members report them",
+];
 /// Maximum length of a label under which the following lines are indented.
 const MAX_LABEL: usize = 12;
 
@@ -98,7 +110,10 @@ pub(super) fn colour(text: &str) -> String {
 
 /// Colours a whole cell, or the label at its start.
 fn colour_cell(cell: &str) -> String {
-    let label = cell.split(':').next().unwrap_or(cell).trim();
+    let label = match cell.strip_prefix("Result: ") {
+        Some(verdict) => verdict.split([',', ';']).next().unwrap_or(verdict),
+        None => cell.split(':').next().unwrap_or(cell).trim(),
+    };
     let state = STATES.iter().find(|(_, words)| words.contains(&label)).map(|(style, _)| *style);
     match state.or(HEADINGS.contains(&label).then_some(EMPHASIS)) {
         Some(style) => cell.replacen(label, &format!("{style}{label}{style:#}"), 1),

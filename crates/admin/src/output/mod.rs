@@ -8,6 +8,7 @@ mod layout;
 use std::fmt::Display;
 use std::io::{ErrorKind, IsTerminal, Result, Write, stderr, stdin, stdout};
 use std::os::fd::AsFd;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use anstream::stream::RawStream;
@@ -25,9 +26,17 @@ pub fn columns(stream: &impl AsFd) -> Option<usize> {
     stream.as_fd().is_terminal().then(size)
 }
 
-/// Returns the width for the paragraphs of a report on standard output. Those for a terminal are wrapped when they are printed.
+/// The width of paragraphs, once a command has found a terminal. Tests of reports get the fixed one wherever they run.
+static PARAGRAPH_WIDTH: OnceLock<Width> = OnceLock::new();
+
+/// Makes the reports of this process fit standard output, if that is a terminal.
+pub fn fit_reports_to_terminal() {
+    PARAGRAPH_WIDTH.get_or_init(|| if stdout().is_terminal() { Width::Unlimited } else { Width::Fixed });
+}
+
+/// Returns the width for the paragraphs of a report. Those for a terminal are wrapped when they are printed.
 pub fn paragraph_width() -> Width {
-    if stdout().is_terminal() { Width::Unlimited } else { Width::Fixed }
+    PARAGRAPH_WIDTH.get().copied().unwrap_or(Width::Fixed)
 }
 
 /// Adds colours to a text, if the stream is to get them.

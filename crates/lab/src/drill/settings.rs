@@ -253,7 +253,7 @@ fn write_items(out: &mut String, title: &str, items: &[String]) {
     let mut line = format!("  {title:<10}");
     for (i, item) in items.iter().enumerate() {
         let end = if i + 1 < items.len() { "," } else { "" };
-        if line.len() + item.len() > 100 && line.trim().len() > title.len() {
+        if line.len() + item.len() > super::text::line_width() && line.trim().len() > title.len() {
             let _ = writeln!(out, "{}", line.trim_end());
             line = " ".repeat(12);
         }

@@ -252,11 +252,16 @@ fn write_distinct(out: &mut String, title: &str, texts: impl Iterator<Item = Str
     }
 }
 
+/// Returns the length at which lines are broken. Those for a terminal are wrapped when they are printed.
+pub(super) fn line_width() -> usize {
+    tanist_admin::output::paragraph_width().limit(WIDTH)
+}
+
 /// Writes an indented paragraph with line breaks between words.
 pub(crate) fn paragraph(out: &mut String, text: &str) {
     let mut column = 0;
     for word in text.split(' ') {
-        if column == 0 || column + 1 + word.len() > WIDTH {
+        if column == 0 || column + 1 + word.len() > line_width() {
             let indent = if column == 0 { "  " } else { "\n    " };
             out.push_str(indent);
             column = indent.trim_start_matches('\n').len();

@@ -14,7 +14,7 @@ use tanist_admin::failover::Failover;
 use tanist_admin::health::Health;
 use tanist_admin::join::Join;
 use tanist_admin::leave::Leave;
-use tanist_admin::output::{print_stderr, without_passwords};
+use tanist_admin::output::{fit_reports_to_terminal, print_stderr, without_passwords};
 use tanist_admin::proxy::Proxy;
 use tanist_admin::reshard::Reshard;
 use tanist_admin::step_down::StepDown;
@@ -112,6 +112,7 @@ pub fn run(args: Vec<OsString>) -> ExitCode {
             return ExitCode::from(2);
         }
     };
+    fit_reports_to_terminal();
     match execute(&cli.command) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::from(1),

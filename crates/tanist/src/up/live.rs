@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use anstream::adapter::strip_str;
 use anyhow::Result;
 use rustix::termios::tcgetwinsize;
 use tanist_admin::output::{coloured, print_progress, wrap};
@@ -48,7 +49,7 @@ fn show_on_terminal(group: &mut LocalGroup, log: &EventLog, stop: &AtomicBool) -
         if drawn > 0 {
             write!(out, "\x1b[{drawn}A")?;
         }
-        let drawing = coloured(&size.with_clear_codes(&text), &out);
+        let drawing = size.with_clear_codes(&coloured(&text, &out));
         write!(out, "{drawing}")?;
         out.flush()?;
         drawn = size.rows_of(&text);
@@ -100,7 +101,8 @@ impl Size {
         for line in text.lines() {
             out.push_str(line);
             // After a full row the cursor is still on its last character, which must not be cleared.
-            let full = !line.is_empty() && line.chars().count().is_multiple_of(self.width);
+            let full =
+                !line.is_empty() && strip_str(line).to_string().chars().count().is_multiple_of(self.width);
             out.push_str(if full { "\n" } else { "\x1b[K\n" });
         }
         out + "\x1b[J"
