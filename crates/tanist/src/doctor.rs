@@ -51,7 +51,8 @@ impl Doctor {
     /// Prints the report. Returns whether all findings are below the threshold.
     pub(crate) fn execute(&self) -> Result<bool> {
         let target = self.target.find(Fallback::First, &Local)?;
-        let (mut deployment, needs) = (target.observer().observe(&target.members)?, &self.requirements.0);
+        let (mut deployment, needs) =
+            (target.observer().observe(&target.starting_points())?, &self.requirements.0);
         check_as_server(&mut deployment);
         ensure!(!deployment.nodes.is_empty(), "no node of this cluster has slots");
         let report = examine(&deployment, needs, &Capacity::estimate(needs));

@@ -27,6 +27,7 @@ use crate::directories::Local;
 /// Ends with Ctrl-C. The group's data is not touched: the writes have keys of their own, which are deleted at the end. The
 /// exit status is 1 if an acknowledged write was lost, or if no write was acknowledged for longer than --max-gap.
 #[derive(Args, Debug)]
+#[command(mut_arg("user", |option| option.hide(true)), mut_arg("sentinel_user", |option| option.hide(true)))]
 pub(crate) struct Watch {
     /// End after this time; a bare number means seconds
     #[arg(long = "for", value_name = "TIME", value_parser = duration::seconds)]
@@ -79,13 +80,14 @@ impl Watch {
         let stop = signals::stop_flag()?;
         let load =
             Load { writers: self.writers, confirming: 0, pipeline: 1, rate: Some(f64::from(self.rate)) };
-        let (all, is_cluster) = match self.target.find(Fallback::Only, &Local)?.connect()? {
-            Reached::Group(mut group) => {
-                (vec![(group.name.clone(), Clients::start(&mut group, load)?)], false)
-            }
-            Reached::Cluster(mut cluster) => (start_in_shards(&mut cluster, load)?, true),
-            Reached::Node(address) => return Err(Reached::lone(&address)),
-        };
+        let (all, is_cluster) =
+            match self.target.find(Fallback::Only, &Local)?.with_default_user()?.connect()? {
+                Reached::Group(mut group) => {
+                    (vec![(group.name.clone(), Clients::start(&mut group, load)?)], false)
+                }
+                Reached::Cluster(mut cluster) => (start_in_shards(&mut cluster, load)?, true),
+                Reached::Node(address) => return Err(Reached::lone(&address)),
+            };
         let name = if is_cluster { format!("{} shards", all.len()) } else { all[0].0.clone() };
         print_stderr(format_args!("writing to {name}; Ctrl-C ends and reports"));
         let deadline = self.limit.map(|limit| Instant::now() + limit);

@@ -33,7 +33,7 @@ impl Failover {
              failover with --allow-lost-writes",
             primary.address
         );
-        let replica = successor(&survey, primary, to)?;
+        let replica = successor(cluster, &survey, primary, to)?;
         if !self.allow_lost_writes {
             require_fit(&cluster.account, &primary.address, &[Endpoint::parse(&replica.address, 0)?])?;
         }
@@ -88,8 +88,15 @@ fn node<'a>(map: &'a Map, option: &str, given: &str) -> Result<&'a Listed> {
 }
 
 /// Returns the replica `to`, or else the one that lags least. Fails if it cannot take over.
-fn successor<'a>(survey: &'a Survey, primary: &'a Listed, to: Option<&'a Listed>) -> Result<&'a Listed> {
+fn successor<'a>(
+    cluster: &Cluster,
+    survey: &'a Survey,
+    primary: &'a Listed,
+    to: Option<&'a Listed>,
+) -> Result<&'a Listed> {
     let shard = survey.shard(primary);
+    let priority =
+        |node: &Listed| cluster.account.connect(&node.address).ok()?.setting("replica-priority").ok();
     let mut obstacles = Vec::new();
     let is_fit = |replica: &&Listed| {
         let note =
@@ -99,6 +106,8 @@ fn successor<'a>(survey: &'a Survey, primary: &'a Listed, to: Option<&'a Listed>
             _ if !survey.replies(replica) => note,
             _ if to.is_some() => return true,
             _ if replica.stays_replica => "has cluster-replica-no-failover",
+            _ if survey.is_learner(replica) => "does not count for quorum commit",
+            _ if priority(replica).is_some_and(|priority| priority == "0") => "has replica-priority 0",
             _ if note.is_empty() || !survey.replies(primary) => return true,
             _ => note,
         };
@@ -111,7 +120,7 @@ fn successor<'a>(survey: &'a Survey, primary: &'a Listed, to: Option<&'a Listed>
         None if obstacles.is_empty() => {
             bail!("nothing was changed: the shard of {} has no replica", shard.name)
         }
-        None => bail!("nothing was changed: {}. --to chooses a replica all the same", obstacles.join("; ")),
+        None => bail!("nothing was changed: {}", obstacles.join("; ")),
     }
 }
 

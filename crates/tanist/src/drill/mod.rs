@@ -37,6 +37,7 @@ const MAX_TIME: Duration = Duration::from_secs(365 * 24 * 3600);
 ///
 /// Without a target, the drill starts a temporary group, which uses TLS with --tls. It never looks for a running one by itself.
 #[derive(Args, Debug)]
+#[command(mut_arg("user", |option| option.hide(true)), mut_arg("sentinel_user", |option| option.hide(true)))]
 pub(crate) struct Drill {
     /// What happens to the primary
     fault: Fault,
@@ -87,7 +88,9 @@ impl Drill {
     /// Runs the drill and prints the report. Returns whether every promise was kept.
     pub(crate) fn execute(&self) -> Result<bool> {
         self.check()?;
-        let target = (!self.is_temporary()).then(|| self.target.find(Fallback::Only, &Local)).transpose()?;
+        let target = (!self.is_temporary())
+            .then(|| self.target.find(Fallback::Only, &Local)?.with_default_user())
+            .transpose()?;
         let bar = progress(self.runs as usize, "{pos}/{len}");
         let temporary_dir = Arc::new(Mutex::new(None));
         let mut stop = Arc::default();

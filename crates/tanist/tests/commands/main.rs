@@ -16,4 +16,6 @@ mod proxy;
 mod shards;
 #[path = "../support/mod.rs"]
 mod support;
+mod targets;
+mod terminal;
 mod version;

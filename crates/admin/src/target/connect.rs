@@ -1,0 +1,133 @@
+//! Asks the members of a target what they belong to.
+
+use anyhow::{Context, Result, anyhow, bail};
+use tanist_topology::Kind;
+
+use super::{Shape, Target};
+use crate::account::Account;
+use crate::client::{Client, Fields, Lookup, fields};
+use crate::cluster::Cluster;
+use crate::observe::hellos;
+use crate::remote::{Group, connect};
+use crate::sentinels;
+
+/// What a target has turned out to be.
+pub enum Reached {
+    /// A group, through one of its sentinels.
+    Group(Box<Group>),
+    /// A cluster.
+    Cluster(Box<Cluster>),
+    /// The address of a node that is in no cluster, and to which no sentinel is connected.
+    Node(String),
+}
+
+impl Target {
+    /// Asks the members in turn, until one shows what it belongs to.
+    pub fn connect(&self) -> Result<Reached> {
+        match self.shape {
+            Shape::Group => self.through(self.addresses(Kind::Sentinel)),
+            Shape::Cluster => Ok(self.as_cluster()),
+            Shape::Unknown => first_success(self.members.iter().map(|(_, address)| self.ask(address))),
+        }
+    }
+
+    /// Connects to a target that must be a group with sentinels.
+    pub fn group(&self) -> Result<Group> {
+        match self.connect()? {
+            Reached::Group(group) => Ok(*group),
+            Reached::Cluster(_) => {
+                bail!("{} is in a cluster, but this needs a group with sentinels", self.source())
+            }
+            Reached::Node(address) => Err(Reached::lone(&address)),
+        }
+    }
+
+    /// Connects to a target that must be a cluster.
+    pub fn cluster(&self) -> Result<Cluster> {
+        match self.connect()? {
+            Reached::Cluster(cluster) => Ok(*cluster),
+            _ => bail!("{} is not in a cluster", self.source()),
+        }
+    }
+
+    fn through<'a>(&self, sentinels: impl Iterator<Item = &'a String>) -> Result<Reached> {
+        let group = first_success(sentinels.map(|sentinel| Group::open(sentinel, self)))?;
+        Ok(Reached::Group(Box::new(group)))
+    }
+
+    fn as_cluster(&self) -> Reached {
+        let nodes = self.addresses(Kind::Node).cloned().collect();
+        Reached::Cluster(Box::new(Cluster::of_nodes(nodes, self.node_account.clone())))
+    }
+
+    fn ask(&self, address: &String) -> Result<Reached> {
+        let mut member = connect(address, None)?;
+        let info = self.node_account.log_in(&mut member).and_then(|()| member.info("server"));
+        let is_denied = info.as_ref().is_err_and(|why| why.kind() == std::io::ErrorKind::PermissionDenied);
+        if info.as_ref().is_ok_and(|info| mode(info) == "sentinel")
+            || is_denied && are_sentinels(std::slice::from_ref(address), &self.sentinel_account)
+        {
+            return self.through([address].into_iter());
+        }
+        let info = info.map_err(|why| match is_denied {
+            true => anyhow!(
+                "{address} refuses: {why} Set REDISCLI_AUTH or TANIST_PASSWORD; for a named user, add --user"
+            ),
+            false => anyhow!(why).context(format!("cannot connect to {address}")),
+        })?;
+        if mode(&info) == "cluster" {
+            return Ok(self.as_cluster());
+        }
+        let announced =
+            announced_sentinels(member).with_context(|| format!("cannot find the sentinels of {address}"))?;
+        let count = |name: &&String| announced.iter().filter(|(_, group)| group == *name).count();
+        let Some(usual) = announced.iter().map(|(_, group)| group).max_by_key(count) else {
+            return Ok(Reached::Node(address.clone()));
+        };
+        let name = self.name.as_ref().unwrap_or(usual);
+        if count(&name) == 0 {
+            bail!("the sentinels of {address} call the group {usual}, not {name}");
+        }
+        let mut target = Target { name: Some(name.clone()), ..self.clone() };
+        target.access.name = Some(name.clone());
+        target.through(announced.iter().filter(|(_, group)| group == name).map(|(sentinel, _)| sentinel))
+    }
+}
+
+impl Reached {
+    /// Returns the error of a command that needs a group or a cluster, and has reached only this node.
+    pub fn lone(address: &str) -> anyhow::Error {
+        anyhow!(
+            "{address} is in no cluster, and no sentinel is connected to it. If it has one, name that with --sentinel"
+        )
+    }
+}
+
+/// Returns the addresses of the sentinels that announce themselves on a node, each with its name for the group.
+fn announced_sentinels(mut node: Client) -> Result<Vec<(String, String)>> {
+    let subscribers = fields(&node.request(&["PUBSUB", "NUMSUB", "__sentinel__:hello"])?);
+    Ok(match subscribers.number("__sentinel__:hello") {
+        0 => Vec::new(),
+        count => hellos(node, count).into_iter().collect(),
+    })
+}
+
+/// Returns whether the first of these members that replies is a sentinel that can be asked with this account.
+pub(super) fn are_sentinels(members: &[String], account: &Account) -> bool {
+    let ask = |address: &String| {
+        let mut member = connect(address, None).ok()?;
+        Some(sentinels::log_in(&mut member, account).and_then(|_| sentinels::groups(&mut member)).is_ok())
+    };
+    members.iter().find_map(ask).unwrap_or(false)
+}
+
+/// Returns `standalone`, `cluster` or `sentinel`. Valkey has its own name for the field.
+fn mode(info: &Fields) -> &str {
+    info.get("server_mode").map_or(info.text("redis_mode"), String::as_str)
+}
+
+/// Returns the first success, or else the first error.
+fn first_success<T>(mut attempts: impl Iterator<Item = Result<T>>) -> Result<T> {
+    let first = attempts.next().context("the target has no member to ask")?;
+    first.or_else(|error| attempts.flatten().next().ok_or(error))
+}
