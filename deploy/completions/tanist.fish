@@ -32,7 +32,7 @@ complete -c tanist -n "__fish_tanist_needs_command" -f -a "leave" -d 'Remove a h
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "cluster" -d 'Create a cluster, add or remove nodes, or even out its shards'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "status" -d 'Show the state of a group or a cluster'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "serve" -d 'Show the state of a group or a cluster in a browser'
-complete -c tanist -n "__fish_tanist_needs_command" -f -a "failover" -d 'Replace the primary in a planned switchover, without losing a write'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "failover" -d 'Replace the primary of a group or a shard, without losing a write'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "watch" -d 'Write to a group, or to each shard of a cluster, while you work on it, and report gaps and lost writes'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "down" -d 'Stop a group and keep its data'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "drill" -d 'Make the primary fail and report which writes were lost'
@@ -57,7 +57,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand up" -l port -d 'Port of th
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l sentinel-port -d 'Port of the first sentinel; the others follow [default in a new group: 26379]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l proxy-port -d 'Port of the proxy [default: its last one, or 6378 with the default --port, or any free one]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l name -d 'Name that clients send to the sentinels [default in a new group: tanist]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand up" -l down-after -d 'How long a node must be unreachable before the sentinels consider it down, in milliseconds [default in a new group: 1000]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand up" -l down-after -d 'How long a node must be unreachable before the sentinels consider it down; a bare number means milliseconds [default in a new group: 1s]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l directive -d 'Directive for every node, \'NAME VALUE\'; can be repeated' -r
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l sentinel-directive -d 'Directive for every sentinel; %name% is the group\'s name; can be repeated' -r
 complete -c tanist -n "__fish_tanist_using_subcommand up" -l server-bin -d 'Server program to run, such as /usr/bin/redis-server [default in a new group: Tanist]' -r -F
@@ -78,19 +78,22 @@ complete -c tanist -n "__fish_tanist_using_subcommand join" -l existing -d 'Fail
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l quorum-commit -d 'Use quorum commit as soon as all listed hosts have joined; a new, empty group refuses writes until then [default: TANIST_QUORUM_COMMIT]'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l discard-data -d 'Replace the data of this host\'s node with that of the group'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l own-settings -d 'Do not copy the users and settings of the group\'s nodes'
-complete -c tanist -n "__fish_tanist_using_subcommand join" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand join" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand join" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand leave" -l sentinel -d 'A sentinel of the group; without HOST, the one that leaves. Passwords are read as for \'tanist status\' [default: 127.0.0.1:26379 if it replies, or the one in /etc/tanist/sentinel.conf]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand leave" -l name -d 'Name of the group, if the sentinel has several' -r
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l port -d 'Port of the node that leaves [default: that in TANIST_TOPOLOGY, or 6379]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand leave" -l timeout -d 'How long to wait for each step, in seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -l timeout -d 'How long to wait for each step; a bare number means seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -s u -l node -l url -d 'Any node or sentinel, as HOST:PORT or as a URL such as rediss://USER:PASSWORD@HOST:PORT' -r
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -l sentinel -d 'Sentinels of a group, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -l cluster -d 'Nodes of a cluster, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -l dir -d 'Directory of a group or cluster that `tanist up` has started' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -l name -d 'Name of the group, if its sentinels have several' -r
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
-complete -c tanist -n "__fish_tanist_using_subcommand leave" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand leave" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand leave" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance move wait" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -102,19 +105,19 @@ complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_se
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance move wait" -f -a "move" -d 'Move these slots with their keys to one shard'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and not __fish_seen_subcommand_from create migrate add remove rebalance move wait" -f -a "wait" -d 'Wait until a cluster of containers has no nodes but those in its description'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l replicas -d 'Number of replicas in a shard' -r
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync, in seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync; a bare number means seconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l user -d 'Log in as this user, which needs all permissions [default: TANIST_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l dry-run -d 'Only show the plan'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l yes -d 'Carry out the plan without asking'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from create" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l from -d 'A node of the old cluster' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l from -d 'A node of the old cluster, as HOST:PORT or as a URL' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l source-user -d 'Log in to the old cluster as this user, which needs all permissions [default: as to the new nodes]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync, in seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync; a bare number means seconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l user -d 'Log in as this user, which needs all permissions [default: TANIST_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
@@ -122,144 +125,167 @@ complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_s
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l discard-data -d 'Delete the keys of the new cluster first, such as those of an earlier attempt'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l dry-run -d 'Only show the plan'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l yes -d 'Carry out the plan without asking'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from migrate" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l replicas -d 'Number of replicas in a shard [default: as in most shards]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l cluster -d 'A node of the cluster. The password is read from REDISCLI_AUTH or TANIST_PASSWORD' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -s u -l node -l url -d 'Any node or sentinel, as HOST:PORT or as a URL such as rediss://USER:PASSWORD@HOST:PORT' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l cluster -d 'Nodes of a cluster, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l dir -d 'Directory of a group or cluster that `tanist up` has started' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l by -d 'What the shards get equal parts of' -r -f -a "memory\t'The bytes of the keys and values'
 load\t'The processor time of the commands during five seconds; needs cluster-slot-stats-enabled'
 keys\t'The number of keys'
 slots\t'The number of slots'"
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l tolerance -d 'Move nothing if all shards are within this many percent of an equal part' -r
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync, in seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync; a bare number means seconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l user -d 'Log in as this user, which needs all permissions [default: TANIST_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l sentinel -d 'Sentinels of a group, as HOST:PORT or as URLs, with commas between them' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l dry-run -d 'Only show the plan'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l yes -d 'Carry out the plan without asking'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from add" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l cluster -d 'A node of the cluster. The password is read from REDISCLI_AUTH or TANIST_PASSWORD' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -s u -l node -l url -d 'Any node or sentinel, as HOST:PORT or as a URL such as rediss://USER:PASSWORD@HOST:PORT' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l cluster -d 'Nodes of a cluster, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l dir -d 'Directory of a group or cluster that `tanist up` has started' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l by -d 'What the shards get equal parts of' -r -f -a "memory\t'The bytes of the keys and values'
 load\t'The processor time of the commands during five seconds; needs cluster-slot-stats-enabled'
 keys\t'The number of keys'
 slots\t'The number of slots'"
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l tolerance -d 'Move nothing if all shards are within this many percent of an equal part' -r
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync, in seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync; a bare number means seconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l user -d 'Log in as this user, which needs all permissions [default: TANIST_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l sentinel -d 'Sentinels of a group, as HOST:PORT or as URLs, with commas between them' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l dry-run -d 'Only show the plan'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l yes -d 'Carry out the plan without asking'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from remove" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l cluster -d 'A node of the cluster. The password is read from REDISCLI_AUTH or TANIST_PASSWORD' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -s u -l node -l url -d 'Any node or sentinel, as HOST:PORT or as a URL such as rediss://USER:PASSWORD@HOST:PORT' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l cluster -d 'Nodes of a cluster, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l dir -d 'Directory of a group or cluster that `tanist up` has started' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l by -d 'What the shards get equal parts of' -r -f -a "memory\t'The bytes of the keys and values'
 load\t'The processor time of the commands during five seconds; needs cluster-slot-stats-enabled'
 keys\t'The number of keys'
 slots\t'The number of slots'"
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l tolerance -d 'Move nothing if all shards are within this many percent of an equal part' -r
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync, in seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync; a bare number means seconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l user -d 'Log in as this user, which needs all permissions [default: TANIST_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l sentinel -d 'Sentinels of a group, as HOST:PORT or as URLs, with commas between them' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l dry-run -d 'Only show the plan'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l yes -d 'Carry out the plan without asking'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from rebalance" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l to -d 'Any node of the shard that gets them. The password is read from REDISCLI_AUTH or TANIST_PASSWORD' -r
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync, in seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l to -d 'Any node of the shard that gets them, as HOST:PORT or as a URL' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l timeout -d 'How long to wait for the nodes to agree and for a replica to be in sync; a bare number means seconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l user -d 'Log in as this user, which needs all permissions [default: TANIST_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l dry-run -d 'Only show the plan'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l yes -d 'Carry out the plan without asking'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from move" -s h -l help -d 'Print help'
-complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from wait" -l timeout -d 'Give up after this many seconds [default: never]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from wait" -l timeout -d 'Give up after this time; a bare number means seconds [default: never]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand cluster; and __fish_seen_subcommand_from wait" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand status" -l dir -d 'Directory of the group' -r -F
-complete -c tanist -n "__fish_tanist_using_subcommand status" -l sentinel -d 'A sentinel of a group that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
-complete -c tanist -n "__fish_tanist_using_subcommand status" -l cluster -d 'A node of a cluster that `tanist up` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD' -r
-complete -c tanist -n "__fish_tanist_using_subcommand status" -l name -d 'Name of the group, if the sentinel has several' -r
+complete -c tanist -n "__fish_tanist_using_subcommand status" -l wait -d 'Wait up to this time until the group is healthy; a bare number means seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand status" -s u -l node -l url -d 'Any node or sentinel, as HOST:PORT or as a URL such as rediss://USER:PASSWORD@HOST:PORT' -r
+complete -c tanist -n "__fish_tanist_using_subcommand status" -l sentinel -d 'Sentinels of a group, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand status" -l cluster -d 'Nodes of a cluster, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand status" -l dir -d 'Directory of a group or cluster that `tanist up` has started' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand status" -l name -d 'Name of the group, if its sentinels have several' -r
+complete -c tanist -n "__fish_tanist_using_subcommand status" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand status" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
-complete -c tanist -n "__fish_tanist_using_subcommand status" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand status" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand status" -l wait -d 'Wait up to this many seconds until the group is healthy' -r
-complete -c tanist -n "__fish_tanist_using_subcommand status" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
-complete -c tanist -n "__fish_tanist_using_subcommand status" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l json -d 'Print the status as JSON'
 complete -c tanist -n "__fish_tanist_using_subcommand status" -l agree -d 'Require only that all members agree, for a group that is too small to survive a failure'
+complete -c tanist -n "__fish_tanist_using_subcommand status" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
+complete -c tanist -n "__fish_tanist_using_subcommand status" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand status" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand serve" -l dir -d 'Directory of the group' -r -F
-complete -c tanist -n "__fish_tanist_using_subcommand serve" -l sentinel -d 'A sentinel of a group that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
-complete -c tanist -n "__fish_tanist_using_subcommand serve" -l cluster -d 'A node of a cluster that `tanist up` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD' -r
-complete -c tanist -n "__fish_tanist_using_subcommand serve" -l name -d 'Name of the group, if the sentinel has several' -r
+complete -c tanist -n "__fish_tanist_using_subcommand serve" -l listen -d 'Address to listen on' -r
+complete -c tanist -n "__fish_tanist_using_subcommand serve" -l allow-host -d 'A public name under which browsers reach the page; IP addresses and private names are always accepted' -r
+complete -c tanist -n "__fish_tanist_using_subcommand serve" -s u -l node -l url -d 'Any node or sentinel, as HOST:PORT or as a URL such as rediss://USER:PASSWORD@HOST:PORT' -r
+complete -c tanist -n "__fish_tanist_using_subcommand serve" -l sentinel -d 'Sentinels of a group, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand serve" -l cluster -d 'Nodes of a cluster, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand serve" -l dir -d 'Directory of a group or cluster that `tanist up` has started' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand serve" -l name -d 'Name of the group, if its sentinels have several' -r
+complete -c tanist -n "__fish_tanist_using_subcommand serve" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand serve" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
-complete -c tanist -n "__fish_tanist_using_subcommand serve" -l listen -d 'Address to listen on' -r
-complete -c tanist -n "__fish_tanist_using_subcommand serve" -l allow-host -d 'A public name under which browsers reach the page; IP addresses and private names are always accepted' -r
-complete -c tanist -n "__fish_tanist_using_subcommand serve" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand serve" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand serve" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand failover" -l sentinel -d 'A sentinel of the group. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
-complete -c tanist -n "__fish_tanist_using_subcommand failover" -l name -d 'Name of the group, if the sentinel has several' -r
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -l to -d 'The replica that becomes the primary [default: the best one]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -l shard -d 'In a cluster: any node of the shard' -r
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -l slot -d 'In a cluster: any slot of the shard' -r
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -l timeout -d 'How long to wait for the new primary; a bare number means seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -s u -l node -l url -d 'Any node or sentinel, as HOST:PORT or as a URL such as rediss://USER:PASSWORD@HOST:PORT' -r
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -l sentinel -d 'Sentinels of a group, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -l cluster -d 'Nodes of a cluster, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -l dir -d 'Directory of a group or cluster that `tanist up` has started' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -l name -d 'Name of the group, if its sentinels have several' -r
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
-complete -c tanist -n "__fish_tanist_using_subcommand failover" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand failover" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand failover" -l to -d 'The replica that becomes the primary [default: the best one]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand failover" -l timeout -d 'How long to wait for the new primary, in seconds' -r
-complete -c tanist -n "__fish_tanist_using_subcommand failover" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -l allow-lost-writes -d 'Switch over even if that can lose writes: with only sentinels of Redis, or if the primary cannot be reached'
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand failover" -l any-host -d 'Accept certificates of the authorities for any host'
-complete -c tanist -n "__fish_tanist_using_subcommand failover" -l allow-lost-writes -d 'Switch over even if that can lose writes: with only sentinels of Redis, or if the sentinel cannot reach the primary'
-complete -c tanist -n "__fish_tanist_using_subcommand failover" -s h -l help -d 'Print help'
-complete -c tanist -n "__fish_tanist_using_subcommand watch" -l sentinel -d 'A sentinel of a group that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
-complete -c tanist -n "__fish_tanist_using_subcommand watch" -l cluster -d 'A node of a cluster that `tanist up` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD' -r
-complete -c tanist -n "__fish_tanist_using_subcommand watch" -l name -d 'Name of the group, if the sentinel has several' -r
+complete -c tanist -n "__fish_tanist_using_subcommand failover" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand watch" -l for -d 'End after this time; a bare number means seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand watch" -l writers -d 'Number of clients that write; in a cluster, to each shard' -r
+complete -c tanist -n "__fish_tanist_using_subcommand watch" -l rate -d 'Writes per second and client' -r
+complete -c tanist -n "__fish_tanist_using_subcommand watch" -l max-gap -d 'Longest accepted time without an acknowledged write; a bare number means milliseconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand watch" -s u -l node -l url -d 'Any node or sentinel, as HOST:PORT or as a URL such as rediss://USER:PASSWORD@HOST:PORT' -r
+complete -c tanist -n "__fish_tanist_using_subcommand watch" -l sentinel -d 'Sentinels of a group, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand watch" -l cluster -d 'Nodes of a cluster, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand watch" -l dir -d 'Directory of a group or cluster that `tanist up` has started' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand watch" -l name -d 'Name of the group, if its sentinels have several' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
-complete -c tanist -n "__fish_tanist_using_subcommand watch" -l for -d 'End after this many seconds' -r
-complete -c tanist -n "__fish_tanist_using_subcommand watch" -l writers -d 'Number of clients that write; in a cluster, to each shard' -r
-complete -c tanist -n "__fish_tanist_using_subcommand watch" -l rate -d 'Writes per second and client' -r
-complete -c tanist -n "__fish_tanist_using_subcommand watch" -l max-gap -d 'Longest accepted time without an acknowledged write, in milliseconds' -r
-complete -c tanist -n "__fish_tanist_using_subcommand watch" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
-complete -c tanist -n "__fish_tanist_using_subcommand watch" -l any-host -d 'Accept certificates of the authorities for any host'
+complete -c tanist -n "__fish_tanist_using_subcommand watch" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand watch" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -l json -d 'Print the report as JSON'
+complete -c tanist -n "__fish_tanist_using_subcommand watch" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
+complete -c tanist -n "__fish_tanist_using_subcommand watch" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand watch" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand down" -l dir -d 'Directory of the group' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand down" -l force -d 'Kill nodes that cannot save their data; unsaved data is lost'
 complete -c tanist -n "__fish_tanist_using_subcommand down" -s h -l help -d 'Print help'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l runs -d 'Number of runs; with several, the report shows medians' -r
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l dir -d 'Use the running group in this directory instead of a temporary one' -r -F
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinel -d 'A sentinel of a group that `tanist up` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels' -r
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l cluster -d 'A node of a cluster that `tanist up` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD' -r
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l name -d 'Name of the group, if the sentinel has several' -r
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l writers -d 'Number of clients that write' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l confirming -d 'How many of these clients send WAIT 1 after each write' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l pipeline -d 'Writes that a client sends before it reads the replies' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l rate -d 'Maximum writes per second and client [default: no limit]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l warm-up -d 'Time of writing before the fault, in milliseconds' -r
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l patience -d 'Time limit for the failover, and then for the recovery, in seconds' -r
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l down-for -d 'How long the primary stays down, stopped or cut off, in milliseconds [default: 0 for reboot and outage, 8000 for cut-off, else until the failover is complete]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l down-after -d 'down-after-milliseconds of the sentinels, or cluster-node-timeout [default: 1000, and silent-after-milliseconds 300]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l warm-up -d 'Time of writing before the fault; a bare number means milliseconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l patience -d 'Time limit for the failover, and then for the recovery; a bare number means seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l down-for -d 'How long the primary stays down, stopped or cut off; a bare number means milliseconds [default: 0 for reboot and outage, 8s for cut-off, else until the failover is complete]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -s u -l node -l url -d 'Any node or sentinel, as HOST:PORT or as a URL such as rediss://USER:PASSWORD@HOST:PORT' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinel -d 'Sentinels of a group, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l cluster -d 'Nodes of a cluster, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l dir -d 'Directory of a group or cluster that `tanist up` has started' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l name -d 'Name of the group, if its sentinels have several' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l down-after -d 'down-after-milliseconds of the sentinels, or cluster-node-timeout; a bare number means milliseconds [default: 1s, and silent-after-milliseconds 300]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l shards -d 'Test a cluster with this many shards instead of a group with sentinels; the fault hits the first shard' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l nodes -d 'Number of nodes, at least 2 [default: 3; in each shard of a cluster: 2]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinels -d 'Number of sentinels [default: 3]' -r
@@ -268,12 +294,14 @@ complete -c tanist -n "__fish_tanist_using_subcommand drill" -l directive -d 'Di
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinel-directive -d 'Directive for every sentinel; %name% is the group\'s name; can be repeated' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l server-bin -d 'Server program to test, such as /usr/bin/redis-server [default: Tanist]' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinel-bin -d 'Sentinel program to test, such as /usr/bin/redis-sentinel [default: Tanist]' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l json -d 'Print the report as JSON'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l accept-loss -d 'With --dir: also cause a fault that deletes the group\'s own data, such as an outage without append-only files'
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
-complete -c tanist -n "__fish_tanist_using_subcommand drill" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l coordinated -d 'Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist\'s failover is always coordinated'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l proxy -d 'Let as many clients again write through tanist proxy, and report their errors and duplicates'
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
+complete -c tanist -n "__fish_tanist_using_subcommand drill" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l proxies -d 'For cut-off: connect the hosts through local proxies, also as root'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -l keep -d 'Keep the directory of the temporary group'
 complete -c tanist -n "__fish_tanist_using_subcommand drill" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -286,7 +314,7 @@ outage\t'Kill all nodes at once and start them again'
 full-disk\t'Let all writes to the primary\'s files fail until the failover; no write may be lost'"
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l writers -d 'Number of clients that write' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l rate -d 'Maximum writes per second and client [default: no limit]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand durability" -l down-after -d 'down-after-milliseconds of the sentinels, or cluster-node-timeout [default: 1000, and silent-after-milliseconds 300]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand durability" -l down-after -d 'down-after-milliseconds of the sentinels, or cluster-node-timeout; a bare number means milliseconds [default: 1s, and silent-after-milliseconds 300]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l shards -d 'Test a cluster with this many shards instead of a group with sentinels; the fault hits the first shard' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l nodes -d 'Number of nodes, at least 2 [default: 3; in each shard of a cluster: 2]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand durability" -l sentinels -d 'Number of sentinels [default: 3]' -r
@@ -326,18 +354,19 @@ complete -c tanist -n "__fish_tanist_using_subcommand design" -l measure -d 'Mea
 complete -c tanist -n "__fish_tanist_using_subcommand design" -l prove -d 'Start the deployment on this machine with at most three shards, cause each fault, and measure what it does'
 complete -c tanist -n "__fish_tanist_using_subcommand design" -l json -d 'Print the result as JSON'
 complete -c tanist -n "__fish_tanist_using_subcommand design" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l sentinel -d 'A sentinel of the group' -r
-complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l node -d 'Any node of the group or cluster' -r
-complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l dir -d 'Directory of a group or cluster that `tanist up` has started' -r -F
-complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l name -d 'Name of the group, if its sentinels have several' -r
-complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
-complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
-complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l fail-on -d 'The lowest severity that makes the exit status 1' -r -f -a "note\t''
 warning\t''
 critical\t''"
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -s u -l node -l url -d 'Any node or sentinel, as HOST:PORT or as a URL such as rediss://USER:PASSWORD@HOST:PORT' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l sentinel -d 'Sentinels of a group, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l cluster -d 'Nodes of a cluster, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l dir -d 'Directory of a group or cluster that `tanist up` has started' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l name -d 'Name of the group, if its sentinels have several' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l data -d 'Size of all keys and values [default: 1gb]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l value-size -d 'Average size of a value [default: 256]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l ops -d 'Operations per second at the peak [default: 10k]' -r
@@ -351,9 +380,9 @@ complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l hosts -d 'Numbe
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l zones -d 'Number of available zones, or their names [default: 3]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l host-memory -d 'Memory of a host [default: 16gb]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l host-cores -d 'Processor cores of a host [default: 8]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
-complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l json -d 'Print the report as JSON'
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand check" -l fix -d 'Remove the incomplete or damaged end of an append-only file, or accept an edit that is found in it. Asks first; without a terminal, only removes an incomplete end'
 complete -c tanist -n "__fish_tanist_using_subcommand check" -s y -l yes -d 'With --fix: do not ask'
@@ -366,7 +395,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand restore" -l key -d 'Key of
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l ignore-slots -d 'In a cluster, also restore a backup that lacks slots of the shard. That deletes their keys'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l new-group -d 'Take the node out of its group and begin a new one, as for the test of a backup or with a clone of a host'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l replace-group -d 'Replace the data of the node\'s group without a question'
-complete -c tanist -n "__fish_tanist_using_subcommand restore" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand set-aside; and not __fish_seen_subcommand_from list show delete" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -382,24 +411,23 @@ complete -c tanist -n "__fish_tanist_using_subcommand health" -l cacert -d 'Cert
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l ready -d 'Also require that a node can serve clients: as a primary, or as a replica in sync that counts for quorum commit'
-complete -c tanist -n "__fish_tanist_using_subcommand health" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand health" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand health" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand health" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l port -d 'Port of the node [default: that in TANIST_TOPOLOGY, or 6379]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l name -d 'Name of the group [default: TANIST_GROUP, or the group of the node]' -r
-complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l timeout -d 'Give up after this many seconds' -r
+complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l timeout -d 'How long to wait for the new primary; a bare number means seconds' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l allow-lost-writes -d 'Switch over even if that can lose writes: with only sentinels of Redis, or if the sentinel cannot reach the primary'
-complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand step-down" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l port -d 'Port to listen on' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l bind -d 'Address to listen on' -r
-complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l name -d 'Name of the group [default: TANIST_GROUP, or the only group of the sentinels]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l unixsocket -d 'Also listen on this Unix socket' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l unixsocketperm -d 'Permissions of that socket, such as 660 [default: by the umask]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l sentinel-port -d 'Port on which clients that are configured for sentinels get the address of this proxy' -r
@@ -408,12 +436,19 @@ complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l metrics-port -d 
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l server-cert -d 'Require TLS of clients, with this certificate. Without it, their TLS is passed through, and a failover closes it' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l server-key -d 'Key of that certificate' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l client-cacert -d 'Require certificates of clients, issued by these authorities' -r
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -s u -l node -l url -d 'Any node or sentinel, as HOST:PORT or as a URL such as rediss://USER:PASSWORD@HOST:PORT' -r
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l sentinel -d 'Sentinels of a group, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l cluster -d 'Nodes of a cluster, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l dir -d 'Directory of a group or cluster that `tanist up` has started' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l name -d 'Name of the group, if its sentinels have several' -r
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l no-sessions -d 'Only copy bytes: nodes log no replies, and a failover closes the connections'
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l encrypt -d 'Connect to the primary with TLS. Clients then need no certificate: use it with --bind 127.0.0.1 or --client-cacert'
-complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l tls -d 'Connect with TLS; a temporary group then uses it, too'
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand server" -s h -l help -d 'Print help (see more with \'--help\')'

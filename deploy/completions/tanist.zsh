@@ -39,7 +39,7 @@ _arguments "${_arguments_options[@]}" : \
 '--sentinel-port=[Port of the first sentinel; the others follow \[default in a new group\: 26379\]]:SENTINEL_PORT:_default' \
 '(--shards)--proxy-port=[Port of the proxy \[default\: its last one, or 6378 with the default --port, or any free one\]]:PROXY_PORT:_default' \
 '--name=[Name that clients send to the sentinels \[default in a new group\: tanist\]]:NAME:_default' \
-'--down-after=[How long a node must be unreachable before the sentinels consider it down, in milliseconds \[default in a new group\: 1000\]]:MS:_default' \
+'--down-after=[How long a node must be unreachable before the sentinels consider it down; a bare number means milliseconds \[default in a new group\: 1s\]]:TIME:_default' \
 '*--directive=[Directive for every node, '\''NAME VALUE'\''; can be repeated]:LINE:_default' \
 '*--sentinel-directive=[Directive for every sentinel; %name% is the group'\''s name; can be repeated]:LINE:_default' \
 '--server-bin=[Server program to run, such as /usr/bin/redis-server \[default in a new group\: Tanist\]]:PATH:_files' \
@@ -65,7 +65,7 @@ _arguments "${_arguments_options[@]}" : \
 '--quorum-commit[Use quorum commit as soon as all listed hosts have joined; a new, empty group refuses writes until then \[default\: TANIST_QUORUM_COMMIT\]]' \
 '--discard-data[Replace the data of this host'\''s node with that of the group]' \
 '--own-settings[Do not copy the users and settings of the group'\''s nodes]' \
-'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
@@ -74,16 +74,21 @@ _arguments "${_arguments_options[@]}" : \
 ;;
 (leave)
 _arguments "${_arguments_options[@]}" : \
-'--sentinel=[A sentinel of the group; without HOST, the one that leaves. Passwords are read as for '\''tanist status'\'' \[default\: 127.0.0.1\:26379 if it replies, or the one in /etc/tanist/sentinel.conf\]]:HOST:PORT:_default' \
-'--name=[Name of the group, if the sentinel has several]:NAME:_default' \
 '()--port=[Port of the node that leaves \[default\: that in TANIST_TOPOLOGY, or 6379\]]:PORT:_default' \
-'--timeout=[How long to wait for each step, in seconds]:TIMEOUT:_default' \
+'--timeout=[How long to wait for each step; a bare number means seconds]:TIME:_default' \
+'-u+[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--node=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--url=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--sentinel=[Sentinels of a group, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--cluster=[Nodes of a cluster, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--dir=[Directory of a group or cluster that \`tanist up\` has started]:DIR:_files' \
+'--name=[Name of the group, if its sentinels have several]:NAME:_default' \
 '--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
 '--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
-'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
@@ -107,14 +112,14 @@ _arguments "${_arguments_options[@]}" : \
             (create)
 _arguments "${_arguments_options[@]}" : \
 '--replicas=[Number of replicas in a shard]:COUNT:_default' \
-'--timeout=[How long to wait for the nodes to agree and for a replica to be in sync, in seconds]:TIMEOUT:_default' \
+'--timeout=[How long to wait for the nodes to agree and for a replica to be in sync; a bare number means seconds]:TIME:_default' \
 '--user=[Log in as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '(--yes)--dry-run[Only show the plan]' \
 '--yes[Carry out the plan without asking]' \
-'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
@@ -123,9 +128,9 @@ _arguments "${_arguments_options[@]}" : \
 ;;
 (migrate)
 _arguments "${_arguments_options[@]}" : \
-'--from=[A node of the old cluster]:HOST:PORT:_default' \
+'--from=[A node of the old cluster, as HOST\:PORT or as a URL]:ADDRESS:_default' \
 '--source-user=[Log in to the old cluster as this user, which needs all permissions \[default\: as to the new nodes\]]:USER:_default' \
-'--timeout=[How long to wait for the nodes to agree and for a replica to be in sync, in seconds]:TIMEOUT:_default' \
+'--timeout=[How long to wait for the nodes to agree and for a replica to be in sync; a bare number means seconds]:TIME:_default' \
 '--user=[Log in as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
@@ -133,7 +138,7 @@ _arguments "${_arguments_options[@]}" : \
 '--discard-data[Delete the keys of the new cluster first, such as those of an earlier attempt]' \
 '(--yes)--dry-run[Only show the plan]' \
 '--yes[Carry out the plan without asking]' \
-'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
@@ -143,20 +148,25 @@ _arguments "${_arguments_options[@]}" : \
 (add)
 _arguments "${_arguments_options[@]}" : \
 '--replicas=[Number of replicas in a shard \[default\: as in most shards\]]:COUNT:_default' \
-'--cluster=[A node of the cluster. The password is read from REDISCLI_AUTH or TANIST_PASSWORD]:HOST:PORT:_default' \
+'-u+[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--node=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--url=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--cluster=[Nodes of a cluster, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--dir=[Directory of a group or cluster that \`tanist up\` has started]:DIR:_files' \
 '--by=[What the shards get equal parts of]:MEASURE:((memory\:"The bytes of the keys and values"
 load\:"The processor time of the commands during five seconds; needs cluster-slot-stats-enabled"
 keys\:"The number of keys"
 slots\:"The number of slots"))' \
 '--tolerance=[Move nothing if all shards are within this many percent of an equal part]:PERCENT:_default' \
-'--timeout=[How long to wait for the nodes to agree and for a replica to be in sync, in seconds]:TIMEOUT:_default' \
+'--timeout=[How long to wait for the nodes to agree and for a replica to be in sync; a bare number means seconds]:TIME:_default' \
 '--user=[Log in as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
+'--sentinel=[Sentinels of a group, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
 '(--yes)--dry-run[Only show the plan]' \
 '--yes[Carry out the plan without asking]' \
-'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
@@ -165,20 +175,25 @@ slots\:"The number of slots"))' \
 ;;
 (remove)
 _arguments "${_arguments_options[@]}" : \
-'--cluster=[A node of the cluster. The password is read from REDISCLI_AUTH or TANIST_PASSWORD]:HOST:PORT:_default' \
+'-u+[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--node=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--url=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--cluster=[Nodes of a cluster, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--dir=[Directory of a group or cluster that \`tanist up\` has started]:DIR:_files' \
 '--by=[What the shards get equal parts of]:MEASURE:((memory\:"The bytes of the keys and values"
 load\:"The processor time of the commands during five seconds; needs cluster-slot-stats-enabled"
 keys\:"The number of keys"
 slots\:"The number of slots"))' \
 '--tolerance=[Move nothing if all shards are within this many percent of an equal part]:PERCENT:_default' \
-'--timeout=[How long to wait for the nodes to agree and for a replica to be in sync, in seconds]:TIMEOUT:_default' \
+'--timeout=[How long to wait for the nodes to agree and for a replica to be in sync; a bare number means seconds]:TIME:_default' \
 '--user=[Log in as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
+'--sentinel=[Sentinels of a group, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
 '(--yes)--dry-run[Only show the plan]' \
 '--yes[Carry out the plan without asking]' \
-'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
@@ -187,20 +202,25 @@ slots\:"The number of slots"))' \
 ;;
 (rebalance)
 _arguments "${_arguments_options[@]}" : \
-'--cluster=[A node of the cluster. The password is read from REDISCLI_AUTH or TANIST_PASSWORD]:HOST:PORT:_default' \
+'-u+[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--node=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--url=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--cluster=[Nodes of a cluster, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--dir=[Directory of a group or cluster that \`tanist up\` has started]:DIR:_files' \
 '--by=[What the shards get equal parts of]:MEASURE:((memory\:"The bytes of the keys and values"
 load\:"The processor time of the commands during five seconds; needs cluster-slot-stats-enabled"
 keys\:"The number of keys"
 slots\:"The number of slots"))' \
 '--tolerance=[Move nothing if all shards are within this many percent of an equal part]:PERCENT:_default' \
-'--timeout=[How long to wait for the nodes to agree and for a replica to be in sync, in seconds]:TIMEOUT:_default' \
+'--timeout=[How long to wait for the nodes to agree and for a replica to be in sync; a bare number means seconds]:TIME:_default' \
 '--user=[Log in as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
+'--sentinel=[Sentinels of a group, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
 '(--yes)--dry-run[Only show the plan]' \
 '--yes[Carry out the plan without asking]' \
-'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
@@ -208,15 +228,15 @@ slots\:"The number of slots"))' \
 ;;
 (move)
 _arguments "${_arguments_options[@]}" : \
-'--to=[Any node of the shard that gets them. The password is read from REDISCLI_AUTH or TANIST_PASSWORD]:HOST:PORT:_default' \
-'--timeout=[How long to wait for the nodes to agree and for a replica to be in sync, in seconds]:TIMEOUT:_default' \
+'--to=[Any node of the shard that gets them, as HOST\:PORT or as a URL]:ADDRESS:_default' \
+'--timeout=[How long to wait for the nodes to agree and for a replica to be in sync; a bare number means seconds]:TIME:_default' \
 '--user=[Log in as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '(--yes)--dry-run[Only show the plan]' \
 '--yes[Carry out the plan without asking]' \
-'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help]' \
 '--help[Print help]' \
@@ -225,7 +245,7 @@ _arguments "${_arguments_options[@]}" : \
 ;;
 (wait)
 _arguments "${_arguments_options[@]}" : \
-'--timeout=[Give up after this many seconds \[default\: never\]]:SECONDS:_default' \
+'--timeout=[Give up after this time; a bare number means seconds \[default\: never\]]:TIME:_default' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
 && ret=0
@@ -236,36 +256,44 @@ esac
 ;;
 (status)
 _arguments "${_arguments_options[@]}" : \
-'(--sentinel --cluster)--dir=[Directory of the group]:DIR:_files' \
-'--sentinel=[A sentinel of a group that \`tanist up\` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
-'(--sentinel)--cluster=[A node of a cluster that \`tanist up\` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD]:HOST:PORT:_default' \
-'--name=[Name of the group, if the sentinel has several]:NAME:_default' \
+'--wait=[Wait up to this time until the group is healthy; a bare number means seconds]:TIME:_default' \
+'-u+[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--node=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--url=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--sentinel=[Sentinels of a group, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--cluster=[Nodes of a cluster, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--dir=[Directory of a group or cluster that \`tanist up\` has started]:DIR:_files' \
+'--name=[Name of the group, if its sentinels have several]:NAME:_default' \
+'--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
-'--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
-'--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
-'--wait=[Wait up to this many seconds until the group is healthy]:S:_default' \
-'--tls[Connect with TLS; a temporary group then uses it, too]' \
-'--any-host[Accept certificates of the authorities for any host]' \
 '--json[Print the status as JSON]' \
 '--agree[Require only that all members agree, for a group that is too small to survive a failure]' \
+'--tls[Connect with TLS, as rediss\:// and the following options also do]' \
+'--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
 && ret=0
 ;;
 (serve)
 _arguments "${_arguments_options[@]}" : \
-'(--sentinel --cluster)--dir=[Directory of the group]:DIR:_files' \
-'--sentinel=[A sentinel of a group that \`tanist up\` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
-'(--sentinel)--cluster=[A node of a cluster that \`tanist up\` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD]:HOST:PORT:_default' \
-'--name=[Name of the group, if the sentinel has several]:NAME:_default' \
+'--listen=[Address to listen on]:HOST:PORT:_default' \
+'*--allow-host=[A public name under which browsers reach the page; IP addresses and private names are always accepted]:NAME:_default' \
+'-u+[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--node=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--url=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--sentinel=[Sentinels of a group, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--cluster=[Nodes of a cluster, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--dir=[Directory of a group or cluster that \`tanist up\` has started]:DIR:_files' \
+'--name=[Name of the group, if its sentinels have several]:NAME:_default' \
+'--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
-'--listen=[Address to listen on]:HOST:PORT:_default' \
-'*--allow-host=[A public name under which browsers reach the page; IP addresses and private names are always accepted]:NAME:_default' \
-'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
@@ -273,37 +301,50 @@ _arguments "${_arguments_options[@]}" : \
 ;;
 (failover)
 _arguments "${_arguments_options[@]}" : \
-'--sentinel=[A sentinel of the group. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
-'--name=[Name of the group, if the sentinel has several]:NAME:_default' \
+'--to=[The replica that becomes the primary \[default\: the best one\]]:HOST[:PORT]:_default' \
+'--shard=[In a cluster\: any node of the shard]:HOST[:PORT]:_default' \
+'(--shard)--slot=[In a cluster\: any slot of the shard]:SLOT:_default' \
+'--timeout=[How long to wait for the new primary; a bare number means seconds]:TIME:_default' \
+'-u+[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--node=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--url=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--sentinel=[Sentinels of a group, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--cluster=[Nodes of a cluster, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--dir=[Directory of a group or cluster that \`tanist up\` has started]:DIR:_files' \
+'--name=[Name of the group, if its sentinels have several]:NAME:_default' \
+'--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
+'(--to)--allow-lost-writes[Switch over even if that can lose writes\: with only sentinels of Redis, or if the primary cannot be reached]' \
+'--tls[Connect with TLS, as rediss\:// and the following options also do]' \
+'--any-host[Accept certificates of the authorities for any host]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+&& ret=0
+;;
+(watch)
+_arguments "${_arguments_options[@]}" : \
+'--for=[End after this time; a bare number means seconds]:TIME:_default' \
+'--writers=[Number of clients that write; in a cluster, to each shard]:WRITERS:_default' \
+'--rate=[Writes per second and client]:RATE:_default' \
+'--max-gap=[Longest accepted time without an acknowledged write; a bare number means milliseconds]:TIME:_default' \
+'-u+[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--node=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--url=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--sentinel=[Sentinels of a group, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--cluster=[Nodes of a cluster, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--dir=[Directory of a group or cluster that \`tanist up\` has started]:DIR:_files' \
+'--name=[Name of the group, if its sentinels have several]:NAME:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
 '--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
-'--to=[The replica that becomes the primary \[default\: the best one\]]:HOST[:PORT]:_default' \
-'--timeout=[How long to wait for the new primary, in seconds]:TIMEOUT:_default' \
-'--tls[Connect with TLS; a temporary group then uses it, too]' \
-'--any-host[Accept certificates of the authorities for any host]' \
-'(--to)--allow-lost-writes[Switch over even if that can lose writes\: with only sentinels of Redis, or if the sentinel cannot reach the primary]' \
-'-h[Print help]' \
-'--help[Print help]' \
-&& ret=0
-;;
-(watch)
-_arguments "${_arguments_options[@]}" : \
-'--sentinel=[A sentinel of a group that \`tanist up\` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
-'(--sentinel)--cluster=[A node of a cluster that \`tanist up\` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD]:HOST:PORT:_default' \
-'--name=[Name of the group, if the sentinel has several]:NAME:_default' \
-'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
-'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
-'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
-'--for=[End after this many seconds]:S:_default' \
-'--writers=[Number of clients that write; in a cluster, to each shard]:WRITERS:_default' \
-'--rate=[Writes per second and client]:RATE:_default' \
-'--max-gap=[Longest accepted time without an acknowledged write, in milliseconds]:MS:_default' \
-'--tls[Connect with TLS; a temporary group then uses it, too]' \
-'--any-host[Accept certificates of the authorities for any host]' \
 '--json[Print the report as JSON]' \
+'--tls[Connect with TLS, as rediss\:// and the following options also do]' \
+'--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
 && ret=0
@@ -319,21 +360,24 @@ _arguments "${_arguments_options[@]}" : \
 (drill)
 _arguments "${_arguments_options[@]}" : \
 '--runs=[Number of runs; with several, the report shows medians]:RUNS:_default' \
-'--dir=[Use the running group in this directory instead of a temporary one]:DIR:_files' \
-'--sentinel=[A sentinel of a group that \`tanist up\` did not start. Passwords are read from REDISCLI_AUTH, or from TANIST_PASSWORD for the nodes and TANIST_SENTINEL_PASSWORD for the sentinels]:HOST:PORT:_default' \
-'(--sentinel)--cluster=[A node of a cluster that \`tanist up\` did not start. The password is read from REDISCLI_AUTH or TANIST_PASSWORD]:HOST:PORT:_default' \
-'--name=[Name of the group, if the sentinel has several]:NAME:_default' \
-'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
-'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
-'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--writers=[Number of clients that write]:WRITERS:_default' \
 '--confirming=[How many of these clients send WAIT 1 after each write]:CONFIRMING:_default' \
 '--pipeline=[Writes that a client sends before it reads the replies]:PIPELINE:_default' \
 '--rate=[Maximum writes per second and client \[default\: no limit\]]:RATE:_default' \
-'--warm-up=[Time of writing before the fault, in milliseconds]:MS:_default' \
-'--patience=[Time limit for the failover, and then for the recovery, in seconds]:S:_default' \
-'--down-for=[How long the primary stays down, stopped or cut off, in milliseconds \[default\: 0 for reboot and outage, 8000 for cut-off, else until the failover is complete\]]:MS:_default' \
-'--down-after=[down-after-milliseconds of the sentinels, or cluster-node-timeout \[default\: 1000, and silent-after-milliseconds 300\]]:MS:_default' \
+'--warm-up=[Time of writing before the fault; a bare number means milliseconds]:TIME:_default' \
+'--patience=[Time limit for the failover, and then for the recovery; a bare number means seconds]:TIME:_default' \
+'--down-for=[How long the primary stays down, stopped or cut off; a bare number means milliseconds \[default\: 0 for reboot and outage, 8s for cut-off, else until the failover is complete\]]:TIME:_default' \
+'-u+[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--node=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--url=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--sentinel=[Sentinels of a group, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--cluster=[Nodes of a cluster, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--dir=[Directory of a group or cluster that \`tanist up\` has started]:DIR:_files' \
+'--name=[Name of the group, if its sentinels have several]:NAME:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
+'--down-after=[down-after-milliseconds of the sentinels, or cluster-node-timeout; a bare number means milliseconds \[default\: 1s, and silent-after-milliseconds 300\]]:TIME:_default' \
 '(--sentinels --sentinel-directive --sentinel-bin --proxies)--shards=[Test a cluster with this many shards instead of a group with sentinels; the fault hits the first shard]:N:_default' \
 '--nodes=[Number of nodes, at least 2 \[default\: 3; in each shard of a cluster\: 2\]]:NODES:_default' \
 '--sentinels=[Number of sentinels \[default\: 3\]]:SENTINELS:_default' \
@@ -342,12 +386,14 @@ _arguments "${_arguments_options[@]}" : \
 '*--sentinel-directive=[Directive for every sentinel; %name% is the group'\''s name; can be repeated]:LINE:_default' \
 '--server-bin=[Server program to test, such as /usr/bin/redis-server \[default\: Tanist\]]:PATH:_files' \
 '--sentinel-bin=[Sentinel program to test, such as /usr/bin/redis-sentinel \[default\: Tanist\]]:PATH:_files' \
+'--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
 '--json[Print the report as JSON]' \
 '--accept-loss[With --dir\: also cause a fault that deletes the group'\''s own data, such as an outage without append-only files]' \
-'--tls[Connect with TLS; a temporary group then uses it, too]' \
-'--any-host[Accept certificates of the authorities for any host]' \
 '--coordinated[Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist'\''s failover is always coordinated]' \
-'(--sentinel --cluster --shards)--proxy[Let as many clients again write through tanist proxy, and report their errors and duplicates]' \
+'(-u --node --sentinel --cluster --shards)--proxy[Let as many clients again write through tanist proxy, and report their errors and duplicates]' \
+'--tls[Connect with TLS, as rediss\:// and the following options also do]' \
+'--any-host[Accept certificates of the authorities for any host]' \
 '--proxies[For cut-off\: connect the hosts through local proxies, also as root]' \
 '--keep[Keep the directory of the temporary group]' \
 '-h[Print help (see more with '\''--help'\'')]' \
@@ -372,7 +418,7 @@ outage\:"Kill all nodes at once and start them again"
 full-disk\:"Let all writes to the primary'\''s files fail until the failover; no write may be lost"))' \
 '--writers=[Number of clients that write]:WRITERS:_default' \
 '--rate=[Maximum writes per second and client \[default\: no limit\]]:RATE:_default' \
-'--down-after=[down-after-milliseconds of the sentinels, or cluster-node-timeout \[default\: 1000, and silent-after-milliseconds 300\]]:MS:_default' \
+'--down-after=[down-after-milliseconds of the sentinels, or cluster-node-timeout; a bare number means milliseconds \[default\: 1s, and silent-after-milliseconds 300\]]:TIME:_default' \
 '(--sentinels --sentinel-directive --sentinel-bin --proxies)--shards=[Test a cluster with this many shards instead of a group with sentinels; the fault hits the first shard]:N:_default' \
 '--nodes=[Number of nodes, at least 2 \[default\: 3; in each shard of a cluster\: 2\]]:NODES:_default' \
 '--sentinels=[Number of sentinels \[default\: 3\]]:SENTINELS:_default' \
@@ -420,16 +466,19 @@ _arguments "${_arguments_options[@]}" : \
 ;;
 (doctor)
 _arguments "${_arguments_options[@]}" : \
-'--sentinel=[A sentinel of the group]:HOST:PORT:_default' \
-'--node=[Any node of the group or cluster]:HOST:PORT:_default' \
+'--fail-on=[The lowest severity that makes the exit status 1]:SEVERITY:(note warning critical)' \
+'-u+[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--node=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--url=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--sentinel=[Sentinels of a group, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--cluster=[Nodes of a cluster, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
 '--dir=[Directory of a group or cluster that \`tanist up\` has started]:DIR:_files' \
-'(--dir)--name=[Name of the group, if its sentinels have several]:NAME:_default' \
+'--name=[Name of the group, if its sentinels have several]:NAME:_default' \
+'--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
-'--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
-'--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
-'--fail-on=[The lowest severity that makes the exit status 1]:SEVERITY:(note warning critical)' \
 '--data=[Size of all keys and values \[default\: 1gb\]]:SIZE:_default' \
 '--value-size=[Average size of a value \[default\: 256\]]:SIZE:_default' \
 '--ops=[Operations per second at the peak \[default\: 10k\]]:NUMBER:_default' \
@@ -443,9 +492,9 @@ _arguments "${_arguments_options[@]}" : \
 '*--zones=[Number of available zones, or their names \[default\: 3\]]:NUMBER|NAMES:_default' \
 '--host-memory=[Memory of a host \[default\: 16gb\]]:SIZE:_default' \
 '--host-cores=[Processor cores of a host \[default\: 8\]]:NUMBER:_default' \
-'--tls[Connect with TLS; a temporary group then uses it, too]' \
-'--any-host[Accept certificates of the authorities for any host]' \
 '--json[Print the report as JSON]' \
+'--tls[Connect with TLS, as rediss\:// and the following options also do]' \
+'--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
 && ret=0
@@ -470,7 +519,7 @@ _arguments "${_arguments_options[@]}" : \
 '--ignore-slots[In a cluster, also restore a backup that lacks slots of the shard. That deletes their keys]' \
 '--new-group[Take the node out of its group and begin a new one, as for the test of a backup or with a clone of a host]' \
 '--replace-group[Replace the data of the node'\''s group without a question]' \
-'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
@@ -525,7 +574,7 @@ _arguments "${_arguments_options[@]}" : \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--ready[Also require that a node can serve clients\: as a primary, or as a replica in sync that counts for quorum commit]' \
-'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
@@ -535,14 +584,14 @@ _arguments "${_arguments_options[@]}" : \
 _arguments "${_arguments_options[@]}" : \
 '--port=[Port of the node \[default\: that in TANIST_TOPOLOGY, or 6379\]]:PORT:_default' \
 '--name=[Name of the group \[default\: TANIST_GROUP, or the group of the node\]]:NAME:_default' \
-'--timeout=[Give up after this many seconds]:TIMEOUT:_default' \
+'--timeout=[How long to wait for the new primary; a bare number means seconds]:TIME:_default' \
 '--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
 '--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--allow-lost-writes[Switch over even if that can lose writes\: with only sentinels of Redis, or if the sentinel cannot reach the primary]' \
-'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
@@ -552,7 +601,6 @@ _arguments "${_arguments_options[@]}" : \
 _arguments "${_arguments_options[@]}" : \
 '--port=[Port to listen on]:PORT:_default' \
 '--bind=[Address to listen on]:BIND:_default' \
-'--name=[Name of the group \[default\: TANIST_GROUP, or the only group of the sentinels\]]:NAME:_default' \
 '--unixsocket=[Also listen on this Unix socket]:FILE:_default' \
 '--unixsocketperm=[Permissions of that socket, such as 660 \[default\: by the umask\]]:MODE:_default' \
 '--sentinel-port=[Port on which clients that are configured for sentinels get the address of this proxy]:PORT:_default' \
@@ -561,12 +609,21 @@ _arguments "${_arguments_options[@]}" : \
 '--server-cert=[Require TLS of clients, with this certificate. Without it, their TLS is passed through, and a failover closes it]:FILE:_default' \
 '--server-key=[Key of that certificate]:FILE:_default' \
 '--client-cacert=[Require certificates of clients, issued by these authorities]:FILE:_default' \
+'-u+[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--node=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--url=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--sentinel=[Sentinels of a group, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--cluster=[Nodes of a cluster, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--dir=[Directory of a group or cluster that \`tanist up\` has started]:DIR:_files' \
+'--name=[Name of the group, if its sentinels have several]:NAME:_default' \
+'--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--no-sessions[Only copy bytes\: nodes log no replies, and a failover closes the connections]' \
 '--encrypt[Connect to the primary with TLS. Clients then need no certificate\: use it with --bind 127.0.0.1 or --client-cacert]' \
-'--tls[Connect with TLS; a temporary group then uses it, too]' \
+'--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
@@ -607,7 +664,7 @@ _tanist_commands() {
 'cluster:Create a cluster, add or remove nodes, or even out its shards' \
 'status:Show the state of a group or a cluster' \
 'serve:Show the state of a group or a cluster in a browser' \
-'failover:Replace the primary in a planned switchover, without losing a write' \
+'failover:Replace the primary of a group or a shard, without losing a write' \
 'watch:Write to a group, or to each shard of a cluster, while you work on it, and report gaps and lost writes' \
 'down:Stop a group and keep its data' \
 'drill:Make the primary fail and report which writes were lost' \
