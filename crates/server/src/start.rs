@@ -24,6 +24,7 @@ use std::time::Duration;
 use tanist_config::choice::Choice;
 use tanist_config::{CommandLine, Loaded, ServerConfig};
 use tanist_node::{Address, Identity, Node, Output, Outputs, Seeds, ShutdownRequest};
+use tanist_replication::Restoration;
 use tanist_runtime::affinity::{self, Work};
 use tanist_runtime::daemon::Startup;
 use tanist_runtime::durable::{Os, run_blocking};
@@ -229,6 +230,8 @@ fn serve(
     let (files, states) = Files::new(state_file.path());
     files.claim(node.config())?;
     files.mark_snapshot(node.config());
+    let is_restore =
+        durable.as_ref().is_some_and(|state| matches!(state.restoration, Some(Restoration::Requested(_))));
     if let Some(durable) = durable {
         node.restore_state(durable);
         node.check_before_loading()?;
@@ -298,7 +301,7 @@ fn serve(
         tokio::task::spawn_local(io::run(Rc::new(IoThread::new(0, shared.clone()))));
         supervisor.status("Loading the data");
         let (pause, launcher_alarm) = (alarm()?, alarm()?);
-        let mut loading = pin!(load(&shared, source, &pause));
+        let mut loading = pin!(load(&shared, source, is_restore, &pause));
         loop {
             tokio::select! {
                 loaded = &mut loading => break loaded?,
@@ -346,8 +349,13 @@ fn hash_seed(config: &ServerConfig, rng: &mut Rng) -> [u64; 2] {
     }
 }
 
-/// Loads the data, and opens the append-only file.
-async fn load(shared: &Arc<SharedNode>, source: Source, alarm: &KernelTimer) -> Result<(), String> {
+/// Loads the data, and opens the append-only file. `is_restore`: `tanist restore` has chosen the files.
+async fn load(
+    shared: &Arc<SharedNode>,
+    source: Source,
+    is_restore: bool,
+    alarm: &KernelTimer,
+) -> Result<(), String> {
     if matches!(source, Source::Snapshot) {
         // This thread's arena of the allocator then has the data, and reuses its memory.
         return tanist_storage::load(&FileThread::with_alarm(shared, alarm), source).await;
@@ -355,14 +363,22 @@ async fn load(shared: &Arc<SharedNode>, source: Source, alarm: &KernelTimer) -> 
     // On a thread of its own, since syncing the files may take long and clients need replies meanwhile.
     let (sender, loaded) = tokio::sync::oneshot::channel();
     // Without a receiver the process is ending.
-    let load = move |host: &FileThread<'_>| _ = sender.send(run_blocking(load_files(host, source)));
+    let load =
+        move |host: &FileThread<'_>| _ = sender.send(run_blocking(load_files(host, source, is_restore)));
     files::spawn("load", shared, load).map_err(|e| e.to_string())?;
     loaded.await.map_err(|_| "Loading the append-only file failed.".to_owned())?
 }
 
-/// Loads the append-only file, and keeps a snapshot file with other data.
-async fn load_files(host: &FileThread<'_>, source: Source) -> Result<(), String> {
+/// Loads the append-only file unless it is outdated, and keeps a snapshot file with other data.
+async fn load_files(host: &FileThread<'_>, mut source: Source, is_restore: bool) -> Result<(), String> {
     let config = host.with_node(|node, _, _| node.config().clone());
+    let saved = host.with_node(|node, _, _| node.saved_snapshots().map(<[u64]>::to_vec));
+    if let Source::Files(manifest) = &source
+        && !is_restore
+        && tanist_storage::retire_if_outdated(&Os, &config, manifest, saved.as_deref()).await?
+    {
+        source = Source::Snapshot;
+    }
     let skipped = match &source {
         Source::Files(manifest) => SkippedSnapshot::find(&Os, &config, manifest).await,
         Source::Snapshot => None,

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use tanist_lab::{Directory, ports, wait_until};
 
-use super::{Server, directory, path, program};
+use super::{Server, directory, path, program, refused_start};
 
 fn mode(path: &Path) -> u32 {
     fs::metadata(path).unwrap().mode() & 0o777
@@ -246,12 +246,67 @@ fn earlier_snapshot_that_was_copied_back_is_kept_and_named_in_the_log() {
     assert!(!exists(&server, "dump.rdb.not-loaded-2"));
 }
 
+/// Runs a server with `appendonly yes` and these arguments, then one with `no`. Each gets its commands.
+fn run_with_and_without_log(name: &str, args: &[&str], [with, without]: [&[&str]; 2]) -> Server {
+    let run = |server: &Server, lines: &[&str]| {
+        lines.iter().for_each(|line| assert_eq!(server.connect().command(line), "OK", "{line}"));
+    };
+    let server = Server::start(name, &[&["--appendonly", "yes"], args].concat());
+    run(&server, with);
+    let server = restart(server, &["--save", "3600 1"], |_| await_later_time());
+    run(&server, without);
+    server
+}
+
 #[test]
-fn snapshot_of_a_run_without_the_append_only_file_is_kept() {
-    let server = Server::start("run-without", &["--appendonly", "yes"]);
-    let server = restart(server, &[], |_| await_later_time());
-    assert_eq!(server.connect().command("SET k v"), "OK");
-    let server = restart(server, &["--appendonly", "yes"], |_| {});
+fn snapshot_of_a_later_run_without_the_append_only_file_is_loaded() {
+    const SAVING: &[&str] = &["--save", "3600 1"];
+    const UNSAVED: &[&str] = &["--save", ""];
+    let primary = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let follow = format!("REPLICAOF 127.0.0.1 {}", primary.local_addr().unwrap().port());
+    // A node that has been a replica has a state file.
+    let as_member = [&follow, "REPLICAOF NO ONE", "SET k new"];
+    let cases: [(_, _, [&[&str]; 2], _); 5] = [
+        ("log-was-empty", UNSAVED, [&[], &["SET k new"]], "new"),
+        ("log-continued", SAVING, [&["SET k old"], &["SET k new"]], "new"),
+        ("log-flushed", SAVING, [&["SET k old"], &["FLUSHALL"]], ""),
+        ("log-of-member", UNSAVED, [&["SET k old"], &as_member], "new"),
+        ("log-skipped-by-mistake", UNSAVED, [&["SET k old"], &[]], "old"),
+    ];
+    for (name, args, commands, value) in cases {
+        let mut server = run_with_and_without_log(name, args, commands);
+        for _ in 0..2 {
+            server = restart(server, &["--appendonly", "yes"], |_| {});
+            assert_eq!(server.connect().command("GET k"), value, "{name}: {}", server.log());
+            assert_eq!(exists(&server, "appendonlydir.replaced"), value != "old", "{name}");
+            assert!(!exists(&server, "appendonlydir.replaced-2"), "{name}");
+        }
+    }
+}
+
+#[test]
+fn operator_chooses_between_the_append_only_file_and_a_later_run_with_other_data() {
+    for (moved, value) in [("appendonlydir", "new"), ("dump.rdb", "old")] {
+        let name = format!("choice-{value}");
+        let dir = run_with_and_without_log(&name, &["--save", ""], [&["SET k old"], &["SET k new"]]).stop();
+        let text = refused_start(&dir, &["--appendonly", "yes"]);
+        assert!(text.contains(&format!("{moved} away")), "{text}");
+        fs::rename(dir.join(moved), dir.join("away")).unwrap();
+        assert_eq!(Server::start_in(dir, &["--appendonly", "yes"]).connect().command("GET k"), value);
+    }
+}
+
+#[test]
+fn append_only_file_that_was_put_back_is_loaded_despite_a_later_snapshot() {
+    let server =
+        run_with_and_without_log("log-put-back", &["--save", "3600 1"], [&["SET k old"], &["SET k new"]]);
+    let server = restart(server, &["--appendonly", "yes"], |dir| {
+        await_later_time();
+        for (from, to) in [("appendonlydir", "backup"), ("backup", "appendonlydir")] {
+            fs::rename(dir.join(from), dir.join(to)).unwrap();
+        }
+    });
+    assert_eq!(server.connect().command("GET k"), "old");
     assert!(exists(&server, "dump.rdb.not-loaded-1"), "{}", server.log());
 }
 
@@ -277,6 +332,7 @@ fn snapshot_of_another_user_is_kept() {
     let dir = Server::start("own-user", &["--appendonly", "yes"]).stop();
     let (backup, snapshot) = (fs::read(other.dir.join("dump.rdb")).unwrap(), dir.join("dump.rdb"));
     fs::write(&snapshot, &backup).unwrap();
+    fs::File::open(&snapshot).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
     // Only root can give a file away, and it must then lose its rights to that file.
     let mut command = std::process::Command::new("setpriv");
     if std::os::unix::fs::chown(&snapshot, Some(65534), None).is_ok() {

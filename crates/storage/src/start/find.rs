@@ -67,14 +67,7 @@ pub async fn find(
         }
         return Ok(Source::Files(manifest));
     }
-    let mut kept = location.dir.with_extension("replaced");
-    for number in 2.. {
-        if if_found(fs.metadata(&kept).await).map_err(failed)?.is_none() {
-            break;
-        }
-        kept.set_extension(format!("replaced-{number}"));
-    }
-    fs.rename(&location.dir, &kept).await.map_err(failed)?;
+    let kept = move_away(fs, &location).await.map_err(failed)?;
     tracing::warn!(
         "{} is newer than the append-only file of another server, and this node has saved it, so it is loaded. The \
          directory {} was renamed to {}.",
@@ -83,6 +76,18 @@ pub async fn find(
         kept.display()
     );
     Ok(Source::Snapshot)
+}
+
+/// Gives the directory of the append-only file an unused name. Returns that name.
+pub(super) async fn move_away(fs: &impl FileSystem, location: &Location) -> io::Result<PathBuf> {
+    let mut kept = location.dir.with_extension("replaced");
+    for number in 2.. {
+        if if_found(fs.metadata(&kept).await)?.is_none() {
+            break;
+        }
+        kept.set_extension(format!("replaced-{number}"));
+    }
+    fs.rename(&location.dir, &kept).await.map(|()| kept)
 }
 
 /// Returns the files that exist in the directory of the append-only file, so that new ones get other names.

@@ -6,16 +6,19 @@
 //!
 //! - `find`: which files exist and which are loaded; `contents`: what the bytes of a file show.
 //! - `snapshot`: loads the snapshot file and makes a base file of it; `append_only`: loads the append-only file.
+//! - `outdated`: prefers the snapshot of a later run without the append-only file.
 //! - `skipped_snapshot`: keeps a snapshot file that is not loaded.
 
 mod append_only;
 mod contents;
 mod find;
+mod outdated;
 mod skipped_snapshot;
 mod snapshot;
 
 pub(crate) use append_only::reload;
 pub use find::{Source, existing_files, find};
+pub use outdated::retire_if_outdated;
 pub use skipped_snapshot::SkippedSnapshot;
 pub(crate) use snapshot::{copy_or_link, feed_snapshot};
 

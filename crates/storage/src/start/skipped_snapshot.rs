@@ -1,6 +1,6 @@
 //! The snapshot file beside an append-only file, which is loaded instead.
 //!
-//! The file may be a backup that an operator has put there, or the only copy of a run with `appendonly no`. The next
+//! The file may be a backup that an operator has put there, or the only copy of another server's last run. The next
 //! save would replace it, so it gets a second name, and the log says how to load it. That is left out only if the file
 //! has no data, has the data of the append-only file or of its base, or is the node's last save from the same history.
 
@@ -18,7 +18,7 @@ use tanist_text::lossless;
 use tanist_types::LogPos;
 
 /// Maximum time between two steps of a save that follow each other. Snapshots store whole seconds.
-const SAVE_STEP: Duration = Duration::from_secs(2);
+pub(super) const SAVE_STEP: Duration = Duration::from_secs(2);
 
 /// A snapshot file with data that is not loaded.
 #[derive(Debug)]
@@ -33,14 +33,16 @@ pub struct SkippedSnapshot {
 
 /// The fields at the beginning of a snapshot, and its checksum.
 #[derive(Debug, Default)]
-struct Head {
+pub(super) struct Head {
     /// When the save began, in seconds since 1970.
     began: u64,
-    position: Option<LogPos>,
+    /// The version of Redis that the server has reported.
+    version: String,
+    pub(super) position: Option<LogPos>,
     /// Only in snapshots of Tanist.
-    lineage: Option<String>,
-    checksum: Option<u64>,
-    is_empty: bool,
+    pub(super) lineage: Option<String>,
+    pub(super) checksum: Option<u64>,
+    pub(super) is_empty: bool,
 }
 
 /// The append-only file before it is loaded.
@@ -117,22 +119,16 @@ impl SkippedSnapshot {
             SnapshotPoint::Earlier => is_last_save.unwrap_or_else(|| self.is_untouched_save()),
             // The node draws another id at each start until it appends to such a file.
             SnapshotPoint::SameLength if !self.log.has_replication_id => {
-                is_last_save.unwrap_or_else(|| self.was_created_by_save())
+                is_last_save.unwrap_or_else(|| self.head.is_save_of(&self.file))
             }
             SnapshotPoint::SameLength | SnapshotPoint::Unrelated => false,
         }
     }
 
-    /// Whether the file was created when the snapshot in it began, as far as the file system records that.
-    fn was_created_by_save(&self) -> bool {
-        let began = UNIX_EPOCH + Duration::from_secs(self.head.began);
-        self.file.created.is_none_or(|at| began < at + SAVE_STEP && at < began + SAVE_STEP)
-    }
-
     /// Whether the times of the file show a save that began before the last write, and no copy or move afterwards.
     fn is_untouched_save(&self) -> bool {
         let Metadata { created, modified, changed, .. } = self.file;
-        self.was_created_by_save()
+        self.head.is_save_of(&self.file)
             && created.or(modified) <= self.log.last_write
             && changed <= modified.map(|at| at + SAVE_STEP)
     }
@@ -177,7 +173,23 @@ async fn find_kept(fs: &impl FileSystem, path: &Path, file: &Metadata) -> Option
 }
 
 impl Head {
-    async fn read(fs: &impl FileSystem, path: &Path) -> io::Result<Head> {
+    /// Returns the beginning of the second in which the save began.
+    pub(super) fn began(&self) -> SystemTime {
+        UNIX_EPOCH + Duration::from_secs(self.began)
+    }
+
+    /// Whether the file was created when this snapshot began, as far as the file system records that.
+    pub(super) fn is_save_of(&self, file: &Metadata) -> bool {
+        let began = self.began();
+        file.created.is_none_or(|at| began < at + SAVE_STEP && at < began + SAVE_STEP)
+    }
+
+    /// A node without replicas and without the append-only file writes no field that Redis lacks.
+    pub(super) fn may_be_by_tanist(&self) -> bool {
+        self.lineage.is_some() || self.position.is_none() && self.version == tanist_node::REDIS_VERSION
+    }
+
+    pub(super) async fn read(fs: &impl FileSystem, path: &Path) -> io::Result<Head> {
         let (file, mut chunk) = (fs.open(path, Mode::Read).await?, vec![0; CHUNK]);
         let read = fs.read(&file, &mut chunk).await?;
         let mut reader = Reader::new(Limits::ANY);
@@ -189,6 +201,7 @@ impl Head {
                     let text = String::from_utf8(value.to_vec()).unwrap_or_default();
                     match key {
                         b"ctime" => head.began = text.parse::<u32>().map_or(0, u64::from),
+                        b"redis-ver" => head.version = text,
                         b"repl-offset" => head.position = text.parse().ok().map(LogPos),
                         b"tanist-lineage" => head.lineage = Some(text),
                         _ => {}
