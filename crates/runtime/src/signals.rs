@@ -1,7 +1,8 @@
 //! Signals for a clean shutdown.
 
 use std::io;
-use std::time::Duration;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio_stream::wrappers::SignalStream;
@@ -10,6 +11,24 @@ use tokio_stream::{StreamExt as _, StreamMap};
 /// The variable with the seconds for which the process keeps serving after SIGTERM. A load balancer, such as a service of
 /// Kubernetes, sends new connections for a while after that signal.
 const DRAIN_VARIABLE: &str = "TANIST_DRAIN_SECONDS";
+
+/// Maximum time by which [`extend_drain`] delays the shutdown. The rest of a supervisor's time limit is for saving the data.
+const MAX_EXTENSION: Duration = Duration::from_secs(30);
+
+/// Signals belong to the whole process, and so does their delay.
+static IS_DRAINING: AtomicBool = AtomicBool::new(false);
+static IS_EXTENDED: AtomicBool = AtomicBool::new(false);
+
+/// Returns whether SIGTERM has begun the delay of `TANIST_DRAIN_SECONDS`.
+#[must_use]
+pub fn is_draining() -> bool {
+    IS_DRAINING.load(Ordering::Relaxed)
+}
+
+/// Sets whether the process keeps serving when that delay is over, for at most 30 more seconds.
+pub fn extend_drain(is_needed: bool) {
+    IS_EXTENDED.store(is_needed, Ordering::Relaxed);
+}
 
 /// The delay between SIGTERM and the shutdown.
 #[derive(Debug)]
@@ -35,8 +54,13 @@ impl Drain {
         tracing::warn!("Shutting down in {} s because of SIGTERM ({DRAIN_VARIABLE}).", self.time.as_secs());
         let (time, (sender, receiver)) = (self.time, oneshot::channel());
         self.timer = Some(receiver);
+        IS_DRAINING.store(true, Ordering::Relaxed);
         let _ = std::thread::Builder::new().spawn(move || {
             std::thread::sleep(time);
+            let end = Instant::now() + MAX_EXTENSION;
+            while IS_EXTENDED.load(Ordering::Relaxed) && Instant::now() < end {
+                std::thread::sleep(Duration::from_millis(20));
+            }
             drop(sender);
         });
     }

@@ -6,4 +6,4 @@
 
 mod shell;
 
-pub use shell::{check_config, check_users, main};
+pub use shell::{check_config, check_users, main, main_with};

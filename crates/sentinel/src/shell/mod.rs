@@ -13,4 +13,4 @@ mod usage;
 mod users;
 
 pub use check::{check_config, check_users};
-pub use start::main;
+pub use start::{main, main_with};

@@ -39,6 +39,12 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Runs a sentinel until it exits. `args` starts with the program name.
 #[must_use]
 pub fn main(args: Vec<String>) -> ExitCode {
+    main_with(args, || {})
+}
+
+/// Like [`main`]. Calls `on_start` as soon as the process has its log and may start threads.
+#[must_use]
+pub fn main_with(args: Vec<String>, on_start: impl FnOnce()) -> ExitCode {
     match args.get(1).map(String::as_str) {
         Some("-v" | "--version") => {
             println!("Tanist sentinel v={VERSION} sha={}", tanist_version::COMMIT);
@@ -50,7 +56,7 @@ pub fn main(args: Vec<String>) -> ExitCode {
         }
         _ => {}
     }
-    match start(&args) {
+    match start(&args, on_start) {
         Ok(status) => ExitCode::from(status),
         Err(why) => {
             // Standard error may be closed.
@@ -63,7 +69,7 @@ pub fn main(args: Vec<String>) -> ExitCode {
 const HELP: &str = "Usage: tanist-sentinel /path/to/sentinel.conf [--directive value ...]\n\
                     The sentinel rewrites this file when its configuration changes: it should be writable.";
 
-fn start(args: &[String]) -> Result<u8, String> {
+fn start(args: &[String], on_start: impl FnOnce()) -> Result<u8, String> {
     let line = CommandLine::parse(args.get(1..).unwrap_or_default());
     let Some(file) = &line.file else {
         return Err("Name the configuration file, in which the sentinel also stores its state.".into());
@@ -94,6 +100,7 @@ fn start(args: &[String]) -> Result<u8, String> {
     unsafe {
         title::start(&server, Some(&file), "[sentinel]");
     }
+    on_start();
     affinity::configure(&server);
     OomScore::default().follow(&server, false);
     if let Some(warning) = supervisor.complaint(server.supervised) {
