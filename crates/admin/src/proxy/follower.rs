@@ -18,6 +18,7 @@ use super::RETRY;
 
 use crate::account::Account;
 use crate::client::{Client, Login, Lookup, fields};
+use crate::environment::Group;
 use crate::host;
 use crate::output::print_progress;
 use crate::sentinels::{self, PASSWORD_HINT};
@@ -116,7 +117,14 @@ impl Follower {
 
     fn connect(&self, sentinel: &Endpoint) -> Result<Client> {
         let mut client = sentinel.login(None)?;
-        sentinels::log_in(&mut client, &self.account)?;
+        sentinels::log_in(&mut client, &self.account).or_else(|error| {
+            // The file with the password may have changed since the start.
+            let now = Group::for_client().ok().and_then(|group| group.sentinel_password);
+            let Some(now) = now.filter(|now| Some(now) != self.account.password.as_ref()) else {
+                return Err(error);
+            };
+            sentinels::log_in(&mut client, &Account { password: Some(now), ..self.account.clone() })
+        })?;
         Ok(client)
     }
 
