@@ -8,6 +8,7 @@ use tanist_protocol::NodeStatus;
 use tanist_topology::Kind;
 
 use crate::account::Account;
+use crate::announcement::Notice;
 use crate::client::{Client, TlsOptions};
 use crate::cluster::Reading;
 use crate::diagnosis::MAX_MEMBERS;
@@ -51,6 +52,9 @@ impl Health {
         let mut client = login(group.password.as_deref())?;
         let listed = group.all_nodes().ok().filter(|_| !group.is_cluster()).map_or(0, |nodes| nodes.len());
         let reason = match reason_not_ready(&mut client, listed)? {
+            None if Notice::AwaitingPassword.is_on(&mut client).unwrap_or(false) => {
+                Some("not all nodes have accepted the password of this one yet".into())
+            }
             None if group.is_cluster() => reason_not_in_cluster(&mut client)?,
             None if listed > 0 => reason_not_reached(&mut client, &group)?,
             reason => reason,

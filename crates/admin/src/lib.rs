@@ -5,6 +5,7 @@
 #![forbid(unsafe_code)]
 
 pub mod account;
+pub mod announcement;
 pub mod client;
 pub mod cluster;
 pub mod diagnosis;

@@ -7,6 +7,7 @@ mod checks;
 mod local;
 mod removal;
 pub mod scaling;
+pub mod stopping;
 mod turn;
 
 use std::thread::sleep;

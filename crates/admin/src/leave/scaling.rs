@@ -36,7 +36,7 @@ pub fn remove_surplus(group: &Group, node: &mut Client, account: &Account) -> Re
         );
     }
     let mut gone: Vec<String> = down.into_iter().map(|member| member.host).collect();
-    gone.retain(|host| !is_listed(&host) && differ_by_number(host, &own.host));
+    gone.retain(|host| !is_listed(&host) && number_in_series(host, &own.host).is_some());
     gone.sort();
     gone.dedup();
     if gone.is_empty() {
@@ -47,19 +47,27 @@ pub fn remove_surplus(group: &Group, node: &mut Client, account: &Account) -> Re
         let ask = || -> Result<_> { Ok(account.reach(&address)?.request(&["PING"])?) };
         ask().with_context(|| format!("sentinel {address}"))?;
     }
-    let (place, name) = (Place::of_sentinel(&own.to_string()), Some(group.topology.name.clone()));
+    remove(group, &own, gone)
+}
+
+/// Removes hosts that are down, and may return. Returns them.
+pub(super) fn remove(group: &Group, sentinel: &Endpoint, gone: Vec<String>) -> Result<Vec<String>> {
+    let (place, name) = (Place::of_sentinel(&sentinel.to_string()), Some(group.topology.name.clone()));
     let target = TargetOptions { place, name, ..TargetOptions::default() };
     let leave = Leave { gone, port: None, timeout: STEP_TIMEOUT, target, origin: Origin::Orchestrator };
     leave.leave(&leave.target.find_named()?).map(|()| leave.gone)
 }
 
-/// Whether two host names are the same but for one number. Other hosts were added by an operator, and stay.
-fn differ_by_number(a: &str, b: &str) -> bool {
+/// Returns the numbers of two hosts whose names differ only in one number. Other hosts were added by an operator, and stay.
+pub(super) fn number_in_series(a: &str, b: &str) -> Option<(u64, u64)> {
     let same_kind = |x: &u8, y: &u8| x.is_ascii_digit() == y.is_ascii_digit();
     let [a, b] = [a, b].map(|host| Vec::from_iter(host.as_bytes().chunk_by(same_kind)));
     let differences: Vec<_> = a.iter().zip(&b).filter(|(x, y)| !x.eq_ignore_ascii_case(y)).collect();
-    a.len() == b.len()
-        && matches!(differences[..], [(x, y)] if x[0].is_ascii_digit() && y[0].is_ascii_digit())
+    let number = |digits| std::str::from_utf8(digits).ok()?.parse().ok();
+    match differences[..] {
+        [(x, y)] if a.len() == b.len() => number(x).zip(number(y)),
+        _ => None,
+    }
 }
 
 #[cfg(test)]
@@ -68,8 +76,8 @@ mod tests {
 
     #[test]
     fn only_hosts_of_the_same_series_are_removed() {
-        let is_sibling = |host| differ_by_number(host, "r1-0.r1-headless");
-        assert!(is_sibling("r1-12.r1-headless"));
+        let is_sibling = |host| number_in_series(host, "r1-0.r1-headless").is_some();
+        assert_eq!(number_in_series("r1-12.r1-headless", "r1-2.r1-headless"), Some((12, 2)));
         for other in ["r1-0.r1-headless", "r2-0.r2-headless", "r1-0.r1-other", "r1-3", "10.0.0.3", ""] {
             assert!(!is_sibling(other), "{other}");
         }

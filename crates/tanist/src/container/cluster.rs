@@ -13,6 +13,7 @@ use tanist_config::ServerConfig;
 use tanist_text::lossless;
 use tanist_topology::{Configuration, Endpoint, SYNC_ALWAYS};
 
+use super::passwords::{renew, with_current_passwords};
 use super::steward::Obstacle;
 
 /// Pause after an attempt that has failed, and after one that has found nothing to do.
@@ -47,11 +48,16 @@ pub(super) struct Keeper {
 }
 
 impl Keeper {
-    pub(super) fn run(self) {
+    pub(super) fn run(mut self) {
         let (mut convergence, mut obstacle) = (Convergence::new(self.account.clone()), Obstacle::default());
         let mut pause = RETRY;
         loop {
             sleep(pause);
+            let now = with_current_passwords(&self.group);
+            if renew(&mut self.account, &self.group.password, &now.password) {
+                convergence = Convergence::new(self.account.clone());
+            }
+            self.group = now;
             let result = self.advance(&mut convergence);
             pause = match result {
                 Ok(true) => Duration::ZERO,

@@ -3,10 +3,13 @@
 //! The arguments are those of the images of Redis and Valkey: options or a `.conf` file start a data node, everything
 //! else is a program and its arguments. If a file or environment variables describe a group (see [`Group`]), nodes and
 //! sentinels join it: `start` has their options, and `steward` does later what an operator would. `cluster` does both for the
-//! nodes of a cluster.
+//! nodes of a cluster. `memory`, `passwords` and `shutdown` adapt a member to an orchestrator such as Kubernetes.
 
 mod cluster;
 mod former_data;
+mod memory;
+mod passwords;
+mod shutdown;
 mod start;
 mod steward;
 
@@ -50,13 +53,14 @@ fn run(args: &[OsString]) -> Result<ExitCode> {
             let group = group()?;
             start::require_same_kind(&group, &args[1..])?;
             start::require_steward_access(&group, &args[1..])?;
-            let (options, companion) = start::server(&group, &args[1..]);
+            let (options, companions) = start::server(&group, &args[1..]);
             args.extend(options);
             let args = args.iter().map(|a| OsString::from_vec(lossless::bytes(a).into())).collect();
-            Ok(tanist_server::main_with(args, || companion.into_iter().for_each(Companion::spawn)))
+            Ok(tanist_server::main_with(args, || companions.into_iter().for_each(Companion::spawn)))
         }
         Some((Role::Sentinel, args)) => {
-            Ok(tanist_sentinel::main(start::sentinel_arguments(&group()?, texts(args))?))
+            let (args, companions) = start::sentinel(&group()?, texts(args))?;
+            Ok(tanist_sentinel::main_with(args, || companions.into_iter().for_each(Companion::spawn)))
         }
         _ => {
             // Returns only if the program cannot be started.

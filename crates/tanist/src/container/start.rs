@@ -16,16 +16,21 @@ use tanist_text::lossless;
 use tanist_topology::{Configuration, Endpoint, Kind, SYNC_ALWAYS, majority};
 
 use super::cluster::{self, Keeper};
-use super::former_data;
+use super::passwords::{self, Follower};
 use super::steward::{Quorum, Steward, node_account};
+use super::{former_data, memory, shutdown};
 
 /// The configuration of a sentinel that was started without one, in the working directory.
 const SENTINEL_FILE: &str = "sentinel.conf";
 
-/// What runs beside a node.
+/// What runs beside a node or a sentinel.
 pub(super) enum Companion {
     OfGroup(Steward),
     OfCluster(Keeper),
+    Passwords(Follower),
+    /// The group, and the port of the node.
+    NodeShutdown(Group, u16),
+    SentinelShutdown(Group),
 }
 
 impl Companion {
@@ -34,20 +39,23 @@ impl Companion {
         let run = || match self {
             Companion::OfGroup(steward) => steward.run(),
             Companion::OfCluster(keeper) => keeper.run(),
+            Companion::Passwords(follower) => follower.run(),
+            Companion::NodeShutdown(group, port) => shutdown::of_node(&group, port),
+            Companion::SentinelShutdown(group) => shutdown::of_sentinel(&group),
         };
         if let Err(error) = std::thread::Builder::new().name("steward".into()).spawn(run) {
             tracing::warn!(
-                "Can't start the thread that starts quorum commit, and adds and removes hosts: {error}"
+                "Can't start a thread that starts quorum commit, changes passwords or removes hosts: {error}"
             );
         }
     }
 }
 
-/// Returns the options for a data node with these arguments, and its companion if it needs one. What the user has set is not
+/// Returns the options for a data node with these arguments, and its companions. What the user has set is not
 /// changed.
-pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Companion>) {
+pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Vec<Companion>) {
     // The server reports errors in its configuration itself.
-    let Ok(own) = load(args) else { return (Vec::new(), None) };
+    let Ok(own) = load(args) else { return (Vec::new(), Vec::new()) };
     let port = node_port(group, &own);
     let mut set: BTreeSet<&str> = own.seen.keys().copied().collect();
     let mut config = of_file(group, Kind::Node, port);
@@ -77,14 +85,20 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Com
         // must not resume as a second primary.
         defaults.set("primary-resume-timeout", "0");
     }
-    let (all, mut companion) = (with_group_directives(group, args, &own, port), None);
+    let all = with_group_directives(group, args, &own, port);
+    let mut companions = Vec::from_iter(Follower::new(group, port, None).map(Companion::Passwords));
+    if let Some(host) = group.host.as_ref().filter(|_| !set.contains("maxmemory")) {
+        let has_run =
+            state_file(&all, &Endpoint::new(host, port)).exists() || cluster::map_file(&all).exists();
+        memory::default(group, &all, has_run).iter().for_each(|bytes| _ = defaults.set("maxmemory", bytes));
+    }
     if let Some(host) = group.host.as_ref().filter(|_| group.is_cluster()) {
         cluster::configure(group, host, &all, &mut defaults);
         let (this, account) = (Endpoint::new(host, port), node_account(group, &own.config.requirepass));
         if !group.topology.quorum_commit && !set.contains("quorum-commit") {
             warn_if_member(read_state(&state_file(&all, &this)));
         }
-        companion = Some(Companion::OfCluster(Keeper { this, account, group: group.clone() }));
+        companions.push(Companion::OfCluster(Keeper { this, account, group: group.clone() }));
     } else if let Some(host) = &group.host {
         let this = Endpoint::new(host, port);
         defaults.announce(host, None);
@@ -107,9 +121,11 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Option<Com
         if quorum.is_none() && !set.contains("quorum-commit") {
             warn_if_member(state);
         }
-        companion = Steward::new(group, this, &own.config.requirepass, quorum).map(Companion::OfGroup);
+        companions.extend(Steward::new(group, this, &own.config.requirepass, quorum).map(Companion::OfGroup));
+        companions
+            .extend(group.all_nodes_file.as_ref().map(|_| Companion::NodeShutdown(group.clone(), port)));
     }
-    ([config.options(), defaults.omit(&set).options()].concat(), companion)
+    ([config.options(), defaults.omit(&set).options()].concat(), companions)
 }
 
 /// Warns a node whose description lacks quorum commit, if it is a member.
@@ -257,8 +273,8 @@ fn first_primary(group: &Group, config: &ServerConfig, this: &Endpoint) -> Optio
     primary.filter(|primary| !primary.is(this))
 }
 
-/// Returns the arguments for a sentinel. Its configuration file is created if it does not exist.
-pub(super) fn sentinel_arguments(group: &Group, mut args: Vec<String>) -> Result<Vec<String>> {
+/// Returns the arguments for a sentinel, and its companions. Its configuration file is created if it does not exist.
+pub(super) fn sentinel(group: &Group, mut args: Vec<String>) -> Result<(Vec<String>, Vec<Companion>)> {
     if group.is_cluster() {
         bail!("the description has shards, and a cluster needs no sentinels");
     }
@@ -270,6 +286,8 @@ pub(super) fn sentinel_arguments(group: &Group, mut args: Vec<String>) -> Result
     if has_group && !file.exists() {
         create(group, &file).with_context(|| format!("cannot create {}", file.display()))?;
     }
+    passwords::forget_added(&file)
+        .with_context(|| format!("cannot remove former passwords from {}", file.display()))?;
     // Later arguments win.
     let [own_port, own_tls_port] = ["port", "tls-port"].map(|name| port_in(&file, &args[2..], name));
     let port = own_port.or(own_tls_port).unwrap_or_else(|| group.port(Kind::Sentinel));
@@ -292,7 +310,9 @@ pub(super) fn sentinel_arguments(group: &Group, mut args: Vec<String>) -> Result
     }
     args.splice(2..2, before.options());
     args.extend(after.options());
-    Ok(args)
+    let follower = Follower::new(group, port, Some(&file)).map(Companion::Passwords);
+    let shutdown = group.all_nodes_file.as_ref().map(|_| Companion::SentinelShutdown(group.clone()));
+    Ok((args, follower.into_iter().chain(shutdown).collect()))
 }
 
 /// Returns the port that the user has set in the file or in the options with this directive; `None` also for 0.
@@ -460,7 +480,7 @@ mod tests {
         };
         let sentinel = |args: &[&str]| {
             let args = ["tanist-sentinel"].iter().chain(args).map(|&arg| arg.to_owned()).collect();
-            sentinel_arguments(&group, args).unwrap()
+            super::sentinel(&group, args).unwrap().0
         };
         let options = server(&["--slaveof", "b", "1"]);
         assert!(has(&options, "--port 7000") && has(&options, "--maxclients 9"), "{options:?}");
@@ -481,7 +501,7 @@ mod tests {
         let end = "announce-ip a\nsentinel monitor mymaster b 6379 2\nsentinel silent-after-milliseconds mymaster 300\n";
         assert!(text.ends_with(end), "{text}");
         group.topology.nodes.clear();
-        let options = sentinel_arguments(&group, vec!["tanist-sentinel".into()]).unwrap();
+        let options = sentinel(&group, vec!["tanist-sentinel".into()]).unwrap().0;
         assert_eq!(options, ["tanist-sentinel", "sentinel.conf"]);
     }
 }

@@ -13,6 +13,8 @@ use tanist_admin::local_node;
 use tanist_protocol::{LinkState, NodeRole};
 use tanist_topology::{Endpoint, Kind};
 
+use super::passwords::{renew, with_current_passwords};
+
 /// Pause between two attempts to start quorum commit.
 const QUORUM_INTERVAL: Duration = Duration::from_millis(250);
 /// Pause between two searches for hosts that are gone.
@@ -74,6 +76,10 @@ impl Steward {
         let mut last_search = Instant::now();
         while let Some(pause) = self.pause() {
             sleep(pause);
+            let now = with_current_passwords(&self.group);
+            renew(&mut self.node_account, &self.group.password, &now.password);
+            renew(&mut self.sentinel_account, &self.group.sentinel_password, &now.sentinel_password);
+            self.group = now;
             of_quorum.note(self.start_quorum().context("Quorum commit cannot start yet"));
             if self.group.all_nodes_file.is_some() && last_search.elapsed() >= SCALING_INTERVAL {
                 last_search = Instant::now();

@@ -1,0 +1,82 @@
+//! The `maxmemory` that an orchestrator derives from the container's memory limit.
+//!
+//! A node that has always run under its limit without `maxmemory` may have more data than that, and would begin to evict keys
+//! or refuse writes. Such a node does not get the setting, and neither do the nodes that join it later.
+
+use std::sync::mpsc::channel;
+use std::time::Duration;
+
+use tanist_admin::account::Users;
+use tanist_admin::client::Lookup;
+use tanist_admin::environment::Group;
+use tanist_admin::output::print_stderr;
+use tanist_config::ServerConfig;
+use tanist_runtime::durable;
+use tanist_text::lossless;
+use tanist_topology::Kind;
+
+/// The variable with the `maxmemory` of a node that has none of its own; 0 if the container has no limit.
+const VARIABLE: &str = "TANIST_MAXMEMORY_DEFAULT";
+/// A file in `dir` that shows that the node takes the variable.
+const MARK: &str = "maxmemory-default";
+/// Time for all nodes to reply, including name lookups.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Returns the `maxmemory` of a node without its own. `has_run`: it has been a member with this directory before.
+pub(super) fn default(group: &Group, config: &ServerConfig, has_run: bool) -> Option<String> {
+    let value = std::env::var(VARIABLE).ok().filter(|value| !value.is_empty())?;
+    choose(value, config, || has_run || has_unlimited_node(group))
+}
+
+fn choose(value: String, config: &ServerConfig, is_unlimited: impl FnOnce() -> bool) -> Option<String> {
+    let mark = lossless::path(&config.dir).join(MARK);
+    if !mark.exists() {
+        // A memory limit that is added later is a deliberate change.
+        if value != "0" && is_unlimited() {
+            print_stderr(format_args!(
+                "warning: this node has no maxmemory, so it is killed if it reaches the memory limit of its container. \
+                 It does not get {VARIABLE}, because its data may be larger already. Add 'maxmemory {value}' to its \
+                 configuration if the data fits"
+            ));
+            return None;
+        }
+        // The node reports a directory that it cannot write.
+        let _ = durable::write(&mark, b"");
+    }
+    Some(value).filter(|value| value != "0")
+}
+
+/// Returns whether a listed node runs without `maxmemory`.
+fn has_unlimited_node(group: &Group) -> bool {
+    let (sender, replies) = channel();
+    for node in group.all_nodes().unwrap_or_default() {
+        let (account, sender) = (Users::default().account(Kind::Node, group), sender.clone());
+        // A name lookup can take longer than the timeout, so the thread may outlive this function.
+        std::thread::spawn(move || {
+            let info = account.reach(&node).ok().and_then(|mut node| node.info("memory").ok());
+            if info.is_some_and(|info| info.text("maxmemory") == "0") {
+                let _ = sender.send(());
+            }
+        });
+    }
+    drop(sender);
+    replies.recv_timeout(REPLY_TIMEOUT).is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_node_that_had_a_limit_before_the_variable_stays_without_maxmemory() {
+        let starts = |starts: &[(&str, bool)]| {
+            let dir = tanist_lab::Directory::new("memory").unwrap();
+            let config = ServerConfig { dir: dir.join("").display().to_string(), ..ServerConfig::default() };
+            let start = |(value, has_run): &(&str, bool)| choose((*value).into(), &config, || *has_run);
+            Vec::from_iter(starts.iter().map(|each| start(each).unwrap_or("-".into()))).join(" ")
+        };
+        assert_eq!(starts(&[("7", false), ("8", true), ("0", true)]), "7 8 -");
+        assert_eq!(starts(&[("7", true), ("8", true)]), "- -");
+        assert_eq!(starts(&[("0", true), ("7", true)]), "- 7");
+    }
+}
