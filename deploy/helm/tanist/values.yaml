@@ -1,4 +1,19 @@
-# Names are those of the widely used Redis charts with sentinels, so that an existing values file mostly works.
+# Names are those of the widely used Redis charts with sentinels, so that an existing values file mostly works. The notes of
+# an installation or upgrade name each value that has no effect; see docs/reference/chart.md.
+
+# Refuses such values instead
+strictValues: false
+# Applies the values that an earlier version of the chart has ignored in this release
+applyHeldValues: false
+
+global:
+  # Both apply to a new release without replica.persistence.storageClass; the first has precedence
+  storageClass: ""
+  defaultStorageClass: ""
+  compatibility:
+    openshift:
+      # Leaves the user and the group to the platform. auto: in a new release on OpenShift; force: always; disabled: never
+      adaptSecurityContext: auto
 
 image:
   # Put before the repository, if it is set
@@ -14,9 +29,11 @@ auth:
   enabled: true
   # Sentinels require the password too
   sentinel: true
-  # Default: random, and kept by upgrades. After a change, delete all pods at once. Quote it if it looks like a number
+  # Default: random, and kept by `helm upgrade`. Quote it if it looks like a number. To change it, see docs/start/kubernetes.md
   password: ""
-  # A secret of yours instead
+  # A second password that the pods accept while you change the first
+  extraPassword: ""
+  # A secret of yours instead. The key of the second password is that of the first with the ending -extra
   existingSecret: ""
   existingSecretPasswordKey: redis-password
 
@@ -53,7 +70,7 @@ cluster:
   # this on for the first run of tools that take an installation for an upgrade
   skipWait: false
 
-# Directives for all data nodes
+# Directives for all data nodes. They have `appendonly yes` unless you set `appendonly no`
 commonConfiguration: |-
   appendonly yes
   save ""
@@ -64,10 +81,19 @@ replica:
   replicaCount: 3
   # More directives
   configuration: ""
+  # More arguments, such as "--maxmemory-policy allkeys-lru". They override the directives
+  extraFlags: []
+  # Commands that no client can use, such as FLUSHALL
+  disableCommands: []
   resources:
     requests:
       cpu: 100m
       memory: 256Mi
+  # maxmemory as a share of resources.limits.memory, unless you set that directive. 0 sets none
+  maxmemoryPercent: 75
+  # Fields that replace those of the chart, in all pods and containers. `enabled: false` leaves out the whole context
+  podSecurityContext: {}
+  containerSecurityContext: {}
   persistence:
     enabled: true
     # Empty: the default class; "-": no class
@@ -99,6 +125,8 @@ sentinel:
   silentAfterMilliseconds: ""
   failoverTimeout: 60000
   parallelSyncs: 1
+  # Default: replica.containerSecurityContext
+  containerSecurityContext: {}
   resources:
     requests:
       cpu: 20m
@@ -130,6 +158,17 @@ service:
     redis: 6379
     sentinel: 26379
 
+# Limits the connections to the pods
+networkPolicy:
+  enabled: false
+  # Admits all clients. Otherwise a client's pod needs the label NAME-client: "true", or must match the labels below
+  allowExternal: true
+  # Labels of a namespace, and of the pods in it
+  ingressNSMatchLabels: {}
+  ingressNSPodMatchLabels: {}
+  # More rules
+  extraIngress: []
+
 pdb:
   create: true
   maxUnavailable: 1
@@ -139,10 +178,19 @@ pdb:
 # Pages for Prometheus and browsers, without a password: nodes on port 9121, sentinels on 9122
 metrics:
   enabled: false
-  # For the Prometheus operator
+  # For the Prometheus operator; use one of the two
   podMonitor:
     enabled: false
     additionalLabels: {}
+  serviceMonitor:
+    enabled: false
+    additionalLabels: {}
+    # Default: that of the release
+    namespace: ""
+    interval: ""
+    scrapeTimeout: ""
+    relabelings: []
+    metricRelabelings: []
 
 # DNS domain of the cluster
 clusterDomain: cluster.local

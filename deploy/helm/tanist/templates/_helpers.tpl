@@ -102,6 +102,37 @@ Not empty if a switch is on. Takes a list of the chart's context and the name of
 {{- end }}
 {{- end }}
 
+{{/* The memory limit of a node in bytes; empty if it has none. */}}
+{{- define "tanist.memoryLimit" -}}
+{{- $limit := include "tanist.text" (include "tanist.at" (list $ "replica.resources.limits.memory") | fromJson).value }}
+{{- $unit := regexFind "[A-Za-z]*$" $limit }}
+{{- $units := dict "" 1 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50 }}
+{{- with mulf (trimSuffix $unit $limit | float64) (get $units $unit | default 0) }}{{ printf "%.0f" . }}{{ end }}
+{{- end }}
+
+{{/* The `maxmemory` that follows from that limit, or 0. `helm upgrade --reuse-values` leaves the percentage unset. */}}
+{{- define "tanist.maxmemory" -}}
+{{- $percent := include "tanist.number" (list "replica.maxmemoryPercent" (include "tanist.text" .Values.replica.maxmemoryPercent | default 75)) | atoi }}
+{{- if gt $percent 100 }}{{ fail "replica.maxmemoryPercent must be at most 100" }}{{ end }}
+{{- div (mul (include "tanist.memoryLimit" . | default "0" | atoi) $percent) 100 }}
+{{- end }}
+
+{{/* The variable and the mount with which a node or a sentinel follows the passwords in its secret. */}}
+{{- define "tanist.extraPassword" -}}
+{{- if include "tanist.on" (list $ "auth.enabled") -}}
+- name: TANIST_EXTRA_PASSWORD_FILE
+  value: /etc/tanist/extra/password
+{{- end }}
+{{- end }}
+
+{{- define "tanist.extraMount" -}}
+{{- if include "tanist.on" (list $ "auth.enabled") -}}
+- name: extra-password
+  mountPath: /etc/tanist/extra
+  readOnly: true
+{{- end }}
+{{- end }}
+
 {{/* The settings of a pod that are about its image, its user and its hosts. */}}
 {{- define "tanist.pod" -}}
 automountServiceAccountToken: false
@@ -112,14 +143,7 @@ imagePullSecrets:
   - name: {{ if kindIs "map" . }}{{ include "tanist.string" .name }}{{ else }}{{ include "tanist.string" . }}{{ end }}
   {{- end }}
 {{- end }}
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 999
-  runAsGroup: 999
-  fsGroup: 999
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile:
-    type: RuntimeDefault
+{{ include "tanist.podSecurity" . }}
 {{- with .Values.replica.nodeSelector }}
 nodeSelector: {{- include "tanist.strings" . | nindent 2 }}
 {{- end }}
@@ -138,15 +162,11 @@ tolerations: {{- toYaml . | nindent 2 }}
 {{- with .Values.image.registry }}{{ trimSuffix "/" . }}/{{ end }}{{ .Values.image.repository }}:{{ $tag }}
 {{- end }}
 
-{{/* What all containers share. */}}
+{{/* What all containers share. It ends with their variables. */}}
 {{- define "tanist.container" -}}
 image: {{ include "tanist.image" . | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities:
-    drop: [ALL]
+{{ include "tanist.containerSecurity" . }}
 env:
   - name: POD_NAME
     valueFrom:
@@ -171,8 +191,8 @@ env:
   - name: TANIST_ALL_NODES_FILE
     value: /etc/tanist/nodes/all
   {{- /* Only a new release gets it, and keeps it. */}}
-  {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "tanist.name" .) }}
-  {{- if or (not $running) (contains "TANIST_QUORUM_COMMIT_WAIT" (toJson $running)) }}
+  {{- include "tanist.findRunning" . }}
+  {{- if or (not .running) (contains "TANIST_QUORUM_COMMIT_WAIT" (toJson .running)) }}
   - name: TANIST_QUORUM_COMMIT_WAIT
     value: "2000"
   {{- end }}

@@ -26,7 +26,7 @@ data:
     {{- end }}
 {{- if not (include "tanist.on" (list $ "cluster.skipWait")) }}
 ---
-{{- $hook := dict "Values" .Values "Release" .Release "Chart" .Chart "isHook" true }}
+{{- $hook := set (omit . "") "isHook" true }}
 # Holds an upgrade until those pods have left the cluster.
 apiVersion: batch/v1
 kind: Job
@@ -38,6 +38,10 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: tanist-reshard
+        app.kubernetes.io/instance: {{ .Release.Name | quote }}
     spec:
       restartPolicy: Never
       {{- include "tanist.pod" . | nindent 6 }}

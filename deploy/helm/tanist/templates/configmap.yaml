@@ -46,6 +46,13 @@ data:
     {{- if include "tanist.on" (list $ "metrics.enabled") }}
     metrics-port 9121
     {{- end }}
+    {{- /* A value of commonConfiguration replaces all of its default. */}}
+    {{- if not (regexMatch `(?im)^\s*appendonly\s` (toString .Values.commonConfiguration)) }}
+    appendonly yes
+    {{- end }}
+    {{- range (include "tanist.commands" . | fromJson).disabled }}
+    rename-command {{ . }} ""
+    {{- end }}
     {{- with .Values.commonConfiguration }}
     {{- . | nindent 4 }}
     {{- end }}

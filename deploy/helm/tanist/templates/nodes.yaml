@@ -2,7 +2,8 @@
 {{- $name := include "tanist.name" . }}
 {{- $count := include "tanist.number" (list "replica.replicaCount" .Values.replica.replicaCount) | int }}
 {{- if include "tanist.on" (list $ "quorumCommit") }}
-{{- $running := dig "spec" "replicas" 0 (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) | int }}
+{{- include "tanist.findRunning" . }}
+{{- $running := dig "spec" "replicas" 0 .running | int }}
 {{- /* Kubernetes stops the surplus pods at once, and each of them may be one of the five members. */}}
 {{- $minimum := sub $running (div (sub (min $running 5) 1) 2) }}
 {{- if and (gt $count 0) (lt $count $minimum) }}

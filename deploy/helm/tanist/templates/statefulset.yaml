@@ -1,6 +1,11 @@
 {{- $name := include "tanist.name" . }}
 {{- $isCluster := include "tanist.isCluster" . }}
-{{- with dig "spec" "template" "spec" "containers" list (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) }}
+{{- $unused := include "tanist.unused" . }}
+{{- if and $unused (include "tanist.on" (list $ "strictValues")) }}
+{{- fail (print "strictValues is on, and these values have no effect:\n" $unused) }}
+{{- end }}
+{{- include "tanist.findRunning" . }}
+{{- with dig "spec" "template" "spec" "containers" list .running }}
 {{- $hasSentinel := false }}
 {{- range . }}{{ if eq .name "sentinel" }}{{ $hasSentinel = true }}{{ end }}{{ end }}
 {{- if ne $hasSentinel (not $isCluster) }}
@@ -12,6 +17,12 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- include "tanist.labels" . | nindent 4 }}
+  annotations:
+    tanist/held-values: {{ include "tanist.held" . | quote }}
+    {{- with $unused }}
+    # For tools that do not show the notes of a chart.
+    tanist/values-without-effect: | {{- nindent 6 . }}
+    {{- end }}
 spec:
   serviceName: {{ $name }}-headless
   replicas: {{ include "tanist.count" . }}
@@ -63,12 +74,20 @@ spec:
       containers:
         - name: redis
           {{- include "tanist.container" . | nindent 10 }}
-          {{- if $isCluster }}
-          # The nodes of a shard are chosen from different zones, and so from different hosts of Kubernetes.
-          args: [tanist-server, /etc/tanist/tanist.conf, --availability-zone, $(NODE_NAME)]
-          {{- else }}
-          args: [tanist-server, /etc/tanist/tanist.conf]
-          {{- end }}
+            {{- include "tanist.extraPassword" . | nindent 12 }}
+            - name: TANIST_MAXMEMORY_DEFAULT
+              value: {{ include "tanist.maxmemory" . | quote }}
+          args:
+            - tanist-server
+            - /etc/tanist/tanist.conf
+            {{- if $isCluster }}
+            # The nodes of a shard are chosen from different zones, and so from different hosts of Kubernetes.
+            - --availability-zone
+            - $(NODE_NAME)
+            {{- end }}
+            {{- range (include "tanist.texts" (list $ "replica.extraFlags") | fromJson).value }}
+            - {{ quote . }}
+            {{- end }}
           ports:
             - name: redis
               containerPort: 6379
@@ -111,9 +130,11 @@ spec:
               mountPath: /etc/tanist/tanist.conf
               subPath: tanist.conf
             {{- include "tanist.mounts" . | nindent 12 }}
+            {{- include "tanist.extraMount" . | nindent 12 }}
         {{- if not $isCluster }}
         - name: sentinel
-          {{- include "tanist.container" . | nindent 10 }}
+          {{- include "tanist.container" (set (omit . "") "isSentinel" true) | nindent 10 }}
+            {{- include "tanist.extraPassword" . | nindent 12 }}
           # The file in /data stores the votes.
           args:
             - tanist-sentinel
@@ -140,6 +161,7 @@ spec:
             - name: data
               mountPath: /data
             {{- include "tanist.mounts" . | nindent 12 }}
+            {{- include "tanist.extraMount" . | nindent 12 }}
         {{- if include "tanist.on" (list $ "masterService.enabled") }}
         - name: proxy
           {{- include "tanist.container" . | nindent 10 }}
@@ -155,6 +177,15 @@ spec:
         {{- end }}
       volumes:
         {{- include "tanist.volumes" . | nindent 8 }}
+        {{- if include "tanist.on" (list $ "auth.enabled") }}
+        - name: extra-password
+          secret:
+            secretName: {{ include "tanist.secret" . | quote }}
+            optional: true
+            items:
+              - key: {{ print (include "tanist.passwordKey" .) "-extra" | quote }}
+                path: password
+        {{- end }}
         {{- if not (include "tanist.on" (list $ "replica.persistence.enabled")) }}
         - name: data
           emptyDir: {}
@@ -168,8 +199,8 @@ spec:
         name: data
       spec:
         accessModes: {{- toYaml .accessModes | nindent 10 }}
-        {{- with .storageClass }}
-        storageClassName: {{ if eq (toString .) "-" }}""{{ else }}{{ include "tanist.string" . }}{{ end }}
+        {{- with include "tanist.storageClass" $ }}
+        storageClassName: {{ if eq . "-" }}""{{ else }}{{ quote . }}{{ end }}
         {{- end }}
         resources:
           requests:
