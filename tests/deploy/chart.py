@@ -6,14 +6,10 @@ Usage: chart.py [--print]    # --print shows the objects
 Needs `helm` (or its path in HELM) and python3 with venv. The schemas are installed with pip.
 """
 
-import http.server
-import json
-import subprocess
 import sys
-import tempfile
-import threading
 
-from chart_tools import CHART, HELM, require_tools
+import chart_values
+from chart_tools import CHART, Api, helm, require_tools
 
 # The oldest version that Chart.yaml accepts, and a recent one.
 VERSIONS = ["1.25", "1.37"]
@@ -77,6 +73,17 @@ CASES = [
     (
         {"cluster": {"enabled": True, "shards": 4, "replicas": 0}, "tls": {"enabled": True, "existingSecret": "own"}},
         ["\n  replicas: 4\n", "\n    shards 4\n", "\n    node r-tanist-3.", "endpoint-type hostname", "kind: Job"],
+    ),
+    (
+        {
+            "global": {"storageClass": "fast"},
+            "proxy": {"enabled": True},
+            "metrics": {"enabled": True},
+            "networkPolicy": {"enabled": True, "allowExternal": False, "ingressNSMatchLabels": {"team": 7}, "extraIngress": [{}]},
+            "replica": {"extraFlags": ["--hz 20"], "podSecurityContext": {"enabled": True, "runAsUser": 1000680000}},
+            "sentinel": {"containerSecurityContext": {"runAsUser": 1001}},
+        },
+        ['storageClassName: "fast"', 'r-tanist-client: "true"', 'team: "7"', '- "--hz 20"', "runAsUser: 1000680000", "User: 1001"],
     ),
     # Values that YAML reads as numbers or booleans where Kubernetes needs text, and forms of other charts.
     (
@@ -163,57 +170,18 @@ DRAINS = [({}, "5"), ({"drainSeconds": None}, "5"), ({"drainSeconds": 0}, "0"), 
 MINIMUM_PODS = [(2, 2), (3, 2), (4, 3), (5, 3), (7, 5)]
 
 
-class Api(http.server.BaseHTTPRequestHandler):
-    """The part of the Kubernetes API through which the chart finds its StatefulSet."""
-
-    replicas = 0
-
-    def do_GET(self):
-        version = {"groupVersion": "apps/v1", "version": "v1"}
-        sets = {"name": "statefulsets", "kind": "StatefulSet", "namespaced": True, "verbs": ["get"]}
-        core = [sets | {"name": f"{kind.lower()}s", "kind": kind} for kind in ("ConfigMap", "Service")]
-        running = {"apiVersion": "apps/v1", "kind": "StatefulSet", "spec": {"replicas": self.replicas}}
-        running["spec"]["template"] = {"spec": {"containers": [{"name": "redis"}, {"name": "sentinel"}]}}
-        replies = {
-            "/version": {"major": "1", "minor": "37", "gitVersion": "v1.37.0"},
-            "/api": {"versions": ["v1"]},
-            "/api/v1": {"groupVersion": "v1", "resources": core},
-            "/apis": {"groups": [{"name": "apps", "versions": [version], "preferredVersion": version}]},
-            "/apis/apps/v1": {"groupVersion": "apps/v1", "resources": [sets]},
-            "/apis/apps/v1/namespaces/default/statefulsets/r-tanist": running,
-        }
-        reply = replies.get(self.path.split("?")[0])
-        self.send_response(200 if reply else 404)
-        self.send_header("Content-Type", "application/json")
-        self.end_headers()
-        self.wfile.write(json.dumps(reply or {}).encode())
-
-    def log_message(self, *_):
-        pass
-
-
 def check_scaling():
     """An upgrade must not remove the majority of quorum commit, nor turn a group into a cluster."""
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Api) as server, tempfile.NamedTemporaryFile() as empty:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        cluster = [f"--kubeconfig={empty.name}", f"--kube-apiserver=http://127.0.0.1:{server.server_port}", "--namespace=default"]
-        template = ["template", "r", CHART, "--dry-run=server", "--disable-openapi-validation", "--take-ownership", *cluster]
-        for Api.replicas, minimum in MINIMUM_PODS:
+    with Api.serve() as options:
+        template = ["template", "r", CHART, *options]
+        pod = {"spec": {"containers": [{"name": "redis"}, {"name": "sentinel"}]}}
+        for replicas, minimum in MINIMUM_PODS:
+            Api.running = {"apiVersion": "apps/v1", "kind": "StatefulSet", "spec": {"replicas": replicas, "template": pod}}
             for count in (minimum, minimum - 1):
                 values = {"quorumCommit": True, "auth": {"enabled": False}, "pdb": None, "replica": {"replicaCount": count}}
                 text = helm(*template, values=values, fails=count < minimum)
                 assert count == minimum or f"must be at least {minimum} " in text, text
         assert "cannot change" in helm(*template, values={"cluster": {"enabled": True}, "auth": {"enabled": False}}, fails=True)
-        server.shutdown()
-
-
-def helm(*arguments, values, fails=False):
-    """Runs Helm with the values as its input, and returns its output, or its error if it is meant to fail."""
-    command = [HELM, *arguments, "--values", "-"]
-    run = subprocess.run(command, input=json.dumps(values), capture_output=True, text=True)
-    if (run.returncode != 0) != fails:
-        sys.exit(f"{' '.join(map(str, command))} with {values}:\n{run.stdout}{run.stderr}")
-    return run.stderr if fails else run.stdout
 
 
 def main():
@@ -257,6 +225,7 @@ def main():
         drain = {"name": "TANIST_DRAIN_SECONDS", "value": seconds}
         assert [drain in container["env"] for container in pod["spec"]["containers"]] == [True] * 3, values
     check_scaling()
+    chart_values.check()
     print(f"{objects} objects are valid")
 
 

@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
 """Installs the Helm chart in a Kubernetes cluster, and does what operators do there, while clients write.
 
-Usage: chart_cluster.py ARCHIVE [--shards]    # the release archive of `cargo xtask package`; --shards tests cluster mode
+Usage: chart_cluster.py ARCHIVE [--shards] [SCENARIO]...
+
+ARCHIVE is the release archive of `cargo xtask package`. --shards tests cluster mode. The scenarios are `operation`, and those of
+chart_changes.py.
 
 No acknowledged write may be lost. The longest time without one is printed. See hosts.py and kubernetes.py for what the test
 needs.
@@ -19,6 +22,7 @@ import textwrap
 
 import image
 import kubernetes
+from chart_changes import Changes
 from hosts import Page, isolate
 from lab import ROOT, TARGET, watch
 from lab.processes import skip, wait
@@ -209,7 +213,11 @@ def main():
     isolate()
     page = Page("start/kubernetes.md")
     [install], [sidecar], [change_to_tls], [scale] = (page.blocks(title, 1) for title in ("Install", "The proxy", "TLS", "Scale"))
+    password_steps = page.blocks("Change the password", 3)
     page.require_complete()
+    is_sharded = "--shards" in sys.argv
+    names = [word for word in sys.argv[2:] if word != "--shards"]
+    names = names or ["rendered", "new_password", "fewer_and_larger", *["from_earlier_chart"] * (not is_sharded), "operation"]
     with tempfile.TemporaryDirectory(dir=TARGET) as directory:
         directory = pathlib.Path(directory)
         with tarfile.open(archive) as file:
@@ -219,15 +227,26 @@ def main():
         images = [image.build(archive, directory, NAME), image.pause(directory)]
         with kubernetes.Cluster(directory / "cluster") as cluster:
             cluster.load(images)
-            cluster.volumes(8)
-            if "--shards" in sys.argv:
-                shard(cluster, directory / "tanist", *Page("start/cluster.md").blocks("In Kubernetes", 2))
-            else:
-                release = Release(cluster, directory / "tanist", install)
-                use_proxies(release, sidecar)
-                operate(release, install, scale)
-                encrypt(release, directory, change_to_tls)
-    print("1 passed, 0 failed")
+            changes = Changes(cluster, is_sharded, password_steps)
+
+            def operation():
+                cluster.volumes(8)
+                if is_sharded:
+                    shard(cluster, directory / "tanist", *Page("start/cluster.md").blocks("In Kubernetes", 2))
+                else:
+                    release = Release(cluster, directory / "tanist", install)
+                    use_proxies(release, sidecar)
+                    operate(release, install, scale)
+                    encrypt(release, directory, change_to_tls)
+
+            for name in names:
+                try:
+                    operation() if name == "operation" else getattr(changes, name)()
+                except Exception:
+                    cluster.print_pods()
+                    raise
+                changes.remove()
+    print(f"{len(names)} passed, 0 failed")
 
 
 main()

@@ -175,6 +175,38 @@ def existing_group(program, system, directory):
     return release
 
 
+def shrunk_group(program, system, directory):
+    """An upgrade removes two of five pods and changes the rest. Kubernetes stops three pods at once, before any has the new list."""
+    release = Release(system, directory, COMMON | {"quorumCommit": True, COUNT: 5})
+    operator = Operator(program, release)
+    release.settle()
+    operator.await_group()
+    failover = [program, "failover", "--sentinel", SENTINEL, "--to", f"{host_name(4)}:6379"]
+    subprocess.run(failover, env={**os.environ, "REDISCLI_AUTH": PASSWORD}, check=True, capture_output=True)
+    with operator.step("from five to three larger pods"):
+        release.render({COUNT: 3, "replica.resources.limits.memory": "1Gi"})
+        release.delete([2, 3, 4])
+        assert operator.redis(operator.primary(), "SET", "pods", "2") == "OK"
+    return release
+
+
+def log_off_and_on(program, system, directory):
+    """The volumes have append-only files from before a time without them, and all pods start with those at once."""
+    release = Release(system, directory, COMMON | {"quorumCommit": True})
+    operator = Operator(program, release)
+    release.settle()
+    operator.await_group()
+    assert operator.redis(operator.primary(), "SET", "step", "the first") == "OK"
+    with operator.step("turn the append-only file off"):
+        release.render({"commonConfiguration": "appendonly no"})
+    release.delete(release.pods)
+    release.render({"commonConfiguration": "maxclients 500"})
+    release.settle()
+    operator.await_group()
+    assert operator.redis(operator.primary(), "GET", "step") == "turn the append-only file off"
+    return release
+
+
 def sharded(program, system, directory):
     """A cluster, which gets quorum commit in its first upgrade."""
     release = Release(system, directory, COMMON | {"cluster.enabled": True, "cluster.shards": 2, "replica.drainSeconds": 0})
@@ -216,7 +248,8 @@ def main():
     require_tools()
     program = pathlib.Path(sys.argv[1]).resolve()
     isolate()
-    scenarios = {scenario.__name__: scenario for scenario in (new_group, small_group, grown_group, existing_group, sharded)}
+    functions = (new_group, small_group, grown_group, existing_group, shrunk_group, log_off_and_on, sharded)
+    scenarios = {scenario.__name__: scenario for scenario in functions}
     names = sys.argv[2:] or list(scenarios)
     directory = pathlib.Path(tempfile.mkdtemp(prefix="pods-", dir=TARGET))
     print(f"after a failure, the logs and volumes stay in {directory}", flush=True)

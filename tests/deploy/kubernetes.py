@@ -135,7 +135,8 @@ class Cluster:
             "get", "nodes", "-o", "jsonpath={.items[*].status.conditions[?(@.type=='Ready')].status}", check=False))
 
     def name_server(self):
-        zone = f"kubernetes cluster.local {{\n kubeconfig {self.kubeconfig} test\n ttl 1\n }}"
+        # As in the configuration that kubeadm installs, a name may lead to the former address of a pod for 30 seconds.
+        zone = f"kubernetes cluster.local {{\n kubeconfig {self.kubeconfig} test\n ttl 30\n }}\n cache 30"
         corefile = self.write("Corefile", f".:53 {{\n bind {ADDRESS}\n errors\n {zone}\n}}\n")
         self.run("coredns", ("conf", corefile))
         names = self.write("resolv.conf", f"nameserver {ADDRESS}\nsearch default.svc.cluster.local svc.cluster.local\noptions ndots:5\n")
@@ -194,20 +195,27 @@ runtime_type = "io.containerd.runc.v2"
         for path in images:
             subprocess.run(["ctr", "--namespace", "k8s.io", "images", "import", path], check=True, stdout=subprocess.DEVNULL)
 
-    def volumes(self, count):
+    def volumes(self, count, storage_class=""):
         """Creates volumes, which are directories of the node."""
         node = {"key": "kubernetes.io/hostname", "operator": "In", "values": ["node"]}
-        for number in range(count):
-            path = self.directory / "volumes" / str(number)
+        for _ in range(count):
+            name = f"volume-{uuid.uuid4().hex}"
+            path = self.directory / "volumes" / name
             path.mkdir(parents=True)
             volume = {
-                "apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": f"volume-{number}"},
+                "apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name},
                 "spec": {
                     "capacity": {"storage": "8Gi"}, "accessModes": ["ReadWriteOnce"], "local": {"path": str(path)},
+                    "storageClassName": storage_class,
                     "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [node]}]}},
                 },
             }
             self.kubectl("create", "-f", "-", input=json.dumps(volume))
+
+    def print_pods(self):
+        """Prints the state of the pods and the ends of their logs."""
+        print(self.kubectl("get", "pods", "--output=wide", check=False))
+        print(self.kubectl("logs", "--selector=app.kubernetes.io/instance", "--all-containers", "--prefix", "--tail=40", check=False))
 
     def kubectl(self, *arguments, **options):
         return self.command("kubectl", *arguments, **options)

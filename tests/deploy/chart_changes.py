@@ -1,0 +1,285 @@
+"""Changes of a release that must not interrupt it, for a group and for a cluster. chart_cluster.py runs them in Kubernetes."""
+
+import base64
+import contextlib
+import json
+import os
+import pathlib
+import signal
+import subprocess
+import threading
+import time
+
+import kubernetes
+from chart_tools import CHART
+from lab import ROOT
+from lab.processes import wait
+from lab.resp import Link
+
+SELECTOR = "--selector=app.kubernetes.io/name=tanist"
+# The release whose chart ignored the values of `from_earlier_chart`.
+EARLIER = "d5c4a2f"
+# Seconds without an acknowledged write that count as an outage. A pod needs longer to return through the cache of names.
+OUTAGE = 8
+
+
+class Application:
+    """Writes through a service, with a new connection for every few keys."""
+
+    def __init__(self, service, password):
+        # It tries `fallback` when a pod refuses the password.
+        self.service, self.password, self.fallback = service, password, None
+        self.link, self.acknowledged, self.refusals = None, [], []
+
+    def call(self, *words):
+        host = self.service
+        for _ in range(5):
+            if not self.link:
+                self.link = Link(6379, 3, host=host)
+                passwords = filter(None, [self.password, self.fallback])
+                if all(self.link.call("AUTH", each).startswith(b"-WRONGPASS") for each in passwords):
+                    self.refusals.append(host)
+            reply = self.link.call(*words)
+            if not reply.startswith(b"-MOVED"):
+                break
+            self.link, host = None, reply.split()[2].decode().rpartition(":")[0]
+        return reply
+
+    def attempt(self, *words):
+        try:
+            reply = self.call(*words)
+        except (OSError, EOFError) as error:
+            reply = f"-{error}".encode()
+        if reply.startswith(b"-"):
+            self.link = None
+        return reply
+
+    def write(self):
+        """Returns the reply to the next write."""
+        key = f"key-{time.monotonic_ns()}"
+        if len(self.acknowledged) % 5 == 0:
+            self.link = None
+        reply = self.attempt("SET", key, key)
+        if reply == b"OK":
+            self.acknowledged.append(key)
+        return reply
+
+    def require_data(self):
+        def read(key):
+            reply = self.attempt("GET", key)
+            assert reply != b"-1", f"{key} was acknowledged, and is lost"
+            return reply == key.encode()
+
+        for key in self.acknowledged:
+            wait(f"a reply for {key}", lambda key=key: read(key), timeout=90)
+
+    @contextlib.contextmanager
+    def writing(self, what):
+        """Writes during the block. No write may be lost, no login be refused, and there may be no outage."""
+        wait("the first write", lambda: self.write() == b"OK")
+        times, errors, is_done = [time.monotonic()], set(), threading.Event()
+
+        def run():
+            while not is_done.wait(0.1):
+                if (reply := self.write()) == b"OK":
+                    times.append(time.monotonic())
+                else:
+                    errors.add(reply[:60])
+
+        thread = threading.Thread(target=run)
+        thread.start()
+        try:
+            yield
+        finally:
+            is_done.set()
+            thread.join()
+        times.append(time.monotonic())
+        gap = max(later - earlier for earlier, later in zip(times, times[1:]))
+        print(f"{what}: {times[-1] - times[0]:.0f} s, {len(times) - 2} writes, longest gap {gap:.1f} s", flush=True)
+        assert gap < OUTAGE and not self.refusals, (errors, self.refusals)
+        self.require_data()
+
+
+class Changes:
+    """The scenarios. Each begins and ends without a release."""
+
+    def __init__(self, cluster, is_sharded, password_steps):
+        self.cluster, self.is_sharded, self.password_steps = cluster, is_sharded, password_steps
+        self.values = ["--set=image.repository=registry.example/tanist,quorumCommit=true"]
+        self.values += ["--set=cluster.enabled=true,cluster.shards=2"] * is_sharded
+        self.ports = [6379] if is_sharded else [6379, 26379]
+
+    def helm(self, verb, *values, chart=CHART):
+        return self.cluster.command("helm", verb, "tanist", chart, *self.values, *values)
+
+    def get(self, *what):
+        return json.loads(self.cluster.kubectl("get", *what, "--output=json"))
+
+    def pods(self):
+        return self.get("pods", SELECTOR)["items"]
+
+    def password(self):
+        return base64.b64decode(self.get("secret/tanist")["data"]["redis-password"]).decode()
+
+    def application(self):
+        return Application("tanist" if self.is_sharded else "tanist-master", self.password())
+
+    def settle(self):
+        self.cluster.kubectl("rollout", "status", "statefulset/tanist", f"--timeout={2 * kubernetes.TIMEOUT - 10}s")
+        count = self.get("statefulset/tanist")["spec"]["replicas"]
+        wait("the end of surplus pods", lambda: len(self.pods()) == count, interval=1)
+
+    def ask_all(self, password, *words, port=6379):
+        """Returns the reply of each pod."""
+        links = [Link(port, host=pod["status"]["podIP"]) for pod in self.pods()]
+        return [link.call(*words) if link.call("AUTH", password) == b"OK" else None for link in links]
+
+    def require_setting(self, name, value):
+        replies = self.ask_all(self.password(), "CONFIG", "GET", name)
+        assert replies == [[name.encode(), value.encode()]] * len(replies), replies
+
+    def accept(self, password):
+        """Returns the set of answers to whether a node or a sentinel accepts the password."""
+        return {reply is not None for port in self.ports for reply in self.ask_all(password, "PING", port=port)}
+
+    def deliver(self, password):
+        """Has the kubelet update the files of one pod after another, and waits until all members accept the password."""
+        for pod in self.pods():
+            self.cluster.kubectl("annotate", "pod", pod["metadata"]["name"], f"updated={time.time()}", "--overwrite")
+            time.sleep(2)
+        wait("the new password", lambda: self.accept(password) == {True}, interval=1)
+
+    def await_login(self, password):
+        sent = lambda: {reply[1] for reply in self.ask_all(password, "CONFIG", "GET", "masterauth")}
+        wait("logins with the new password", lambda: sent() == {password.encode()}, interval=1)
+
+    def remove(self):
+        self.cluster.command("helm", "uninstall", "tanist", "--ignore-not-found")
+        kinds = "statefulset,deployment,job,service,configmap,secret,networkpolicy,poddisruptionbudget"
+        self.cluster.kubectl("delete", kinds, "--selector=app.kubernetes.io/instance=tanist")
+        wait("the end of all pods", lambda: not self.get("pods")["items"], interval=1)
+        self.cluster.kubectl("delete", "persistentvolumeclaim,persistentvolume", "--all")
+
+    def rendered(self):
+        """Uses the values of other charts, and renders the chart without Kubernetes each time, as Argo CD does."""
+        self.cluster.volumes(4, "fast")
+        user = "replica.podSecurityContext.runAsUser=1000680000,replica.podSecurityContext.fsGroup=1000680000"
+        values = [
+            "--set=commonConfiguration=maxclients 500,replica.resources.limits.memory=400Mi,global.storageClass=fast",
+            "--set=replica.disableCommands={FLUSHALL},replica.extraFlags={--timeout 900},networkPolicy.enabled=true",
+            f"--set={user},replica.podSecurityContext.runAsGroup=0,cluster.skipwait=true",
+        ]
+
+        def sync(*more):
+            text = self.helm("template", *values, *more, *["--set=cluster.skipWait=true"] * self.is_sharded)
+            self.cluster.kubectl("apply", "--filename=-", input=text)
+
+        sync()
+        self.settle()
+        for name, value in {"appendonly": "yes", "maxmemory": str(300 << 20), "maxclients": "500", "timeout": "900"}.items():
+            self.require_setting(name, value)
+        assert all(b"unknown command" in reply for reply in self.ask_all(self.password(), "FLUSHALL"))
+        assert "cluster.skipwait" in self.get("statefulset/tanist")["metadata"]["annotations"]["tanist/values-without-effect"]
+        self.get("networkpolicy/tanist")
+        application = self.application()
+        with application.writing("rendered twice"):
+            sync()
+            assert self.password() != application.password
+            self.deliver(self.password())
+            self.await_login(self.password())
+            # Long enough for the readiness probes to fail three times.
+            time.sleep(16)
+            states = [each for pod in self.pods() for each in pod["status"]["containerStatuses"]]
+            assert all(each["ready"] and not each["restartCount"] for each in states), states
+
+        # Only the processes of the pods have this user.
+        for path in pathlib.Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                if "Uid:\t1000680000" in (path / "status").read_text() and b"pause" not in (path / "cmdline").read_bytes():
+                    os.kill(int(path.name), signal.SIGKILL)
+        application.password, application.link = self.password(), None
+        wait("restarts", lambda: all(pod["status"]["containerStatuses"][-1]["restartCount"] for pod in self.pods()), interval=1)
+        application.require_data()
+        print("all processes were killed, and no write is lost", flush=True)
+
+        self.settle()
+        with application.writing("rendered again, with a rolling update"):
+            sync("--set=replica.podAnnotations.restart=now")
+            application.fallback = self.password()
+            self.settle()
+
+    def new_password(self):
+        """Follows the manual. The primary, or the first pod of a cluster, is replaced while both passwords are in use."""
+        self.cluster.volumes(4)
+        self.helm("install", *["--set=proxy.enabled=true"] * (not self.is_sharded))
+        self.settle()
+        application, new = self.application(), "new-secret"
+        old = application.password
+        if not self.is_sharded:
+            application.service = "tanist-proxy"
+        add, swap, end = ([*"bash -eu -c".split(), f"cd {ROOT}\n{step}"] for step in self.password_steps)
+        with application.writing("change the password"):
+            self.cluster.command(*add)
+            self.deliver(new)
+            self.cluster.command(*swap)
+            self.cluster.kubectl("delete", "pod", "tanist-0")
+            self.settle()
+            self.deliver(new)
+            self.await_login(new)
+            assert self.accept(old) == {True}
+            application.password = new
+            self.cluster.command(*end)
+            self.settle()
+        assert (self.accept(old), self.accept(new)) == ({False}, {True})
+
+    def fewer_and_larger(self):
+        """One upgrade removes two pods and changes the others. In a group, the last pod has the primary."""
+        self.cluster.volumes(6)
+        more, fewer = ("cluster.shards=3", "cluster.shards=2") if self.is_sharded else ("replica.replicaCount=5", "replica.replicaCount=3")
+        self.helm("install", f"--set={more}")
+        self.settle()
+        application = self.application()
+        if not self.is_sharded:
+            failover = ["tanist", "failover", "--to=tanist-4.tanist-headless.default.svc.cluster.local:6379"]
+            self.cluster.kubectl("exec", "tanist-0", "--container=redis", "--", *failover, "--sentinel=127.0.0.1")
+        with application.writing("fewer and larger pods"):
+            self.helm("upgrade", f"--set={fewer},replica.resources.limits.memory=1Gi")
+            self.settle()
+        self.require_setting("maxmemory", str(768 << 20))
+
+    def from_earlier_chart(self):
+        """A release has lost `appendonly yes`, and has values that were ignored. It has one pod, which cannot copy its data."""
+        self.cluster.volumes(1)
+        files = subprocess.run(["git", "-C", ROOT, "archive", f"{EARLIER}:deploy/helm"], check=True, stdout=subprocess.PIPE)
+        subprocess.run(["tar", "-x", "-C", self.cluster.directory], input=files.stdout, check=True)
+        earlier = self.cluster.directory / "tanist"
+        [version] = [line.split()[1] for line in (CHART / "Chart.yaml").read_text().splitlines() if line.startswith("appVersion")]
+        values = [
+            f"--set=image.tag={version},quorumCommit=false,replica.replicaCount=1,replica.resources.limits.memory=400Mi",
+            "--set=global.storageClass=fast,replica.extraFlags={--maxmemory 1kb},networkPolicy.enabled=true",
+        ]
+        self.helm("install", *values, "--set=commonConfiguration=appendonly yes", chart=earlier)
+        application = self.application()
+
+        def write():
+            self.settle()
+            wait("a write", lambda: application.write() == b"OK")
+            application.require_data()
+
+        write()
+        values.append("--set=commonConfiguration=maxclients 500")
+        self.helm("upgrade", *values, chart=earlier)
+        write()
+        self.require_setting("appendonly", "no")
+        for _ in range(2):
+            notes = self.helm("upgrade", *values)
+            assert all(name in notes for name in ("global.storageClass", "replica.extraFlags", "networkPolicy.enabled")), notes
+            write()
+        self.require_setting("appendonly", "yes")
+        self.require_setting("maxmemory", "0")
+        assert not self.get("networkpolicy")["items"]
+        self.helm("upgrade", *values, "--set=applyHeldValues=true,replica.extraFlags={--maxmemory 100mb}")
+        write()
+        self.require_setting("maxmemory", str(100 << 20))
+        self.get("networkpolicy/tanist")
+        print("the release of an earlier chart has kept its data and its behaviour", flush=True)
