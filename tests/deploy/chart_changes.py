@@ -258,7 +258,7 @@ class Changes:
             f"--set=image.tag={version},quorumCommit=false,replica.replicaCount=1,replica.resources.limits.memory=400Mi",
             "--set=global.storageClass=fast,replica.extraFlags={--maxmemory 1kb},networkPolicy.enabled=true",
         ]
-        self.helm("install", *values, "--set=commonConfiguration=appendonly yes", chart=earlier)
+        self.helm("install", *values, chart=earlier)
         application = self.application()
 
         def write():
@@ -269,6 +269,8 @@ class Changes:
         write()
         values.append("--set=commonConfiguration=maxclients 500")
         self.helm("upgrade", *values, chart=earlier)
+        # That chart has restarted the pod without its data.
+        application.acknowledged.clear()
         write()
         self.require_setting("appendonly", "no")
         for _ in range(2):

@@ -32,7 +32,7 @@ use tanist_runtime::listen::ListenError;
 use tanist_runtime::notify::Supervisor;
 use tanist_runtime::signals::{Signals, Stop};
 use tanist_runtime::{Clock, KernelTimer, daemon, limits, listen, log, seed, title, tls};
-use tanist_storage::{Host as _, SkippedSnapshot, Source, StateFile};
+use tanist_storage::{Host as _, Latest, SkippedSnapshot, Source, StateFile};
 use tanist_text::lossless;
 use tanist_types::{NodeId, Rng, RunId};
 use tokio::runtime::{Builder, LocalOptions, LocalRuntime};
@@ -373,9 +373,15 @@ async fn load(
 async fn load_files(host: &FileThread<'_>, mut source: Source, is_restore: bool) -> Result<(), String> {
     let config = host.with_node(|node, _, _| node.config().clone());
     let saved = host.with_node(|node, _, _| node.saved_snapshots().map(<[u64]>::to_vec));
+    // A container has no shell with which to move a file away.
+    let choice = match std::env::var("TANIST_CONFLICTING_FILES").as_deref() {
+        Ok("snapshot") => Latest::Snapshot,
+        Ok("append-only-file") => Latest::Log,
+        _ => Latest::Unknown,
+    };
     if let Source::Files(manifest) = &source
         && !is_restore
-        && tanist_storage::retire_if_outdated(&Os, &config, manifest, saved.as_deref()).await?
+        && tanist_storage::retire_if_outdated(&Os, &config, manifest, saved.as_deref(), choice).await?
     {
         source = Source::Snapshot;
     }

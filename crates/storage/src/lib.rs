@@ -21,7 +21,7 @@ mod state;
 
 pub use jobs::{Job, Jobs, temporary_files};
 pub use log_files::{AppendOnlyFiles, Pending, Turn};
-pub use start::{SkippedSnapshot, Source, existing_files, find, load, retire_if_outdated};
+pub use start::{Latest, SkippedSnapshot, Source, existing_files, find, load, retire_if_outdated};
 pub use state::StateFile;
 pub use tanist_node::Location;
 

@@ -43,6 +43,7 @@ replica:
   replicaCount: 3
   configuration: ""
   extraFlags: []
+  conflictingFiles: ""
   disableCommands: []
   resources:
     requests:

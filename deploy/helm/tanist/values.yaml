@@ -83,6 +83,8 @@ replica:
   configuration: ""
   # More arguments, such as "--maxmemory-policy allkeys-lru". They override the directives
   extraFlags: []
+  # snapshot or append-only-file, for a single pod that refuses to start because the two have different data
+  conflictingFiles: ""
   # Commands that no client can use, such as FLUSHALL
   disableCommands: []
   resources:

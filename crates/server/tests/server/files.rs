@@ -297,6 +297,23 @@ fn operator_chooses_between_the_append_only_file_and_a_later_run_with_other_data
 }
 
 #[test]
+fn variable_chooses_between_conflicting_files_and_both_are_kept() {
+    let cases =
+        [("snapshot", "new", "appendonlydir.replaced"), ("append-only-file", "old", "dump.rdb.not-loaded-1")];
+    for (choice, value, kept) in cases {
+        let name = format!("variable-{value}");
+        let dir = run_with_and_without_log(&name, &["--save", ""], [&["SET k old"], &["SET k new"]]).stop();
+        let server = Server::start_with(
+            program().env("TANIST_CONFLICTING_FILES", choice),
+            dir,
+            &["--appendonly", "yes"],
+        );
+        assert_eq!(server.connect().command("GET k"), value);
+        assert!(exists(&server, kept), "{}", server.log());
+    }
+}
+
+#[test]
 fn append_only_file_that_was_put_back_is_loaded_despite_a_later_snapshot() {
     let server =
         run_with_and_without_log("log-put-back", &["--save", "3600 1"], [&["SET k old"], &["SET k new"]]);

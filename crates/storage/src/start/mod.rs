@@ -18,7 +18,7 @@ mod snapshot;
 
 pub(crate) use append_only::reload;
 pub use find::{Source, existing_files, find};
-pub use outdated::retire_if_outdated;
+pub use outdated::{Latest, retire_if_outdated};
 pub use skipped_snapshot::SkippedSnapshot;
 pub(crate) use snapshot::{copy_or_link, feed_snapshot};
 

@@ -23,16 +23,18 @@ use tanist_types::LogPos;
 type Point = (Lineage, LogPos);
 
 /// Which file has the node's latest data.
-#[derive(Debug)]
-enum Latest {
+#[derive(Clone, Copy, Debug)]
+pub enum Latest {
+    /// The append-only file.
     Log,
+    /// The snapshot file.
     Snapshot,
     /// Both have data of different histories. The run without the append-only file may have been a mistake.
     Unknown,
 }
 
 /// Moves the files of the manifest away if the snapshot file has replaced them. Returns whether it has. `saved` is
-/// [`tanist_node::Node::saved_snapshots`].
+/// [`tanist_node::Node::saved_snapshots`]. `choice` is the operator's result for files that do not show one.
 ///
 /// # Errors
 /// The text for the log, if only the operator can choose between the files, or the directory cannot be renamed.
@@ -41,11 +43,13 @@ pub async fn retire_if_outdated(
     config: &ServerConfig,
     manifest: &Manifest,
     saved: Option<&[u64]>,
+    choice: Latest,
 ) -> Result<bool, String> {
     let (path, location) = (lossless::path(&config.dbfilename), Location::of(config));
     let (snapshot, dir) = (path.display(), location.dir.display());
     // Loading reports a file of the manifest that cannot be read. A snapshot that cannot be read is no alternative.
-    match latest(fs, &path, &location, manifest, saved).await.unwrap_or(Latest::Log) {
+    let found = latest(fs, &path, &location, manifest, saved).await.unwrap_or(Latest::Log);
+    match if matches!(found, Latest::Unknown) { choice } else { found } {
         Latest::Log => Ok(false),
         Latest::Snapshot => {
             let kept = move_away(fs, &location).await.map_err(|error| unusable(&location.dir, &error))?;
@@ -58,7 +62,8 @@ pub async fn retire_if_outdated(
         }
         Latest::Unknown => Err(format!(
             "{snapshot} was saved by a run with appendonly no, and the older append-only file in {dir} has other data. To \
-             continue with the data of that run, move {dir} away. To return to the append-only file, move {snapshot} away."
+             continue with the data of that run, move {dir} away. To return to the append-only file, move {snapshot} away. \
+             Or set the variable TANIST_CONFLICTING_FILES to 'snapshot' or 'append-only-file'."
         )),
     }
 }

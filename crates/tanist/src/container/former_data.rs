@@ -54,7 +54,7 @@ fn link_all(config: &ServerConfig) -> io::Result<Option<PathBuf>> {
 }
 
 /// Returns the snapshot and the append-only files, relative to `dir`.
-fn data_files(config: &ServerConfig) -> Vec<PathBuf> {
+pub(super) fn data_files(config: &ServerConfig) -> Vec<PathBuf> {
     let (dir, log) = (lossless::path(&config.dir), lossless::path(&config.appenddirname));
     let parts = fs::read_dir(Location::of(config).dir).into_iter().flatten().flatten();
     let single = [&config.dbfilename, &config.appendfilename].map(|name| lossless::path(name));

@@ -22,7 +22,7 @@ const MARK: &str = "maxmemory-default";
 /// Time for all nodes to reply, including name lookups.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Returns the `maxmemory` of a node without its own. `has_run`: it has been a member with this directory before.
+/// Returns the `maxmemory` of a node without its own. `has_run`: its directory has the files of an earlier run.
 pub(super) fn default(group: &Group, config: &ServerConfig, has_run: bool) -> Option<String> {
     let value = std::env::var(VARIABLE).ok().filter(|value| !value.is_empty())?;
     choose(value, config, || has_run || has_unlimited_node(group))

@@ -88,8 +88,9 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Vec<Compan
     let all = with_group_directives(group, args, &own, port);
     let mut companions = Vec::from_iter(Follower::new(group, port, None).map(Companion::Passwords));
     if let Some(host) = group.host.as_ref().filter(|_| !set.contains("maxmemory")) {
-        let has_run =
-            state_file(&all, &Endpoint::new(host, port)).exists() || cluster::map_file(&all).exists();
+        // A group of one node has no state file.
+        let files = [state_file(&all, &Endpoint::new(host, port)), cluster::map_file(&all)];
+        let has_run = files.iter().any(|file| file.exists()) || !former_data::data_files(&all).is_empty();
         memory::default(group, &all, has_run).iter().for_each(|bytes| _ = defaults.set("maxmemory", bytes));
     }
     if let Some(host) = group.host.as_ref().filter(|_| group.is_cluster()) {

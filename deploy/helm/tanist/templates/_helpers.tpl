@@ -117,6 +117,11 @@ Not empty if a switch is on. Takes a list of the chart's context and the name of
 {{- div (mul (include "tanist.memoryLimit" . | default "0" | atoi) $percent) 100 }}
 {{- end }}
 
+{{/* Not empty if a value of commonConfiguration has replaced the default line `appendonly yes` with no other. */}}
+{{- define "tanist.addsAppendOnly" -}}
+{{- if not (regexMatch `(?im)^\s*appendonly\s` (toString .Values.commonConfiguration)) }}yes{{ end }}
+{{- end }}
+
 {{/* The variable and the mount with which a node or a sentinel follows the passwords in its secret. */}}
 {{- define "tanist.extraPassword" -}}
 {{- if include "tanist.on" (list $ "auth.enabled") -}}

@@ -46,8 +46,7 @@ data:
     {{- if include "tanist.on" (list $ "metrics.enabled") }}
     metrics-port 9121
     {{- end }}
-    {{- /* A value of commonConfiguration replaces all of its default. */}}
-    {{- if not (regexMatch `(?im)^\s*appendonly\s` (toString .Values.commonConfiguration)) }}
+    {{- if include "tanist.addsAppendOnly" . }}
     appendonly yes
     {{- end }}
     {{- range (include "tanist.commands" . | fromJson).disabled }}

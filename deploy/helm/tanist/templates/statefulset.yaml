@@ -77,6 +77,14 @@ spec:
             {{- include "tanist.extraPassword" . | nindent 12 }}
             - name: TANIST_MAXMEMORY_DEFAULT
               value: {{ include "tanist.maxmemory" . | quote }}
+            {{- /* An earlier chart has run such a release on its snapshot. */}}
+            {{- with .Values.replica.conflictingFiles | default (and (include "tanist.addsAppendOnly" .) "snapshot") }}
+            {{- if not (has . (list "snapshot" "append-only-file")) }}
+            {{- fail "replica.conflictingFiles must be snapshot or append-only-file" }}
+            {{- end }}
+            - name: TANIST_CONFLICTING_FILES
+              value: {{ . }}
+            {{- end }}
           args:
             - tanist-server
             - /etc/tanist/tanist.conf
