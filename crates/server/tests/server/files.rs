@@ -232,7 +232,7 @@ fn earlier_snapshot_that_was_copied_back_is_kept_and_named_in_the_log() {
         fs::write(dir.join("dump.rdb"), &backup).unwrap();
     });
     for _ in 0..2 {
-        assert!(server.log().contains(&format!("{KEPT} --config")), "{}", server.log());
+        assert!(server.log().contains(&format!("{KEPT}. To load it")), "{}", server.log());
         server = restart(server, &unsaved, |dir| {
             // Loading may have written the end of the append-only file again.
             for log in fs::read_dir(dir.join("appendonlydir")).unwrap() {
