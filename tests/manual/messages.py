@@ -383,9 +383,9 @@ CASES = [
         for port in 26380 26381; do redis-cli -p $port ACL SETUSER default '<old'; done
         """,
         "tanist status",
-        ["SENTINEL CONFIG SET sentinel-pass PASSWORD"],
+        ["SENTINEL CONFIG SET sentinel-pass <password>"],
         "tanist status --wait 30",
-        fill={"PASSWORD": "secret"},
+        fill={"<password>": "secret"},
         client="env REDISCLI_AUTH=secret redis-cli -p 26379",
     ),
     Remedy(

@@ -105,7 +105,12 @@ fn single_node_is_shown_but_is_not_healthy() {
     let (dir, port) = (directory("single"), ports::free_block(1).unwrap());
     let mut server = command();
     server.arg("server");
-    let _node = Server::node(server, port, dir.clone(), &[]).unwrap();
+    let _node = Server::node(server, port, dir.clone(), &["--rename-command", "AUTH", ""]).unwrap();
+    // The reply to an unknown command repeats its arguments.
+    fails(
+        run(&dir, &[], &format!("status --url redis://:hunter2@{}", ports::local(port))),
+        "unknown command",
+    );
     let run = |words: &str| run(&dir, &[], &format!("{words} --url redis://{}", ports::local(port)));
     fails(run("status"), "not healthy: no sentinel is connected");
     succeeds(run("status --agree"), "primary");
