@@ -152,7 +152,8 @@ impl Follower {
     /// leave nodes that cannot log in to each other.
     fn join(&self, announcement: &mut Announcement) -> Result<()> {
         let Some(password) = self.files.first().and_then(|file| read(file)) else { return Ok(()) };
-        announcement.renew(Notice::AwaitingPassword, self.port, &self.account)?;
+        // The node may not listen yet, or its user may lack channels. Neither matters once all accept the password.
+        let _ = announcement.renew(Notice::AwaitingPassword, self.port, &self.account);
         self.require_acceptance(Kind::Node, &password)
     }
 
