@@ -148,7 +148,7 @@ class Site:
 
     def apply(self, finding):
         """Sends the commands of a fix. Returns whether it has any."""
-        if "`CLIENT KILL ID <id>`" in finding["fix"]:
+        if "`CLIENT KILL ID NUMBER`" in finding["fix"]:
             for client in re.findall(r"^id=(\d+) .* flags=\w*O", self.nodes[0].call("CLIENT", "LIST"), re.MULTILINE):
                 self.nodes[0].order(f"CLIENT KILL ID {client}")
             return True
@@ -835,6 +835,42 @@ def firewall_before_the_bus(site):
     rule = f"ip daddr {site.host(5)} tcp dport 16379 reject with tcp reset"
     table = f"table ip site{site.number} {{\n chain input {{\n type filter hook input priority 0\n {rule}\n }}\n}}\n"
     run("nft", "-f", "-", input=table)
+
+
+@case("quorum-commit-at-risk", tanist=True, classic=False)
+def member_of_quorum_commit_is_lost(site):
+    site.nodes[0].order("CONFIG SET quorum-commit yes")
+    wait("all members", lambda: site.nodes[0].info("tanist_quorum_members") == "3", TIMEOUT)
+    site.nodes[2].stop()
+
+
+@case("data-set-aside", tanist=True, classic=False)
+def replica_has_had_writes_of_its_own(site):
+    replica = site.nodes[2]
+    for line in ["CONFIG SET min-replicas-to-write 0", "REPLICAOF NO ONE", "SET only here", f"REPLICAOF {site.host(0)} 6379"]:
+        replica.order(line)
+
+
+@case("group-id", tanist=True, classic=False)
+def node_of_another_group_at_the_address_of_a_replica(site):
+    wait("the id", lambda: all(node.info("tanist_group_sealed") == "1" for node in site.nodes), TIMEOUT)
+    other = Site(site.machine, 1, argparse.Namespace(program=site.tanist, server=None), True)
+    try:
+        other.start_group()
+        wait("the other id", lambda: all(node.info("tanist_group_sealed") == "1" for node in other.nodes), TIMEOUT)
+    finally:
+        other.stop()
+    site.nodes[2].stop()
+    site.nodes[2].restart(f"dir {other.nodes[2].directory}")
+
+
+@case("node-down", tanist=True)
+def missing_password_is_the_only_message(site):
+    environment = {name: value for name, value in os.environ.items() if name != "REDISCLI_AUTH"} | {"TANIST_SENTINEL_PASSWORD": PASSWORD}
+    environment.pop("TANIST_PASSWORD", None)
+    result = subprocess.run([site.tanist, "doctor", *map(str, site.entry)], capture_output=True, text=True, env=environment)
+    assert (result.returncode, result.stdout, result.stderr.count("\n")) == (2, "", 1) and "REDISCLI_AUTH" in result.stderr, result
+    site.nodes[2].stop()
 
 
 def test(site, rule, is_cluster, before, mistake, is_fixed):

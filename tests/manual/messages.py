@@ -383,9 +383,9 @@ CASES = [
         for port in 26380 26381; do redis-cli -p $port ACL SETUSER default '<old'; done
         """,
         "tanist status",
-        ["SENTINEL CONFIG SET sentinel-pass <password>"],
+        ["SENTINEL CONFIG SET sentinel-pass PASSWORD"],
         "tanist status --wait 30",
-        fill={"<password>": "secret"},
+        fill={"PASSWORD": "secret"},
         client="env REDISCLI_AUTH=secret redis-cli -p 26379",
     ),
     Remedy(
@@ -419,9 +419,9 @@ CASES = [
     Remedy(
         f"group {PASSWORDS}; redis-cli -a secret -p 6380 CONFIG SET masterauth stale",
         "tanist status",
-        ["CONFIG SET masterauth <password>", "CONFIG REWRITE"],
+        ["CONFIG SET masterauth PASSWORD", "CONFIG REWRITE"],
         HEALTHY,
-        fill={"<password>": "secret"},
+        fill={"PASSWORD": "secret"},
         client="redis-cli -a secret -p 6380",
     ),
     Remedy(
@@ -538,7 +538,7 @@ ELSEWHERE = [
     ("tanist cluster migrate", "tests/compat/cluster_migration.py", '"Coming from Redis Cluster or Valkey"'),
     ("CONFIG SET {MIN_REPLICAS} 0", "tests/compat/cluster_migration.py", '"min-replicas-to-write", 0'),
     ("CONFIG SET import-mode no", "tests/compat/cluster_migration.py", '"SET", "import-mode", "no"'),
-    ("ACL SETUSER", "crates/tanist/tests/commands/maintenance.rs", "`ACL SETUSER member +psync`"),
+    ("ACL SETUSER", "crates/tanist/tests/commands/maintenance.rs", "`ACL SETUSER member +psync +replconf +ping`"),
     ("ACL DELUSER", "tests/deploy/procedures.py", "redis-cli ACL DELUSER old"),
     ("CONFIG SET min-replicas-to-write", "crates/tanist/tests/commands/maintenance.rs", "`CONFIG SET min-replicas-to-write 0`"),
     ("SENTINEL FLUSHCONFIG", "crates/tanist/tests/commands/maintenance.rs", "SENTINEL FLUSHCONFIG"),

@@ -4,11 +4,9 @@ use std::io;
 
 use anyhow::{Context, Result};
 use clap::Args;
-use tanist_topology::directives::words;
 use tanist_topology::{Endpoint, Kind};
 
 use crate::client::{Client, Login};
-use crate::environment::Group;
 
 /// The heading of the options for users and TLS.
 pub(crate) const LOGIN: &str = "Login and TLS";
@@ -18,10 +16,10 @@ pub(crate) const LOGIN: &str = "Login and TLS";
 pub struct Users {
     /// Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]
     #[arg(long, help_heading = LOGIN)]
-    user: Option<String>,
+    pub(crate) user: Option<String>,
     /// Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]
     #[arg(long, value_name = "USER", help_heading = LOGIN)]
-    sentinel_user: Option<String>,
+    pub(crate) sentinel_user: Option<String>,
 }
 
 /// What a command sends to log in to the nodes, or to the sentinels.
@@ -52,49 +50,12 @@ impl Users {
         let all = [("--user", &self.user), ("--sentinel-user", &self.sentinel_user)];
         all.into_iter().filter_map(|(option, user)| Some([option, user.as_deref()?])).flatten()
     }
-
-    /// Returns the account for members of this kind. `group` has the passwords of the environment variables.
-    pub fn account(&self, kind: Kind, group: &Group) -> Account {
-        self.account_with(kind, group, &|name| std::env::var(name).ok())
-    }
-
-    fn account_with(&self, kind: Kind, group: &Group, variable: &dyn Fn(&str) -> Option<String>) -> Account {
-        let (option, prefix) = match kind {
-            Kind::Node => (&self.user, "TANIST"),
-            Kind::Sentinel => (&self.sentinel_user, "TANIST_SENTINEL"),
-        };
-        let variable = |name| variable(&format!("{prefix}_{name}")).filter(|value| !value.is_empty());
-        let user = option.clone().or_else(|| variable("USER")).filter(|user| user != "default");
-        // The user's line in a topology file has the rank that `requirepass` has for the user `default`.
-        let is_given = variable("PASSWORD").or_else(|| variable("PASSWORD_FILE")).is_some();
-        let lines = group.topology.directives.lines(kind);
-        let of_file = user.as_deref().filter(|_| !is_given).and_then(|user| password_in(lines, user));
-        Account { user, password: of_file.or(Account::of_default(kind, group).password) }
-    }
-}
-
-/// Returns the last plain-text password that these directives give the user.
-fn password_in(lines: &[String], user: &str) -> Option<String> {
-    lines.iter().rev().find_map(|line| match words(line).ok()?.as_slice() {
-        [directive, name, rules @ ..] if directive.eq_ignore_ascii_case("user") && name == user => {
-            rules.iter().rev().find_map(|rule| rule.strip_prefix('>').map(str::to_owned))
-        }
-        _ => None,
-    })
 }
 
 impl Account {
     /// Returns the account of the user `default` with this password.
     pub fn with_password(password: Option<&str>) -> Account {
         Account { user: None, password: password.map(str::to_owned) }
-    }
-
-    /// Returns the account of the user `default` on members of this kind.
-    pub(crate) fn of_default(kind: Kind, group: &Group) -> Account {
-        Account::with_password(match kind {
-            Kind::Node => group.password.as_deref(),
-            Kind::Sentinel => group.sentinel_password.as_deref(),
-        })
     }
 
     /// Logs in. A server that needs no password accepts any for the user `default`.
@@ -115,33 +76,8 @@ impl Account {
 
     /// Connects to a member and logs in.
     pub fn connect(&self, address: &str) -> Result<Client> {
-        let mut client = crate::remote::connect(address, None)?;
+        let mut client = crate::client::connect(address, None)?;
         self.log_in(&mut client).with_context(|| format!("cannot connect to {address}"))?;
         Ok(client)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn option_precedes_variable_and_variable_precedes_file() {
-        let account = |option: Option<&str>, kind, variables: &[(&str, &str)]| {
-            let variable =
-                |name: &str| variables.iter().find(|(n, _)| *n == name).map(|(_, v)| (*v).to_owned());
-            let mut group = Group::read_for_client(&variable).unwrap();
-            group.topology.directives.node.push("user admin on >filed +@all".into());
-            let users = Users { user: option.map(Into::into), sentinel_user: None };
-            let Account { user, password } = users.account_with(kind, &group, &variable);
-            format!("{}:{}", user.unwrap_or_default(), password.unwrap_or_default())
-        };
-        let (user, cli) = (("TANIST_USER", "ops"), ("REDISCLI_AUTH", "cli"));
-        assert_eq!(account(None, Kind::Node, &[user, cli]), "ops:cli");
-        assert_eq!(account(Some("default"), Kind::Node, &[user, cli]), ":cli");
-        assert_eq!(account(Some("admin"), Kind::Node, &[user, cli]), "admin:filed");
-        assert_eq!(account(Some("admin"), Kind::Node, &[("TANIST_PASSWORD", "given")]), "admin:given");
-        assert_eq!(account(Some("admin"), Kind::Sentinel, &[user, cli]), ":cli");
-        assert_eq!(account(None, Kind::Sentinel, &[("TANIST_SENTINEL_USER", "s"), cli]), "s:cli");
     }
 }

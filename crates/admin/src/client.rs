@@ -2,7 +2,6 @@
 //!
 //! It never reconnects or retries, because a drill records the outcome of every request.
 
-use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
@@ -12,10 +11,12 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use clap::Args;
 use rustix::net::sockopt::{Timeout, set_socket_timeout};
 use rustls::ClientConfig;
+use tanist_metrics::FailoverInfo;
+use tanist_observation::{Fields, Info, Process};
 use tanist_protocol::{NodeStatus, Request, info};
 use tanist_resp::{Decoder, encode_command};
 use tanist_runtime::stream::blocking::BlockingStream;
@@ -307,11 +308,43 @@ impl Client {
     }
 
     /// Returns the fields of `INFO <section>`.
-    pub fn info(&mut self, section: &str) -> io::Result<BTreeMap<String, String>> {
-        let reply = self.request(&["INFO", section])?;
-        let text = text(&reply).unwrap_or_default();
-        Ok(info::fields(&text).map(|(k, v)| (k.into(), v.into())).collect())
+    pub fn info(&mut self, section: &str) -> io::Result<Fields> {
+        Ok(info_fields(&self.request(&["INFO", section])?))
     }
+
+    /// Returns the `INFO` of a data node.
+    pub fn describe(&mut self) -> io::Result<Info> {
+        Ok(Info::read(&self.info("default")?)?)
+    }
+
+    /// Returns the process of a node or a sentinel.
+    pub fn process(&mut self) -> io::Result<Process> {
+        Ok(Process::read(&self.info("default")?)?)
+    }
+
+    /// Returns the failovers that it has recorded; none if it does not report them.
+    pub(crate) fn failovers(&mut self) -> FailoverInfo {
+        let fields = self.info("failovers").unwrap_or_default();
+        FailoverInfo::read(|name| fields.get(name).map(String::as_str))
+    }
+}
+
+/// Time limit of [`connect`] for the connection and for each reply.
+const MEMBER_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Returns the first address of `HOST:PORT`.
+pub fn resolve(address: &str) -> Result<SocketAddr> {
+    let found =
+        address.to_socket_addrs().with_context(|| format!("'{address}' is no address HOST:PORT"))?.next();
+    let found = found.with_context(|| format!("there is no host '{address}'"))?;
+    tls::note_host_name(found.ip(), address.rsplit_once(':').map_or(address, |(host, _)| host));
+    Ok(found)
+}
+
+/// Connects to a member and authenticates.
+pub fn connect(address: &str, password: Option<&str>) -> Result<Client> {
+    Client::login(resolve(address)?, MEMBER_TIMEOUT, password)
+        .with_context(|| format!("cannot connect to {address}"))
 }
 
 /// Time limit of [`Login::login`] for the connection and for each reply.
@@ -396,30 +429,21 @@ pub fn items(value: &Value) -> &[Value] {
     }
 }
 
-/// The fields of `INFO`, or of a reply that is a map.
-pub(crate) type Fields = BTreeMap<String, String>;
-
-/// Reads fields that may be missing.
-pub trait Lookup {
-    /// Returns the value; empty if there is none.
-    fn text(&self, name: &str) -> &str;
-
-    /// Returns the value as a count; 0 if it is none.
-    fn number(&self, name: &str) -> usize {
-        self.text(name).parse().unwrap_or(0)
-    }
-}
-
-impl Lookup for Fields {
-    fn text(&self, name: &str) -> &str {
-        self.get(name).map_or("", String::as_str)
-    }
+/// Returns the fields of a reply in the format of `INFO`.
+pub(crate) fn info_fields(value: &Value) -> Fields {
+    info::fields(&text(value).unwrap_or_default()).map(|(name, value)| (name.into(), value.into())).collect()
 }
 
 /// Returns the pairs of a map, or of a flat array of fields and values.
-pub fn fields(value: &Value) -> BTreeMap<String, String> {
+pub fn fields(value: &Value) -> Fields {
     match value {
         Value::Map(pairs) => pairs.iter().filter_map(|(k, v)| Some((text(k)?, text(v)?))).collect(),
         other => items(other).chunks_exact(2).filter_map(|kv| Some((text(&kv[0])?, text(&kv[1])?))).collect(),
     }
 }
+
+/// The fields that the `INFO` of every node has, with spaces between them.
+#[cfg(test)]
+pub(crate) const USUAL_INFO: &str = "run_id:r uptime_in_seconds:1 role:slave master_replid:a master_repl_offset:0 \
+    connected_slaves:0 connected_clients:1 used_memory:9 maxmemory:0 maxmemory_policy:noeviction evicted_keys:0 \
+    rdb_changes_since_last_save:0";

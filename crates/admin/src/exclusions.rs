@@ -2,9 +2,11 @@
 
 use std::io;
 
-use crate::client::{Client, Fields, Lookup};
+use tanist_observation::Monitored;
 
-/// The field in the description of a group, and the option of `SENTINEL SET`.
+use crate::client::Client;
+
+/// The option of `SENTINEL SET`.
 const NAME: &str = "excluded";
 
 /// The ids of excluded sentinels, oldest first.
@@ -13,9 +15,13 @@ pub(crate) struct Exclusions(Vec<String>);
 
 impl Exclusions {
     /// Returns the ids that any of these descriptions of a group has.
-    pub(crate) fn of<'a>(descriptions: impl IntoIterator<Item = &'a Fields>) -> Exclusions {
+    pub(crate) fn of<'a>(descriptions: impl IntoIterator<Item = &'a Monitored>) -> Exclusions {
         let mut all = Exclusions::default();
-        for id in descriptions.into_iter().flat_map(|group| group.text(NAME).split_terminator(',')) {
+        for id in descriptions
+            .into_iter()
+            .flat_map(|group| &group.excluded)
+            .flat_map(|ids| ids.split_terminator(','))
+        {
             if !all.contains(id) {
                 all.0.push(id.to_owned());
             }
@@ -33,10 +39,10 @@ impl Exclusions {
     }
 
     /// Gives these exclusions to a sentinel with this `description` of the group, unless it has them.
-    pub(crate) fn assign(&self, sentinel: &mut Client, description: &Fields) -> io::Result<()> {
+    pub(crate) fn assign(&self, sentinel: &mut Client, description: &Monitored) -> io::Result<()> {
         let present = Exclusions::of([description]);
         if present.0.len() != self.0.len() || !self.0.iter().all(|id| present.contains(id)) {
-            sentinel.request(&["SENTINEL", "SET", description.text("name"), NAME, &self.0.join(",")])?;
+            sentinel.request(&["SENTINEL", "SET", &description.name, NAME, &self.0.join(",")])?;
         }
         Ok(())
     }

@@ -9,9 +9,9 @@ use tanist_protocol::{LinkState, NodeRole, NodeStatus};
 use tanist_topology::{Endpoint, majority};
 
 use crate::account::Account;
-use crate::client::{Client, Lookup, fields};
+use crate::client::Client;
 use crate::environment::Group;
-use crate::host;
+use crate::{host, sentinels};
 
 /// The command that starts quorum commit.
 pub const START: [&str; 4] = ["CONFIG", "SET", "quorum-commit", "yes"];
@@ -32,9 +32,7 @@ impl Report {
     pub fn read(address: &Endpoint, node: &mut Client) -> Result<Report> {
         // The status comes first: it shows whether the data is still being loaded.
         let status = node.status()?.context("it is not a Tanist node")?;
-        let has_keys = node.info("keyspace")?.keys().any(|name| name.starts_with("db"));
-        let has_data = has_keys || node.info("memory")?.number("number_of_libraries") > 0;
-        Ok(Report { address: address.clone(), status, has_data })
+        Ok(Report { address: address.clone(), status, has_data: node.describe()?.has_data() })
     }
 
     /// Asks all of these nodes but the founder. Fails unless each replies, and is another node than those before it.
@@ -103,7 +101,7 @@ pub fn reveal_earlier_group(
     let name = &group.topology.name;
     // A sentinel that does not reply learns them from the others, or at the next attempt.
     for mut sentinel in group.topology.sentinels.iter().filter_map(|at| of_sentinels.reach(at).ok()) {
-        if fields(&sentinel.request(&["SENTINEL", "MASTER", name])?).number("num-slaves") == 0 {
+        if sentinels::group(&mut sentinel, name)?.replicas == 0 {
             for Endpoint { host, port } in &others {
                 sentinel.request(&["SENTINEL", "LEARN", name, host, &port.to_string()])?;
             }
@@ -130,10 +128,10 @@ pub fn require_new_sentinels(group: &Group, account: &Account) -> Result<()> {
     let (sentinels, mut replies, mut failure) = (&group.topology.sentinels, 0, None);
     for address in sentinels {
         let ask = || -> Result<_> {
-            Ok(fields(&account.reach(address)?.request(&["SENTINEL", "MASTER", &group.topology.name])?))
+            Ok(crate::sentinels::group(&mut account.reach(address)?, &group.topology.name)?)
         };
         match ask() {
-            Ok(view) if view.number("num-slaves") > 0 || view.number("config-epoch") > 0 => bail!(
+            Ok(view) if view.replicas > 0 || view.epoch > 0 => bail!(
                 "the sentinel {address} has monitored an earlier group. Restore a backup, or delete the files of the \
                  sentinels too"
             ),
@@ -147,8 +145,8 @@ pub fn require_new_sentinels(group: &Group, account: &Account) -> Result<()> {
 /// Fails if a sentinel that replies is Redis or Valkey, which cannot fail over a group with quorum commit.
 pub fn require_tanist_sentinels(group: &Group, account: &Account) -> Result<()> {
     for address in &group.topology.sentinels {
-        let info = account.reach(address).ok().and_then(|mut sentinel| sentinel.info("server").ok());
-        if info.is_some_and(|info| !info.contains_key("tanist_version")) {
+        let info = account.reach(address).ok().and_then(|mut sentinel| sentinel.process().ok());
+        if info.is_some_and(|process| !process.is_tanist()) {
             bail!("the sentinel {address} is Redis or Valkey");
         }
     }

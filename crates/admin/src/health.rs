@@ -4,16 +4,16 @@ use std::io::ErrorKind;
 
 use anyhow::Result;
 use clap::Args;
+use tanist_protocol::MAX_MEMBERS;
 use tanist_protocol::NodeStatus;
 use tanist_topology::Kind;
 
 use crate::account::Account;
 use crate::announcement::Notice;
 use crate::client::{Client, TlsOptions};
-use crate::cluster::Reading;
-use crate::diagnosis::MAX_MEMBERS;
 use crate::environment::Group;
 use crate::local_node;
+use crate::observe::cluster_map;
 
 /// Check whether the node or sentinel on this host answers
 ///
@@ -75,17 +75,19 @@ fn reason_not_ready(client: &mut Client, listed: usize) -> Result<Option<String>
     if let Some(error) = reply.as_error() {
         return Ok(Some(String::from_utf8_lossy(error).into_owned()));
     }
-    let info = client.info("replication")?;
-    let get = |name: &str| info.get(name).map(String::as_str);
-    Ok(match (get("tanist_role").or(get("role")), get("master_link_status")) {
-        (Some("idle"), _) => Some("the node has no role yet".into()),
-        (_, Some("down")) => Some("the replica is not in sync with its primary".into()),
+    if client.process()?.is_sentinel {
+        return Ok(None);
+    }
+    let info = client.describe()?;
+    Ok(if info.is_idle() {
+        Some("the node has no role yet".into())
+    } else if info.has_lost_link() {
+        Some("the replica is not in sync with its primary".into())
+    } else if info.is_linked() && client.status()?.is_some_and(|status| is_joining(&status, listed)) {
         // Otherwise a rolling update would stop the next member before this one can stand in for it.
-        (_, Some(_)) if client.status()?.is_some_and(|status| is_joining(&status, listed)) => {
-            Some("the replica does not count for quorum commit yet".into())
-        }
-        // Also a sentinel, which has no role.
-        _ => None,
+        Some("the replica does not count for quorum commit yet".into())
+    } else {
+        None
     })
 }
 
@@ -93,18 +95,18 @@ fn reason_not_ready(client: &mut Client, listed: usize) -> Result<Option<String>
 fn reason_not_reached(client: &mut Client, group: &Group) -> Result<Option<String>> {
     /// Twice the usual lifetime of a cached name. Later, a sentinel's trouble is no reason to take clients from this node.
     const NEW_FOR_SECONDS: u64 = 60;
-    let info = client.info("default")?;
-    let uptime = info.get("uptime_in_seconds").and_then(|seconds| seconds.parse::<u64>().ok());
-    let is_new_replica =
-        info.contains_key("master_host") && uptime.is_some_and(|seconds| seconds < NEW_FOR_SECONDS);
-    let is_missed = is_new_replica && info.get("run_id").is_some_and(|run| !group.sentinels_reach(run));
+    let process = client.process()?;
+    let is_new_replica = !process.is_sentinel
+        && process.uptime_seconds < NEW_FOR_SECONDS
+        && client.describe()?.primary().is_some();
+    let is_missed = is_new_replica && !group.sentinels_reach(&process.run_id);
     Ok(is_missed.then(|| "a sentinel does not reach the replica yet".into()))
 }
 
 /// A node of a described cluster is ready when its shard has slots. The failure of another shard does not make it unready, or
 /// no rolling update could repair that.
 fn reason_not_in_cluster(client: &mut Client) -> Result<Option<String>> {
-    let has_slots = Reading::read(client, "")?.map.has_own_slots();
+    let has_slots = cluster_map(client, "")?.has_own_slots();
     Ok((!has_slots).then(|| "the node's shard has no slots yet".into()))
 }
 

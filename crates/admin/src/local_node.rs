@@ -8,7 +8,7 @@ use anyhow::{Context, Result, bail};
 use rustix::net::{self, AddressFamily, SocketFlags, SocketType, sockopt};
 
 use crate::account::Account;
-use crate::client::{Client, Lookup};
+use crate::client::Client;
 
 /// Time limit of the connection and of each reply.
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -85,7 +85,7 @@ pub fn find(port: u16, account: &Account) -> Result<(SocketAddr, Client)> {
     for other in results {
         match (&mut found, other) {
             (Ok((first, client)), Ok((second, mut other))) => {
-                if client.info("server")?.text("run_id") != other.info("server")?.text("run_id") {
+                if client.process()?.run_id != other.process()?.run_id {
                     bail!(
                         "{first} and {second} are different nodes. Add 127.0.0.1 to the `bind` of the one that is meant"
                     );
@@ -96,7 +96,7 @@ pub fn find(port: u16, account: &Account) -> Result<(SocketAddr, Client)> {
         }
     }
     let (address, mut client) = found?;
-    if client.info("server").is_ok_and(|info| info.text("redis_mode") == "sentinel") {
+    if client.process().is_ok_and(|process| process.is_sentinel) {
         bail!("port {port} is that of a sentinel; give the port of the node");
     }
     Ok((address, client))

@@ -3,11 +3,13 @@
 use std::io::{self, ErrorKind};
 
 use anyhow::{Result, bail};
+use tanist_observation::{Fields, Listing, Missing, Monitored};
 use tanist_topology::{Endpoint, Kind};
 
 use crate::account::Account;
-use crate::client::{Client, Fields, Login, Lookup, Value, fields, items, text};
+use crate::client::{Client, Login, Value, fields, items, text};
 use crate::host;
+use crate::sentinel_file::SentinelFile;
 
 /// How the password of the sentinels is given, as the end of an error.
 pub(crate) const PASSWORD_HINT: &str =
@@ -29,7 +31,7 @@ impl OwnSentinel {
     /// Returns the address of the one that runs. If none does, that is the address in the file.
     pub(crate) fn find(self) -> Endpoint {
         let default = Endpoint::new("127.0.0.1", Kind::Sentinel.default_port());
-        let packaged = crate::join::configured_sentinel();
+        let packaged = SentinelFile::read().ok().flatten().and_then(|file| file.address().ok());
         self.choose(default, packaged, |sentinel| sentinel.login(None).is_ok())
     }
 
@@ -56,14 +58,35 @@ pub(crate) fn log_in(sentinel: &mut Client, account: &Account) -> io::Result<boo
     }
 }
 
-/// Returns the description of each group's primary.
-pub(crate) fn groups(sentinel: &mut Client) -> io::Result<Vec<Fields>> {
-    Ok(items(&sentinel.request(&["SENTINEL", "MASTERS"])?).iter().map(fields).collect())
+fn list<T>(reply: &Value, read: fn(&Fields) -> Result<T, Missing>) -> io::Result<Vec<T>> {
+    items(reply).iter().map(|item| Ok(read(&fields(item))?)).collect()
 }
 
-/// Returns the descriptions of the `REPLICAS` or the other `SENTINELS` of a group.
-pub fn members(sentinel: &mut Client, kind: &str, group: &str) -> io::Result<Vec<Fields>> {
-    Ok(items(&sentinel.request(&["SENTINEL", kind, group])?).iter().map(fields).collect())
+/// Returns all groups of a sentinel.
+pub(crate) fn groups(sentinel: &mut Client) -> io::Result<Vec<Monitored>> {
+    list(&sentinel.request(&["SENTINEL", "MASTERS"])?, Monitored::read)
+}
+
+/// Returns the group with this name.
+pub(crate) fn group(sentinel: &mut Client, name: &str) -> io::Result<Monitored> {
+    Ok(Monitored::read(&fields(&sentinel.request(&["SENTINEL", "MASTER", name])?))?)
+}
+
+/// Returns the `REPLICAS` or the other `SENTINELS` of a group.
+pub fn members(sentinel: &mut Client, kind: &str, group: &str) -> io::Result<Vec<Listing>> {
+    list(&sentinel.request(&["SENTINEL", kind, group])?, Listing::read)
+}
+
+/// Like [`members`], but returns only their addresses.
+pub(crate) fn addresses(sentinel: &mut Client, kind: &str, group: &str) -> io::Result<Vec<Endpoint>> {
+    Ok(members(sentinel, kind, group)?.into_iter().map(|member| member.address).collect())
+}
+
+/// Returns a setting of the sentinel itself, unless it is empty or not reported.
+pub(crate) fn setting(sentinel: &mut Client, name: &str) -> io::Result<Option<String>> {
+    Ok(fields(&sentinel.call(&["SENTINEL", "CONFIG", "GET", name])?)
+        .remove(name)
+        .filter(|value| !value.is_empty()))
 }
 
 /// Returns the id under which other sentinels list this one. Those before Redis 6.2 do not report it.
@@ -77,25 +100,15 @@ pub(crate) fn named(reply: &Value) -> Option<Endpoint> {
     Some(Endpoint { host: text(host)?, port: text(port)?.parse().ok()? })
 }
 
-/// Returns the address in the description of a member.
-pub(crate) fn endpoint(member: &Fields) -> Option<Endpoint> {
-    Some(Endpoint::new(member.get("ip")?, member.get("port")?.parse().ok()?))
-}
-
-/// Returns whether the description of a member shows that the sentinel reaches it.
-pub(crate) fn is_usable(member: &Fields) -> bool {
-    !member.text("flags").split(',').any(|flag| ["s_down", "o_down", "disconnected"].contains(&flag))
-}
-
 /// Returns the name of the group to use: the given one, else the sentinel's only group, else the first one that is
 /// `preferred`. The error continues a sentence about the sentinel.
 pub(crate) fn choose(
-    groups: &[Fields],
+    groups: &[Monitored],
     name: Option<&str>,
-    preferred: impl Fn(&Fields) -> bool,
+    preferred: impl Fn(&Monitored) -> bool,
 ) -> Result<String> {
-    let names: Vec<&str> = groups.iter().filter_map(|group| Some(group.get("name")?.as_str())).collect();
-    let preferred = groups.iter().find(|group| preferred(group)).and_then(|group| group.get("name"));
+    let names: Vec<&str> = groups.iter().map(|group| group.name.as_str()).collect();
+    let preferred = groups.iter().find(|group| preferred(group)).map(|group| &group.name);
     Ok(match (name, &names[..], preferred) {
         (Some(name), names, _) if names.contains(&name) => name.to_owned(),
         (Some(name), [], _) => bail!("monitors no group '{name}', and no other one"),
@@ -108,20 +121,19 @@ pub(crate) fn choose(
 }
 
 /// Returns the addresses of the nodes in the description of a group, and of its replicas.
-pub(crate) fn nodes(sentinel: &mut Client, group: &Fields) -> io::Result<Vec<Endpoint>> {
-    let replicas = members(sentinel, "REPLICAS", group.text("name"))?;
-    Ok([group].into_iter().chain(&replicas).filter_map(endpoint).collect())
+pub(crate) fn nodes(sentinel: &mut Client, group: &Monitored) -> io::Result<Vec<Endpoint>> {
+    Ok([vec![group.primary.address.clone()], addresses(sentinel, "REPLICAS", &group.name)?].concat())
 }
 
 /// Returns this name of a group, and the others under which the sentinel monitors any of its nodes.
 pub(crate) fn names(sentinel: &mut Client, name: &str) -> io::Result<Vec<String>> {
-    let (own, others): (Vec<Fields>, Vec<Fields>) =
-        groups(sentinel)?.into_iter().partition(|group| group.text("name") == name);
+    let (own, others): (Vec<Monitored>, Vec<Monitored>) =
+        groups(sentinel)?.into_iter().partition(|group| group.name == name);
     let mut names = vec![name.to_owned()];
     for (own, other) in own.iter().cycle().zip(&others) {
         let (ours, theirs) = (nodes(sentinel, own)?, nodes(sentinel, other)?);
         if ours.iter().any(|node| theirs.iter().any(|other| host::is_same_member(node, other))) {
-            names.push(other.text("name").to_owned());
+            names.push(other.name.clone());
         }
     }
     Ok(names)
@@ -134,8 +146,10 @@ mod tests {
     #[test]
     fn only_group_is_chosen_and_wrong_name_is_explained() {
         let choice = |names: &[&str], name| {
-            let groups: Vec<Fields> = names.iter().map(|n| [("name".into(), (*n).into())].into()).collect();
-            choose(&groups, name, |group| group["name"] == "b").unwrap_or_else(|e| e.to_string())
+            let groups = Vec::from_iter(
+                names.iter().map(|name| Monitored { name: (*name).into(), ..Monitored::default() }),
+            );
+            choose(&groups, name, |group| group.name == "b").unwrap_or_else(|e| e.to_string())
         };
         assert_eq!(choice(&["a"], None), "a");
         assert_eq!(choice(&["a", "b"], None), "b");

@@ -6,15 +6,15 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
-use tanist_protocol::NodeRole;
+use tanist_observation::{Info, Monitored};
 use tanist_topology::{DEFAULT_NAME, Kind};
 
 use crate::account::{Account, Users};
-use crate::client::{Client, Fields, Login, Lookup, TlsOptions};
+use crate::client::{Client, Login, TlsOptions};
 use crate::environment::Group;
 use crate::output::print_progress;
 use crate::sentinels::OwnSentinel;
-use crate::successors::require_fit;
+use crate::switchover::require_fit;
 use crate::switchover::{Request, Switchover};
 use crate::{duration, local_node, sentinels};
 
@@ -53,11 +53,12 @@ impl StepDown {
         let [account, sentinel_account] =
             [Kind::Node, Kind::Sentinel].map(|kind| self.users.account(kind, &group));
         let (address, mut client) = local_node::find(port, &account)?;
-        if client.info("cluster")?.text("cluster_enabled") == "1" {
+        let info = client.describe()?;
+        if info.is_cluster {
             print_progress("nothing to do: the primary of a shard hands over by itself when it is stopped");
             return Ok(());
         }
-        let run_id = client.info("server")?.text("run_id").to_owned();
+        let run_id = info.process.run_id;
         let given = self.name.as_deref().or(group.given_name());
         let sentinels = if group.has_members() {
             group.topology.sentinels.clone()
@@ -73,7 +74,7 @@ impl StepDown {
                 "the node on port {port} belongs to {other}, not to {name}; choose another one with --port"
             );
         }
-        if !has_replicas(&mut client)? {
+        if info.is_replica || info.connected_replicas == 0 {
             print_progress("nothing to do: this node is not a primary with replicas that are connected");
             return Ok(());
         }
@@ -91,8 +92,8 @@ impl StepDown {
                     sentinel_account.log_in(&mut sentinel)?;
                     let name = group_of(&mut sentinel, given, &run_id)?;
                     if !self.allow_lost_writes {
-                        let listed = sentinels::members(&mut sentinel, "REPLICAS", &name).unwrap_or_default();
-                        let replicas: Vec<_> = listed.iter().filter_map(sentinels::endpoint).collect();
+                        let replicas =
+                            sentinels::addresses(&mut sentinel, "REPLICAS", &name).unwrap_or_default();
                         require_fit(&account, &node.address.to_string(), &replicas)?;
                     }
                     let is_done = |_: &mut Client| Ok(node.is_replica().unwrap_or(false));
@@ -128,19 +129,19 @@ struct Node<'a> {
 impl Node<'_> {
     /// Returns `true` if the node follows another one, `false` if it is the primary, and an error if that is not known.
     fn is_replica(&mut self) -> Result<bool> {
-        let mut read = || -> Result<Fields> {
+        let mut read = || -> Result<Info> {
             let mut client =
                 self.client.take().map_or_else(|| local_node::log_in(self.address, self.account), Ok)?;
-            let info = client.info("replication")?;
+            let info = client.describe()?;
             self.client = Some(client);
             Ok(info)
         };
         let info = read().context("the node does not report its role")?;
         // A fenced primary is elected again if the switchover fails.
-        if info.text("tanist_role") == NodeRole::Idle.word() {
+        if info.is_idle() {
             bail!("the node waits for its new role");
         }
-        Ok(info.text("role") == "slave")
+        Ok(info.is_replica)
     }
 }
 
@@ -154,27 +155,24 @@ fn group_of(sentinel: &mut Client, given: Option<&str>, run_id: &str) -> Result<
         groups => groups?,
     };
     // The example of the packages may be left beside the real group, with the same node.
-    let is_real = |group: &&Fields| group.text("runid") == run_id && group.number("num-other-sentinels") > 0;
-    let real = groups.iter().find(is_real).map(|group| group.text("name"));
-    sentinels::choose(&groups, given.or(real), |group| group.text("runid") == run_id)
+    let has_it = |group: &Monitored| group.primary.run_id.as_deref() == Some(run_id);
+    let real = groups
+        .iter()
+        .find(|group| has_it(group) && group.other_sentinels > 0)
+        .map(|group| group.name.as_str());
+    sentinels::choose(&groups, given.or(real), has_it)
 }
 
 /// Returns the group of the process `run_id`, if the sentinel has the group `name` and lists the process only in another one.
 fn other_group_of(sentinel: &mut Client, name: &str, run_id: &str) -> Option<String> {
     let mut groups = sentinels::groups(sentinel).ok()?;
-    groups.iter().find(|group| group.text("name") == name)?;
+    groups.iter().find(|group| group.name == name)?;
     groups.retain(|group| {
-        let replicas = sentinels::members(sentinel, "REPLICAS", group.text("name")).unwrap_or_default();
-        replicas.iter().chain([group]).any(|node| node.text("runid") == run_id)
+        let replicas = sentinels::members(sentinel, "REPLICAS", &group.name).unwrap_or_default();
+        replicas.iter().chain([&group.primary]).any(|node| node.run_id.as_deref() == Some(run_id))
     });
-    let names: Vec<&str> = groups.iter().map(|group| group.text("name")).collect();
+    let names: Vec<&str> = groups.iter().map(|group| group.name.as_str()).collect();
     names.first().filter(|_| !names.contains(&name)).map(|other| (*other).to_owned())
-}
-
-fn has_replicas(node: &mut Client) -> Result<bool> {
-    let info = node.info("replication")?;
-    Ok(info.get("role").is_some_and(|role| role == "master")
-        && info.get("connected_slaves").is_some_and(|count| count != "0"))
 }
 
 #[cfg(test)]
@@ -189,12 +187,15 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
         // Each connection ends after one reply.
+        let info = |role: &str| {
+            format!("+{}\r\n", format!("{} {role}", crate::client::USUAL_INFO).replace(' ', "\n"))
+        };
         let replies = [
-            "",
-            "-BUSY\r\n",
-            "$27\r\nrole:slave\ntanist_role:idle\r\n",
-            "+role:master\r\n",
-            "+role:slave\r\n",
+            String::new(),
+            "-BUSY\r\n".into(),
+            info("tanist_role:idle"),
+            info("role:master"),
+            info("role:slave"),
         ];
         std::thread::spawn(move || {
             for (reply, mut stream) in replies.into_iter().zip(listener.incoming().flatten()) {

@@ -1,10 +1,10 @@
 //! What messages suggest: commands that users can paste into a shell, and corrections of what they have typed.
 
-use std::ffi::{OsStr, OsString};
-use std::fmt::Write as _;
-use std::os::unix::ffi::OsStrExt;
+use std::ffi::OsString;
 use std::path::Path;
 
+use tanist_advice::Invocation;
+pub use tanist_advice::for_shell;
 use tanist_config::Directive;
 
 use crate::account::Users;
@@ -42,26 +42,28 @@ pub struct Access {
 }
 
 impl Access {
+    /// Returns the parts of a suggested command.
+    pub fn invocation(&self) -> Invocation {
+        let name = self.name.iter().flat_map(|name| ["--name", name]);
+        let options = name.chain(self.users.arguments()).chain(self.tls.arguments());
+        let passwords: String =
+            self.passwords.iter().map(|variable| format!("{variable}=PASSWORD ")).collect();
+        Invocation {
+            program: passwords + &for_shell(&program()),
+            member: format!(" --sentinel {}", for_shell(self.sentinel.as_ref())),
+            options: options.map(|word| format!(" {}", for_shell(word.as_ref()))).collect(),
+            growth: None,
+        }
+    }
+
     /// Returns `tanist <words>` with all options for the group.
     pub fn suggest(&self, words: &str) -> String {
-        self.suggest_local(&format!("{words} --sentinel {}", for_shell(self.sentinel.as_ref())))
+        self.invocation().suggest(words)
     }
 
     /// Like [`Access::suggest`], for a command that uses the sentinel of the host on which it runs.
     pub(crate) fn suggest_local(&self, words: &str) -> String {
-        let name = self.name.iter().flat_map(|name| ["--name", name]);
-        let options = name
-            .chain(self.users.arguments())
-            .chain(self.tls.arguments())
-            .map(|word| for_shell(word.as_ref()));
-        let passwords = self.passwords.iter().map(|variable| format!("{variable}=PASSWORD"));
-        let line = passwords.chain([for_shell(&program()), words.to_owned()]).chain(options);
-        line.collect::<Vec<_>>().join(" ")
-    }
-
-    /// Returns the remedy for a group that is too small.
-    pub fn add_host(&self) -> String {
-        format!("Add a host: run `{}` on it, with all hosts", self.suggest_local("join HOST..."))
+        self.invocation().suggest_local(words)
     }
 }
 
@@ -70,29 +72,6 @@ fn program() -> OsString {
     let called = std::env::args_os().next().unwrap_or_default();
     let is_tanist = Path::new(&called).file_name().is_some_and(|name| name == "tanist");
     if is_tanist { called } else { "tanist".into() }
-}
-
-/// Quotes a word for the shell if necessary.
-pub fn for_shell(word: &OsStr) -> String {
-    let is_plain = |c: char| c.is_alphanumeric() || "/._-+:@%,".contains(c);
-    match word.to_str() {
-        Some(text) if !text.is_empty() && text.chars().all(is_plain) => text.to_owned(),
-        Some(text) if !text.contains(char::is_control) => format!("'{}'", text.replace('\'', r"'\''")),
-        _ => {
-            let mut out = String::from("$'");
-            for chunk in word.as_bytes().utf8_chunks() {
-                for c in chunk.valid().chars() {
-                    match c {
-                        '\'' | '\\' => out.extend(['\\', c]),
-                        c if c.is_ascii_control() => _ = write!(out, "\\x{:02x}", c as u32),
-                        c => out.push(c),
-                    }
-                }
-                chunk.invalid().iter().for_each(|b| _ = write!(out, "\\x{b:02x}"));
-            }
-            out + "'"
-        }
-    }
 }
 
 /// Returns the known word that is nearest to this one, if a typing mistake can explain the difference.
@@ -128,6 +107,9 @@ pub fn for_unexpected(args: &[OsString], unexpected: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::ffi::OsStr;
+    use std::os::unix::ffi::OsStrExt;
+
     use super::*;
 
     #[test]

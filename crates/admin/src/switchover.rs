@@ -9,14 +9,15 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
+use tanist_advice::changes::succession;
+use tanist_observation::{Cause, Listing, Monitored};
 use tanist_topology::Endpoint;
 
 use crate::account::Account;
-use crate::client::{Client, Fields, Lookup, Value, fields};
-use crate::diagnosis::has_disk_fault;
+use crate::client::{Client, Value, connect};
 use crate::host;
+use crate::observe::{self, Depth};
 use crate::output::print_stderr;
-use crate::remote::connect;
 use crate::sentinels::{self, PASSWORD_HINT};
 
 /// Pause between two checks.
@@ -52,11 +53,28 @@ enum Fitness {
     DiskFull,
 }
 
+/// Fails if one of these replicas would lose data as the primary. A node that cannot be asked passes, with a warning if it
+/// refuses the login.
+pub(crate) fn require_fit(account: &Account, primary: &str, replicas: &[Endpoint]) -> Result<()> {
+    let read = |address: &str| {
+        let node = observe::node(account, address, Depth::State).map_err(|error| observe::absence(&error));
+        if let Some(why) = node.as_ref().err().filter(|why| why.cause == Cause::Denied) {
+            print_stderr(format_args!(
+                "warning: the data and the memory of {address} are not checked: {why}"
+            ));
+        }
+        node.ok()
+    };
+    let (primary, mut replicas) =
+        (read(primary), replicas.iter().filter_map(|replica| read(&replica.to_string())));
+    Ok(replicas.try_for_each(|replica| succession::require_fit(&replica, primary.as_ref()))?)
+}
+
 impl Fitness {
     fn of(sentinel: &mut Client) -> io::Result<Fitness> {
-        match sentinel.info("default") {
-            Ok(info) if has_disk_fault(&info) => Ok(Fitness::DiskFull),
-            Ok(info) if info.contains_key("tanist_version") => Ok(Fitness::Tanist),
+        match sentinel.process() {
+            Ok(process) if process.has_disk_fault() => Ok(Fitness::DiskFull),
+            Ok(process) if process.is_tanist() => Ok(Fitness::Tanist),
             Err(e) if !matches!(e.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::Other) => Err(e),
             _ => Ok(Fitness::Other),
         }
@@ -197,24 +215,26 @@ impl<'a> Switchover<'a> {
             return Ok(all);
         }
         // The user may have only the permission to fail over.
-        let primary = fields(&first.call(&["SENTINEL", "MASTER", group])?);
-        let listed = first.call(&["SENTINEL", "SENTINELS", group])?;
-        let others = crate::client::items(&listed).iter().map(fields).filter(sentinels::is_usable);
-        let others = others.filter_map(|other| sentinels::endpoint(&other));
-        all.extend(others.filter_map(|other| self.candidate(other.to_string(), group, &primary)));
+        if let Ok(Monitored { primary, .. }) = sentinels::group(first, group) {
+            let others = sentinels::members(first, "SENTINELS", group)
+                .into_iter()
+                .flatten()
+                .filter(Listing::is_usable);
+            all.extend(others.filter_map(|other| self.candidate(other.address.to_string(), group, &primary)));
+        }
         // An election of a sentinel with a full disk fails, and cancels that of another one.
         all.sort_by_key(|c| (c.fitness == Fitness::DiskFull, self.aborts(&c.address), c.fitness));
         Ok(all)
     }
 
     /// Connects to another sentinel. Returns `None` if that fails, or if it names another primary, which it must not replace.
-    fn candidate(&self, address: String, group: &str, primary: &Fields) -> Option<Candidate> {
+    fn candidate(&self, address: String, group: &str, primary: &Listing) -> Option<Candidate> {
         let mut client = connect(&address, None).ok()?;
         sentinels::log_in(&mut client, self.account).ok()?;
         let fitness = Fitness::of(&mut client).ok()?;
-        let named = fields(&client.request(&["SENTINEL", "MASTER", group]).ok()?);
-        let agrees = !named.text("runid").is_empty() && named.text("runid") == primary.text("runid")
-            || host::is_same_member(&sentinels::endpoint(&named)?, &sentinels::endpoint(primary)?);
+        let named = sentinels::group(&mut client, group).ok()?.primary;
+        let agrees = named.run_id.is_some() && named.run_id == primary.run_id
+            || host::is_same_member(&named.address, &primary.address);
         agrees.then_some(Candidate { address, client: Some(client), fitness })
     }
 
@@ -251,7 +271,8 @@ impl<'a> Switchover<'a> {
 /// replica that is still connected.
 fn replace_lost_primary(sentinel: &mut Client, group: &str) -> io::Result<bool> {
     // A sentinel that is cut off together with a working primary sets the flag `s_down`, but not this field.
-    let is_down = fields(&sentinel.call(&["SENTINEL", "MASTER", group])?).contains_key("s-down-time");
+    let is_down =
+        sentinels::group(sentinel, group).is_ok_and(|group| group.primary.down_milliseconds.is_some());
     Ok(is_down && sentinel.call(&["SENTINEL", "FAILOVER", group, "FORCE"])?.is_ok())
 }
 

@@ -4,8 +4,10 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use tanist_observation::ClusterState;
+
 use crate::capacity::{self, Capacity};
-use crate::deployment::{Deployment, Node, NodeState, Sentinel};
+use crate::deployment::{Deployment, Node, NodeState, Sentinel, SentinelState, is_loopback};
 use crate::faults::{self, Prediction};
 use crate::outcome::Fault;
 use crate::requirements::{Input, Requirements};
@@ -24,6 +26,9 @@ pub(crate) struct Case<'a> {
     data_paths: BTreeMap<String, usize>,
     /// Whether any shard has more than one node.
     pub(crate) has_replicas: bool,
+    /// Whether the members are certainly on several hosts. A loopback address says nothing about that, and an IPv4 and an IPv6
+    /// address may belong to the same one.
+    pub(crate) has_distinct_hosts: bool,
 }
 
 impl<'a> Case<'a> {
@@ -46,7 +51,10 @@ impl<'a> Case<'a> {
         let has_replicas = shards.iter().any(|shard| shard.len() > 1);
         let files = all.flat_map(|node| node.data_files(has_replicas));
         let data_paths = tally(files.filter(|file| file.is_written).map(|file| file.path));
+        let hosts: BTreeSet<&str> = deployment.members().map(|member| member.host.as_str()).collect();
+        let kinds = tally(hosts.into_iter().filter(|host| !is_loopback(host)).map(|host| host.contains(':')));
         Case {
+            has_distinct_hosts: kinds.values().any(|count| *count > 1),
             deployment,
             needs,
             capacity,
@@ -95,6 +103,30 @@ impl<'a> Case<'a> {
     /// Returns the sentinels whose settings are known.
     pub(crate) fn sentinels(&self) -> impl Iterator<Item = &'a Sentinel> + use<'a> {
         self.deployment.sentinels.iter().filter(|sentinel| sentinel.member.is_up())
+    }
+
+    /// Returns the nodes that have reported the state of their cluster.
+    pub(crate) fn in_cluster(&self) -> impl Iterator<Item = (&'a Node, &'a ClusterState)> + use<'a> {
+        self.running().filter_map(|(node, state)| Some((node, state.cluster.as_deref()?)))
+    }
+
+    /// Returns the sentinels that have reported their state.
+    pub(crate) fn running_sentinels(
+        &self,
+    ) -> impl Iterator<Item = (&'a Sentinel, &'a SentinelState)> + use<'a> {
+        self.deployment.sentinels.iter().filter_map(|sentinel| Some((sentinel, sentinel.state.as_ref()?)))
+    }
+
+    /// Returns the nodes of a group that has sentinels, the primary first.
+    pub(crate) fn monitored(&self) -> Option<&[&'a Node]> {
+        self.shards.first().filter(|_| !self.deployment.sentinels.is_empty()).map(Vec::as_slice)
+    }
+
+    /// Returns how many members on these hosts the next failure can take: that of any one host, or of any one process if all
+    /// members may be on the same host.
+    pub(crate) fn worst_loss<'h>(&self, hosts: impl Iterator<Item = &'h str>) -> usize {
+        let counts = tally(hosts.filter(|host| self.has_distinct_hosts && !is_loopback(host)));
+        counts.into_values().max().unwrap_or(1)
     }
 
     /// Returns the number of sentinels that a failover needs. Any of them that `may_lead` can begin it.
@@ -175,7 +207,7 @@ impl<'a> Case<'a> {
     pub(crate) fn load_time(&self, node: &Node) -> Duration {
         let required = self.capacity.load_time(self.needs, self.shards.len());
         let Some(NodeState { info, .. }) = &node.state else { return required };
-        let present = capacity::load_time_of(info.total("keys"), Bytes(info.number("used_memory")));
+        let present = capacity::load_time_of(info.keys(), Bytes(info.used_memory));
         if self.needs.checks(Input::Data) { present.max(required) } else { present }
     }
 
@@ -188,11 +220,11 @@ impl<'a> Case<'a> {
 
     /// Returns the time in which a node starts: it loads its data, and applies the writes since its last rewrite.
     pub(crate) fn start_time(&self, node: &Node) -> Duration {
-        let replay = node.state.as_ref().map(|NodeState { info, .. }| {
-            let bytes = info.number("aof_current_size").saturating_sub(info.number("aof_base_size"));
+        let replay = node.info().and_then(|info| {
+            let bytes = info.aof_size?.saturating_sub(info.aof_base_size.unwrap_or(0));
             let per_command =
-                info.number("total_net_input_bytes") / info.number("total_commands_processed").max(1);
-            capacity::replay_time(Bytes(bytes), Bytes(per_command))
+                info.input_bytes.zip(info.commands).map_or(0, |(bytes, count)| bytes / count.max(1));
+            Some(capacity::replay_time(Bytes(bytes), Bytes(per_command)))
         });
         self.load_time(node).saturating_add(replay.unwrap_or_default())
     }

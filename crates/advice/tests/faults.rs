@@ -2,11 +2,12 @@
 
 use proptest::prelude::*;
 use tanist_advice::deployment::{
-    Fields, Lapse, Member, MemberFile, Node, NodeHost, NodeState, Program, read_node_file,
+    Lapse, Member, MemberFile, Node, NodeHost, NodeState, Program, read_node_file,
 };
 use tanist_advice::rules::Severity;
 use tanist_advice::text::Width;
 use tanist_advice::{Capacity, Deployment, Fault, Input, Report, Requirements, examine};
+use tanist_observation::{Absence, Cause, Info};
 use tanist_topology::Topology;
 
 /// Returns the deployment of a topology file whose lines are separated by `; `. `abc` stands for three nodes.
@@ -140,7 +141,7 @@ fn sentinels_of_redis_wait_for_a_primary_that_applies_a_long_log() {
     let replica = format!("{node}; replicaof 10.0.0.1 6379");
     let mut group = files(&[node, &replica, sentinel, sentinel, sentinel]).unwrap();
     assert_eq!(outcome(&group, Fault::Process), "15 s of writes, 8 s");
-    let info = Fields([("aof_current_size".to_owned(), "840000000".to_owned())].into());
+    let info = info(&[("aof_current_size", "840000000")]);
     group.nodes[0].state = Some(NodeState { info, ..NodeState::default() });
     assert!(outcome(&group, Fault::Process).ends_with(", 35 s"), "{}", outcome(&group, Fault::Process));
 }
@@ -197,10 +198,10 @@ fn restarted_primary_may_wait_for_members_that_are_down() {
         let mut group = topology(lines);
         group.is_running = true;
         group.sentinels.iter_mut().for_each(|sentinel| sentinel.watch.set("quorum", quorum));
-        group.sentinels[2].member.failure = Some("refused".to_owned());
+        group.sentinels[2].member.failure = Some(Absence::new(Cause::Refused, "refused"));
         if is_node_down {
             group.sentinels.clear();
-            group.nodes[2].member.failure = Some("refused".to_owned());
+            group.nodes[2].member.failure = Some(Absence::new(Cause::Refused, "refused"));
         }
         outcome(&group, Fault::Process).ends_with("until repaired")
     };
@@ -218,7 +219,7 @@ fn member_of_another_server_or_a_primary_that_is_down_lowers_the_prediction() {
     let mut group = topology("abc; +save \"\"");
     group.nodes[2].member.program = Program::Valkey;
     assert!(outcome(&group, Fault::Process).starts_with("all data"));
-    (group.is_running, group.nodes[0].member.failure) = (true, Some("refused".to_owned()));
+    (group.is_running, group.nodes[0].member.failure) = (true, Some(Absence::new(Cause::Refused, "refused")));
     assert_eq!(outcome(&group, Fault::Host), "writes without limit, until repaired");
 }
 
@@ -266,10 +267,9 @@ fn stale_replica_counts_if_it_can_be_promoted() {
 
 #[test]
 fn running_node_is_judged_by_what_its_next_start_would_load() {
-    let loss = |lines: &str, info: &[(&str, &str)], host: NodeHost| {
+    let loss = |lines: &str, fields: &[(&str, &str)], host: NodeHost| {
         let mut group = topology(&format!("node a; {lines}"));
-        let info =
-            Fields(info.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect());
+        let info = info(fields);
         group.nodes[0].state = Some(NodeState { info, host: Some(host), ..NodeState::default() });
         outcome(&group, Fault::Process).split(',').next().unwrap().to_owned()
     };
@@ -350,8 +350,8 @@ fn disconnected_replica_has_other_data_unless_its_log_is_a_part_of_the_primary_s
         ];
         let replica =
             [("master_replid", id), ("master_repl_offset", end), ("role", "slave"), ("db0", "keys=5")];
-        for (node, info) in pair.nodes.iter_mut().zip([primary, replica]) {
-            let info = Fields(info.map(|(name, value)| (name.to_owned(), value.to_owned())).into());
+        for (node, fields) in pair.nodes.iter_mut().zip([primary, replica]) {
+            let info = info(&fields);
             node.state = Some(NodeState { info, ..NodeState::default() });
         }
         pair.compare_members();
@@ -380,8 +380,14 @@ fn replica_that_is_down_or_of_another_server_may_return_first_after_a_power_fail
         change(&mut group.nodes[2]);
         outcome(&group, Fault::Power).split(',').next().unwrap().to_owned()
     };
-    assert_eq!(loss("", |node| node.member.failure = Some("is down".into())), "writes without limit");
-    assert_eq!(loss("quorum-commit yes", |node| node.member.failure = Some("is down".into())), "nothing");
+    assert_eq!(
+        loss("", |node| node.member.failure = Some(Absence::new(Cause::Refused, "is down"))),
+        "writes without limit"
+    );
+    assert_eq!(
+        loss("quorum-commit yes", |node| node.member.failure = Some(Absence::new(Cause::Refused, "is down"))),
+        "nothing"
+    );
     assert_eq!(
         loss("quorum-commit yes", |node| node.member.program = Program::Valkey),
         "writes without limit"
@@ -404,10 +410,7 @@ fn replica_that_its_primary_does_not_list_has_no_link() {
         for (node, (name, value)) in
             group.nodes.iter_mut().zip([("slave0", listed), ("master_link_status", "up")])
         {
-            node.state = Some(NodeState {
-                info: Fields([(name.into(), value.into())].into()),
-                ..NodeState::default()
-            });
+            node.state = Some(NodeState { info: info(&[(name, value)]), ..NodeState::default() });
         }
         group.compare_members();
         assert_eq!(group.nodes[1].lapse, expected, "{listed}");
@@ -789,7 +792,7 @@ fn replica_whose_clock_is_ahead_loses_expiring_keys() {
         let mut group = topology("abc; +appendonly yes");
         group.is_running = true;
         for (node, offset) in group.nodes.iter_mut().zip([0, lead, 0]) {
-            let info = Fields([("db0".to_owned(), keys.to_owned())].into());
+            let info = info(&[("db0", keys)]);
             node.state =
                 Some(NodeState { info, clock_offset: Some((offset, offset)), ..NodeState::default() });
         }
@@ -847,7 +850,7 @@ fn member_that_restarts_elsewhere_needs_quorum_commit_in_its_file() {
         let mut group = topology("abc; quorum-commit yes");
         let mut state = with_newer_file(file).unwrap();
         state.host.as_mut().unwrap().has_left_dir = true;
-        state.info.0.insert("tanist_quorum_members".into(), "3".into());
+        state.info.quorum_size = Some(3);
         (group.is_running, group.nodes[0].state) = (true, Some(state));
         assert!(outcome(&group, Fault::Process).starts_with(expected), "{file}");
     }
@@ -1038,7 +1041,7 @@ fn snapshots_limit_no_loss_during_a_backup() {
     needs.set(Input::MaxLoss, "1h").unwrap();
     let found = examine(&group, &needs, &Capacity::estimate(&needs)).findings;
     assert!(found.iter().any(|it| it.rule == "snapshots-only" && it.severity == Severity::Warning));
-    let info = Fields([("slave0".to_owned(), "ip=b,port=0,state=send_bulk".to_owned())].into());
+    let info = info(&[("slave0", "ip=b,port=0,state=send_bulk")]);
     group.nodes[0].state = Some(NodeState { info, ..NodeState::default() });
     assert!(outcome(&group, Fault::Process).starts_with("writes without limit"));
 }
@@ -1078,8 +1081,24 @@ fn successor_waits_for_the_resync_of_its_only_replica() {
     assert!(outcome(&group, Fault::Process).ends_with(", 19.3 s"));
 }
 
+/// Returns the `INFO` of a node with these fields. It is a replica if it has a link.
+fn info(fields: &[(&str, &str)]) -> Info {
+    let numbers = "run_id uptime_in_seconds master_replid master_repl_offset connected_slaves connected_clients used_memory \
+                   maxmemory maxmemory_policy evicted_keys rdb_changes_since_last_save";
+    let role = if fields.iter().any(|(name, _)| *name == "master_link_status") { "slave" } else { "master" };
+    let all = numbers
+        .split_whitespace()
+        .map(|name| (name, "0"))
+        .chain([("role", role)])
+        .chain(fields.iter().copied());
+    let value = |name: &str, value: &str| {
+        if name.starts_with("db") { format!("{value},expires=0") } else { value.into() }
+    };
+    Info::read(&all.map(|(name, text)| (name.to_owned(), value(name, text))).collect()).unwrap()
+}
+
 fn reporting(field: &str, value: &str) -> Option<NodeState> {
-    Some(NodeState { info: Fields([(field.to_owned(), value.to_owned())].into()), ..NodeState::default() })
+    Some(NodeState { info: info(&[(field, value)]), ..NodeState::default() })
 }
 
 #[test]
@@ -1109,7 +1128,7 @@ fn redis_does_not_reload_all_that_it_has_logged() {
     ] {
         let mut group = files(&["appendonly yes; appendfsync always"]).unwrap();
         let mut state = reporting(&format!("cmdstat_{command}"), "calls=1").unwrap();
-        state.info.0.insert("redis_version".into(), "8.8.0".into());
+        state.info.process.redis_version = Some("8.8.0".into());
         state.users = Some(vec!["user default off -@all".into()]);
         (group.nodes[0].state, group.nodes[0].member.program) = (Some(state), program);
         assert_eq!(outcome(&group, Fault::Process).starts_with("writes without limit"), loses, "{command}");
@@ -1136,7 +1155,7 @@ fn replica_at_the_position_of_its_primary_must_have_all_keys() {
             [("master_repl_offset", offset), (db, keys), ("master_link_status", "up")],
         ];
         for (node, fields) in group.nodes.iter_mut().zip(reports) {
-            let info = Fields(fields.map(|(name, value)| (name.into(), value.into())).into());
+            let info = info(&fields);
             node.state = Some(NodeState { info, ..NodeState::default() });
         }
         group.compare_members();
@@ -1147,7 +1166,13 @@ fn replica_at_the_position_of_its_primary_must_have_all_keys() {
 #[test]
 fn replica_in_conflict_gets_the_remedy_of_its_objection() {
     let mut group = files(&["port 1", "port 2; replicaof 127.0.0.1 1"]).unwrap();
-    group.nodes[1].state = reporting("tanist_refusal", "conflict");
+    let link = [
+        ("master_host", "127.0.0.1"),
+        ("master_port", "1"),
+        ("master_link_status", "down"),
+        ("tanist_refusal", "conflict"),
+    ];
+    group.nodes[1].state = Some(NodeState { info: info(&link), ..NodeState::default() });
     group.is_running = true;
     group.compare_members();
     assert_eq!(group.nodes[1].lapse, Some(Lapse::Foreign));
@@ -1164,7 +1189,7 @@ fn replica_in_conflict_gets_the_remedy_of_its_objection() {
 fn measured_lag_adds_to_the_loss_of_a_cut_and_of_a_power_failure() {
     let mut group = topology("abc; +min-replicas-to-write 1; +appendonly yes");
     let mut state = reporting("slave0", "ip=b,port=6379,state=online,offset=0,lag=0").unwrap();
-    state.info.0.insert("master_repl_offset".into(), "8000".into());
+    state.info.offset = 8000;
     state.log_rate.0 = 1000;
     group.nodes[0].state = Some(state);
     assert!(outcome(&group, Fault::HostCutOff).starts_with("20 s of writes"));

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tanist_advice::deployment::{Fields, NodeState, Program};
+use tanist_advice::deployment::{NodeState, Program};
 use tanist_advice::rules::Finding;
 use tanist_advice::units::Bytes;
 use tanist_advice::{Capacity, Deployment, Input, Requirements, examine};
+use tanist_observation::{Database, Info};
 use tanist_topology::Topology;
 use tanist_types::Rng;
 
@@ -60,12 +61,9 @@ fn running(layout: &str, used: u64) -> Deployment {
     let mut deployment = Deployment { is_running: true, ..Deployment::of_topology(&topology).unwrap() };
     for node in &mut deployment.nodes {
         let total: u64 = if node.member.host == "a" { 24 << 30 } else { 16 << 30 };
-        let info = [
-            ("used_memory", used.to_string()),
-            ("total_system_memory", total.to_string()),
-            ("db0", "keys=1000,expires=0".to_owned()),
-        ];
-        let info = Fields(info.map(|(name, value)| (name.to_owned(), value)).into());
+        let databases = [(0, Database { keys: 1000, ..Database::default() })].into();
+        let (is_replica, system_memory) = (!node.is_primary, Some(total));
+        let info = Info { used_memory: used, system_memory, databases, is_replica, ..Info::default() };
         node.state = Some(NodeState { info, ..NodeState::default() });
     }
     deployment
@@ -130,7 +128,7 @@ fn follow(finding: &Finding, deployment: &mut Deployment) -> usize {
                         }
                         if node.config.quorum_commit {
                             let info = &mut node.state.as_mut().unwrap().info;
-                            info.0.insert("tanist_quorum_members".to_owned(), count.to_string());
+                            info.quorum_size = Some(count);
                         }
                     }
                 }

@@ -2,12 +2,14 @@
 
 use anyhow::{Result, ensure};
 use clap::{Args, ValueEnum};
+use tanist_admin::observe::{Depth, explained};
 use tanist_admin::output::{paragraph_width, print_report};
 use tanist_admin::target::{Fallback, TargetOptions};
-use tanist_advice::deployment::Program;
+use tanist_advice::deployment::{Member, Program};
 use tanist_advice::rules::Severity;
 use tanist_advice::units::counted;
 use tanist_advice::{Capacity, Deployment, Report, examine, text};
+use tanist_observation::Cause;
 
 use crate::directories::Local;
 use crate::requirements::RequirementOptions;
@@ -47,12 +49,26 @@ fn check_as_server(deployment: &mut Deployment) {
     }
 }
 
+/// Fails if no node or no sentinel could be read, and one of them rejects the login. All findings would follow from that.
+fn require_login(deployment: &Deployment) -> Result<()> {
+    let nodes: Vec<&Member> = deployment.nodes.iter().map(|node| &node.member).collect();
+    for members in [nodes, deployment.sentinels.iter().map(|sentinel| &sentinel.member).collect()] {
+        let denied = members.iter().find(|member| member.has_failed_by(Cause::Denied));
+        if let Some(Member { name, failure: Some(why), .. }) = denied {
+            ensure!(members.iter().any(|member| member.is_up()), "{name}: {}", explained(why));
+        }
+    }
+    Ok(())
+}
+
 impl Doctor {
     /// Prints the report. Returns whether all findings are below the threshold.
     pub(crate) fn execute(&self) -> Result<bool> {
         let target = self.target.find(Fallback::First, &Local)?;
-        let (mut deployment, needs) =
-            (target.observer().observe(&target.starting_points())?, &self.requirements.0);
+
+        let (mut deployment, needs) = (target.observe(Depth::Everything)?, &self.requirements.0);
+        require_login(&deployment)?;
+
         check_as_server(&mut deployment);
         ensure!(!deployment.nodes.is_empty(), "no node of this cluster has slots");
         let report = examine(&deployment, needs, &Capacity::estimate(needs));

@@ -42,7 +42,7 @@ impl Kind {
 }
 
 /// Address of a node or sentinel.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Endpoint {
     /// Host name or IP address.
     pub host: String,

@@ -1,5 +1,6 @@
 //! The group that a container or a command belongs to, described by a file or by environment variables.
 
+mod accounts;
 mod tls;
 
 use std::collections::BTreeMap;
@@ -8,6 +9,7 @@ use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use tanist_observation::Listing;
 use tanist_runtime::durable;
 use tanist_topology::{DEFAULT_NAME, Directives, Endpoint, Kind, TlsFiles, Topology, yes_or_no};
 
@@ -193,8 +195,7 @@ impl Group {
     /// If none replies, the group is taken for a new one.
     pub fn ask_for_silent_after(&self) -> Option<u64> {
         let values = self.ask_sentinels(|group, sentinel| {
-            let view = client::fields(&sentinel.request(&["SENTINEL", "MASTER", &group.topology.name])?);
-            Ok(view.get("silent-after-milliseconds").and_then(|ms| ms.parse().ok()))
+            Ok(crate::sentinels::group(sentinel, &group.topology.name)?.silent_after_milliseconds)
         });
         values.into_iter().max().unwrap_or(self.silent_after_default)
     }
@@ -202,13 +203,11 @@ impl Group {
     /// Returns whether each sentinel that replies is connected to the replica with this run id.
     pub(crate) fn sentinels_reach(&self, run: &str) -> bool {
         let lists = self.ask_sentinels(|group, sentinel| {
-            Ok(sentinel.request(&["SENTINEL", "REPLICAS", &group.topology.name])?)
+            Ok(crate::sentinels::members(sentinel, "REPLICAS", &group.topology.name)?)
         });
-        let is_reached = |replica: BTreeMap<String, String>| {
-            replica.get("runid").is_some_and(|id| id == run)
-                && replica.get("flags").is_some_and(|flags| !flags.contains("disconnected"))
-        };
-        lists.iter().all(|list| client::items(list).iter().map(client::fields).any(is_reached))
+        let is_reached =
+            |replica: &Listing| replica.run_id.as_deref() == Some(run) && !replica.has_flag("disconnected");
+        lists.iter().all(|list| list.iter().any(is_reached))
     }
 
     /// Asks all sentinels at once. Returns the results of those that reply in time and without an error.

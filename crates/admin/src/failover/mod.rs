@@ -10,9 +10,9 @@ use tanist_topology::Endpoint;
 
 use crate::cluster::SLOTS;
 use crate::output::print_result;
-use crate::remote::Group;
-use crate::successors::require_fit;
 use crate::switchover::Request;
+use crate::switchover::require_fit;
+use crate::target::Group;
 use crate::target::address::HOST;
 use crate::target::{Directories, Fallback, Reached, TargetOptions};
 use crate::{duration, host};

@@ -9,7 +9,7 @@ use tanist_topology::Endpoint;
 
 use super::{Failover, find_node};
 use crate::cluster::{Cluster, Listed, Map, Survey};
-use crate::successors::require_fit;
+use crate::switchover::require_fit;
 
 /// Pause between two checks.
 const POLL: Duration = Duration::from_millis(5);
@@ -131,7 +131,7 @@ pub fn take_over(cluster: &Cluster, replica: &Listed, is_lossy: bool, limit: Dur
     let mut next_request = start;
     // A node may close its connections when its role changes.
     let is_primary =
-        || cluster.read(address).is_ok_and(|now| now.map.own().is_some_and(|own| own.primary.is_none()));
+        || cluster.map_of(address).is_ok_and(|map| map.own().is_some_and(|own| own.primary.is_none()));
     loop {
         if Instant::now() >= next_request {
             let reply = cluster.account.connect(address)?.request(&request[..2 + usize::from(is_lossy)]);

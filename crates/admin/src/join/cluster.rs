@@ -6,6 +6,7 @@ use std::thread::{self, sleep};
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail, ensure};
+use tanist_advice::changes::succession::is_empty;
 use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind};
 
 use super::login::Logins;
@@ -13,9 +14,10 @@ use super::node::{LocalNode, REPLY_TIMEOUT, binds_only_loopback};
 use super::settings::{Settings, stores_data};
 use super::{Join, this_host, unread};
 use crate::account::Account;
-use crate::client::{self, Client, Lookup};
-use crate::cluster::{Reading, address_of};
+use crate::client::{self, Client};
+use crate::cluster::address_of;
 use crate::environment::Group;
+use crate::observe::cluster_map;
 use crate::output::print_result;
 use crate::{host, reshard};
 
@@ -47,7 +49,7 @@ fn account(logins: &Logins) -> Account {
 pub(super) fn peers(group: &Group, logins: &Logins) -> Vec<Peer> {
     let ask = |address: &Endpoint| {
         let mut client = account(logins).reach(address).ok()?;
-        let is_in_use = Reading::read(&mut client, "").ok()?.map.has_own_slots();
+        let is_in_use = cluster_map(&mut client, "").ok()?.has_own_slots();
         client.set_timeout(Some(REPLY_TIMEOUT)).ok()?;
         Some(Peer { address: address.clone(), client, is_in_use })
     };
@@ -58,12 +60,12 @@ pub(super) fn peers(group: &Group, logins: &Logins) -> Vec<Peer> {
 }
 
 fn is_in_cluster_mode(node: &mut Client) -> Result<bool> {
-    Ok(node.info("cluster")?.text("cluster_enabled") == "1")
+    Ok(node.describe()?.is_cluster)
 }
 
 /// Whether any node in the cluster of `member` stores its keys. One that cannot be asked may do so.
 fn has_storing_node(member: &mut Client, logins: &Logins) -> Result<bool> {
-    let map = Reading::read(member, "")?.map;
+    let map = cluster_map(member, "")?;
     let mut others = map.nodes().iter().filter(|node| !node.is_own);
     Ok(others
         .any(|node| account(logins).connect(&node.address).map_or(true, |mut node| stores_data(&mut node))))
@@ -131,7 +133,7 @@ impl Join {
         }
         let lines = match is_in_cluster_mode(&mut node.client)? {
             true => {
-                let is_empty = reshard::is_empty(&mut node.client)?;
+                let is_empty = is_empty(&node.client.describe()?);
                 ensure!(
                     is_empty,
                     "the node on this host has keys, but serves no slots with this password and address"
@@ -160,7 +162,7 @@ impl Join {
             state.standing.is_blank()
                 && state.follows.is_none()
                 && !state.has_unused_file
-                && reshard::is_empty(&mut node.client)?,
+                && is_empty(&node.client.describe()?),
             "the node on this host has keys or has been in a group. If you do not need its data, stop it, delete the \
              files in its dir and any `replicaof` line, and start it again"
         );
@@ -209,7 +211,7 @@ fn missing_directives(wanted: &Configuration, own: &mut Client) -> Result<Option
 
 /// Fails if quorum commit is requested for a cluster that runs without it. Returns whether that has it.
 fn check_quorum_commit(group: &Group, Peer { client, address, .. }: &mut Peer) -> Result<bool> {
-    let is_on = !client.info("replication")?.text("tanist_quorum_members").is_empty();
+    let is_on = client.describe()?.quorum_size.is_some();
     ensure!(
         is_on || !group.topology.quorum_commit,
         "{address} has no quorum commit. Turn it on in the cluster first"
@@ -219,14 +221,14 @@ fn check_quorum_commit(group: &Group, Peer { client, address, .. }: &mut Peer) -
 
 /// Appends directives to the node's file, and restarts its service.
 fn restart_with(node: &mut LocalNode, lines: &Configuration) -> Result<()> {
-    let info = node.client.info("server")?;
-    let path = info.text("config_file");
+    let info = node.client.process()?;
+    let path = info.config_file.as_ref().context("the node has no configuration file")?;
     let append = || -> std::io::Result<()> {
         let mut file = std::fs::File::options().append(true).open(path)?;
         file.write_all(lines.file().as_bytes()).and_then(|()| file.sync_all())
     };
     append().with_context(|| format!("cannot add cluster mode to {path}"))?;
-    let Some(unit) = info.text("process_id").parse().ok().and_then(host::service_of) else {
+    let Some(unit) = info.id.and_then(host::service_of) else {
         bail!(
             "{path} has cluster mode now. The node is no systemd service, so restart it yourself, and repeat the command"
         );

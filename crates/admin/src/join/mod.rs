@@ -18,7 +18,7 @@ mod quorum;
 #[cfg(test)]
 mod scene;
 mod sentinel;
-mod sentinel_file;
+
 mod service;
 mod settings;
 mod survey;
@@ -215,7 +215,7 @@ impl Join {
         let mut settings = Settings::compare(&mut model.client, &model.address, &mut node.client)
             .context("to join without the users and settings of the group, add --own-settings")?;
         if !plan.follows() {
-            settings.keep_keys(&node.client.info("default")?);
+            settings.keep_keys(&node.client.describe()?);
         }
         let (why, remedy) = match plan.follows() {
             true => ("the primary does not reply", "Repeat this command when the primary replies"),
@@ -263,11 +263,6 @@ impl Join {
         };
         Ok((group, logins))
     }
-}
-
-/// Returns the address of this host's sentinel, if the configuration file of the package can be read.
-pub(crate) fn configured_sentinel() -> Option<Endpoint> {
-    sentinel_file::SentinelFile::read().ok()??.address().ok()
 }
 
 /// Returns the node of this host in the list.

@@ -8,6 +8,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use rustix::fs::Access;
+use tanist_observation::Info;
+use tanist_protocol::MAX_MEMBERS;
 use tanist_protocol::{Address, NodeStatus, Request};
 use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind};
 
@@ -17,8 +19,7 @@ use super::plan::Plan;
 use super::settings::Settings;
 use super::survey::{self, NodeState, Survey};
 use super::warn;
-use crate::client::{self, Client, Fields, Lookup, fields};
-use crate::diagnosis::{MAX_MEMBERS, QuorumMember, is_disk_full};
+use crate::client::{self, Client, fields};
 use crate::output::print_result;
 use crate::{host, local_node};
 
@@ -37,16 +38,15 @@ pub(super) struct LocalNode {
 
 /// Fails unless the process is Tanist's and can save its configuration.
 pub(super) fn require_tanist(process: &mut Client, what: &str) -> Result<()> {
-    let info = process.info("server")?;
-    if !info.contains_key("tanist_version") {
+    let info = process.process()?;
+    if !info.is_tanist() {
         bail!("the {what} on this host is Redis or Valkey. Stop it first, and start Tanist's with systemctl");
     }
-    let file = Path::new(info.text("config_file"));
-    if file.as_os_str().is_empty() {
+    let Some(file) = info.config_file.as_deref().map(Path::new) else {
         bail!(
             "the {what} on this host has no configuration file, so the changes would be lost when it restarts"
         );
-    }
+    };
     if rustix::fs::access(file, Access::WRITE_OK) == Err(rustix::io::Errno::ROFS) {
         bail!("{} is read-only, so the changes would be lost when the {what} restarts", file.display());
     }
@@ -54,7 +54,9 @@ pub(super) fn require_tanist(process: &mut Client, what: &str) -> Result<()> {
 }
 
 pub(super) fn setting(node: &mut Client, name: &str) -> Result<String> {
-    Ok(fields(&node.request(&["CONFIG", "GET", name])?).text(name).to_owned())
+    fields(&node.request(&["CONFIG", "GET", name])?)
+        .remove(name)
+        .with_context(|| format!("the node does not report {name}"))
 }
 
 /// Whether a value of `bind` keeps other hosts out. The command then replaces it.
@@ -102,7 +104,7 @@ impl LocalNode {
                 "the node on this host would replicate without TLS. Add `tls-replication yes` to its configuration"
             );
         }
-        if is_disk_full(&client.info("persistence")?) {
+        if client.process()?.is_disk_full() {
             bail!("the disk of the node on this host is full or read-only. Free some space in its dir first");
         }
         let state = NodeState { is_open, ..NodeState::default() };
@@ -125,11 +127,11 @@ impl LocalNode {
     /// Finds out whether the node is a member of the group's quorum commit, which keeps its identity, or a former one.
     pub(super) fn check_membership(&mut self, plan: &Plan, primary: &mut Client) -> Result<()> {
         let id = self.id()?;
-        let lists_it = |info: &Fields| QuorumMember::all(info).iter().any(|member| member.id == id);
-        let own = self.client.info("replication")?;
+        let lists_it = |info: &Info| info.members.iter().any(|member| member.id == id);
+        let own = self.client.describe()?;
         // A former member that follows a replica has received its own removal.
-        let must_move = !QuorumMember::all(&own).is_empty() && !self.state.is_replica_of(&plan.primary);
-        if lists_it(&primary.info("replication")?) {
+        let must_move = !own.members.is_empty() && !self.state.is_replica_of(&plan.primary);
+        if lists_it(&primary.describe()?) {
             self.past = Past::Nothing;
         } else if lists_it(&own) || must_move {
             self.past = Past::Identity;
@@ -251,7 +253,7 @@ impl LocalNode {
             let is_waiting = !replica.state.has_data && !self.state.has_replicas;
             let mut share = || -> Result<Option<String>> {
                 client.set_timeout(Some(REPLY_TIMEOUT))?;
-                if !client.info("server")?.contains_key("tanist_version") {
+                if !client.process()?.is_tanist() {
                     return Ok(None);
                 }
                 let mut settings = Settings::compare(&mut self.client, &plan.this, client)?;
@@ -282,11 +284,11 @@ impl LocalNode {
     }
 
     /// Returns the node's `INFO` and its id. A change of its role closes the connection, which is then opened again.
-    fn read_progress(&mut self) -> Result<(Fields, String)> {
+    fn read_progress(&mut self) -> Result<(Info, String)> {
         if self.client.call(&["PING"]).is_err() {
             self.reconnect()?;
         }
-        Ok((self.client.info("default")?, self.id()?))
+        Ok((self.client.describe()?, self.id()?))
     }
 
     pub(super) fn reconnect(&mut self) -> Result<()> {
@@ -300,11 +302,11 @@ impl LocalNode {
     /// Waits until the replica has the data and, with quorum commit, counts. Returns `false` at once if the primary has not
     /// joined yet.
     pub(super) fn await_data(&mut self, plan: &Plan, survey: &Survey) -> Result<bool> {
-        let (mut progress, mut since) = ((0, 0), Instant::now());
+        let (mut progress, mut since) = ((Some(0), Some(0)), Instant::now());
         loop {
             let (info, id) = self.read_progress()?;
             // A primary with a full disk hands over to the first node that can write.
-            if info.text("role") == "master" {
+            if !info.is_replica {
                 let own = NodeState::read(&mut self.client)?;
                 if survey.node(&plan.primary).is_some_and(|primary| !own.has_writes_of(&primary.state)) {
                     bail!(
@@ -314,14 +316,14 @@ impl LocalNode {
                 }
                 return save(&mut self.client).map(|()| true);
             }
-            let members = QuorumMember::all(&info);
+            let members = &info.members;
             let counts = members.is_empty()
                 || members.len() >= MAX_MEMBERS
                 || members.iter().any(|member| member.id == id);
-            let is_up = info.text("master_link_status") == "up";
-            let followed =
-                Endpoint::new(info.text("master_host"), info.text("master_port").parse().unwrap_or(0));
-            if is_up && !plan.is_in_group(&followed, survey) {
+            let is_up = info.is_linked();
+            if let Some(followed) =
+                info.primary().filter(|followed| is_up && !plan.is_in_group(followed, survey))
+            {
                 bail!(
                     "a sentinel has made the node a replica of {followed} instead of {}. After a failover, repeat this \
                      command. If that primary belongs to another group, remove this host from that group first",
@@ -335,12 +337,12 @@ impl LocalNode {
             if !plan.is_primary_up {
                 return Ok(is_up);
             }
-            let now = (info.number("master_sync_read_bytes"), info.number("loading_loaded_bytes"));
+            let now = (info.resync_bytes, info.loaded_bytes);
             if now.0 > progress.0 || now.1 > progress.1 {
                 (progress, since) = ((now.0.max(progress.0), now.1.max(progress.1)), Instant::now());
             }
             if since.elapsed() > SYNC_TIMEOUT {
-                if info.text("master_sync_in_progress") == "1" && progress == (0, 0) {
+                if info.is_syncing && progress == (Some(0), Some(0)) {
                     bail!(
                         "{} is still writing its snapshot for this node. Repeat the command later",
                         plan.primary

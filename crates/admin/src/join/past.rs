@@ -6,7 +6,7 @@ use tanist_topology::Endpoint;
 
 use super::plan::{Origin, Plan};
 use super::survey::{self, NodeState, Presence, Survey};
-use crate::{host, sentinels};
+use crate::host;
 
 /// What the node must discard before it follows the primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -147,7 +147,7 @@ pub(super) fn require_no_other_group(own: &NodeState, plan: &Plan, survey: &mut 
     let remedy = "Run `tanist leave` on this host while its sentinel runs, start tanist-server again, and repeat this command";
     // The link of a node that has just started is not up yet.
     let is_live = |at| own.is_linked || own.has_data && matches!(survey::connect(at), Ok(Presence::Found(_)));
-    let mut monitored = survey.own_groups.iter().filter_map(sentinels::endpoint);
+    let mut monitored = survey.own_groups.iter().map(|group| group.primary.address.clone());
     // The other group may know this host by another of its addresses.
     let is_this = |at: Endpoint| {
         host::is_same_member(&at, &plan.this) || at.port == plan.this.port && host::is_local(&at.host)
@@ -258,7 +258,7 @@ mod tests {
     fn primary_of_another_group_is_refused_under_any_address_of_its_host() {
         let mut scene = Scene::of("3 log=b replicas; 1 log=a replicas; view 1 epoch=1; own-view 3");
         let mut plan = scene.plan().unwrap();
-        scene.survey.own_groups[0].insert("ip".into(), "127.0.0.1".into());
+        scene.survey.own_groups[0].primary.address.host = "127.0.0.1".into();
         assert!(require_no_other_group(&scene.own, &plan, &mut scene.survey).is_err());
         plan.this.port += 1;
         assert!(require_no_other_group(&scene.own, &plan, &mut scene.survey).is_ok());

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use anyhow::{Result, bail};
+use tanist_observation::Monitored;
 use tanist_protocol::Objection;
 use tanist_topology::{DEFAULT_NAME, Endpoint};
 
 use super::login::Login;
-use super::survey::{NodeState, OtherNode, Survey, is_lone, is_unconfirmed};
-use crate::client::{Fields, Lookup};
+use super::survey::{NodeState, OtherNode, Survey, has_primary};
 use crate::environment::Group;
 use crate::host::{self, is_same_member};
 use crate::sentinels;
@@ -63,10 +63,10 @@ impl Plan {
             others.chain([(this.clone(), own.clone())]).collect()
         };
         let name = name(group.given_name(), listed, &nodes(survey), &survey.groups)?;
-        let mut views: Vec<Fields> =
-            survey.groups.iter().filter(|group| group.text("name") == name).cloned().collect();
+        let mut views: Vec<Monitored> =
+            survey.groups.iter().filter(|group| group.name == name).cloned().collect();
         require_one_group(&nodes(survey), &views)?;
-        let own_view = survey.own_groups.iter().find(|group| group.text("name") == name).cloned();
+        let own_view = survey.own_groups.iter().find(|group| group.name == name).cloned();
         let is_stranger = own_view.as_ref().is_some_and(|own| survey.is_unknown_to_group(own));
         views.retain(|view| !is_stranger || Some(view) != own_view.as_ref());
         // The group may have another address of this host than the list.
@@ -79,36 +79,31 @@ impl Plan {
         mistyped.iter().try_for_each(|at| survey.include(at, login))?;
         mistyped.retain(|at| survey.node(at).is_none());
         survey.unknown.retain(|(at, _)| !mistyped.contains(at));
-        views.retain(|view| sentinels::endpoint(view).is_none_or(|at| !mistyped.contains(&at)));
+        views.retain(|view| !mistyped.contains(&view.primary.address));
         let nodes = |survey: &Survey| without_primaries(nodes(survey), &mistyped);
 
-        let known = views.iter().map(|view| view.number("num-other-sentinels") + 1).max();
+        let known = views.iter().map(Monitored::sentinels).max();
         // A host that was joined alone by mistake has a group of the same name, which is usually empty.
-        let is_empty = |at: Endpoint| {
-            nodes(survey).iter().any(|(other, state)| is_same_member(other, &at) && !state.has_data)
+        let is_empty = |view: &Monitored| {
+            nodes(survey).iter().any(|(at, state)| has_primary(view, at) && !state.has_data)
         };
-        let rank = |view: &&Fields| {
-            (!sentinels::endpoint(view).is_some_and(is_empty), !is_lone(view), view.number("config-epoch"))
-        };
-        let named = views.iter().max_by_key(rank).and_then(sentinels::endpoint);
+        let rank = |view: &&Monitored| (!is_empty(view), !view.is_lone(), view.epoch);
+        let named = views.iter().max_by_key(rank).map(|view| view.primary.address.clone());
         let is_named = named.is_some();
         let mut primary = named.map_or_else(|| primary_without_sentinels(listed, &nodes(survey)), Ok)?;
         let mut origin = Origin::Existing;
-        let names_it = |view: &&Fields| {
-            sentinels::endpoint(view)
-                .is_some_and(|at| is_same_member(&at, &primary) || is_this(&at) && is_this(&primary))
+        let names_it = |view: &&Monitored| {
+            has_primary(view, &primary) || is_this(&view.primary.address) && is_this(&primary)
         };
-        let known_replicas =
-            views.iter().filter(names_it).map(|view| view.number("num-slaves")).max().unwrap_or(0);
+        let known_replicas = views.iter().filter(names_it).map(|view| view.replicas).max().unwrap_or(0);
         if is_this(&primary) {
             primary = this.clone();
             let members = survey.sentinels.iter_mut().filter(|sentinel| sentinel.group(&name).is_some());
             let lists = members
-                .filter_map(|sentinel| sentinels::members(&mut sentinel.client, "REPLICAS", &name).ok());
-            let replicas: BTreeSet<Endpoint> =
-                lists.flatten().filter_map(|replica| sentinels::endpoint(&replica)).collect();
-            let is_member = own.has_replicas
-                || survey.own_groups.iter().filter_map(sentinels::endpoint).any(|at| is_this(&at));
+                .filter_map(|sentinel| sentinels::addresses(&mut sentinel.client, "REPLICAS", &name).ok());
+            let replicas: BTreeSet<Endpoint> = lists.flatten().collect();
+            let is_member =
+                own.has_replicas || survey.own_groups.iter().any(|group| is_this(&group.primary.address));
             if !is_member {
                 replicas.iter().filter(|at| !is_this(at)).try_for_each(|at| survey.include(at, login))?;
             }
@@ -171,13 +166,12 @@ impl Plan {
             );
         }
         let is_name = |node: &Endpoint| node.host.parse::<IpAddr>().is_err();
-        let names_another = |view: &Fields| {
-            sentinels::endpoint(view)
-                .is_some_and(|at| !(is_same_member(&at, &primary) || is_this(&at) && is_this(&primary)))
+        let names_another = |view: &Monitored| {
+            !(has_primary(view, &primary) || is_this(&view.primary.address) && is_this(&primary))
         };
         Ok(Plan {
             replaces_own_group: own_view.is_some_and(|view| {
-                names_another(&view) && (is_stranger || is_lone(&view) || survey.is_new_to(&name, &primary))
+                names_another(&view) && (is_stranger || view.is_lone() || survey.is_new_to(&name, &primary))
             }),
             neighbours: listed.iter().filter(|at| *at != this).cloned().collect(),
             name,
@@ -236,16 +230,15 @@ impl Plan {
 }
 
 /// Whether nothing shows that a primary has ever run at this address: no sentinel has reached it, and no replica has its data.
-fn unconfirmed(primary: &Endpoint, nodes: &[(Endpoint, NodeState)], views: &[Fields]) -> bool {
-    let names_it = |view: &&Fields| sentinels::endpoint(view).is_some_and(|at| is_same_member(&at, primary));
-    views.iter().filter(names_it).all(is_unconfirmed)
+fn unconfirmed(primary: &Endpoint, nodes: &[(Endpoint, NodeState)], views: &[Monitored]) -> bool {
+    views.iter().filter(|view| has_primary(view, primary)).all(Monitored::is_unconfirmed)
         && !nodes.iter().any(|(_, state)| state.has_data && state.is_replica_of(primary))
 }
 
 /// Returns the primaries that members wait for and have never reached. Such an address may be a mistake in an earlier list.
-fn unconfirmed_primaries(nodes: &[(Endpoint, NodeState)], views: &[Fields]) -> BTreeSet<Endpoint> {
+fn unconfirmed_primaries(nodes: &[(Endpoint, NodeState)], views: &[Monitored]) -> BTreeSet<Endpoint> {
     let followed = nodes.iter().filter_map(|(_, state)| state.follows.clone());
-    let all = views.iter().filter_map(sentinels::endpoint).chain(followed);
+    let all = views.iter().map(|view| view.primary.address.clone()).chain(followed);
     all.filter(|primary| unconfirmed(primary, nodes, views)).collect()
 }
 
@@ -261,9 +254,9 @@ fn without_primaries(
 }
 
 /// Fails if sentinels monitor two primaries with replicas and unrelated logs. Either could be taken for the group.
-fn require_one_group(nodes: &[(Endpoint, NodeState)], views: &[Fields]) -> Result<()> {
+fn require_one_group(nodes: &[(Endpoint, NodeState)], views: &[Monitored]) -> Result<()> {
     let named: Vec<Endpoint> =
-        views.iter().filter(|view| !is_lone(view)).filter_map(sentinels::endpoint).collect();
+        views.iter().filter(|view| !view.is_lone()).map(|view| view.primary.address.clone()).collect();
     let mut primaries = nodes.iter().filter(|(at, state)| {
         state.follows.is_none()
             && state.has_replicas
@@ -327,20 +320,17 @@ fn name(
     given: Option<&str>,
     listed: &[Endpoint],
     nodes: &[(Endpoint, NodeState)],
-    groups: &[Fields],
+    groups: &[Monitored],
 ) -> Result<String> {
     let ours: Vec<&Endpoint> =
         listed.iter().chain(nodes.iter().filter_map(|(_, node)| node.follows.as_ref())).collect();
-    let is_ours = |group: &&Fields| {
-        sentinels::endpoint(group)
-            .is_some_and(|primary| ours.iter().any(|node| is_same_member(node, &primary)))
-    };
-    let all: BTreeSet<&str> = groups.iter().map(|group| group.text("name")).collect();
-    let running: BTreeSet<&str> = groups.iter().filter(is_ours).map(|group| group.text("name")).collect();
+    let is_ours = |group: &&Monitored| ours.iter().any(|node| has_primary(group, node));
+    let all: BTreeSet<&str> = groups.iter().map(|group| group.name.as_str()).collect();
+    let running: BTreeSet<&str> = groups.iter().filter(is_ours).map(|group| group.name.as_str()).collect();
     // The listed hosts have the default group on other ports, so the command may be meant for a second one.
-    let is_beside = |group: &Fields| {
-        let is_on = |at: Endpoint| listed.iter().any(|node| host::is_same(&node.host, &at.host));
-        group.text("name") == DEFAULT_NAME && !is_lone(group) && sentinels::endpoint(group).is_some_and(is_on)
+    let is_beside = |group: &Monitored| {
+        let is_on = |node: &Endpoint| host::is_same(&node.host, &group.primary.address.host);
+        group.name == DEFAULT_NAME && !group.is_lone() && listed.iter().any(is_on)
     };
     let list = |names: &BTreeSet<&str>| Vec::from_iter(names.iter().copied()).join(", ");
     let name = match (given, running.first()) {

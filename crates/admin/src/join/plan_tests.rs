@@ -29,12 +29,10 @@ fn replica_with_the_most_writes_is_recommended() {
 #[test]
 fn running_group_keeps_its_name() {
     let choice = |given, groups: &[(&str, u8)]| {
-        let group = |(name, host): &(&str, u8)| -> Fields {
-            [("name", *name), ("ip", &at(*host).host), ("port", "6379")]
-                .map(|(k, v)| (k.into(), v.into()))
-                .into()
+        let group = |(name, host): &(&str, u8)| -> Monitored {
+            Monitored { name: (*name).to_owned(), ..super::super::scene::view(&host.to_string(), &[]) }
         };
-        let groups: Vec<Fields> = groups.iter().map(group).collect();
+        let groups: Vec<Monitored> = groups.iter().map(group).collect();
         name(given, &[at(1), at(2)], &[node(2, Some(7), true)], &groups).unwrap_or_else(|e| e.to_string())
     };
     assert_eq!(choice(None, &[]), "mymaster");
@@ -55,7 +53,7 @@ fn nodes_without_sentinels_keep_their_primary() {
     assert_eq!(primary(&[node(1, None, false), node(2, None, true), node(3, None, true)]), None);
 }
 
-fn with_log(host: u8, follows: Option<u8>, id: &str, offset: usize) -> (Endpoint, NodeState) {
+fn with_log(host: u8, follows: Option<u8>, id: &str, offset: u64) -> (Endpoint, NodeState) {
     (at(host), NodeState { end: Position { id: id.into(), offset }, ..node(host, follows, true).1 })
 }
 
@@ -68,7 +66,7 @@ fn node_without_the_writes_of_the_replicas_does_not_replace_the_primary() {
         error.to_string().contains("`tanist failover --allow-lost-writes --sentinel 10.0.0.2:26379`"),
         "{error}"
     );
-    let is_fit = |id, offset, (previous, end): (&str, usize)| {
+    let is_fit = |id, offset, (previous, end): (&str, u64)| {
         let previous_end = Position { id: previous.into(), offset: end };
         let own = NodeState { previous_end, ..with_log(1, None, id, offset).1 };
         require_fit_primary("g", &own, &nodes, None).is_ok()
@@ -106,8 +104,8 @@ fn no_group_begins_while_a_host_cannot_be_reached() {
 #[test]
 fn unlisted_primary_that_never_ran_is_replaced() {
     let primary = |has_data, replicas: &str| {
-        let view = [("name", DEFAULT_NAME), ("ip", "10.0.0.11"), ("port", "1"), ("num-slaves", replicas)];
-        let groups = vec![view.map(|(k, v)| (k.into(), v.into())).into()];
+        let mut groups = vec![super::super::scene::view("11", &[&format!("replicas={replicas}")])];
+        groups[0].primary.address.port = 1;
         let own =
             NodeState { follows: Some(Endpoint::new("10.0.0.11", 1)), has_data, ..NodeState::default() };
         // The survey has this result already, so nothing connects to the address.

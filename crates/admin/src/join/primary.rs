@@ -24,7 +24,7 @@ pub(super) fn require_able(own: &NodeState, status: &NodeStatus) -> Result<()> {
     };
     bail!(
         "the node on this host cannot become the primary, because {cause}. To begin a new group with its data, send it \
-         `TANIST RESTORE`, or stop it, run `tanist restore --config <file>` and start it; then repeat this command. Do not do \
+         `TANIST RESTORE`, or stop it, run `tanist restore --config FILE` and start it; then repeat this command. Do not do \
          that if these hosts already have a group, whose data would be replaced: wait until another host has the primary"
     )
 }

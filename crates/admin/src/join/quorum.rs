@@ -7,6 +7,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use tanist_protocol::MAX_MEMBERS;
 use tanist_topology::{Endpoint, Topology};
 
 use super::login::Login;
@@ -15,7 +16,6 @@ use super::plan::{Origin, Plan};
 use super::survey::Survey;
 use crate::account::Account;
 use crate::client::Client;
-use crate::diagnosis::{MAX_MEMBERS, QuorumMember};
 use crate::founding::{self, Report};
 use crate::host;
 use crate::output::print_result;
@@ -34,7 +34,7 @@ pub(super) fn require_tanist(survey: &mut Survey, group: &str, login: &Login) ->
         .chain(&mut unlisted)
         .map(|sentinel| (&sentinel.address, &mut sentinel.client));
     for (address, client) in nodes.chain(sentinels) {
-        if !client.info("server")?.contains_key("tanist_version") {
+        if !client.process()?.is_tanist() {
             bail!(
                 "{address} is Redis or Valkey. Add --quorum-commit when all nodes and sentinels are Tanist's"
             );
@@ -101,7 +101,7 @@ pub(super) fn start(listed: &[Endpoint], plan: &Plan, login: &Login, was_member:
         }
     };
     let expected = nodes.len().min(MAX_MEMBERS);
-    let members = retry(|| match QuorumMember::all(&primary.info("replication")?).len() {
+    let members = retry(|| match primary.describe()?.members.len() {
         members if members < expected => bail!("quorum commit counts only {members} of {expected} nodes"),
         members => Ok(members),
     })?;

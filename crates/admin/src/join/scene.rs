@@ -4,12 +4,13 @@ use std::net::TcpListener;
 use std::time::Duration;
 
 use anyhow::Result;
+use tanist_observation::Monitored;
 use tanist_topology::{DEFAULT_NAME, Endpoint};
 
 use super::login::Login;
 use super::plan::Plan;
 use super::survey::{NodeState, OtherNode, Position, Survey};
-use crate::client::{Client, Fields};
+use crate::client::Client;
 use crate::environment::Group;
 use crate::suggest::Access;
 
@@ -55,16 +56,18 @@ fn node(words: &[&str]) -> NodeState {
     state
 }
 
-fn view(primary: &str, words: &[&str]) -> Fields {
-    let fields = words.iter().map(|word| match setting(word) {
-        ("seen", _) => ("runid", "id"),
-        ("replicas", count) => ("num-slaves", count),
-        ("epoch", epoch) => ("config-epoch", epoch),
-        _ => panic!("unknown word {word}"),
-    });
-    let host = at(primary).host;
-    let all = [("name", DEFAULT_NAME), ("ip", &host), ("port", "6379")].into_iter().chain(fields);
-    all.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+pub(super) fn view(primary: &str, words: &[&str]) -> Monitored {
+    let mut view = Monitored { name: DEFAULT_NAME.to_owned(), ..Monitored::default() };
+    view.primary.address = at(primary);
+    for word in words {
+        match setting(word) {
+            ("seen", _) => view.primary.run_id = Some("id".to_owned()),
+            ("replicas", count) => view.replicas = count.parse().unwrap(),
+            ("epoch", epoch) => view.epoch = epoch.parse().unwrap(),
+            _ => panic!("unknown word {word}"),
+        }
+    }
+    view
 }
 
 impl Scene {
@@ -124,7 +127,7 @@ fn new_node_with_the_files_of_the_primary_copies_the_settings_of_a_replica() {
 #[test]
 fn group_on_other_ports_of_the_listed_hosts_is_joined_only_by_name() {
     let mut scene = Scene::of("3 open; view 1 replicas=2 seen");
-    scene.survey.groups[0].insert("port".into(), "6380".into());
+    scene.survey.groups[0].primary.address.port = 6380;
     let error = scene.plan().err().unwrap().to_string();
     assert!(error.ends_with("choose the group, or a new one, with --name"), "{error}");
 }

@@ -1,19 +1,20 @@
 //! Protects and configures the sentinel of this host.
 
 use anyhow::{Context, Result};
+use tanist_observation::{Fields, Monitored};
 use tanist_protocol::ANONYMOUS_USER;
 use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind, majority};
 
 use super::login::{Login, Logins};
 use super::plan::{Origin, Plan};
-use super::sentinel_file::{PATH, SentinelFile};
 use super::service::Service;
 use super::settings::{set_user, surplus_users};
 use super::survey::{self, OtherSentinel, Survey};
 use super::warn;
-use crate::client::{Client, Fields, Lookup, Value, fields, items};
+use crate::client::{Client, Value, items};
 use crate::exclusions::Exclusions;
 use crate::output::{print_result, print_stderr};
+use crate::sentinel_file::{PATH, SentinelFile};
 use crate::{host, sentinels};
 
 /// Settings of a group that a new sentinel copies from another one.
@@ -90,17 +91,16 @@ impl LocalSentinel {
         protect(&mut own, &mut self.others, logins)?;
         let mut example = Fields::new();
         for group in sentinels::groups(&mut own.client)? {
-            let name = group.text("name");
-            let is_own_node = [usize::from(plan.this.port), Kind::Node.default_port().into()]
-                .contains(&group.number("port"));
-            let is_example =
-                survey::is_example(&group) && (name == plan.name || name == DEFAULT_NAME && is_own_node);
-            let is_mistyped = name == plan.name
-                && survey::is_unconfirmed(&group)
-                && sentinels::endpoint(&group).is_some_and(|at| !host::is_same_member(&at, &plan.primary));
+            let name = group.name.as_str();
+            let is_own_node =
+                [plan.this.port, Kind::Node.default_port()].contains(&group.primary.address.port);
+            let is_example = crate::sentinel_file::is_example(&group)
+                && (name == plan.name || name == DEFAULT_NAME && is_own_node);
+            let is_mistyped =
+                name == plan.name && group.is_unconfirmed() && !survey::has_primary(&group, &plan.primary);
             if is_example || is_mistyped || name == plan.name && plan.replaces_own_group {
                 own.client.request(&["SENTINEL", "REMOVE", name])?;
-                example = group;
+                example = group.settings;
             } else if name != plan.name && is_former_group(&mut own.client, &group, plan, &self.others)? {
                 own.client.request(&["SENTINEL", "REMOVE", name])?;
                 print_result(format_args!(
@@ -119,12 +119,15 @@ impl LocalSentinel {
 
 /// Whether a group lists the node of this host, and is not a second name of the one that it joins. The sentinel would direct
 /// that node without the votes of the others.
-fn is_former_group(own: &mut Client, group: &Fields, plan: &Plan, others: &[OtherSentinel]) -> Result<bool> {
-    let has_primary = |group: &Fields| {
-        sentinels::endpoint(group).is_some_and(|at| host::is_same_member(&at, &plan.primary))
-    };
-    let is_second_name = has_primary(group) && group.number("num-other-sentinels") > 0
-        || others.iter().filter_map(|other| other.group(group.text("name"))).any(has_primary);
+fn is_former_group(
+    own: &mut Client,
+    group: &Monitored,
+    plan: &Plan,
+    others: &[OtherSentinel],
+) -> Result<bool> {
+    let has_primary = |group: &Monitored| survey::has_primary(group, &plan.primary);
+    let is_second_name = has_primary(group) && group.other_sentinels > 0
+        || others.iter().filter_map(|other| other.group(&group.name)).any(has_primary);
     let is_this = |at: &Endpoint| at.port == plan.this.port && host::is_local(&at.host);
     Ok(!is_second_name && sentinels::nodes(own, group)?.iter().any(is_this))
 }
@@ -144,9 +147,9 @@ fn protect(own: &mut OtherSentinel, others: &mut [OtherSentinel], logins: &Login
     if let Some(model) = others.first_mut() {
         // Sentinels before Redis 6.2 have neither command.
         users = model.client.call(&["ACL", "LIST"])?;
-        let theirs = fields(&model.client.call(&["SENTINEL", "CONFIG", "GET", "sentinel-*"])?);
-        if let Some(user) = theirs.get("sentinel-user").filter(|user| !user.is_empty()) {
-            for_peers = Login { user: Some(user.clone()), password: theirs.text("sentinel-pass").to_owned() };
+        if let Some(user) = sentinels::setting(&mut model.client, "sentinel-user")? {
+            let password = sentinels::setting(&mut model.client, "sentinel-pass")?.unwrap_or_default();
+            for_peers = Login { user: Some(user), password };
         }
     }
     if is_public {
@@ -187,8 +190,7 @@ fn protect(own: &mut OtherSentinel, others: &mut [OtherSentinel], logins: &Login
             ));
         }
     }
-    let present = fields(&client.request(&["SENTINEL", "CONFIG", "GET", "sentinel-user"])?);
-    if for_peers.user.is_some() || present.text("sentinel-user").is_empty() {
+    if for_peers.user.is_some() || sentinels::setting(client, "sentinel-user")?.is_none() {
         let (user, password) = (for_peers.user.unwrap_or_default(), for_peers.password);
         client.request(&["SENTINEL", "CONFIG", "SET", "sentinel-user", &user, "sentinel-pass", &password])?;
     }
@@ -206,9 +208,7 @@ fn raised_quorum(quorum: usize, sentinels: usize) -> Option<usize> {
 /// Lets a sentinel without a password log in to ours, so that the two can vote together.
 fn share_password(other: &mut OtherSentinel, password: &str) -> Result<()> {
     let address = &other.address;
-    let present = fields(&other.client.call(&["SENTINEL", "CONFIG", "GET", "sentinel-pass"])?);
-    let has_one = !present.text("sentinel-pass").is_empty();
-    if !has_one
+    if sentinels::setting(&mut other.client, "sentinel-pass")?.is_none()
         && let Some(why) =
             other.client.call(&["SENTINEL", "CONFIG", "SET", "sentinel-pass", password])?.as_error()
     {
@@ -243,7 +243,7 @@ impl Started {
         }
         self.add_group(plan, login)?;
         if all != Exclusions::default() {
-            let description = fields(&self.client.request(&["SENTINEL", "MASTER", name])?);
+            let description = sentinels::group(&mut self.client, name)?;
             if let Err(e) = all.assign(&mut self.client, &description) {
                 warn(format_args!("this sentinel would accept those of removed hosts: {e}"));
             }
@@ -256,14 +256,15 @@ impl Started {
         let name = plan.name.as_str();
         let (user, password) = (login.user.as_deref().unwrap_or_default(), login.password.as_str());
         let new = || Configuration::new(Kind::Sentinel, name);
-        let is_member = sentinels::groups(&mut self.client)?.iter().any(|group| group.text("name") == name);
+        let is_member = sentinels::groups(&mut self.client)?.iter().any(|group| group.name == name);
         if !is_member {
             self.announce(plan)?;
-            let model = self.others.first().and_then(|model| model.group(name)).cloned().unwrap_or_default();
-            let count = self.others.len().max(model.number("num-other-sentinels") + 1);
+            let model = self.others.first().and_then(|model| model.group(name)).cloned();
+            let count = self.others.len().max(model.as_ref().map_or(1, Monitored::sentinels));
             let is_new = !self.others.iter_mut().any(|other| other.lists_this_host(name));
-            let raised = raised_quorum(model.number("quorum"), count).filter(|_| is_new);
-            let quorum = raised.or_else(|| model.get("quorum")?.parse().ok()).unwrap_or(majority(plan.hosts));
+            let usual = model.as_ref().map(|model| model.quorum);
+            let raised = usual.and_then(|quorum| raised_quorum(quorum, count)).filter(|_| is_new);
+            let quorum = raised.or(usual).unwrap_or(majority(plan.hosts));
             self.client.configure(new().monitor(&plan.primary, quorum)).context("SENTINEL MONITOR")?;
             let mut settings = std::mem::take(&mut self.example);
             if settings.is_empty() && plan.origin != Origin::Existing {
@@ -272,10 +273,10 @@ impl Started {
             settings
                 .extend(self.picks_by_majority.then(|| ("pick-policy".to_owned(), "majority".to_owned())));
             // The sentinels of an existing group show this setting only if they have it.
-            if !model.is_empty() {
+            if let Some(model) = model {
                 settings.remove("silent-after-milliseconds");
+                settings.extend(model.settings);
             }
-            settings.extend(model);
             let mut config = new();
             config.node_login(user, password);
             for (option, value) in COPIED.iter().filter_map(|option| settings.get_key_value(*option)) {
@@ -295,8 +296,7 @@ impl Started {
             self.report_omissions(name);
             return Ok(());
         }
-        let announced = fields(&self.client.request(&["SENTINEL", "CONFIG", "GET", "announce-ip"])?);
-        if plan.is_of_neighbour(announced.text("announce-ip")) {
+        if sentinels::setting(&mut self.client, "announce-ip")?.is_some_and(|ip| plan.is_of_neighbour(&ip)) {
             self.client.configure(new().announce(&plan.this.host, None))?;
         }
         // The password of the command is not that of a user which the operator has given the sentinel.
@@ -310,8 +310,8 @@ impl Started {
     /// the other sentinels through them, and points the node of this host to the next primary.
     pub(super) fn learn_replicas(&mut self, plan: &Plan, survey: &Survey) -> Result<()> {
         let members = self.others.iter_mut().filter(|other| other.names_primary_of(plan));
-        let lists = members.map(|other| sentinels::members(&mut other.client, "REPLICAS", &plan.name));
-        let listed = lists.flatten().flatten().filter_map(|replica| sentinels::endpoint(&replica));
+        let lists = members.map(|other| sentinels::addresses(&mut other.client, "REPLICAS", &plan.name));
+        let listed = lists.flatten().flatten();
         let found = survey.nodes.iter().filter(|node| node.state.is_replica_of(&plan.primary));
         let mut known = vec![plan.primary.clone()];
         for replica in listed.chain(found.map(|node| node.address.clone())).chain([plan.this.clone()]) {
@@ -362,8 +362,9 @@ impl Started {
         let own = sentinels::groups(&mut self.client).unwrap_or_default();
         let Some(model) = self.others.iter_mut().max_by_key(|other| other.groups.len()) else { return };
         for group in model.groups.clone() {
-            let [name, ip, port, quorum] = ["name", "ip", "port", "quorum"].map(|field| group.text(field));
-            if own.iter().all(|own| own.text("name") != name) && model.lists_this_host(name) {
+            let (Monitored { name, quorum, .. }, Endpoint { host: ip, port }) =
+                (&group, &group.primary.address);
+            if own.iter().all(|own| own.name != *name) && model.lists_this_host(name) {
                 warn(format_args!(
                     "the group {name} has lost its sentinel on this host. Stop the new one, add `sentinel monitor {name} {ip} \
                      {port} {quorum}` and the other lines of that group to its configuration, and start it again"
@@ -374,17 +375,20 @@ impl Started {
 
     /// Uses host names if the list or the other sentinels do.
     fn announce(&mut self, plan: &Plan) -> Result<()> {
-        let theirs = self
-            .others
-            .first_mut()
-            .map(|model| model.client.call(&["SENTINEL", "CONFIG", "GET", "*-hostnames"]));
-        let theirs = theirs.transpose()?.as_ref().map(fields).unwrap_or_default();
+        let mut is_usual = |name| -> Result<bool> {
+            let value = self
+                .others
+                .first_mut()
+                .map(|model| sentinels::setting(&mut model.client, name))
+                .transpose()?;
+            Ok(value.flatten().as_deref() == Some("yes"))
+        };
         let mut config = Configuration::new(Kind::Sentinel, &plan.name);
-        if plan.uses_names || theirs.text("resolve-hostnames") == "yes" {
+        if plan.uses_names || is_usual("resolve-hostnames")? {
             config.resolve_names();
         }
         let is_name = plan.primary.host.parse::<std::net::IpAddr>().is_err();
-        if is_name || theirs.text("announce-hostnames") == "yes" {
+        if is_name || is_usual("announce-hostnames")? {
             config.announce_names().announce(&plan.this.host, None);
         } else if plan.has_other_source() {
             config.announce(&plan.this.host, None);

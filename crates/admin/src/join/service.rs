@@ -5,15 +5,15 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use tanist_observation::Monitored;
 use tanist_topology::{Endpoint, Kind};
 
 use super::login::Logins;
 use super::node::{REPLY_TIMEOUT, require_tanist};
-use super::sentinel_file::{Change, PATH, SentinelFile, port_directive};
 use super::survey::{self, OtherSentinel, Presence};
 use super::{probe, warn};
-use crate::client::{Fields, Lookup};
 use crate::output::print_result;
+use crate::sentinel_file::{Change, PATH, SentinelFile, port_directive};
 use crate::{host, sentinels};
 
 /// Unit of the Debian package and the release archive.
@@ -21,7 +21,7 @@ const UNIT: &str = "tanist-sentinel.service";
 /// Time for a started sentinel to listen.
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 /// The default of `maxclients`. A sentinel that reports less may only lack file descriptors.
-const MAX_CLIENTS: usize = 10_000;
+const MAX_CLIENTS: u32 = 10_000;
 
 /// The sentinel of this host, before the first change.
 pub(super) struct Service {
@@ -60,7 +60,7 @@ fn find(address: &Endpoint, logins: &Logins) -> Result<Option<Running>> {
     let found = read().map_err(|e| survey::explain(e, "the sentinel on this host", "REDISCLI_AUTH"))?;
     let Some(mut sentinel) = found else { return Ok(None) };
     require_tanist(&mut sentinel.client, "sentinel")?;
-    let unit = sentinel.client.info("server")?.text("process_id").parse().ok().and_then(host::service_of);
+    let unit = sentinel.client.process()?.id.and_then(host::service_of);
     Ok(Some(Running { sentinel, unit }))
 }
 
@@ -101,12 +101,12 @@ impl Service {
     }
 
     /// Returns the groups that it monitors now.
-    pub(super) fn groups(&self) -> &[Fields] {
+    pub(super) fn groups(&self) -> &[Monitored] {
         self.running.as_ref().map_or(&[], |running| &running.sentinel.groups)
     }
 
     /// Returns the groups in its file if it is stopped. It monitors them again after its start.
-    pub(super) fn stored_groups(&self) -> Vec<Fields> {
+    pub(super) fn stored_groups(&self) -> Vec<Monitored> {
         self.file.iter().filter(|_| self.running.is_none()).flat_map(SentinelFile::groups).collect()
     }
 
@@ -151,7 +151,7 @@ impl Service {
     /// hosts. Returns a warning for each difference that remains.
     pub(super) fn copy(&mut self, model: &mut OtherSentinel, port: Option<u16>) -> Result<Vec<String>> {
         let Some(own) = self.file.as_ref().map(|file| file.config.clone()) else { return Ok(Vec::new()) };
-        let max_clients = model.client.info("clients").map_or(0, |info| info.number("maxclients"));
+        let max_clients = model.client.process().ok().and_then(|process| process.max_clients);
         let port = port.filter(|_| !self.has_given_port);
         let theirs = [
             (port_directive(), port.map(|port| port.to_string()), Kind::Sentinel.default_port().to_string()),
@@ -162,7 +162,7 @@ impl Service {
             ),
             (
                 "maxclients",
-                (max_clients > MAX_CLIENTS).then(|| max_clients.to_string()),
+                max_clients.filter(|count| *count > MAX_CLIENTS).map(|count| count.to_string()),
                 MAX_CLIENTS.to_string(),
             ),
         ];

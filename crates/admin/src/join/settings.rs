@@ -2,11 +2,12 @@
 
 use anyhow::{Context, Result, bail};
 use tanist_config::{Directive, Mutability, ServerConfig};
+use tanist_observation::{Fields, Info};
 use tanist_protocol::NodeRole;
 use tanist_topology::Endpoint;
 
 use super::warn;
-use crate::client::{Client, Fields, Lookup, Value, fields, items, text};
+use crate::client::{Client, Value, fields, items, text};
 use crate::output::print_result;
 
 /// Beginnings of the names of directives that describe one host or process, or that `join` sets itself.
@@ -128,7 +129,7 @@ impl Settings {
             if value == own || is_valid && parsed.value(directive) == *own {
                 continue;
             }
-            if name == "databases" && theirs.number(name) > ours.number(name) {
+            if name == "databases" && value.parse::<u32>().ok() > own.parse().ok() {
                 bail!(
                     "the group has {value} databases, and this node only {own}. Add `databases {value}` to its configuration \
                      file and restart it"
@@ -158,13 +159,13 @@ impl Settings {
     }
 
     /// Leaves out a limit of memory that the data of a primary exceeds, with its policy. A replica ignores that limit, but the
-    /// primary would delete keys on all nodes. `memory` is its `INFO`.
-    pub(super) fn keep_keys(&mut self, memory: &Fields) {
+    /// primary would delete keys on all nodes.
+    pub(super) fn keep_keys(&mut self, primary: &Info) {
         const LIMITS: [&str; 2] = ["maxmemory", "maxmemory-policy"];
         let copied =
             self.values.iter().find(|(name, _)| *name == LIMITS[0]).and_then(|(_, limit)| limit.parse().ok());
-        let (limit, used) = (copied.unwrap_or(memory.number("maxmemory")), memory.number("used_memory"));
-        if limit == 0 || used <= limit && memory.text("loading") != "1" {
+        let (limit, used) = (copied.unwrap_or(primary.max_memory), primary.used_memory);
+        if limit == 0 || used <= limit && !primary.is_loading {
             return;
         }
         for (name, value) in self.values.extract_if(.., |(name, _)| LIMITS.contains(name)) {
@@ -336,21 +337,17 @@ mod tests {
     #[test]
     fn limit_that_would_evict_keys_of_the_primary_is_not_copied() {
         let (limit, policy) = (("maxmemory", "100"), ("maxmemory-policy", "allkeys-lru"));
-        for (own, info, copied) in [
-            (None, ("used_memory", "100"), 2),
-            (None, ("used_memory", "101"), 0),
-            (None, ("loading", "1"), 0),
-            (Some(limit), ("used_memory", "101"), 0),
-        ] {
+        for (own, used_memory, is_loading, copied) in
+            [(None, 100, false, 2), (None, 101, false, 0), (None, 0, true, 0), (Some(limit), 101, false, 0)]
+        {
             let mut settings = compare(&[limit, policy], own.as_slice()).unwrap();
             let differences = settings.values.len();
-            settings.keep_keys(
-                &own.into_iter().chain([info]).map(|(name, value)| (name.into(), value.into())).collect(),
-            );
+            let max_memory = own.map_or(0, |(_, limit)| limit.parse().unwrap());
+            settings.keep_keys(&Info { used_memory, is_loading, max_memory, ..Info::default() });
             assert_eq!(
                 (settings.values.len(), settings.warnings.len()),
                 (copied, differences - copied),
-                "{own:?} {info:?}"
+                "{own:?} {used_memory}"
             );
         }
     }

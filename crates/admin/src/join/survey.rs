@@ -8,15 +8,16 @@ use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use anyhow::{Context, Error, Result, bail};
+use tanist_observation::Monitored;
 use tanist_protocol::{Identity, Kinship, NodeRole, Objection, Standing};
 use tanist_topology::Endpoint;
 
 use super::login::{self, Login, Logins};
 use super::plan::Plan;
 use super::probe;
-use super::sentinel_file::former_replicas;
 use super::service::Service;
-use crate::client::{Client, Fields, Lookup};
+use crate::client::Client;
+use crate::sentinel_file::{former_replicas, is_example};
 use crate::{host, sentinels};
 
 /// Time limit of each connection and reply.
@@ -65,7 +66,7 @@ pub(super) struct NodeState {
 pub(super) struct Position {
     /// The replication id.
     pub(super) id: String,
-    pub(super) offset: usize,
+    pub(super) offset: u64,
 }
 
 impl Position {
@@ -98,7 +99,7 @@ pub(super) struct OtherSentinel {
     pub(super) is_public: bool,
     /// Whether they can also reconfigure it.
     pub(super) is_open: bool,
-    pub(super) groups: Vec<Fields>,
+    pub(super) groups: Vec<Monitored>,
 }
 
 #[derive(Default)]
@@ -106,9 +107,9 @@ pub(super) struct Survey {
     pub(super) nodes: Vec<OtherNode>,
     pub(super) sentinels: Vec<OtherSentinel>,
     /// The groups of all sentinels, once for each sentinel.
-    pub(super) groups: Vec<Fields>,
+    pub(super) groups: Vec<Monitored>,
     /// The groups of this host's sentinel, also if it is stopped.
-    pub(super) own_groups: Vec<Fields>,
+    pub(super) own_groups: Vec<Monitored>,
     /// Members that cannot be reached or do not reply, each with the rest of a sentence about it.
     pub(super) unknown: Vec<(Endpoint, String)>,
     /// Members whose hosts refuse the connection.
@@ -182,58 +183,44 @@ pub(super) fn explain(error: Error, member: &str, variable: &str) -> Error {
     error.context(hint)
 }
 
-/// Whether the sentinel has never reached the primary in this description, or any other node of the group.
-pub(super) fn is_unconfirmed(group: &Fields) -> bool {
-    group.text("runid").is_empty() && group.number("num-slaves") == 0 && group.number("config-epoch") == 0
-}
-
-/// Whether the group in this description has neither a replica nor a second sentinel.
-pub(super) fn is_lone(group: &Fields) -> bool {
-    group.number("num-slaves") == 0 && group.number("num-other-sentinels") == 0
-}
-
-/// Whether the sentinel's description is that of the example in the packages, which monitors the node beside it.
-pub(super) fn is_example(group: &Fields) -> bool {
-    host::is_loopback(group.text("ip"))
+/// Whether a sentinel has this node as the primary of a group.
+pub(super) fn has_primary(group: &Monitored, node: &Endpoint) -> bool {
+    host::is_same_member(&group.primary.address, node)
 }
 
 impl NodeState {
     pub(super) fn read(node: &mut Client) -> io::Result<NodeState> {
-        let info = node.info("replication")?;
-        let primary = Endpoint::new(info.text("master_host"), info.text("master_port").parse().unwrap_or(0));
-        let persistence = node.info("persistence")?;
-        let is_loading = persistence.text("loading") == "1";
-        let starts =
-            node.info("debug")?.text("tanist_replids").split(' ').filter_map(Position::parse).collect();
-        let has_keys = node.info("keyspace")?.keys().any(|name| name.starts_with("db"));
-        let has_functions = node.info("memory")?.number("number_of_libraries") > 0;
-        let is_detached = info.text("tanist_role") == "replica" && primary.port == 0;
-        let status = node.status()?;
+        let (info, status) = (node.describe()?, node.status()?);
+        let ids = node.info("debug")?.remove("tanist_replids");
+        let (detached, primary): (Vec<_>, Vec<_>) =
+            info.primary().into_iter().partition(|primary| primary.port == 0);
+        let previous_end = info
+            .former_replication_id
+            .clone()
+            .and_then(|id| Some(Position { offset: info.end_of(&id)?, id }));
         Ok(NodeState {
-            is_linked: info.text("master_link_status") == "up",
-            is_syncing: info.text("master_sync_in_progress") == "1",
-            detached_from: is_detached.then(|| primary.host.clone()),
-            follows: (info.text("role") == "slave" && primary.port != 0).then_some(primary),
-            is_idle: info.text("tanist_role") == NodeRole::Idle.word(),
-            has_data: is_loading || has_keys || has_functions,
-            has_unused_file: persistence.text("tanist_aof_unused") == "1",
-            starts,
-            has_replicas: info.number("connected_slaves") > 0,
+            is_linked: info.is_linked(),
+            is_syncing: info.is_syncing,
+            detached_from: detached
+                .into_iter()
+                .next()
+                .filter(|_| info.tanist_role == Some(NodeRole::Replica))
+                .map(|at| at.host),
+            follows: primary.into_iter().next().filter(|_| info.is_replica),
+            is_idle: info.is_idle(),
+            has_data: info.is_loading || info.has_data(),
+            has_unused_file: info.has_unused_aof,
+            starts: ids.iter().flat_map(|ids| ids.split(' ')).filter_map(Position::parse).collect(),
+            has_replicas: info.connected_replicas > 0,
             watchers: 0,
             is_open: false,
-            stays_replica: info.text("slave_priority") == "0",
+            stays_replica: !info.may_lead(),
             standing: status.as_ref().map(|status| status.standing).unwrap_or_default(),
             promised: status.as_ref().map_or(0, |status| status.promised.epoch.0),
             identity: status.as_ref().and_then(|status| status.identity),
             objection: status.and_then(|status| status.objection),
-            end: Position {
-                id: info.text("master_replid").to_owned(),
-                offset: info.number("master_repl_offset"),
-            },
-            previous_end: Position {
-                id: info.text("master_replid2").to_owned(),
-                offset: info.number("second_repl_offset").saturating_sub(1),
-            },
+            end: Position { id: info.replication_id, offset: info.offset },
+            previous_end: previous_end.unwrap_or_default(),
         })
     }
 
@@ -331,7 +318,7 @@ impl Survey {
     }
 
     /// Adds the groups of this host's stopped sentinel. Its file may be old, so it names the primary only if no sentinel does.
-    pub(super) fn add_stored(&mut self, groups: Vec<Fields>) {
+    pub(super) fn add_stored(&mut self, groups: Vec<Monitored>) {
         if self.groups.is_empty() {
             self.groups.clone_from(&groups);
         }
@@ -372,16 +359,15 @@ impl Survey {
 
     /// Adds the sentinels that monitor the nodes from other ports or hosts, if none of those found so far does.
     fn discover_sentinels(&mut self, listed: &[Endpoint], logins: &Logins) -> Result<()> {
-        let is_ours = |primary: Endpoint| {
-            listed.iter().any(|node| host::is_same_member(node, &primary))
-                || self.nodes.iter().any(|node| node.state.is_replica_of(&primary))
+        let is_ours = |primary: &Endpoint| {
+            listed.iter().any(|node| host::is_same_member(node, primary))
+                || self.nodes.iter().any(|node| node.state.is_replica_of(primary))
         };
         if self
             .sentinels
             .iter()
             .flat_map(|sentinel| &sentinel.groups)
-            .filter_map(sentinels::endpoint)
-            .any(is_ours)
+            .any(|group| is_ours(&group.primary.address))
         {
             return Ok(());
         }
@@ -414,12 +400,12 @@ impl Survey {
             .find_map(|s| sentinels::members(&mut s.client, "SENTINELS", group).ok());
         let is_new =
             |at: &Endpoint| self.sentinels.iter().all(|known| !host::is_same_member(&known.address, at));
-        let peers = peers.iter().flatten().filter(|peer| sentinels::is_usable(peer));
+        let peers = peers.iter().flatten().filter(|peer| peer.is_usable());
         let ask = |at: Endpoint| match ask_sentinel(&at, login) {
             Ok(Presence::Found(sentinel)) => Some(sentinel),
             _ => None,
         };
-        peers.filter_map(sentinels::endpoint).filter(is_new).filter_map(ask).collect()
+        peers.map(|peer| peer.address.clone()).filter(is_new).filter_map(ask).collect()
     }
 
     /// Adds a node of the group, if the list of hosts lacks it.
@@ -433,30 +419,27 @@ impl Survey {
 
     /// Whether the other sentinels have a group with the name in this description by this host's sentinel, but with another
     /// primary and without that sentinel.
-    pub(super) fn is_unknown_to_group(&mut self, own: &Fields) -> bool {
-        let (name, primary) = (own.text("name"), sentinels::endpoint(own));
-        let is_ours = |at: Endpoint| primary.as_ref().is_some_and(|own| host::is_same_member(own, &at));
-        let views = || self.sentinels.iter().filter_map(|sentinel| sentinel.group(name));
-        views().any(|view| view.number("num-other-sentinels") > 0)
-            && !views().filter_map(sentinels::endpoint).any(is_ours)
-            && !self.sentinels.iter_mut().any(|sentinel| sentinel.lists_this_host(name))
+    pub(super) fn is_unknown_to_group(&mut self, own: &Monitored) -> bool {
+        let views = || self.sentinels.iter().filter_map(|sentinel| sentinel.group(&own.name));
+        views().any(|view| view.other_sentinels > 0)
+            && !views().any(|view| has_primary(view, &own.primary.address))
+            && !self.sentinels.iter_mut().any(|sentinel| sentinel.lists_this_host(&own.name))
     }
 
     /// Whether other sentinels monitor this primary, and none of them lists the one of this host.
     pub(super) fn is_new_to(&mut self, name: &str, primary: &Endpoint) -> bool {
-        let mut named =
-            self.sentinels.iter().filter_map(|sentinel| sentinels::endpoint(sentinel.group(name)?));
-        named.any(|at| host::is_same_member(&at, primary))
+        self.sentinels
+            .iter()
+            .filter_map(|sentinel| sentinel.group(name))
+            .any(|view| has_primary(view, primary))
             && !self.sentinels.iter_mut().any(|sentinel| sentinel.lists_this_host(name))
     }
 
     /// Whether this host's sentinel has peers, and belongs to another group than the sentinels that monitor the primary of the
     /// plan. The logs do not show that if one group has begun with a copy of the other's data.
     pub(super) fn has_other_peers(&mut self, plan: &Plan) -> bool {
-        let names_another = |group: &Fields| {
-            group.number("num-other-sentinels") > 0
-                && sentinels::endpoint(group).is_some_and(|at| !plan.is_in_group(&at, self))
-        };
+        let names_another =
+            |group: &Monitored| group.other_sentinels > 0 && !plan.is_in_group(&group.primary.address, self);
         if !self.own_groups.iter().any(names_another) {
             return false;
         }
@@ -534,25 +517,22 @@ impl OtherSentinel {
         }
         let mut groups = sentinels::groups(&mut client).context("SENTINEL MASTERS")?;
         groups.retain(|group| !is_example(group));
-        if groups.iter().any(|group| sentinels::endpoint(group).is_none()) {
-            bail!("it lists a group without an address");
-        }
+
         Ok(OtherSentinel { address: address.clone(), client, is_public, is_open, groups })
     }
 
     /// Whether it has the primary of the plan for that group.
     pub(super) fn names_primary_of(&self, plan: &Plan) -> bool {
-        let named = self.group(&plan.name).and_then(sentinels::endpoint);
-        named.is_some_and(|at| host::is_same_member(&at, &plan.primary))
+        self.group(&plan.name).is_some_and(|view| has_primary(view, &plan.primary))
     }
 
     /// Whether it lists a sentinel on this host for the group.
     pub(super) fn lists_this_host(&mut self, group: &str) -> bool {
         let peers = sentinels::members(&mut self.client, "SENTINELS", group).unwrap_or_default();
-        peers.iter().any(|peer| host::is_local(peer.text("ip")))
+        peers.iter().any(|peer| host::is_local(&peer.address.host))
     }
 
-    pub(super) fn group(&self, name: &str) -> Option<&Fields> {
-        self.groups.iter().find(|group| group.text("name") == name)
+    pub(super) fn group(&self, name: &str) -> Option<&Monitored> {
+        self.groups.iter().find(|group| group.name == name)
     }
 }

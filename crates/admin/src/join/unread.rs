@@ -5,22 +5,22 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Result, bail};
 use tanist_config::{Directive, Loaded, ServerConfig};
+use tanist_observation::Fields;
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::durable;
 
 use super::node::binds_only_loopback;
 use super::settings::{is_shared, value_of};
-use crate::client::{Client, Fields, Lookup, Value, fields, items};
+use crate::client::{Client, Value, fields, items};
 
 /// Beginnings of the names of directives that describe one host, but that neither `join` nor the service sets.
 const OF_HOST: [&str; 5] = ["aclfile", "metrics-", "replica-priority", "syslog-", "unixsocket"];
 
 /// Fails if a file has changed since the start of the node, and has settings or users that the node lacks.
 pub(super) fn require_none(node: &mut Client) -> Result<()> {
-    let info = node.info("server")?;
-    let path = info.text("config_file");
+    let info = node.process()?;
     // The uptime has whole seconds, and a script can edit the file within one.
-    let started = SystemTime::now() - Duration::from_secs(info.number("uptime_in_seconds") as u64 + 1);
+    let started = SystemTime::now() - Duration::from_secs(info.uptime_seconds + 1);
     let read_if_newer = |path: &str| {
         let modified = std::fs::metadata(path).and_then(|file| file.modified()).ok()?;
         (modified > started).then(|| durable::read_text(Path::new(path)).ok())?
@@ -28,21 +28,27 @@ pub(super) fn require_none(node: &mut Client) -> Result<()> {
     let running = fields(&node.request(&["CONFIG", "GET", "*"])?);
     let users = node.request(&["ACL", "USERS"])?;
     let users: Vec<&[u8]> = items(&users).iter().filter_map(Value::as_bytes).collect();
-    let acl_path = running.text("aclfile");
-    let unknown = unknown_users(&read_if_newer(acl_path).unwrap_or_default(), &users);
-    if !unknown.is_empty() {
+    if let Some(acl_path) = running.get("aclfile")
+        && let unknown = unknown_users(&read_if_newer(acl_path).unwrap_or_default(), &users)
+        && !unknown.is_empty()
+    {
         bail!(
             "{acl_path} has users that the running node lacks: {}. Send it ACL LOAD to apply the file, or ACL SAVE to \
              remove them",
             unknown.join(", ")
         );
     }
-    let Some(text) = read_if_newer(path) else { return Ok(()) };
+    let Some((path, text)) = info.config_file.as_ref().and_then(|path| Some((path, read_if_newer(path)?)))
+    else {
+        return Ok(());
+    };
     let base = ConfigDir::of(Some(Path::new(path)), &text);
     // Saving keeps the lines that are not valid.
     let Ok(file) = Loaded::read(&text, &mut |pattern| base.include(pattern)) else { return Ok(()) };
     let mut unread = unread(&file.config, &running, &users);
-    unread.extend(is_other_directory(&file.config, running.text("dir")).then(|| "dir".to_owned()));
+    unread.extend(
+        running.get("dir").filter(|dir| is_other_directory(&file.config, dir)).map(|_| "dir".to_owned()),
+    );
     if !unread.is_empty() {
         bail!(
             "{path} has lines that the running node has not read: {}. Restart the node to apply them, or send it CONFIG \

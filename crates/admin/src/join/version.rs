@@ -1,12 +1,13 @@
 //! Checks that the node of this host can load the snapshots of a running Redis group.
 
 use anyhow::{Result, bail};
+use tanist_observation::Process;
 
 use super::node::setting;
 use super::plan::Plan;
 use super::survey::Survey;
 use super::warn;
-use crate::client::{Client, Fields, Lookup};
+use crate::client::Client;
 
 /// The first version of Redis whose snapshots `rdb-version-check strict` refuses. Valkey reports 7.2, and sends a replica what it can read.
 const UNREADABLE_REDIS: (u32, u32) = (8, 9);
@@ -18,7 +19,7 @@ pub(super) fn require_readable(node: &mut Client, plan: &Plan, survey: &mut Surv
     }
     let source = survey.model(plan).filter(|_| plan.follows()).map(|model| model.address.clone());
     for other in &mut survey.nodes {
-        let info = other.client.info("server")?;
+        let info = other.client.process()?;
         let Some(version) = unreadable(&info) else { continue };
         let fact =
             format!("{} is Redis {version}, whose snapshots rdb-version-check strict refuses", other.address);
@@ -30,12 +31,12 @@ pub(super) fn require_readable(node: &mut Client, plan: &Plan, survey: &mut Surv
     Ok(())
 }
 
-/// Returns the version in this `INFO server` if its snapshots cannot be loaded.
-fn unreadable(info: &Fields) -> Option<&str> {
-    let version = info.text("redis_version");
+/// Returns the version of a server if its snapshots cannot be loaded.
+fn unreadable(info: &Process) -> Option<&str> {
+    let version = info.redis_version.as_deref()?;
     let mut numbers = version.split('.').map(|number| number.parse().ok());
     let is_later = (numbers.next()??, numbers.next()??) >= UNREADABLE_REDIS;
-    (is_later && !info.contains_key("tanist_version")).then_some(version)
+    (is_later && !info.is_tanist()).then_some(version)
 }
 
 #[cfg(test)]
@@ -66,7 +67,7 @@ mod tests {
             let mut scene = Scene::of("3; 1 log=a replicas; 2 of=1 log=a");
             let plan = scene.plan().unwrap();
             for (node, version) in scene.survey.nodes.iter_mut().zip(versions) {
-                node.client = server(format!("+redis_version:{version}\r\n"));
+                node.client = server(format!("+redis_version:{version}\nrun_id:r\nuptime_in_seconds:1\r\n"));
             }
             let mut own = server(format!("*2\r\n+rdb-version-check\r\n+{check}\r\n"));
             require_readable(&mut own, &plan, &mut scene.survey).is_ok()
@@ -77,8 +78,9 @@ mod tests {
 
     #[test]
     fn versions_are_compared_as_numbers() {
-        let is_refused =
-            |version: &str| unreadable(&[("redis_version".into(), version.into())].into()).is_some();
+        let is_refused = |version: &str| {
+            unreadable(&Process { redis_version: Some(version.into()), ..Process::default() }).is_some()
+        };
         assert_eq!(["7.2.4", "7.10.0", "8.8.9", ""].map(is_refused), [false; 4]);
         assert_eq!(["8.10.0", "8.10.1", "10.0.0"].map(is_refused), [true; 3]);
     }

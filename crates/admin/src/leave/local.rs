@@ -5,15 +5,15 @@ use std::io::ErrorKind;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use tanist_observation::Listing;
 use tanist_protocol::Address;
 use tanist_topology::Endpoint;
 
 use super::removal::Remaining;
 use crate::account::Account;
-use crate::client::{Client, Fields, Lookup, Value};
-use crate::diagnosis::has_disk_fault;
+use crate::client::{Client, Value};
 use crate::output::{print_progress, print_stderr};
-use crate::remote::Group;
+use crate::target::Group;
 use crate::{host, sentinels};
 
 /// The settings of the packaged proxy.
@@ -32,9 +32,8 @@ pub(super) struct Local {
 
 impl Local {
     pub(super) fn new(mut client: Client, port: u16) -> Result<Local> {
-        let info = client.info("server").with_context(|| format!("the process on port {port}"))?;
-        let service = info.text("process_id").parse().ok().and_then(host::service_of);
-        let run_id = info.text("run_id").to_owned();
+        let process = client.process().with_context(|| format!("the process on port {port}"))?;
+        let (service, run_id) = (process.id.and_then(host::service_of), process.run_id);
         let listed_id = sentinels::id(&mut client).unwrap_or_else(|| run_id.clone());
         Ok(Local { client, port, run_id, listed_id, service })
     }
@@ -42,7 +41,7 @@ impl Local {
     /// Connects to the address, if a process other than this one replies there.
     pub(super) fn other_at(&self, address: &Endpoint, account: &Account) -> Option<Client> {
         let mut client = account.connect(&address.to_string()).ok()?;
-        (client.info("server").ok()?.text("run_id") != self.run_id).then_some(client)
+        (client.process().ok()?.run_id != self.run_id).then_some(client)
     }
 
     /// Returns the sentinels that have the id of this one, because a host was cloned. The others list only one of them at a
@@ -53,8 +52,8 @@ impl Local {
             nodes.iter().map(|node| Endpoint::new(&node.host, self.port)).collect();
         for sentinel in remaining {
             let listed = sentinel.listed(&group.name)?;
-            let same = listed.iter().filter(|member| member.text("runid") == self.listed_id);
-            addresses.extend(same.filter_map(sentinels::endpoint));
+            let same = listed.iter().filter(|member| member.run_id.as_ref() == Some(&self.listed_id));
+            addresses.extend(same.map(|member| member.address.clone()));
         }
         let twin = |address: &Endpoint| {
             let mut client = self.other_at(address, &group.sentinel_account)?;
@@ -65,13 +64,12 @@ impl Local {
     }
 
     /// Whether a sentinel's description is that of this process.
-    pub(super) fn is(&self, member: &Fields) -> bool {
-        let is_here = |at: Endpoint| at.port == self.port && host::is_local(&at.host);
-        match member.text("runid") {
-            id if id == self.listed_id => true,
+    pub(super) fn is(&self, Listing { run_id, address, .. }: &Listing) -> bool {
+        match run_id {
+            Some(id) if *id == self.listed_id => true,
             // Members on loopback addresses can share a host and a port.
-            id if !id.is_empty() && host::is_loopback(member.text("ip")) => false,
-            _ => sentinels::endpoint(member).is_some_and(is_here),
+            Some(_) if host::is_loopback(&address.host) => false,
+            _ => address.port == self.port && host::is_local(&address.host),
         }
     }
 
@@ -84,11 +82,11 @@ impl Local {
         } else {
             self.client.request(&["REPLICAOF", &primary.host, "0"])?;
         }
-        if !self.client.info("server")?.text("config_file").is_empty() {
+        if self.client.process()?.config_file.is_some() {
             self.client.request(&["CONFIG", "REWRITE"]).context("CONFIG REWRITE")?;
         }
         // The node accepts the new role even if it cannot store it, and its state file overrides the configuration.
-        if has_disk_fault(&self.client.info("default")?) {
+        if self.client.describe()?.has_disk_fault() {
             bail!("its disk is full or has failed, so its state file may still name the primary");
         }
         Ok(())

@@ -3,7 +3,6 @@
 //! The order matters. The members stop first, or they would be added again. Then the primary stops counting the node, and
 //! only then the sentinels, which would otherwise find it again in the primary's list of members.
 
-mod checks;
 mod local;
 mod removal;
 pub mod scaling;
@@ -15,22 +14,25 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
+use tanist_advice::changes::departure::{
+    require_commit, require_majority, require_no_rival, require_replicas, require_sentinels,
+    require_stored_copy, working_primary,
+};
+use tanist_advice::health::group_status;
+use tanist_observation::QuorumMember;
 use tanist_topology::{Endpoint, Kind};
 
-use self::checks::{
-    quorum_members, require_commit, require_majority, require_no_rival, require_permission, require_replicas,
-    require_sentinels, require_stored_copy, require_witnesses,
-};
 use self::local::Local;
 use self::removal::{Departure, Remaining};
 use self::turn::Turn;
-use crate::client::fields;
-use crate::diagnosis::QuorumMember;
+use crate::client::{Client, connect, resolve};
+use crate::observe::Depth;
 use crate::output::{print_progress, print_result, print_stderr};
-use crate::remote::{Group, connect, resolve};
 use crate::sentinels::OwnSentinel;
+use crate::sentinels::{PASSWORD_HINT, USER_HINT};
 use crate::suggest::Access;
 use crate::switchover::Request;
+use crate::target::Group;
 use crate::target::address::HOST;
 use crate::target::{Directories, Fallback, Place, Target, TargetOptions};
 use crate::{duration, environment, host, local_node, sentinels};
@@ -127,11 +129,12 @@ impl Leave {
                  It would become a member again, and without quorum commit its old data could replace that of the group",
             );
         }
-        let hosts = remaining.first_mut().and_then(|one| one.number_of_sentinels(&group.name));
+        let hosts =
+            remaining.first_mut().and_then(|one| one.group(&group.name).ok()).map(|left| left.sentinels());
         if hosts.unwrap_or(remaining.len()) < 3 {
             print_stderr(format_args!(
                 "warning: with fewer than three hosts, no failover is possible when one is lost. {}",
-                group.access.add_host()
+                group.access.invocation().add_host()
             ));
         }
         Ok(())
@@ -179,7 +182,7 @@ impl Leave {
         let mut departure = Departure::default();
         departure.find(&mut remaining, &group.name, leaves)?;
         remaining.extend(twins);
-        let is_primary = node.is(&group.describe()?);
+        let is_primary = node.is(&group.describe()?.primary);
         if !is_primary && !departure.addresses.iter().any(|address| address.port == port) {
             bail!(
                 "the node on port {port} does not belong to {}; choose another one with --port",
@@ -187,17 +190,18 @@ impl Leave {
             );
         }
         let id = node.client.status()?.map(|status| status.node_id.to_string());
-        let members = quorum_members(group)?;
+        let all = group.observe(Depth::Settings)?;
+        let members = &working_primary(&all)?.members;
         let is_twin = |at: &Endpoint| node.other_at(at, &group.node_account).is_some();
         let is_own = |member: &&QuorumMember| {
             Some(&member.id) == id.as_ref()
                 && (member.is_lost || !member.address.as_ref().is_some_and(is_twin))
         };
         departure.ids.extend(members.iter().find(is_own).map(|member| member.id.clone()));
-        require_replicas(group, &mut node.client, is_primary)?;
-        require_majority(group, &members, &departure.ids)?;
-        require_sentinels(remaining.len(), &silent, &group.access)?;
-        self.retry(|| require_stored_copy(group, &mut node.client))?;
+        require_replicas(&all, &node.client.describe()?)?;
+        require_majority(&all, &departure.ids)?;
+        require_sentinels(remaining.len(), &silent, &all.invocation)?;
+        self.retry(|| Ok(require_stored_copy(&group.observe(Depth::State)?, &node.client.describe()?)?))?;
         warn_of_silent(&silent, &group.access);
 
         if is_primary {
@@ -205,8 +209,10 @@ impl Leave {
             print_progress(format_args!("{primary} is the primary now"));
             // This host's sentinel has led the switchover, and must stay until the replicas have moved.
             self.retry(|| {
-                let moving =
-                    group.status()?.nodes.into_iter().find(|node| node.is_up && !node.note.is_empty());
+                let moving = group_status(&group.observe(Depth::State)?)
+                    .nodes
+                    .into_iter()
+                    .find(|node| node.is_up && !node.note.is_empty());
                 Ok(moving.map(|node| format!("{}: {}; nothing was stopped", node.address, node.note)))
             })?;
         }
@@ -214,13 +220,12 @@ impl Leave {
         let primary = group.primary()?;
         for other in &mut remaining {
             self.retry(|| {
-                let named = fields(&other.client.request(&["SENTINEL", "MASTER", &group.name])?);
-                let is_old = node.is(&named);
+                let is_old = node.is(&other.group(&group.name)?.primary);
                 Ok(is_old.then(|| format!("the sentinel {} does not name {primary} yet", other.address)))
             })?;
         }
         // The waits may have been long. After this point, the node stops even if it cannot save its data.
-        checks::info_of_primary(group)?;
+        working_primary(&group.observe(Depth::State)?)?;
         let names = sentinels::names(&mut sentinel.client, &group.name)?;
         let has_other_groups = sentinels::groups(&mut sentinel.client)?.len() > names.len();
         node.disable()?;
@@ -279,11 +284,10 @@ impl Leave {
         let (mut remaining, silent) = connect_all(group, addresses.collect())?;
         warn_of_silent(&silent, &group.access);
         let mut departure = Departure::default();
-        departure.find(&mut remaining, &group.name, |member| {
-            sentinels::endpoint(member).is_some_and(|at| is_gone(&at))
-        })?;
-        let members = quorum_members(group)?;
-        for member in &members {
+        departure.find(&mut remaining, &group.name, |member| is_gone(&member.address))?;
+        let all = group.observe(Depth::State)?;
+        let info = working_primary(&all)?;
+        for member in &info.members {
             if let Some(address) = member.address.clone().filter(is_gone) {
                 departure.ids.push(member.id.clone());
                 departure.add(address);
@@ -305,13 +309,10 @@ impl Leave {
                 );
             }
         }
-        if members.is_empty() {
+        if info.members.is_empty() {
             require_no_rival(remaining.len(), &silent, removed.len())?;
         }
-        require_commit(&group.name, &members, &departure.ids)?;
-        if !departure.ids.is_empty() {
-            require_witnesses(group)?;
-        }
+        require_commit(&group.name, info, &departure.ids)?;
         Ok((remaining, departure))
     }
 
@@ -329,6 +330,17 @@ impl Leave {
             sleep(RETRY);
         }
         Ok(())
+    }
+}
+
+/// Fails if the sentinel would refuse to change its lists.
+fn require_permission(sentinel: &mut Client, address: &str) -> Result<()> {
+    // No group has a comma in its name.
+    match sentinel.request(&["SENTINEL", "RESET", ","]) {
+        Err(e) if e.kind() == std::io::ErrorKind::PermissionDenied => {
+            bail!("sentinel {address}: {e} {PASSWORD_HINT}{USER_HINT}")
+        }
+        result => result.map(drop).with_context(|| format!("sentinel {address}")),
     }
 }
 

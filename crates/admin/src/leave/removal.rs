@@ -5,15 +5,16 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use tanist_observation::{Listing, Monitored};
 use tanist_protocol::{Address, MAX_WITNESSES, Request};
 use tanist_topology::Endpoint;
 
 use super::Leave;
-use crate::client::{Client, Fields, Lookup, fields};
-use crate::diagnosis::QuorumMember;
+use crate::client::Client;
 use crate::exclusions::Exclusions;
 use crate::output::{print_progress, print_stderr};
-use crate::remote::Group;
+use crate::suggest::for_shell;
+use crate::target::Group;
 use crate::{host, sentinels};
 
 /// After this time, a primary no longer takes a stopped sentinel for a possible witness.
@@ -47,16 +48,14 @@ impl Leave {
         let name = &group.name;
         for id in &departure.ids {
             self.retry(|| {
-                let named = fields(&remaining[0].client.request(&["SENTINEL", "MASTER", name])?);
-                let primary = sentinels::endpoint(&named).context("the sentinel names no primary")?;
+                let primary = remaining[0].group(name)?.primary.address;
                 Ok(forget_member(group, &primary, id).unwrap_or_else(|e| Some(format!("{e:#}"))))
             })?;
         }
         // The primary lists a failed host for as long as its connection is open, and the sentinels would add it again.
         if let Some(sentinel) = remaining.first_mut() {
-            let named = fields(&sentinel.client.request(&["SENTINEL", "MASTER", name])?);
             // A failure is reported below.
-            _ = sentinels::endpoint(&named).map(|primary| forget_peers(group, &primary, departure));
+            _ = forget_peers(group, &sentinel.group(name)?.primary.address, departure);
         }
         // A message that was on its way can add a member again, so the lists must be clean twice in a row.
         let mut was_clean = false;
@@ -86,18 +85,16 @@ impl Leave {
         }
         remaining.iter_mut().for_each(|sentinel| sentinel.warn_unless_saved(departure));
         let Some(sentinel) = remaining.first_mut() else { return Ok(()) };
-        let mut nodes = sentinels::members(&mut sentinel.client, "REPLICAS", name)?;
-        let primary = fields(&sentinel.client.request(&["SENTINEL", "MASTER", name])?);
-        if let Some(address) = sentinels::endpoint(&primary)
-            && primary.number("num-other-sentinels") + 1 < MAX_WITNESSES
-            && let Err(why) = self.end_witnesses(group, &address)
+        let monitored = sentinel.group(name)?;
+        let nodes = sentinels::nodes(&mut sentinel.client, &monitored)?;
+        if monitored.sentinels() < MAX_WITNESSES
+            && let Err(why) = self.end_witnesses(group, &monitored.primary.address)
         {
             print_stderr(format_args!(
                 "warning: the removed sentinel may still count as a witness ({why:#})"
             ));
         }
-        nodes.push(primary);
-        for node in nodes.iter().filter_map(sentinels::endpoint) {
+        for node in nodes {
             if let Err(why) = forget_peers(group, &node, departure) {
                 for gone @ Endpoint { host, port } in &departure.addresses {
                     print_stderr(format_args!(
@@ -111,8 +108,8 @@ impl Leave {
 
     /// Lets every sentinel reject the removed ones, and lets one of them renew the group.
     fn keep_out(&self, remaining: &mut [Remaining], name: &str, departure: &Departure) -> Result<()> {
-        let describe = |one: &mut Remaining| Ok(fields(&one.client.request(&["SENTINEL", "MASTER", name])?));
-        let descriptions: Vec<Fields> = remaining.iter_mut().map(describe).collect::<Result<_>>()?;
+        let descriptions: Vec<Monitored> =
+            remaining.iter_mut().map(|one| one.group(name)).collect::<Result<_>>()?;
         let all = Exclusions::of(&descriptions);
         for (sentinel, description) in remaining.iter_mut().zip(&descriptions) {
             if all.assign(&mut sentinel.client, description).is_err() {
@@ -135,11 +132,11 @@ impl Leave {
     fn renew(&self, sentinel: &mut Remaining, name: &str) -> Result<bool> {
         let mut goal = None;
         self.retry(|| {
-            let group = fields(&sentinel.client.request(&["SENTINEL", "MASTER", name])?);
-            if goal.is_some_and(|goal| group.number("config-epoch") as i64 >= goal) {
+            let group = sentinel.group(name)?;
+            if goal.is_some_and(|goal| group.epoch as i64 >= goal) {
                 return Ok(None);
             }
-            if group.text("flags").contains("failover_in_progress") {
+            if group.is_failing_over() {
                 return Ok(Some("the election has not ended".to_owned()));
             }
             let reply = sentinel.client.call(&["SENTINEL", "RENEW", name])?;
@@ -155,11 +152,11 @@ impl Leave {
     fn end_witnesses(&self, group: &Group, primary: &Endpoint) -> Result<()> {
         const SETTING: &str = "quorum-commit-witnesses";
         let mut node = group.node_account.connect(&primary.to_string())?;
-        let info = node.info("replication")?;
-        if info.number("tanist_quorum_witnesses") == 0 || node.setting(SETTING)? != "yes" {
+        let Some(quorum) = node.describe()?.quorum else { return Ok(()) };
+        if quorum.witnesses == 0 || node.setting(SETTING)? != "yes" {
             return Ok(());
         }
-        if info.number("tanist_quorum_in_sync") < info.number("tanist_quorum_members") {
+        if quorum.in_sync < quorum.members.len() {
             bail!("the primary needs its witnesses while the other node is away");
         }
         // The process of a container handles its signals itself.
@@ -178,8 +175,8 @@ impl Leave {
         }
         node.request(&["CONFIG", "SET", SETTING, "no"])?;
         let ended = self.retry(|| {
-            let left = node.info("replication")?.number("tanist_quorum_witnesses");
-            Ok((left > 0).then(|| format!("{primary} still has {left} witnesses")))
+            let left = node.describe()?.quorum.map(|quorum| quorum.witnesses);
+            Ok(left.filter(|left| *left > 0).map(|left| format!("{primary} still has {left} witnesses")))
         });
         sleep(WITNESS_SILENCE);
         node.request(&["CONFIG", "SET", SETTING, "yes"])?;
@@ -189,9 +186,10 @@ impl Leave {
     /// Removes the members from one sentinel. Returns what was left to do, if anything.
     fn forget(&self, sentinel: &mut Remaining, name: &str, departure: &Departure) -> Result<Option<String>> {
         let listed = sentinel.listed(name)?;
-        let listed: Vec<Endpoint> = listed.iter().filter_map(sentinels::endpoint).collect();
+
         let mut open = None;
-        for member in listed.iter().filter(|member| departure.contains(member)) {
+        for member in listed.iter().map(|member| &member.address).filter(|member| departure.contains(member))
+        {
             let mut send = |subcommand| -> Result<String> {
                 let port = member.port.to_string();
                 let reply = sentinel.client.call(&["SENTINEL", subcommand, name, &member.host, &port])?;
@@ -216,11 +214,7 @@ impl Leave {
     /// would take too few votes for a majority, so only one at a time may be in that state.
     fn reset(&self, sentinel: &mut Remaining, name: &str, departure: &Departure) -> Result<()> {
         let count = |sentinel: &mut Remaining| -> Result<usize> {
-            let stays = |member: &Fields| {
-                !member.text("flags").contains("disconnected")
-                    && !member.text("flags").contains("s_down")
-                    && sentinels::endpoint(member).is_some_and(|at| !departure.contains(&at))
-            };
+            let stays = |member: &Listing| member.is_usable() && !departure.contains(&member.address);
             Ok(sentinel.listed(name)?.into_iter().filter(stays).count())
         };
         let before = count(sentinel)?;
@@ -250,14 +244,12 @@ impl Remaining {
         }
     }
 
-    /// Returns the number of sentinels of the group, with this one and with those that do not reply.
-    pub(super) fn number_of_sentinels(&mut self, name: &str) -> Option<usize> {
-        let group = fields(&self.client.request(&["SENTINEL", "MASTER", name]).ok()?);
-        Some(group.number("num-other-sentinels") + 1)
+    pub(super) fn group(&mut self, name: &str) -> Result<Monitored> {
+        sentinels::group(&mut self.client, name).with_context(|| format!("sentinel {}", self.address))
     }
 
     /// Returns the descriptions of the replicas and of the other sentinels.
-    pub(super) fn listed(&mut self, name: &str) -> Result<Vec<Fields>> {
+    pub(super) fn listed(&mut self, name: &str) -> Result<Vec<Listing>> {
         let mut list = |kind| {
             sentinels::members(&mut self.client, kind, name)
                 .with_context(|| format!("sentinel {}", self.address))
@@ -269,7 +261,7 @@ impl Remaining {
 impl Departure {
     /// Returns the addresses as arguments of the command.
     pub(super) fn listed(&self) -> String {
-        self.addresses.iter().map(Endpoint::to_string).collect::<Vec<_>>().join(" ")
+        self.addresses.iter().map(|at| for_shell(at.to_string().as_ref())).collect::<Vec<_>>().join(" ")
     }
 
     /// Adds the members that any sentinel lists and that leave.
@@ -277,13 +269,12 @@ impl Departure {
         &mut self,
         remaining: &mut [Remaining],
         name: &str,
-        leaves: impl Fn(&Fields) -> bool,
+        leaves: impl Fn(&Listing) -> bool,
     ) -> Result<()> {
         for sentinel in remaining {
             let mut listed = sentinel.listed(name)?;
-            listed.insert(0, fields(&sentinel.client.request(&["SENTINEL", "MASTER", name])?));
-            let leaving = listed.iter().filter(|member| leaves(member));
-            leaving.filter_map(sentinels::endpoint).for_each(|address| self.add(address));
+            listed.insert(0, sentinel.group(name)?.primary);
+            listed.into_iter().filter(&leaves).for_each(|member| self.add(member.address));
         }
         Ok(())
     }
@@ -307,11 +298,11 @@ fn is_unavailable(error: &str) -> bool {
 /// Removes a member of quorum commit. Returns why that is not complete yet, if so.
 fn forget_member(group: &Group, primary: &Endpoint, id: &str) -> Result<Option<String>> {
     let mut client = group.node_account.connect(&primary.to_string())?;
-    let info = client.info("replication")?;
-    if info.text("role") != "master" {
+    let info = client.describe()?;
+    if info.is_replica {
         return Ok(Some(format!("{primary} is not the primary")));
     }
-    if QuorumMember::all(&info).iter().any(|member| member.id == id) {
+    if info.members.iter().any(|member| member.id == id) {
         client.request(&Request::Forget(id.parse()?).words())?;
         return Ok(Some(format!("{primary} still counts the node {id}")));
     }
@@ -335,10 +326,9 @@ fn forget_peers(group: &Group, node: &Endpoint, departure: &Departure) -> Result
 
 /// Lowers a quorum that is more than the majority of the remaining sentinels.
 fn lower_quorum(sentinel: &mut Remaining, name: &str) -> Result<()> {
-    let group = fields(&sentinel.client.request(&["SENTINEL", "MASTER", name])?);
-    let all = group.number("num-other-sentinels") + 1;
-    let majority = all / 2 + 1;
-    if group.number("quorum") > majority {
+    let group = sentinel.group(name)?;
+    let majority = tanist_topology::majority(group.sentinels());
+    if group.quorum > majority {
         sentinel.client.request(&["SENTINEL", "SET", name, "quorum", &majority.to_string()])?;
         print_progress(format_args!("the quorum of the sentinel {} is {majority} now", sentinel.address));
     }

@@ -11,7 +11,6 @@ use tanist_topology::{Endpoint, Kind};
 use super::{Leave, Origin};
 use crate::account::Account;
 use crate::client::Client;
-use crate::diagnosis::QuorumMember;
 use crate::environment::Group;
 use crate::sentinels;
 use crate::target::{Place, TargetOptions};
@@ -27,13 +26,11 @@ pub fn remove_surplus(group: &Group, node: &mut Client, account: &Account) -> Re
     let Some(own) = group.host.as_ref().filter(is_listed) else { return Ok(Vec::new()) };
     let own = Endpoint::new(own, port);
     let mut sentinel = account.reach(&own).with_context(|| format!("sentinel {own}"))?;
-    let lost = QuorumMember::all(&node.info("replication")?).into_iter().filter(|member| member.is_lost);
+    let lost = node.describe()?.members.into_iter().filter(|member| member.is_lost);
     let mut down: Vec<Endpoint> = lost.filter_map(|member| member.address).collect();
     for kind in ["REPLICAS", "SENTINELS"] {
         let members = sentinels::members(&mut sentinel, kind, &group.topology.name)?;
-        down.extend(
-            members.iter().filter(|member| !sentinels::is_usable(member)).filter_map(sentinels::endpoint),
-        );
+        down.extend(members.into_iter().filter(|member| !member.is_usable()).map(|member| member.address));
     }
     let mut gone: Vec<String> = down.into_iter().map(|member| member.host).collect();
     gone.retain(|host| !is_listed(&host) && number_in_series(host, &own.host).is_some());

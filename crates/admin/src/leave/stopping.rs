@@ -8,13 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
+use tanist_observation::Listing;
 use tanist_topology::{Endpoint, Kind};
 
 use super::scaling::{number_in_series, remove};
 use crate::account::{Account, Users};
 use crate::announcement::{Announcement, Notice};
-use crate::client::{Client, Fields, Lookup, fields};
-use crate::diagnosis::QuorumMember;
+use crate::client::Client;
 use crate::environment::Group;
 use crate::sentinels;
 use crate::switchover::{Request, Switchover};
@@ -87,7 +87,7 @@ impl Departure {
         let (own, name) = (group.host.as_ref().context("this host has no name")?, &group.topology.name);
         let address = Endpoint::new("127.0.0.1", group.port(Kind::Sentinel));
         let mut sentinel = account.reach(&address).inspect_err(|_| wait(false))?;
-        let primary = fields(&sentinel.request(&["SENTINEL", "MASTER", name])?);
+        let primary = sentinels::group(&mut sentinel, name)?.primary;
         let replicas = sentinels::members(&mut sentinel, "REPLICAS", name)?;
         let peers = sentinels::members(&mut sentinel, "SENTINELS", name)?;
         if replicas.len().max(peers.len()) < MIN_HOSTS {
@@ -95,19 +95,19 @@ impl Departure {
             return Ok(None);
         }
         self.announcement.renew(Notice::Stopping, port, &nodes)?;
-        let at = sentinels::endpoint(&primary).context("the sentinel names no primary")?;
-        let members = QuorumMember::all(&nodes.reach(&at)?.info("replication")?);
+        let at = primary.address.clone();
+        let members = nodes.reach(&at)?.describe()?.members;
         let members: Vec<String> =
             members.into_iter().map(|m| m.address.map_or(m.id, |at| at.host)).collect();
-        let listed: Vec<&Fields> = replicas.iter().chain([&primary]).collect();
+        let listed: Vec<&Listing> = replicas.iter().chain([&primary]).collect();
         let mut states: BTreeMap<String, State> = peers
             .iter()
-            .map(|peer| peer.text("ip").to_owned())
+            .map(|peer| peer.address.host.clone())
             .chain(members.clone())
             .map(|host| (host, State::Down))
             .collect();
-        for node in listed.iter().filter(|node| node.text("ip") != own) {
-            states.insert(node.text("ip").to_owned(), self.state_of(node, &nodes));
+        for node in listed.iter().filter(|node| node.address.host != *own) {
+            states.insert(node.address.host.clone(), self.state_of(node, &nodes));
         }
         states.remove(own);
         let host = |(name, state): (String, State)| Host {
@@ -139,15 +139,13 @@ impl Departure {
         )))
     }
 
-    /// `node` is a sentinel's description.
-    fn state_of(&mut self, node: &Fields, account: &Account) -> State {
-        let host = node.text("ip");
-        if node.text("flags").contains("s_down") {
+    fn state_of(&mut self, node: &Listing, account: &Account) -> State {
+        let host = &node.address.host;
+        if node.is_down() {
             self.stopping.remove(host);
             return State::Down;
         }
-        let ask = |at| account.reach(&at).and_then(|mut client| Notice::Stopping.is_on(&mut client)).ok();
-        match sentinels::endpoint(node).and_then(ask) {
+        match account.reach(&node.address).and_then(|mut client| Notice::Stopping.is_on(&mut client)).ok() {
             Some(false) if !self.stopping.contains(host) => State::Running,
             Some(_) => {
                 self.stopping.insert(host.to_owned());

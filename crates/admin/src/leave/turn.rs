@@ -11,7 +11,7 @@ use anyhow::Result;
 use tanist_protocol::ANONYMOUS_USER;
 
 use crate::client::{Client, text};
-use crate::remote::Group;
+use crate::target::Group;
 
 /// The beginning of the name of a connection.
 const PREFIX: &str = "tanist-leave-";

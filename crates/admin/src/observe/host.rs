@@ -8,11 +8,12 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use rustix::fs::{FsWord, StatVfs, StatVfsMountFlags, statfs, statvfs};
 use tanist_advice::deployment::{
-    Fields, Member, MemberFile, Node, NodeHost, NodeState, Program, Sentinel, missing_for_tls, read_node_file,
+    Member, MemberFile, Node, NodeHost, NodeState, Program, Sentinel, missing_for_tls, read_node_file,
 };
 use tanist_advice::units::Bytes;
 use tanist_aof::{Manifest, manifest_name};
 use tanist_config::{IncludeReader, Loaded, ServerConfig};
+use tanist_observation::{Info, Process as Reported};
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::{durable, tls};
 
@@ -49,13 +50,13 @@ impl Process {
 
     /// Returns the process of a member if it runs on this host, and this user may see its files. A member in a container
     /// reports an id that another process has here, so the age must match too.
-    fn of(member: &Member, info: &Fields) -> Option<Process> {
+    fn of(member: &Member, info: &Reported) -> Option<Process> {
         UdpSocket::bind((member.host.parse::<IpAddr>().ok()?, 0)).ok()?;
-        let dir = PathBuf::from(format!("/proc/{}", info.number("process_id")));
+        let dir = PathBuf::from(format!("/proc/{}", info.id?));
         let stat = fs::read_to_string(dir.join("stat")).ok()?;
         let started: f64 = stat.rsplit_once(") ")?.1.split(' ').nth(19)?.parse().ok()?;
         let now: f64 = fs::read_to_string("/proc/uptime").ok()?.split(' ').next()?.parse().ok()?;
-        let is_same = (now - started / TICKS - info.number("uptime_in_seconds") as f64).abs() < MAX_AGE_ERROR;
+        let is_same = (now - started / TICKS - info.uptime_seconds as f64).abs() < MAX_AGE_ERROR;
         (is_same && dir.join("root/.").exists()).then_some(Process(dir))
     }
 
@@ -65,8 +66,8 @@ impl Process {
             .map_or_else(|| self.0.join("cwd").join(path), |rest| self.0.join("root").join(rest))
     }
 
-    fn configuration(&self, info: &Fields, includes: &mut IncludeReader<'_>) -> Option<MemberFile> {
-        let name = info.text("config_file");
+    fn configuration(&self, info: &Reported, includes: &mut IncludeReader<'_>) -> Option<MemberFile> {
+        let name = info.config_file.as_deref().unwrap_or_default();
         let text = durable::read_text(&Some(self.path(name)).filter(|path| path.is_file())?).ok()?;
         MemberFile::parse(name, &text, includes).ok()
     }
@@ -152,15 +153,12 @@ impl Process {
         let last_log =
             logs.map(|file| file.path()).chain([self.path(&config.appendfilename)]).filter_map(written).max();
         let snapshot = written(self.path(&config.dbfilename));
-        let number = |field| state.info.number(field);
+        let Info { saves, last_save_time, last_save_seconds, .. } = state.info;
         // The save ends with a sync, some time after its last write.
         let began =
-            number("rdb_last_save_time").saturating_sub(number("rdb_last_bgsave_time_sec")).saturating_sub(2);
-        let needed = if number("rdb_saves") > 0 {
-            UNIX_EPOCH.checked_add(Duration::from_secs(began))
-        } else {
-            last_log
-        };
+            last_save_time.unwrap_or(0).saturating_sub(last_save_seconds.unwrap_or(0)).saturating_sub(2);
+        let needed =
+            if saves > Some(0) { UNIX_EPOCH.checked_add(Duration::from_secs(began)) } else { last_log };
         snapshot.is_some() && (snapshot >= needed || !state.was_reconfigured())
     }
 
@@ -183,12 +181,12 @@ impl Process {
     }
 
     /// Whether the append-only files have much less than the node has written.
-    fn has_shortened_files(&self, config: &ServerConfig, info: &Fields) -> Option<bool> {
+    fn has_shortened_files(&self, config: &ServerConfig, info: &Info) -> Option<bool> {
         let dir = self.path(&config.appenddirname);
         let path = dir.join(manifest_name(&config.appendfilename));
         let manifest = Manifest::parse(&fs::read(&path).ok()?).ok()?;
         let sizes = manifest.files().map(|file| Some(fs::metadata(dir.join(&file.name)).ok()?.len()));
-        let (present, written) = (sizes.sum::<Option<u64>>()?, info.number("aof_current_size"));
+        let (present, written) = (sizes.sum::<Option<u64>>()?, info.aof_size?);
         // A rewrite may have ended after the report.
         let is_settled = fs::metadata(path).ok()?.modified().ok()?.elapsed().ok()? > REPORT_AGE;
         Some(is_settled && written.saturating_sub(present) > MAX_TORN.min(written / 2))
@@ -283,8 +281,8 @@ fn apply_option(file: &mut Loaded, name: &str, config: &ServerConfig) {
 
 /// Returns `None` for a node on another host.
 pub(super) fn of_node(node: &Node, state: &NodeState) -> Option<NodeHost> {
-    let (member, config, info) = (&node.member, &*node.config, &state.info);
-    let (process, name) = (Process::of(member, info)?, info.text("config_file"));
+    let (member, config, info) = (&node.member, &*node.config, &state.info.process);
+    let (process, name) = (Process::of(member, info)?, info.config_file.as_deref().unwrap_or_default());
     let text = Some(process.path(name))
         .filter(|path| path.is_file())
         .and_then(|path| durable::read_text(&path).ok());
@@ -310,26 +308,25 @@ pub(super) fn of_node(node: &Node, state: &NodeState) -> Option<NodeHost> {
     let age = changed.and_then(|seconds| (UNIX_EPOCH + Duration::from_secs(seconds)).elapsed().ok());
     let (mut file, has_unknown) = read.and_then(Result::ok).unzip();
     if let Some(file) = &mut file {
-        info.start_options(true).for_each(|name| apply_option(file, name, config));
+        state.info.options(true).for_each(|name| apply_option(file, name, config));
     }
     let named_dir =
         file.as_ref().filter(|file| file.seen.contains_key("dir")).map(|file| base.resolve(&file.config.dir));
-    let named_dir = info.0.get("tanist_start_dir").cloned().or(named_dir).filter(|dir| dir.starts_with('/'));
+    let named_dir = state.info.start_dir.clone().or(named_dir).filter(|dir| dir.starts_with('/'));
     let identity = |path: &str| fs::metadata(process.path(path)).ok().map(|dir| (dir.dev(), dir.ino()));
     let setting = |path| fs::read_to_string(path).unwrap_or_default();
     let names = file.as_ref().filter(|_| node.is_config_hidden).map_or(config, |file| &file.config);
     let has_snapshot = process.has_snapshot(names, state);
     let lacks_append_only_file = !process.has_append_only_files(names, member.program)
-        || process.has_shortened_files(names, info) == Some(true);
-    let has_newer_file =
-        !name.is_empty() && age.is_some_and(|age| age.as_secs() + 2 < info.number("uptime_in_seconds"));
+        || process.has_shortened_files(names, &state.info) == Some(true);
+    let has_newer_file = !name.is_empty() && age.is_some_and(|age| age.as_secs() + 2 < info.uptime_seconds);
     let lacks_state_file = member.program == Program::Tanist
         && process.lacks_state_file(config, file.as_ref().filter(|_| has_newer_file));
     let has_unusable_tls =
         |file: &Loaded| member.program == Program::Tanist && process.has_unusable_tls(&file.config);
     let missing_file = file
         .as_ref()
-        .and_then(|file| process.missing_file(file, config, info.number("cluster_enabled") > 0))
+        .and_then(|file| process.missing_file(file, config, state.info.is_cluster))
         .or_else(|| file.iter().any(has_unusable_tls).then_some("TLS files in a usable state"))
         .or_else(|| {
             process
@@ -363,8 +360,8 @@ pub(super) fn of_node(node: &Node, state: &NodeState) -> Option<NodeHost> {
 }
 
 /// Returns why a sentinel on this host cannot replace its configuration file.
-pub(super) fn file_problem(member: &Member, info: &Fields) -> Option<String> {
-    let (process, name) = (Process::of(member, info)?, info.text("config_file"));
+pub(super) fn file_problem(member: &Member, info: &Reported) -> Option<String> {
+    let (process, name) = (Process::of(member, info)?, info.config_file.as_deref().unwrap_or_default());
     let mounts = fs::read_to_string(process.0.join("mountinfo")).unwrap_or_default();
     let is_mounted = mounts.lines().any(|line| line.split(' ').nth(4) == Some(&name.replace(' ', "\\040")));
     let is_missing = process.path(name).try_exists().is_ok_and(|exists| !exists);
@@ -375,20 +372,20 @@ pub(super) fn file_problem(member: &Member, info: &Fields) -> Option<String> {
 }
 
 /// Returns a sentence if the file of a sentinel on this host does not outlast a restart of the host.
-pub(super) fn volatile_file(member: &Member, info: &Fields) -> Option<String> {
-    let name = info.text("config_file");
+pub(super) fn volatile_file(member: &Member, info: &Reported) -> Option<String> {
+    let name = info.config_file.as_deref().unwrap_or_default();
     let is_volatile = Process::of(member, info)?.is_in_memory(name);
     is_volatile.then(|| format!("{name} is in memory, so a restart of its host loses it"))
 }
 
 /// Returns what the file of a sentinel on this host says about a group.
-pub(super) fn saved_sentinel(member: &Member, info: &Fields, group: &str) -> Option<Sentinel> {
+pub(super) fn saved_sentinel(member: &Member, info: &Reported, group: &str) -> Option<Sentinel> {
     // A sentinel writes the settings of its groups to this file, also those that came from an included one.
     Process::of(member, info)?.configuration(info, &mut |_| Ok(Vec::new()))?.sentinel_of(group)
 }
 
 /// Returns how a rewrite would break the configuration file of a member on this host, because of its includes.
-pub(super) fn unsafe_include(member: &Member, info: &Fields) -> Option<&'static str> {
+pub(super) fn unsafe_include(member: &Member, info: &Reported) -> Option<&'static str> {
     let process = Process::of(member, info)?;
     let mut include = |pattern: &str| {
         Ok(ConfigDir::default().include(&process.path(pattern).to_string_lossy()).unwrap_or_default())

@@ -1,25 +1,31 @@
 //! Reads the state of one data node.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::io::{self, ErrorKind};
 use std::sync::Arc;
-use std::thread::sleep;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Instant, SystemTime};
 
-use tanist_advice::deployment::{Fields, Member, Node, NodeState, Program};
-use tanist_advice::units::Bytes;
+use tanist_advice::deployment::{Node, NodeState, Program, WriteRefusal};
 use tanist_config::{Directive, ServerConfig};
+use tanist_observation::{ClusterInfo, ClusterState, Info, Map, MoveJob};
 use tanist_protocol::NodeStatus;
 
-use super::host;
-use crate::client::{Client, Value, fields, items, text};
-use crate::cluster::{Map, note_host_names};
+use super::{Depth, member};
+use crate::client::{Client, Value, fields, info_fields, items, text};
 
-/// The growth of the log is measured for at least this long.
-const SAMPLE_TIME: Duration = Duration::from_millis(500);
-/// The list of more clients than this would keep the node busy for milliseconds.
-const MAX_LISTED_CLIENTS: u64 = 5000;
+/// The commands of a failover, each with its name in an ACL rule and the number of its arguments.
+const FAILOVER: &[(&str, usize)] = &[
+    ("tanist|status", 0),
+    ("tanist|pause", 2),
+    ("tanist|fence", 4),
+    ("tanist|promote", 7),
+    ("tanist|follow", 5),
+];
+/// For a Redis or Valkey node, a sentinel uses these instead. One denied command cancels the transaction.
+const CLASSIC_FAILOVER: &[(&str, usize)] =
+    &[("multi", 0), ("slaveof", 2), ("config|rewrite", 0), ("client|kill", 2), ("exec", 0)];
 /// The commands that replicas and sentinels need, each with arguments for `ACL DRYRUN` if sentinels send it.
-const NEEDED: [(&str, Option<&str>); 7] = [
+pub(super) const NEEDED: [(&str, Option<&str>); 7] = [
     ("psync", None),
     ("replconf", None),
     ("tanist", Some("STATUS")),
@@ -28,27 +34,20 @@ const NEEDED: [(&str, Option<&str>); 7] = [
     ("client", Some("KILL TYPE normal")),
     ("exec", Some("")),
 ];
-/// Job queues are sought in the databases below this number.
-const SAMPLED_DATABASES: u32 = 16;
-/// Job queues, by the beginning of their keys.
-const QUEUES: [(&str, &str); 4] =
-    [("bull:", "BullMQ"), ("queue:", "Sidekiq"), ("stat:processed", "Sidekiq"), ("_kombu.binding", "Celery")];
 
 /// A node that has replied.
 pub(super) struct NodeVisit {
-    client: Client,
-    node: Node,
+    pub(super) client: Client,
+    pub(super) node: Node,
     pub(super) state: NodeState,
     /// When its `INFO` was read.
-    read_at: Instant,
-    /// The map of its cluster.
-    pub(super) map: Option<Map>,
+    pub(super) read_at: Instant,
     /// The number of sentinels, by the subscribers of their channel or by the names of their connections.
     pub(super) connected_sentinels: usize,
     /// The commands that it has refused, or has not replied to.
-    refused: Vec<String>,
+    pub(super) refused: Vec<String>,
     /// After a timeout, a late reply would be taken for that of the next command.
-    is_broken: bool,
+    pub(super) is_broken: bool,
 }
 
 /// Sets a directive to a value in the form of `CONFIG GET`. Returns whether that is valid.
@@ -56,43 +55,92 @@ pub(super) fn set_as_shown(config: &mut ServerConfig, name: &str, value: &str) -
     config.set(name, &value.split(' ').collect::<Vec<_>>()).or_else(|_| config.set(name, &[value])).is_ok()
 }
 
-impl NodeVisit {
-    pub(super) fn read(client: Client, member: Member, mut info: Fields) -> NodeVisit {
-        // A URL in the place of a host can have a password.
-        if let Some(host) = info.0.get_mut("master_host")
-            && let Some(at) = host.rfind('@')
-        {
-            host.replace_range(..at, "...");
+/// Lets the certificate of each node be for the host name that it announces. The map is from a node that was verified.
+pub fn note_host_names(map: &Map) {
+    for node in map.nodes().iter().filter(|node| !node.hostname.is_empty()) {
+        if let Ok(ip) = node.host().trim_matches(['[', ']']).parse() {
+            tanist_runtime::tls::note_host_name(ip, &node.hostname);
         }
-        let (node, state) = (Node { member, ..Node::default() }, NodeState { info, ..NodeState::default() });
-        let mut visit = NodeVisit {
-            client,
-            node,
-            state,
-            read_at: Instant::now(),
-            map: None,
-            connected_sentinels: 0,
-            refused: Vec::new(),
-            is_broken: false,
-        };
-        visit.read_config();
-        visit.read_neighbours();
-        visit.read_clock();
-        visit.read_status();
-        visit.state.users =
-            visit.ask("ACL LIST").map(|users| items(&users).iter().filter_map(text).collect());
-        // The nodes of a cluster are each other's sentinels, and log in without a user.
-        let sentinel_user = visit.read_clients().filter(|_| visit.map.is_none());
-        visit.read_commands(sentinel_user.as_deref());
-        visit.state.write_commands = visit.read_write_commands();
-        visit.state.host = host::of_node(&visit.node, &visit.state);
-        // These come last, because they wait while the node has no majority.
-        visit.read_slow_log();
-        visit.find_queue();
-        visit
+    }
+}
+
+/// Reads the map of the node at this address.
+pub fn cluster_map(client: &mut Client, address: &str) -> io::Result<Map> {
+    let map = Map::parse(&text(&client.request(&["CLUSTER", "NODES"])?).unwrap_or_default(), address);
+    note_host_names(&map);
+    Ok(map)
+}
+
+fn cluster_state(client: &mut Client, address: &str) -> io::Result<ClusterState> {
+    let map = cluster_map(client, address)
+        .map_err(|why| io::Error::new(why.kind(), format!("CLUSTER NODES: {why}")))?;
+    let info = ClusterInfo::read(&info_fields(&client.request(&["CLUSTER", "INFO"])?))?;
+    let mut exports = Vec::new();
+    // Valkey lists its moves without counting their slots, and Redis replies with an error.
+    if info.moving_slots != Some(0) {
+        let jobs = client.call(&["CLUSTER", "GETSLOTMIGRATIONS"])?;
+        exports = items(&jobs).iter().map(|job| MoveJob::read(&fields(job))).collect::<Result<_, _>>()?;
+        exports.retain(|job: &MoveJob| job.is_export && job.is_running());
+    }
+    Ok(ClusterState { map, info, exports })
+}
+
+/// Reads the node at this address to [`Depth::State`].
+pub fn node_state(client: &mut Client, address: &str) -> io::Result<NodeState> {
+    let info = client.describe()?;
+    if !info.is_cluster {
+        return Ok(NodeState { info, ..NodeState::default() });
+    }
+    // The moves are known only after the files are loaded, and the role must not be older than the map.
+    let (cluster, later) = (Some(Arc::new(cluster_state(client, address)?)), client.describe()?);
+    Ok(NodeState { info: Info { is_loading: info.is_loading, ..later }, cluster, ..NodeState::default() })
+}
+
+impl NodeVisit {
+    pub(super) fn read(mut client: Client, address: &str, depth: Depth) -> io::Result<NodeVisit> {
+        let mut state = node_state(&mut client, address)?;
+        if depth == Depth::Everything {
+            state.info = Info::read(&client.info("all")?)?;
+        }
+        let node = Node { member: member(address, Some(&state.info.process)), ..Node::default() };
+        let (read_at, refused) = (Instant::now(), Vec::new());
+        let mut visit =
+            NodeVisit { client, node, state, read_at, connected_sentinels: 0, refused, is_broken: false };
+        visit.read_config(depth);
+        if depth >= Depth::Settings {
+            visit.read_clock();
+            visit.state.users =
+                visit.ask("ACL LIST").map(|users| items(&users).iter().filter_map(text).collect());
+            if visit.state.info.process.is_tanist() {
+                visit.state.status = visit.ask("TANIST STATUS").as_ref().and_then(NodeStatus::parse);
+            }
+        }
+        if depth >= Depth::Health {
+            visit.read_commands();
+        }
+        if depth == Depth::Everything {
+            visit.read_details();
+        }
+        Ok(visit)
     }
 
-    fn ask(&mut self, line: &str) -> Option<Value> {
+    /// Reads what depends on the other members: the sentinels report these `users`.
+    pub(super) fn finish(&mut self, users: &BTreeSet<String>, depth: Depth) {
+        if depth >= Depth::Health {
+            users.iter().for_each(|user| self.read_denials(user));
+        }
+        match depth {
+            _ if self.is_broken => {}
+            Depth::State | Depth::Settings => {}
+            Depth::Health if self.state.cluster.is_some() => {
+                self.node.member.failovers = self.client.failovers()
+            }
+            Depth::Health => self.state.refusal = self.try_write(),
+            Depth::Everything => self.read_late_details(),
+        }
+    }
+
+    pub(super) fn ask(&mut self, line: &str) -> Option<Value> {
         let words: Vec<&str> = line.split(' ').collect();
         let reply = if self.is_broken { None } else { self.client.call(&words).ok() };
         self.is_broken = reply.is_none();
@@ -104,61 +152,23 @@ impl NodeVisit {
         reply
     }
 
-    fn read_config(&mut self) {
+    fn read_config(&mut self, depth: Depth) {
         // Before Redis 7, the command takes one pattern, and hides nothing.
-        let major =
-            self.state.info.text("redis_version").split('.').next().and_then(|part| part.parse().ok());
-        let hidden = Directive::all().iter().filter(|one| one.state.is_hidden() && major >= Some(7_u32));
+        let hides = !self.state.info.process.is_before_redis_7();
+        let hidden = Directive::all().iter().filter(|one| one.state.is_hidden() && hides);
         let request = hidden.fold("CONFIG GET *".to_owned(), |line, one| line + " " + one.name);
-        let reported = self.ask(&request).map(|reply| fields(&reply)).filter(|pairs| !pairs.is_empty());
+        let reply = if depth >= Depth::Settings { self.ask(&request) } else { None };
+        let reported = reply.map(|reply| fields(&reply)).filter(|pairs| !pairs.is_empty());
         self.node.is_config_hidden = reported.is_none();
-        let info = &self.state.info;
-        let is_on = |field| if info.number(field) > 0 { "yes" } else { "no" };
-        let of_info = [
-            ("appendonly", is_on("aof_enabled")),
-            ("quorum-commit", is_on("tanist_quorum_members")),
-            ("maxmemory", info.text("maxmemory")),
-            ("maxmemory-policy", info.text("maxmemory_policy")),
-            ("maxclients", info.text("maxclients")),
-            ("replica-priority", info.text("slave_priority")),
-        ];
-        let mut config = ServerConfig::default();
-        for (name, value) in
-            of_info.into_iter().chain(reported.iter().flatten().map(|(name, value)| (&**name, &**value)))
-        {
-            // Other servers have further directives, which no rule reads.
-            set_as_shown(&mut config, name, value);
-        }
+        let (info, mut config) = (&self.state.info, ServerConfig::default());
+        (config.appendonly, config.quorum_commit) = (info.has_aof, info.quorum_size > Some(0));
+        config.maxmemory = info.max_memory;
+        config.replica_priority = info.priority.unwrap_or(config.replica_priority);
+        config.maxclients = info.process.max_clients.unwrap_or(config.maxclients);
+        set_as_shown(&mut config, "maxmemory-policy", &info.eviction_policy);
+        // Other servers have further directives, which no rule reads.
+        reported.iter().flatten().for_each(|(name, value)| _ = set_as_shown(&mut config, name, value));
         self.node.config = Arc::new(config);
-    }
-
-    fn read_neighbours(&mut self) {
-        if self.state.info.number("cluster_enabled") == 0 {
-            let reply = self.ask("PUBSUB NUMSUB __sentinel__:hello");
-            self.connected_sentinels =
-                reply.and_then(|reply| fields(&reply).into_values().next()?.parse().ok()).unwrap_or(0);
-        } else if let Some(lines) = self.ask("CLUSTER NODES").as_ref().and_then(text) {
-            let summary = self.ask("CLUSTER INFO").as_ref().and_then(text).unwrap_or_default();
-            self.state.info.0.extend(
-                tanist_protocol::info::fields(&summary).map(|(name, value)| (name.into(), value.into())),
-            );
-            let broken = lines.lines().filter(|line| line.split(' ').nth(7) == Some("disconnected"));
-            self.state.broken_links =
-                broken.filter_map(|line| Some(line.split([' ', '@']).nth(1)?.to_owned())).collect();
-            let map = self.map.insert(Map::parse(&lines, &self.node.member.name));
-            self.state.has_open_slot = map.own().is_some_and(|own| own.is_moving);
-            note_host_names(map);
-        }
-    }
-
-    /// Reads what a node of Tanist has stored about quorum commit and its elections.
-    fn read_status(&mut self) {
-        if ["tanist_quorum_members", "tanist_epoch"].iter().any(|field| self.state.info.number(field) > 0)
-            && let Some(status) = self.ask("TANIST STATUS").as_ref().and_then(NodeStatus::parse)
-        {
-            self.state.member_id = status.node_id.to_string();
-            self.state.group = Some(status.group).filter(|name| !name.is_empty());
-        }
     }
 
     fn read_clock(&mut self) {
@@ -174,136 +184,50 @@ impl NodeVisit {
         }
     }
 
-    /// Returns the user as which a sentinel is logged in.
-    fn read_clients(&mut self) -> Option<String> {
-        if self.state.info.number("connected_clients") > MAX_LISTED_CLIENTS {
-            self.refused.push("CLIENT LIST".to_owned());
+    /// Finds the commands that `rename-command` has taken from it.
+    fn read_commands(&mut self) {
+        let names = NEEDED.map(|(name, _)| name);
+        let Some(entries) = self.ask(&format!("COMMAND INFO {}", names.join(" "))) else { return };
+        let missing = names.into_iter().zip(items(&entries)).filter(|(_, entry)| items(entry).is_empty());
+        self.state.unavailable_commands.extend(missing.map(|(name, _)| name.to_owned()));
+    }
+
+    /// Tests the permissions of a user of the sentinels. Finds nothing before Redis 7, or without `ACL DRYRUN`.
+    fn read_denials(&mut self, user: &str) {
+        for (name, count) in if self.state.info.process.is_tanist() { FAILOVER } else { CLASSIC_FAILOVER } {
+            let trial = format!("ACL DRYRUN {user} {}{}", name.replace('|', " "), " 0".repeat(*count));
+            if let Some(Value::Bulk(_)) = self.ask(&trial) {
+                self.state.denied_commands.entry(user.to_owned()).or_default().push(name);
+            }
+        }
+    }
+
+    /// Queues a write in a transaction that is never executed. A primary checks its disk, memory, replicas and pauses at that
+    /// point already.
+    fn try_write(&mut self) -> Option<WriteRefusal> {
+        // With `quorum-commit-wait`, the write would get no reply.
+        if !self.state.info.is_primary() || self.state.info.lacks_majority {
             return None;
         }
-        let list = text(&self.ask("CLIENT LIST")?)?;
-        for line in list.lines() {
-            let client: BTreeMap<&str, &str> =
-                line.split(' ').filter_map(|pair| pair.split_once('=')).collect();
-            let field = |name| client.get(name).copied().unwrap_or_default();
-            self.state.is_monitored |= field("flags").contains('O');
-            if !field("flags").contains('S') {
-                self.state.largest_output =
-                    self.state.largest_output.max(Bytes(field("omem").parse().unwrap_or(0)));
+        let mut attempt = || -> io::Result<Option<String>> {
+            let has_set = items(&self.client.call(&["COMMAND", "INFO", "set"])?)
+                .iter()
+                .all(|set| !items(set).is_empty());
+            // Without the transaction, the write would happen.
+            if !has_set || !self.client.call(&["MULTI"])?.is_ok() {
+                return Ok(None);
             }
-        }
-        if self.map.is_none() {
-            // Their user may lack the channel.
-            let names =
-                list.split(' ').filter(|pair| pair.starts_with("name=sentinel-") && pair.ends_with("-cmd"));
-            self.connected_sentinels = self.connected_sentinels.max(BTreeSet::from_iter(names).len());
-        }
-        super::sentinel::users_of_sentinels(&list).last().map(str::to_owned)
-    }
-
-    fn read_commands(&mut self, sentinel_user: Option<&str>) {
-        let Some(entries) = self.ask(&format!("COMMAND INFO {}", NEEDED.map(|(name, _)| name).join(" ")))
-        else {
-            return;
+            let reply = self.client.call(&["SET", "tanist:status", "", "XX"])?;
+            self.client.call(&["DISCARD"])?;
+            // That this user may not write says nothing about the others.
+            Ok(reply.as_error().filter(|error| !error.starts_with(b"NOPERM")).and(text(&reply)))
         };
-        for ((name, arguments), entry) in NEEDED.into_iter().zip(items(&entries)) {
-            let trial = sentinel_user
-                .zip(arguments)
-                .map(|(user, arguments)| format!("ACL DRYRUN {user} {name} {arguments}"));
-            if items(entry).is_empty()
-                || matches!(trial.and_then(|line| self.ask(line.trim_end())), Some(Value::Bulk(_)))
-            {
-                self.state.unavailable_commands.push(name.to_owned());
+        match attempt() {
+            Ok(error) => error.map(WriteRefusal::Error),
+            Err(why) if matches!(why.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
+                Some(WriteRefusal::Held)
             }
-        }
-    }
-
-    fn read_write_commands(&mut self) -> Option<BTreeSet<String>> {
-        let is_tanist = self.node.member.program == Program::Tanist;
-        let list = self.ask(if is_tanist { "COMMAND LIST FILTERBY ACLCAT write" } else { "COMMAND LIST" })?;
-        let names: Vec<String> = items(&list).iter().filter_map(text).collect();
-        if is_tanist || names.is_empty() {
-            return Some(names.into_iter().collect());
-        }
-        // The list has the original names of renamed commands, and those of modules are in no category.
-        let entries = self.ask(&format!("COMMAND INFO {}", names.join(" ")))?;
-        let writes = |entry| {
-            items(entry)
-                .get(2)
-                .is_some_and(|flags| items(flags).iter().filter_map(text).any(|flag| flag == "write"))
-        };
-        Some(
-            names
-                .into_iter()
-                .zip(items(&entries))
-                .filter(|(_, entry)| writes(entry))
-                .map(|(name, _)| name)
-                .collect(),
-        )
-    }
-
-    fn read_slow_log(&mut self) {
-        let reply = self.ask("SLOWLOG GET 128");
-        let micros =
-            reply.iter().flat_map(items).filter_map(|entry| text(items(entry).get(2)?)?.parse().ok());
-        self.state.slowest_command = Duration::from_micros(micros.max().unwrap_or(0));
-    }
-
-    /// Looks for the keys of a job queue among a sample of each database, if the node could evict them.
-    fn find_queue(&mut self) {
-        let info = &self.state.info;
-        if !self.node.evicts() || info.text("role") != "master" || info.text("tanist_quorum_reached") == "0" {
-            return;
-        }
-        let mut keys: Vec<String> = Vec::new();
-        for db in 0..SAMPLED_DATABASES {
-            let has_keys = self.state.info.0.contains_key(&format!("db{db}"));
-            if has_keys && (db == 0 || self.ask(&format!("SELECT {db}")).is_some()) {
-                let reply = self.ask("SCAN 0 COUNT 500");
-                keys.extend(
-                    reply.iter().filter_map(|reply| items(reply).get(1)).flat_map(items).filter_map(text),
-                );
-            }
-        }
-        let has = |prefix: &str| keys.iter().any(|key| key.trim_start_matches('{').starts_with(prefix));
-        self.state.queue = QUEUES.into_iter().find(|(prefix, _)| has(prefix)).map(|(_, queue)| queue);
-    }
-
-    /// Reads the end of its log and the number of its keys again, if it has a replica or a primary.
-    pub(super) fn read_again(&mut self) {
-        let has_replicas = self.state.info.number("connected_slaves") > 0;
-        if !has_replicas && self.state.info.text("master_link_status") != "up" || self.is_broken {
-            return;
-        }
-        sleep(SAMPLE_TIME.saturating_sub(self.read_at.elapsed()));
-        let Ok(mut later) = self.client.info("replication") else { return };
-        let Ok(keyspace) = self.client.info("keyspace") else { return };
-        later.extend(keyspace);
-        let end = self.state.later.insert(Fields(later)).number("master_repl_offset");
-        if !has_replicas {
-            return;
-        }
-        let growth = end.saturating_sub(self.state.info.number("master_repl_offset"));
-        self.state.log_rate = Bytes((growth as f64 / self.read_at.elapsed().as_secs_f64()) as u64);
-    }
-
-    /// Returns the address of its primary, or its own.
-    pub(super) fn primary(&self) -> String {
-        match [self.state.info.text("master_host"), self.state.info.text("master_port")] {
-            ["", _] => self.node.member.name.clone(),
-            [host, port] => format!("{host}:{port}"),
-        }
-    }
-
-    /// Returns the addresses of the nodes that it names.
-    pub(super) fn named(&self) -> Vec<String> {
-        match &self.map {
-            Some(map) => map.nodes().iter().map(|node| node.address.clone()).collect(),
-            None => self
-                .state
-                .info
-                .replicas()
-                .chain(Some(self.primary()).filter(|primary| *primary != self.node.member.name))
-                .collect(),
+            Err(why) => Some(WriteRefusal::Error(why.to_string())),
         }
     }
 
@@ -314,7 +238,7 @@ impl NodeVisit {
         parts.dedup();
         let has_no_expiry = config.tls_port != 0 && member.program == Program::Redis;
         parts.extend(has_no_expiry.then(|| "the expiry of its certificate".to_owned()));
-        let has_file = !self.state.info.text("config_file").is_empty();
+        let has_file = self.state.info.process.config_file.is_some();
         parts.extend(
             self.state
                 .host

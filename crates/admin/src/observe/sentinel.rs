@@ -3,102 +3,104 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, anyhow};
-use tanist_advice::deployment::{
-    Fields, Listed, Member, Program, Sentinel, SentinelState, Watch, is_loopback,
-};
-use tanist_protocol::info;
+use anyhow::Result;
+use tanist_advice::deployment::{Listed, Member, Program, Sentinel, SentinelState, Watch, is_loopback};
+use tanist_observation::{Absence, Cause, Listing, Monitored, Process, SentinelInfo};
 
-use super::host;
-use crate::client::{self, Client, Lookup, Value, items, text};
-use crate::diagnosis::has_disk_fault;
+use super::{Depth, host, member};
+use crate::client::{self, Client, Value, items, text};
 use crate::sentinels;
 
 /// Every sentinel announces itself within this time.
 const HELLO_PERIOD: Duration = Duration::from_millis(2300);
 
-/// The context of the error for a sentinel that replies, but does not monitor the group.
-#[derive(Debug)]
-pub(super) struct LacksGroup;
-
-impl std::fmt::Display for LacksGroup {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("it lacks the group")
-    }
-}
-
-/// Returns a sentinel, and the name of the group: the given one, or its only one.
-pub(super) fn read(
-    client: &mut Client,
-    member: Member,
-    info: &Fields,
-    name: Option<&str>,
-) -> Result<(Sentinel, String)> {
+/// Reads a sentinel's view of a group: the one with this name, or its only one.
+pub(super) fn read(client: &mut Client, address: &str, name: Option<&str>, depth: Depth) -> Result<Sentinel> {
     let groups = sentinels::groups(client)?;
     let name = sentinels::choose(&groups, name, |_| false)
-        .map_err(|why| anyhow!("the sentinel {why}").context(LacksGroup))?;
-    let (own, others): (Vec<_>, Vec<_>) = groups.into_iter().partition(|group| group.text("name") == name);
-    let primary = own.into_iter().next().unwrap_or_default();
-    let twins = others.iter().filter(|other| address(other) == address(&primary));
-    let other_names = twins.clone().map(|other| other.text("name").to_owned()).collect();
-    let mut watch = Watch { primary: address(&primary), ..Watch::default() };
-    primary.iter().for_each(|(name, value)| watch.set(name, value));
+        .map_err(|why| Absence::new(Cause::LacksGroup, format!("the sentinel {why}")))?;
+    let (mut own, others): (Vec<_>, Vec<_>) = groups.into_iter().partition(|group| group.name == name);
+    let group = own.swap_remove(0);
+    let twins = others.iter().filter(|other| other.primary.address == group.primary.address);
+    let mut watch = Watch { primary: group.primary.address.to_string(), ..Watch::default() };
+    group.settings.iter().for_each(|(name, value)| watch.set(name, value));
     // A failover under any of its names replaces the primary.
-    watch.quorum = twins.map(|other| other.number("quorum")).fold(watch.quorum, usize::min);
+    watch.quorum = twins.clone().map(|other| other.quorum).fold(watch.quorum, usize::min);
     // A backup with `redis-cli --rdb` appears as a replica without a port.
-    let (backups, real): (Vec<_>, Vec<_>) =
-        sentinels::members(client, "REPLICAS", &name)?.into_iter().partition(|node| node.text("port") == "0");
-    let replicas = primary.number("num-slaves").saturating_sub(backups.len());
-    let nodes = [primary].into_iter().chain(real).map(|node| (node, false));
-    let all =
-        nodes.chain(sentinels::members(client, "SENTINELS", &name)?.into_iter().map(|other| (other, true)));
-    let listed = all.map(|(it, is_sentinel)| Listed {
-        name: address(&it),
+    let (backups, replicas): (Vec<_>, Vec<_>) =
+        sentinels::members(client, "REPLICAS", &name)?.into_iter().partition(|node| node.address.port == 0);
+    let peers = sentinels::members(client, "SENTINELS", &name)?;
+    let entry = |member: &Listing, is_sentinel| Listed {
+        name: member.address.to_string(),
         is_sentinel,
-        is_unusable: !sentinels::is_usable(&it),
-    });
-    let obstacle = has_disk_fault(&info.0)
-        .then_some("cannot store their votes, because their disks are full or read-only");
-    let file_problem = host::file_problem(&member, info).or_else(|| {
-        obstacle.map(|_| format!("{} is on a disk that is full or has failed", info.text("config_file")))
-    });
-    // A file that it cannot replace may be outdated.
-    let saved =
-        host::saved_sentinel(&member, info, &name).filter(|_| file_problem.is_none()).unwrap_or_default();
-    // Tanist can have a password that is not in this file.
-    let node_login =
-        saved.node_login.filter(|(_, password)| !password.is_empty() || member.program != Program::Tanist);
-    let file_problem = file_problem.or_else(|| host::volatile_file(&member, info));
-    let state = SentinelState { listed: listed.collect(), replicas, file_problem };
-    let (id, is_open) = (sentinels::id(client).unwrap_or_default(), is_open(client, &member, info));
-    let (state, denies_votes_to) = (Some(state), user_without_votes(client));
-    let sentinel = Sentinel {
-        member,
+        is_unusable: !member.is_usable(),
+        refusal: member.refusal.clone(),
+    };
+    let nodes = [&group.primary].into_iter().chain(&replicas).map(|node| entry(node, false));
+    let votes = text(&client.call(&["SENTINEL", "CKQUORUM", &name])?);
+    let state = SentinelState {
+        info: client.info("default").ok().map(|fields| SentinelInfo::read(&fields)).transpose()?,
+        named: sentinels::named(&client.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &name])?)
+            .map(|at| at.to_string()),
+        votes: votes.and_then(|reply| reply.split(' ').nth(1)?.parse().ok()),
+        listed: nodes.chain(peers.iter().map(|peer| entry(peer, true))).collect(),
+        replicas: group.replicas.saturating_sub(backups.len()),
+        group: group.clone(),
+        file_problem: None,
+    };
+    let info = state.info.clone();
+    let mut sentinel = Sentinel {
+        member: member(address, info.as_ref().map(|info| &info.process)),
         watch,
-        other_names,
-        other_nodes: nodes_of(client, &others),
-        id,
-        is_open,
-        node_login,
-        renamed: saved.renamed,
-        denies_votes_to,
-        obstacle,
-        state,
+        other_names: twins.map(|other| other.name.clone()).collect(),
+        id: sentinels::id(client).unwrap_or_default(),
+        obstacle: state
+            .has_disk_fault()
+            .then_some("cannot store their votes, because their disks are full or read-only"),
+        state: Some(state),
         ..Sentinel::default()
     };
-    Ok((sentinel, name))
+    match (depth, info) {
+        (Depth::Health, Some(_)) => sentinel.member.failovers = client.failovers(),
+        (Depth::Everything, Some(info)) => {
+            sentinel.other_nodes = nodes_of(client, &others);
+            sentinel.is_open = is_open(client, &sentinel.member, &info);
+            sentinel.denies_votes_to = user_without_votes(client);
+            read_file(&mut sentinel, &info.process, &name);
+        }
+        _ => {}
+    }
+    Ok(sentinel)
+}
+
+/// Adds what the file of a sentinel shows, if it runs on this host.
+fn read_file(sentinel: &mut Sentinel, process: &Process, group: &str) {
+    let member = &mut sentinel.member;
+    member.unsafe_include = host::unsafe_include(member, process);
+    let problem = host::file_problem(member, process);
+    // A file that it cannot replace may be outdated.
+    if let Some(saved) = host::saved_sentinel(member, process, group)
+        .filter(|_| problem.is_none() && !process.has_disk_fault())
+    {
+        // Tanist can have a password that is not in this file.
+        sentinel.node_login = saved
+            .node_login
+            .filter(|(_, password)| !password.is_empty() || member.program != Program::Tanist);
+        sentinel.renamed = saved.renamed;
+    }
+    if let Some(state) = &mut sentinel.state {
+        state.file_problem = problem.or_else(|| host::volatile_file(member, process));
+    }
 }
 
 /// Returns the name of the group and the address for each node of these groups.
-fn nodes_of(client: &mut Client, groups: &[client::Fields]) -> Vec<(String, String)> {
-    let mut nodes = Vec::new();
-    for group in groups {
-        let name = group.text("name");
-        // It may have been removed since.
-        let replicas = sentinels::members(client, "REPLICAS", name).unwrap_or_default();
-        nodes.extend([group].into_iter().chain(&replicas).map(|node| (name.to_owned(), address(node))));
-    }
-    nodes
+fn nodes_of(client: &mut Client, groups: &[Monitored]) -> Vec<(String, String)> {
+    // A group may have been removed since.
+    let of_group = |group: &Monitored| {
+        let nodes = sentinels::nodes(client, group).unwrap_or_else(|_| vec![group.primary.address.clone()]);
+        nodes.iter().map(|node| (group.name.clone(), node.to_string())).collect::<Vec<_>>()
+    };
+    groups.iter().flat_map(of_group).collect()
 }
 
 /// Returns the users of the sentinels in a reply to `CLIENT LIST`.
@@ -121,14 +123,9 @@ fn user_without_votes(client: &mut Client) -> Option<String> {
     users.into_iter().find(is_denied).map(str::to_owned)
 }
 
-fn address(member: &client::Fields) -> String {
-    format!("{}:{}", member.text("ip"), member.text("port"))
-}
-
 /// Whether other hosts can direct a sentinel without a password. With TLS they may need a certificate.
-fn is_open(client: &mut Client, member: &Member, info: &Fields) -> bool {
-    let mut bound = info::parts(info.text("listener0")).filter(|(name, _)| *name == "bind");
-    let listens_widely = !is_loopback(&member.host) || bound.any(|(_, address)| !is_loopback(address));
+fn is_open(client: &mut Client, member: &Member, info: &SentinelInfo) -> bool {
+    let listens_widely = !is_loopback(&member.host) || info.bound.iter().any(|address| !is_loopback(address));
     let admits_anybody = |line: String| {
         line.starts_with("user default on ")
             && line.split(' ').any(|rule| rule == "nopass")

@@ -7,6 +7,7 @@ use std::thread::{self, Thread};
 use std::time::Duration;
 
 use anyhow::{Result, bail};
+use tanist_observation::Monitored;
 use tanist_protocol::Address;
 use tanist_proxy_core::{Route, View};
 use tanist_runtime::clock::Clock;
@@ -15,9 +16,8 @@ use tanist_types::Mono;
 use tokio::sync::watch;
 
 use super::RETRY;
-
 use crate::account::Account;
-use crate::client::{Client, Login, Lookup, fields};
+use crate::client::{Client, Login, fields};
 use crate::environment::Group;
 use crate::host;
 use crate::output::print_progress;
@@ -163,10 +163,12 @@ impl Follower {
             }
             groups => groups?,
         };
-        let name = sentinels::choose(&groups, known, |group| group.text("name") == DEFAULT_NAME)?;
+        let name = sentinels::choose(&groups, known, |group| group.name == DEFAULT_NAME)?;
         // `tanist join` replaces the example of the packages, possibly under another name.
         let is_example = name == DEFAULT_NAME
-            && groups.iter().any(|group| group.text("name") == name && host::is_loopback(group.text("ip")));
+            && groups
+                .iter()
+                .any(|group| group.name == name && host::is_loopback(&group.primary.address.host));
         Ok(if is_example { name } else { self.name.get_or_init(|| name).clone() })
     }
 
@@ -196,17 +198,20 @@ fn ask(client: &mut Client, name: &str, may_describe: &mut bool, asked_at: Mono)
     }
     *may_describe &=
         !description.iter().filter_map(|reply| reply.as_error()).any(|error| error.starts_with(b"NOPERM"));
-    let (description, primary) =
-        (description.as_ref().map(fields).unwrap_or_default(), sentinels::named(&address));
-    let replacing = sentinels::endpoint(&description)
-        .filter(|_| description.text("flags").contains("failover_in_progress"));
+    let group = description
+        .filter(|reply| reply.as_error().is_none())
+        .map(|reply| Monitored::read(&fields(&reply)))
+        .transpose()?;
+    let primary = sentinels::named(&address);
+    let replacing =
+        group.as_ref().filter(|group| group.is_failing_over()).map(|group| group.primary.address.clone());
     let [primary, replacing] =
         [primary, replacing].map(|node| node.map(|Endpoint { host, port }| Address { host, port }));
     Ok(View {
         asked_at,
         primary,
-        group: description.text("group-id").parse().ok(),
-        epoch: description.number("config-epoch"),
+        group: group.as_ref().and_then(|group| group.id.as_ref()?.parse().ok()),
+        epoch: group.map_or(0, |group| group.epoch as usize),
         replacing,
     })
 }

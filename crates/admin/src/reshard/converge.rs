@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use tanist_advice::changes::succession::is_empty;
 use tanist_topology::{Endpoint, Topology};
 use tanist_types::HashSlot;
 
 use super::BY_MEMORY;
 use super::create::even_layout;
-use super::fitness::is_empty;
 use super::placement::{Shard, Site};
 use super::plan::{Aim, Named, Plan, Planner, meeting};
 use super::shape::{self, Next};
@@ -53,7 +53,7 @@ pub struct Convergence {
 /// Returns the cluster that these nodes are in. If there are several, it is the one with slots that most of them list.
 pub(super) fn find_cluster(names: &[String], account: &Account) -> Result<Cluster> {
     let at = |name: &String| Cluster::with_account(name, account.clone());
-    let maps: Vec<Map> = names.iter().map(|name| Ok(at(name).read(name)?.map)).collect::<Result<_>>()?;
+    let maps: Vec<Map> = names.iter().map(|name| at(name).map_of(name)).collect::<Result<_>>()?;
     let rank = |map: &Map| {
         let listings = maps.iter().filter(|other| map.own().is_some_and(|own| other.node(&own.id).is_some()));
         (map.has_owners(), listings.count())
@@ -215,10 +215,10 @@ impl Convergence {
 
 /// Returns the next step that adds a described node. One with keys is left to the operator.
 fn admission(planner: &Planner<'_>, site: &Site, theirs: &Map) -> Result<Step> {
-    let mut node = planner.cluster.account.connect(&site.address)?;
-    planner.require_alike((&site.address, &mut node))?;
+    let node = planner.cluster.node(&site.address)?;
+    planner.require_alike(&node)?;
     ensure!(
-        is_empty(&mut node)?,
+        node.info().is_some_and(is_empty),
         "{} has keys, and is not in the cluster. If you do not need them, delete its files and restart it",
         site.address
     );
@@ -234,8 +234,7 @@ fn admission(planner: &Planner<'_>, site: &Site, theirs: &Map) -> Result<Step> {
 
 /// Returns why nodes that the description lacks may still be needed. Described nodes need not exist yet.
 pub(super) fn surplus(wanted: &Topology, account: &Account) -> Option<String> {
-    let read =
-        |name: String| Cluster::with_account(&name, account.clone()).read(&name).map(|reading| reading.map);
+    let read = |name: String| Cluster::with_account(&name, account.clone()).map_of(&name);
     let readings: Vec<Result<Map>> = wanted.nodes.iter().map(|node| read(address_of(node))).collect();
     let maps = || readings.iter().flatten();
     if !maps().any(|map| map.unassigned() == 0) {

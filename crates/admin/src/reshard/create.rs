@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, bail, ensure};
+use tanist_advice::changes::succession::is_empty;
 use tanist_types::{HashSlot, SlotSet};
 
-use super::fitness::is_empty;
 use super::placement::{Shard, Site, place, spread_better};
 use super::plan::{Named, Plan, Planner, meeting};
 use super::steps::Step;
@@ -72,7 +72,10 @@ impl Planner<'_> {
         for Site { address, .. } in sites {
             let mut node = self.cluster.account.connect(address)?;
             ensure!(node.status()?.is_some(), "{address} is no node of Tanist");
-            ensure!(is_empty(&mut node)?, "{address} has keys. The nodes of a new cluster must be empty");
+            ensure!(
+                is_empty(&node.describe()?),
+                "{address} has keys. The nodes of a new cluster must be empty"
+            );
             values.insert(node.setting("quorum-commit")?);
             ensure!(
                 values.len() == 1,

@@ -44,7 +44,7 @@ pub(crate) fn enrol(names: &[String], shards: Option<u16>, account: &Account) ->
 /// Removes the former nodes of hosts that were reinstalled.
 fn forget_predecessors(worker: &mut Worker, names: &[String]) -> Result<()> {
     let addresses: Vec<String> =
-        names.iter().map(|name| Ok(crate::remote::resolve(name)?.to_string())).collect::<Result<_>>()?;
+        names.iter().map(|name| Ok(crate::client::resolve(name)?.to_string())).collect::<Result<_>>()?;
     let former = |survey: &Survey| -> Vec<Listed> {
         let is_replaced = |node: &&Listed| survey.is_replaced(node) && node.is_at(&addresses);
         survey.map.nodes().iter().filter(is_replaced).cloned().collect()

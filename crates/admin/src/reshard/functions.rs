@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::{Context, Result, bail};
 
 use super::steps::Worker;
-use crate::client::{Lookup, Value, items, text};
+use crate::client::{Value, items, text};
 use crate::cluster::{Listed, Map};
 use crate::output::print_stderr;
 
@@ -34,8 +34,7 @@ impl Worker {
 
     fn libraries(&self, node: &Listed) -> Result<Libraries> {
         // The user may lack `FUNCTION` in a cluster that has no use for it.
-        let memory = self.connect(&node.address)?.info("memory")?;
-        if memory.text("number_of_libraries") == "0" {
+        if self.connect(&node.address)?.describe()?.libraries == Some(0) {
             return Ok(Libraries::new());
         }
         let library = |entry| {

@@ -8,7 +8,7 @@ use clap::ValueEnum;
 use tanist_types::{HashSlot, SlotSet};
 
 use super::balance::Weights;
-use crate::client::{Lookup, fields, items, text};
+use crate::client::{fields, items, text};
 use crate::cluster::{Cluster, Map};
 use crate::output::print_progress;
 
@@ -72,8 +72,8 @@ fn read(cluster: &Cluster, map: &Map, metric: &str, options: &[&str]) -> Result<
             for row in items(&primary.request(&request).with_context(|| address.clone())?) {
                 let [slot, metrics] = items(row) else { continue };
                 let value = text(slot).and_then(|slot| values.get_mut(slot.parse::<usize>().ok()?));
-                match (value, fields(metrics).text(metric).parse()) {
-                    (Some(value), Ok(number)) => *value = number,
+                match (value, fields(metrics).get(metric).and_then(|number| number.parse().ok())) {
+                    (Some(value), Some(number)) => *value = number,
                     _ => bail!("{address} does not report {metric}"),
                 }
             }

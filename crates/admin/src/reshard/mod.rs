@@ -3,7 +3,7 @@
 //! A command stores nothing. It derives its plan from the cluster as that is, so repeating it continues an interrupted run.
 //!
 //! - `plan` and `create` list the steps, with `placement` for the roles, and `measure` and `balance` for the slots.
-//! - `checks` refuses a plan whose nodes cannot keep their keys; `fitness` compares two nodes for that.
+//! - `checks` refuses a plan whose nodes cannot keep their keys.
 //! - `steps` carries them out, and copies `functions`.
 //! - `converge` plans without an operator, one change of `shape` at a time. `enrol` plans for `tanist join`.
 //! - `migrate` fills a new cluster with the data of a running one.
@@ -13,7 +13,7 @@ mod checks;
 mod converge;
 mod create;
 mod enrol;
-mod fitness;
+mod evictions;
 mod functions;
 mod measure;
 mod migrate;
@@ -45,7 +45,7 @@ use crate::target::{Directories, Fallback, Place, Target, TargetOptions};
 pub use converge::Convergence;
 pub use create::even_layout;
 pub(crate) use enrol::enrol;
-pub(crate) use fitness::is_empty;
+
 use measure::Measure;
 use migrate::Migrate;
 use plan::{Plan, Planner};

@@ -6,16 +6,15 @@ use std::net::{TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use tanist_advice::changes::succession::require_able_successor;
 use tanist_topology::Endpoint;
 use tanist_types::{NodeId, SlotSet};
 
 use super::Balancing;
 use super::balance::{Holder, Shift, balance};
-use super::fitness::require_able_successor;
 use super::measure::{Measure, Measured};
 use super::placement::{Shard, Site, place};
 use super::steps::Step;
-use crate::client::Lookup;
 use crate::cluster::{Cluster, Listed, Map, Survey, crowded_place};
 
 /// What a command is about to do.
@@ -110,7 +109,7 @@ impl Planner<'_> {
         let mut setting =
             |name| client.as_mut().and_then(|client| client.setting(name).ok()).unwrap_or_default();
         // A node that is alone has the name by which it was asked.
-        let ip = crate::remote::resolve(&node.address).map(|address| address.ip().to_string());
+        let ip = crate::client::resolve(&node.address).map(|address| address.ip().to_string());
         Site {
             id: node.id.clone(),
             address: node.address.clone(),
@@ -133,7 +132,7 @@ impl Planner<'_> {
 
     /// Finds the node that replies at an address, which need not be the one that it announces.
     fn find(&self, name: &str) -> Result<Named> {
-        let read = |address: String| self.cluster.read(&address).map(|reading| (address, reading.map));
+        let read = |address: String| self.cluster.map_of(&address).map(|map| (address, map));
         let reading = addresses(name)?.into_iter().map(read).reduce(Result::or);
         let (address, theirs) = reading.with_context(|| format!("{name} has no address"))??;
         let own = theirs.own().with_context(|| format!("{name} does not list itself"))?;
@@ -148,11 +147,9 @@ impl Planner<'_> {
 
     /// Fails if two addresses with one node id lead to different processes.
     fn require_one_process(&self, address: &str, other: &str) -> Result<()> {
-        let run_id = |address| {
-            Some(self.cluster.account.connect(address).ok()?.info("server").ok()?.text("run_id").to_owned())
-        };
+        let run_id = |address| Some(self.cluster.account.connect(address).ok()?.process().ok()?.run_id);
         // The map may have a former address, at which another node runs now.
-        let node_id = |address| Some(self.cluster.read(address).ok()?.map.own()?.id.clone());
+        let node_id = |address| Some(self.cluster.map_of(address).ok()?.own()?.id.clone());
         let differ = address != other
             && run_id(address).zip(run_id(other)).is_some_and(|(one, two)| one != two)
             && node_id(address) == node_id(other);
@@ -315,7 +312,7 @@ impl Planner<'_> {
             let (address, why) = (&silent.primary().address, self.survey.failure(&silent.primary().id));
             bail!(
                 "{address} has slots and does not reply, so their keys cannot be moved. It {}",
-                why.unwrap_or("is silent")
+                why.map_or("is silent", |why| &why.text)
             );
         }
         if let Some(waiting) = self.survey.map.owners().find(|owner| !self.survey.leads(owner)) {
@@ -370,11 +367,14 @@ impl Planner<'_> {
                 shard.primary().address
             );
             if let Some(primary) = former.first().filter(|_| loses_primary) {
-                require_able_successor(&self.cluster.account, &shard.primary().address, &primary.address)?;
+                require_able_successor(
+                    &self.cluster.node(&shard.primary().address)?,
+                    &self.cluster.node(&primary.address)?,
+                )?;
             }
             former.iter().try_for_each(|node| self.require_stored_copy(&shard.nodes, node))?;
             // In a larger shard, the successor may be no member of quorum commit before replicas have left.
-            let surplus = (shard.nodes.len() + former.len()).saturating_sub(crate::diagnosis::MAX_MEMBERS);
+            let surplus = (shard.nodes.len() + former.len()).saturating_sub(tanist_protocol::MAX_MEMBERS);
             for early in former.iter().skip(1).take(surplus).filter(|_| loses_primary) {
                 running.retain(|node| *node != early);
                 plan.steps.push(Step::Remove(early.clone()));

@@ -52,7 +52,7 @@ impl Worker {
 
     /// A node that was forgotten earlier may still have writes of its shard that only the primary has too.
     fn await_shard_of_forgotten(&mut self, survey: &Survey, node: &Site) -> Result<()> {
-        let theirs = self.cluster.read(&node.address)?.map;
+        let theirs = self.cluster.map_of(&node.address)?;
         let Some(own) = theirs.own() else { return Ok(()) };
         match own.primary.as_deref().and_then(|former| survey.map.primary_of(former)) {
             Some(leader) => self.await_independence(survey, (own, leader)),
@@ -74,7 +74,7 @@ impl Worker {
         let has_replicas = survey.map.replicas(node).any(|replica| survey.replies(replica));
         ensure!(!has_replicas, "{} has become a primary with replicas", node.address);
         ensure!(
-            node.primary.is_some() || self.connect(&node.address)?.info("keyspace")?.is_empty(),
+            node.primary.is_some() || self.connect(&node.address)?.describe()?.databases.is_empty(),
             "{} has keys of slots that it does not serve, for example from an old backup. Save them if you need \
              them, delete them with FLUSHALL, and repeat the command",
             node.address
@@ -142,7 +142,7 @@ impl Worker {
     fn leave_shard(&self, Listed { id, address, .. }: &Listed) -> Result<()> {
         // With a full disk, it replies with an error although it has left, and acknowledges no more writes.
         let reply = self.send_to(id, address, &["CLUSTER", "REPLICATE", "NO", "ONE"]);
-        let map = self.cluster.read(address)?.map;
+        let map = self.cluster.map_of(address)?;
         let has_left = map.own().is_some_and(|own| own.primary.is_none() && own.slots.is_empty());
         if !has_left {
             reply?;

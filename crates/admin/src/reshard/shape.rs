@@ -5,9 +5,10 @@
 
 use std::cmp::Reverse;
 
+use tanist_protocol::MAX_MEMBERS;
+
 use super::placement::{Shard, Site, best_replica};
 use super::steps::Step;
-use crate::diagnosis::MAX_MEMBERS;
 
 /// What to do next.
 #[derive(Debug)]

@@ -10,11 +10,13 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use tanist_advice::changes::succession::require_able_successor;
+use tanist_observation::MoveJob;
 use tanist_types::SlotSet;
 
-use super::fitness::{Evictions, require_able_successor};
+use super::evictions::Evictions;
 use super::placement::{Shard, Site};
-use crate::client::{Client, Lookup, Value, fields, items};
+use crate::client::{Client, Value, fields, items};
 use crate::cluster::{Cluster, Listed, Map, Survey};
 use crate::output::print_progress;
 
@@ -186,7 +188,10 @@ impl Worker {
                     if let Some(why) = survey.map.node(&node.id).and_then(|own| survey.disk_note(own)) {
                         ensure!(survey.disk_note(primary).is_some(), "{} {why}", node.address);
                     }
-                    require_able_successor(&self.cluster.account, &node.address, &primary.address)?;
+                    require_able_successor(
+                        &self.cluster.node(&node.address)?,
+                        &self.cluster.node(&primary.address)?,
+                    )?;
                     self.send_to(&node.id, &node.address, &["CLUSTER", "FAILOVER"])?;
                 }
                 self.await_role(node, |own| own.primary.is_none())
@@ -278,19 +283,20 @@ impl Worker {
         let (mut name, mut reported) = (None, Instant::now());
         loop {
             let jobs = client.request(&["CLUSTER", "GETSLOTMIGRATIONS"])?;
-            let mut jobs = items(&jobs).iter().map(fields).filter(|job| job.text("target_node") == target.id);
+            let jobs: Vec<MoveJob> =
+                items(&jobs).iter().map(|job| MoveJob::read(&fields(job))).collect::<Result<_, _>>()?;
+            let mut jobs = jobs.into_iter().filter(|job| job.target.as_ref() == Some(&target.id));
             // The newest job is the first one. A node may be set to keep no ended ones.
-            let job =
-                jobs.find(|job| name.get_or_insert_with(|| job.text("name").to_owned()) == job.text("name"));
-            let Some(job) = job.filter(|job| job.text("state") != "success") else { return Ok(()) };
-            ensure!(!matches!(job.text("state"), "failed" | "cancelled"), "{}", job.text("message"));
+            let job = jobs.find(|job| *name.get_or_insert_with(|| job.name.clone()) == job.name);
+            let Some(job) = job.filter(|job| !job.has_succeeded) else { return Ok(()) };
+            ensure!(job.is_running(), "{}", job.message.unwrap_or_default());
             if self.is_stopped() || evictions.as_mut().is_some_and(|target| target.require_none().is_err()) {
                 client.call(&["CLUSTER", "CANCELSLOTMIGRATIONS"])?;
             }
             if reported.elapsed() >= REPORT {
                 print_progress(format_args!(
                     "   {} of {total} slots",
-                    total - slots.len() + job.number("moved_slots")
+                    total - slots.len() + job.moved_slots.unwrap_or(0)
                 ));
                 reported = Instant::now();
             }

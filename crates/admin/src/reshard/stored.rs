@@ -4,46 +4,21 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use tanist_advice::deployment::Storage;
+use tanist_observation::Info;
 
 use super::steps::{INTERRUPTED, POLL, Worker};
-use crate::client::{Client, Fields, Lookup, fields};
+use crate::client::Client;
 use crate::cluster::{Listed, Survey};
 
 /// The least time that a node gets to write its files. Another attempt would only begin them again.
 const WRITING: Duration = Duration::from_secs(600);
 
-/// How a node stores its keys.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) enum Storage {
-    AppendOnly,
-    Snapshots,
-    Nothing,
-}
-
-impl Storage {
-    /// `assumed` is for a node that hides its save points and has not saved yet.
-    pub(super) fn of(node: &mut Client, assumed: Storage) -> Result<Storage> {
-        let info = node.info("persistence")?;
-        if info.text("aof_enabled") == "1" {
-            return Ok(Storage::AppendOnly);
-        }
-        let points = fields(&node.call(&["CONFIG", "GET", "save"])?).remove("save");
-        // It may not show its save points. A snapshot that nothing renews would bring back deleted keys.
-        let has_file = info.number("rdb_saves") + info.number("rdb_last_load_keys_loaded") > 0
-            || assumed == Storage::Snapshots;
-        Ok(if points.map_or(has_file, |points| !points.is_empty()) {
-            Storage::Snapshots
-        } else {
-            Storage::Nothing
-        })
-    }
-}
-
 impl Worker {
     /// Waits until one other node of its shard has stored the keys of `leaving`. If its shard has given its slots away, each
     /// of the others must have such a node, unless it stores nothing.
     pub(super) fn await_stored_keys(&self, survey: &Survey, leaving: &Listed) -> Result<()> {
-        let assumed = Storage::of(&mut self.connect(&leaving.address)?, Storage::Nothing)?;
+        let assumed = self.cluster.node(&leaving.address)?.likely_storage(Storage::Nothing);
         if assumed == Storage::Nothing {
             return Ok(());
         }
@@ -59,7 +34,7 @@ impl Worker {
             let nodes = [primary].into_iter().chain(survey.map.replicas(primary));
             let mut heirs = Vec::new();
             for node in nodes.filter(|node| node.id != leaving.id && survey.has_keys_of_shard(node)) {
-                heirs.push((Storage::of(&mut self.connect(&node.address)?, assumed)?, &node.address));
+                heirs.push((self.cluster.node(&node.address)?.likely_storage(assumed), &node.address));
             }
             heirs.retain(|(storage, _)| *storage != Storage::Nothing);
             heirs.sort_by_key(|(storage, _)| *storage);
@@ -82,13 +57,13 @@ impl Worker {
     /// Waits until the files of a node have what it has now, and its log up to `offset`.
     fn store(&self, address: &str, storage: Storage, offset: u64) -> Result<()> {
         let (mut node, start) = (self.connect(address)?, Instant::now());
-        while (node.info("replication")?.number("master_repl_offset") as u64) < offset {
+        while node.describe()?.offset < offset {
             ensure!(!self.is_stopped(), INTERRUPTED);
             ensure!(start.elapsed() < self.timeout, "{address} lacks some of its writes");
             sleep(POLL);
         }
-        let await_end = |node: &mut Client, is_running: fn(&Fields) -> bool| loop {
-            let info = node.info("persistence")?;
+        let await_end = |node: &mut Client, is_running: fn(&Info) -> bool| loop {
+            let info = node.describe()?;
             if !is_running(&info) {
                 return Ok(info);
             }
@@ -97,34 +72,29 @@ impl Worker {
             sleep(POLL);
         };
         if storage == Storage::AppendOnly {
-            let is_incomplete = |info: &Fields| {
-                info.contains_key("tanist_aof_incomplete") && info.text("aof_last_bgrewrite_status") != "err"
-            };
-            let info = await_end(&mut node, is_incomplete)?;
+            let info = await_end(&mut node, |info| info.has_incomplete_aof && !info.has_failed_rewrite)?;
             ensure!(
-                info.text("aof_last_write_status") != "err" && !info.contains_key("tanist_aof_incomplete"),
+                !info.has_failed_append && !info.has_incomplete_aof,
                 "{address} cannot write its append-only file"
             );
             return Ok(());
         }
         // A running snapshot lacks the last keys.
-        let is_saving = |info: &Fields| info.text("rdb_bgsave_in_progress") == "1";
+        let is_saving = |info: &Info| info.is_saving;
         let before = await_end(&mut node, is_saving)?;
-        if before.number("rdb_changes_since_last_save") == 0 {
+        if before.unsaved_changes == 0 {
             return Ok(());
         }
         let refusal = node.request(&["BGSAVE"]).err();
         // One that has begun by itself since is as good.
-        if let Some(why) = refusal.filter(|why| !why.to_string().contains("in progress")) {
+        if let Some(why) = refusal
+            && node.describe().is_ok_and(|now| !now.is_saving && now.saves == before.saves)
+        {
             bail!("{address} refuses to save a snapshot: {why}");
         }
         let info = await_end(&mut node, is_saving)?;
-        let has_saved =
-            info.number("rdb_saves") > before.number("rdb_saves") || !info.contains_key("rdb_saves");
-        ensure!(
-            has_saved && info.text("rdb_last_bgsave_status") != "err",
-            "{address} cannot save a snapshot"
-        );
+        let has_saved = info.saves > before.saves || info.saves.is_none();
+        ensure!(has_saved && !info.has_failed_save, "{address} cannot save a snapshot");
         Ok(())
     }
 }

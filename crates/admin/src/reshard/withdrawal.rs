@@ -6,10 +6,11 @@ use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
+use tanist_advice::changes::departure::require_min_replicas;
 
 use super::placement::Site;
 use super::steps::{INTERRUPTED, Worker};
-use crate::client::{Client, Lookup, fields};
+use crate::client::Client;
 use crate::cluster::{Listed, Survey};
 
 /// A pause of the writes to a shard ends after this time unless it is renewed, so also if this process is killed.
@@ -27,12 +28,11 @@ struct Remaining {
 }
 
 impl Remaining {
-    fn end_of_log(&mut self) -> Result<usize> {
+    fn end_of_log(&mut self) -> Result<u64> {
         let (address, client) = &mut self.primary;
-        let info = client.info("replication").with_context(|| format!("{address} has stopped replying"))?;
-        let leads = info.text("role") == "master" && info.text("tanist_role") != "idle";
-        ensure!(leads, "{address} is no longer the primary");
-        Ok(info.number("master_repl_offset"))
+        let info = client.describe().with_context(|| format!("{address} has stopped replying"))?;
+        ensure!(info.is_primary(), "{address} is no longer the primary");
+        Ok(info.offset)
     }
 
     fn pause(&mut self) -> Result<()> {
@@ -69,10 +69,9 @@ impl Remaining {
         let (start, end) = (Instant::now(), self.end_of_log()?);
         for (address, client) in &mut self.replicas {
             loop {
-                let info =
-                    client.info("replication").with_context(|| format!("{address} has stopped replying"))?;
-                ensure!(info.text("master_link_status") == "up", "{address} has lost its primary");
-                if info.number("slave_repl_offset") >= end {
+                let info = client.describe().with_context(|| format!("{address} has stopped replying"))?;
+                ensure!(info.is_linked(), "{address} has lost its primary");
+                if info.log_end() >= end {
                     break;
                 } else if start.elapsed() >= limit {
                     return Ok(Some(address.clone()));
@@ -145,8 +144,7 @@ impl Worker {
 
     /// Whether a replica has more of the log than in the survey.
     pub(super) fn has_advanced(&self, survey: &Survey, node: &Listed) -> Result<bool> {
-        let offset = self.connect(&node.address)?.info("replication")?.number("slave_repl_offset");
-        Ok(offset as u64 > survey.offset(node))
+        Ok(self.connect(&node.address)?.describe()?.replica_offset > Some(survey.offset(node)))
     }
 
     /// Fails if the primary would refuse all writes without a replica that counts now, or could not be replaced.
@@ -157,13 +155,9 @@ impl Worker {
                 witness.address
             );
         }
-        let config = fields(&self.connect(&primary.address)?.call(&["CONFIG", "GET", "min-replicas-*"])?);
-        let (needed, left) = (config.number("min-replicas-to-write"), survey.replying_mates(node).count());
-        ensure!(
-            needed <= left || config.number("min-replicas-max-lag") == 0 || !survey.has_keys_of_shard(node),
-            "{} has `min-replicas-to-write {needed}`, and would refuse all writes. Add a node first, or lower that",
-            primary.address
-        );
+        if survey.has_keys_of_shard(node) {
+            require_min_replicas(&self.cluster.node(&primary.address)?, survey.replying_mates(node).count())?;
+        }
         Ok(())
     }
 
@@ -235,7 +229,10 @@ mod tests {
     fn node(replies: &[&str]) -> (String, Client) {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let client = Client::connect(listener.local_addr().unwrap(), Duration::from_secs(60)).unwrap();
-        let replies: Vec<String> = replies.iter().map(|reply| reply.replace(' ', "\r\n")).collect();
+        let replies: Vec<String> = replies
+            .iter()
+            .map(|reply| format!("{} {reply}", crate::client::USUAL_INFO).replace(' ', "\r\n"))
+            .collect();
         std::thread::spawn(move || {
             let mut stream = listener.accept().unwrap().0;
             for reply in replies {

@@ -3,12 +3,11 @@
 use anyhow::{Context, Result, anyhow, bail};
 use tanist_topology::Kind;
 
-use super::{Shape, Target};
+use super::{Group, Shape, Target};
 use crate::account::Account;
-use crate::client::{Client, Fields, Lookup, fields};
+use crate::client::{Client, connect, fields};
 use crate::cluster::Cluster;
 use crate::observe::hellos;
-use crate::remote::{Group, connect};
 use crate::sentinels;
 
 /// What a target has turned out to be.
@@ -29,6 +28,23 @@ impl Target {
             Shape::Cluster => Ok(self.as_cluster()),
             Shape::Unknown => first_success(self.members.iter().map(|(_, address)| self.ask(address))),
         }
+    }
+
+    /// Returns the same target with its shape, its name and a sentinel that replies, as far as the members show them.
+    pub fn identified(&self) -> Result<Target> {
+        let mut target = self.clone();
+        match self.connect()? {
+            Reached::Group(group) => {
+                target.members.retain(|(kind, _)| *kind == Kind::Sentinel);
+                target.members.insert(0, (Kind::Sentinel, group.access.sentinel.clone()));
+                target.members.dedup();
+                (target.shape, target.name) = (Shape::Group, Some(group.name));
+                (target.access, target.sentinel_account) = (group.access, group.sentinel_account);
+            }
+            Reached::Cluster(cluster) => target.shape = cluster.map().map(|_| Shape::Cluster)?,
+            Reached::Node(_) => {}
+        }
+        Ok(target)
     }
 
     /// Connects to a target that must be a group with sentinels.
@@ -62,20 +78,20 @@ impl Target {
 
     fn ask(&self, address: &String) -> Result<Reached> {
         let mut member = connect(address, None)?;
-        let info = self.node_account.log_in(&mut member).and_then(|()| member.info("server"));
+        let info = self.node_account.log_in(&mut member).and_then(|()| member.process());
         let is_denied = info.as_ref().is_err_and(|why| why.kind() == std::io::ErrorKind::PermissionDenied);
-        if info.as_ref().is_ok_and(|info| mode(info) == "sentinel")
+        if info.as_ref().is_ok_and(|info| info.is_sentinel)
             || is_denied && are_sentinels(std::slice::from_ref(address), &self.sentinel_account)
         {
             return self.through([address].into_iter());
         }
-        let info = info.map_err(|why| match is_denied {
+        info.map_err(|why| match is_denied {
             true => anyhow!(
                 "{address} refuses: {why} Set REDISCLI_AUTH or TANIST_PASSWORD; for a named user, add --user"
             ),
             false => anyhow!(why).context(format!("cannot connect to {address}")),
         })?;
-        if mode(&info) == "cluster" {
+        if member.describe()?.is_cluster {
             return Ok(self.as_cluster());
         }
         let announced =
@@ -106,9 +122,9 @@ impl Reached {
 /// Returns the addresses of the sentinels that announce themselves on a node, each with its name for the group.
 fn announced_sentinels(mut node: Client) -> Result<Vec<(String, String)>> {
     let subscribers = fields(&node.request(&["PUBSUB", "NUMSUB", "__sentinel__:hello"])?);
-    Ok(match subscribers.number("__sentinel__:hello") {
-        0 => Vec::new(),
-        count => hellos(node, count).into_iter().collect(),
+    Ok(match subscribers.into_values().next().and_then(|count| count.parse().ok()) {
+        Some(count @ 1..) => hellos(node, count).into_iter().collect(),
+        _ => Vec::new(),
     })
 }
 
@@ -119,11 +135,6 @@ pub(super) fn are_sentinels(members: &[String], account: &Account) -> bool {
         Some(sentinels::log_in(&mut member, account).and_then(|_| sentinels::groups(&mut member)).is_ok())
     };
     members.iter().find_map(ask).unwrap_or(false)
-}
-
-/// Returns `standalone`, `cluster` or `sentinel`. Valkey has its own name for the field.
-fn mode(info: &Fields) -> &str {
-    info.get("server_mode").map_or(info.text("redis_mode"), String::as_str)
 }
 
 /// Returns the first success, or else the first error.

@@ -5,10 +5,12 @@
 
 pub(crate) mod address;
 mod connect;
+mod group;
 mod origin;
 
 use std::path::{Path, PathBuf};
 
+use address::{Addresses, NODES, SENTINELS};
 use anyhow::{Result, ensure};
 use clap::Args;
 use tanist_topology::Kind;
@@ -16,12 +18,13 @@ use tanist_topology::Kind;
 use crate::account::{Account, Users};
 use crate::client::{self, TlsOptions};
 use crate::environment;
-use crate::observe::Observer;
+use crate::observe::{Depth, Observer};
 use crate::suggest::Access;
-use address::{Addresses, NODES, SENTINELS};
 pub use connect::Reached;
+pub use group::Group;
 pub use origin::Fallback;
 use origin::Origin;
+use tanist_advice::Deployment;
 
 /// The heading of the options that name a target.
 pub(crate) const HEADING: &str = "Target";
@@ -243,16 +246,26 @@ impl Target {
 
     /// Returns the members from which a search for all others begins. An address in a list may be outdated, so one that
     /// accepts no connection counts only if a member names it.
-    pub fn starting_points(&self) -> Vec<(Kind, String)> {
+    fn starting_points(&self) -> Vec<(Kind, String)> {
         let is_certain = self.dir.is_some() || self.members.len() == 1;
         let members = self.members.iter().filter(|(_, address)| is_certain || origin::listens(address));
         let members: Vec<_> = members.cloned().collect();
         if members.is_empty() { self.members.clone() } else { members }
     }
 
-    /// Returns the logins with which all members are examined.
-    pub fn observer(&self) -> Observer {
-        let Target { node_account, sentinel_account, name, .. } = self.clone();
-        Observer { node_account, sentinel_account, name }
+    /// Asks the known members, and all others that they name.
+    pub fn observe(&self, depth: Depth) -> Result<Deployment> {
+        let Target { node_account, sentinel_account, name, mut access, .. } = self.clone();
+        let all =
+            Observer { node_account, sentinel_account, name }.observe(&self.starting_points(), depth)?;
+        let running = all
+            .sentinels
+            .iter()
+            .filter(|sentinel| sentinel.member.is_up())
+            .map(|sentinel| &sentinel.member.name);
+        let given = all.entry.iter().filter(|(_, name)| running.clone().any(|other| other == name));
+        access.sentinel =
+            given.map(|(given, _)| given).chain(running.clone()).next().cloned().unwrap_or(access.sentinel);
+        Ok(Deployment { invocation: access.invocation(), ..all })
     }
 }

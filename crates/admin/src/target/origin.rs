@@ -12,18 +12,18 @@ use tanist_topology::Kind;
 
 use super::address::Addresses;
 use super::{Directories, Shape};
-use crate::client::TlsOptions;
+use crate::client::{self, TlsOptions};
 use crate::cluster::address_of;
 use crate::output::print_stderr;
 use crate::sentinels::OwnSentinel;
 use crate::suggest::{DEFAULT_DIR, command};
-use crate::{environment, local_node, remote};
+use crate::{environment, local_node};
 
 /// The variable with the value of `--url`.
 const URL_VARIABLE: &str = "TANIST_URL";
 /// The configuration file of the sentinel that the packages install.
 const PACKAGED_SENTINEL: &str = "/etc/tanist/sentinel.conf";
-/// Time limit of a connection that only checks whether a member runs.
+/// Time limit of a connection to this host.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The target of a command without an option that names one.
@@ -140,6 +140,6 @@ fn running_member() -> Option<(Shape, String)> {
 
 /// Returns whether an address accepts a connection.
 pub(super) fn listens(address: &str) -> bool {
-    remote::resolve(address)
+    client::resolve(address)
         .is_ok_and(|address| TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).is_ok())
 }

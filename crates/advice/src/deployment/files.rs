@@ -400,8 +400,9 @@ impl Deployment {
                 } else {
                     program
                 },
-                failure: None,
+
                 unsafe_include: file.unsafe_include(program),
+                ..Member::default()
             };
             if !file.is_sentinel() {
                 all.nodes.push(Node { member, config: Arc::new(loaded.config), ..Node::default() });

@@ -107,6 +107,12 @@ impl Node {
         !(is_on && rules.iter().rev().take_while(|rule| *rule != "resetpass").any(admits))
     }
 
+    /// Returns the user and the password with which it logs in as a replica. Without a password, it names no user.
+    pub(crate) fn replica_login(&self) -> (&str, &str) {
+        let ServerConfig { masteruser, masterauth, .. } = &*self.config;
+        (if masterauth.is_empty() { "" } else { masteruser }, masterauth)
+    }
+
     /// Whether it is known to refuse the login of a replica. That also fails with a password for a node that has none.
     pub(crate) fn refuses_replica(&self, replica: &Node) -> bool {
         let ServerConfig { masteruser, masterauth, .. } = &*replica.config;

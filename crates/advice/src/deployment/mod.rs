@@ -1,5 +1,6 @@
 //! The members of a group or a cluster, where they run, and their settings.
 
+mod comparison;
 mod files;
 mod links;
 mod logins;
@@ -13,28 +14,22 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::Serialize;
 use tanist_config::ServerConfig;
 use tanist_config::choice::{AppendFsync, MaxmemoryPolicy};
+use tanist_metrics::FailoverInfo;
+use tanist_observation::{Absence, Cause, Info};
 
+use crate::{Invocation, Survey};
+
+pub use comparison::Storage;
 pub use files::{MemberFile, missing_for_tls, read_node_file};
-pub use observed::{Fields, Listed, NodeHost, NodeState, SentinelState};
+pub use observed::{Listed, NodeHost, NodeState, SentinelState, WriteRefusal};
 pub(crate) use standing::LAG;
 pub use standing::Lapse;
+pub use tanist_observation::Program;
 
 /// Maximum difference between the clocks of a group's nodes.
 pub(crate) const MAX_SKEW: Duration = Duration::from_secs(1);
-
-/// The server that a member runs.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-#[allow(missing_docs)]
-pub enum Program {
-    #[default]
-    Tanist,
-    Redis,
-    Valkey,
-}
 
 /// What nodes and sentinels have in common.
 #[derive(Clone, Debug, Default)]
@@ -48,7 +43,9 @@ pub struct Member {
     /// Its server.
     pub program: Program,
     /// Why it did not reply. Its settings are not known then.
-    pub failure: Option<String>,
+    pub failure: Option<Absence>,
+    /// The failovers that it has recorded.
+    pub failovers: FailoverInfo,
     /// How a rewrite would break its configuration file, because of what that includes.
     pub unsafe_include: Option<&'static str>,
 }
@@ -62,6 +59,8 @@ pub struct Node {
     pub shard: usize,
     /// Whether it is the primary now, or the first one of a new deployment.
     pub is_primary: bool,
+    /// The address of the node that it follows, if it runs as a replica.
+    pub follows: Option<String>,
     /// Its directives. Nodes with the same ones share them.
     pub config: Arc<ServerConfig>,
     /// Whether it has refused `CONFIG GET`, so that `config` has the defaults where `INFO` shows no value.
@@ -159,8 +158,12 @@ pub struct Deployment {
     pub foreign_sentinels: Vec<(String, String)>,
     /// The groups with another primary for which its own sentinels announce themselves on one of its nodes.
     pub other_groups: BTreeSet<String>,
-    /// The addresses of those among `sentinels` that reply, but do not monitor the group.
-    pub idle_sentinels: Vec<String>,
+    /// The member that was asked first: its address as it was given, and its name.
+    pub entry: Option<(String, String)>,
+    /// What the nodes of a running cluster report about each other.
+    pub survey: Option<Arc<Survey>>,
+    /// What the commands in its fixes need to reach it.
+    pub invocation: Invocation,
     /// The members whose directives contradict their topology file, each with the reason.
     pub contradictions: Vec<(Member, &'static str)>,
     /// What could not be found out, each as a sentence with the reason.
@@ -220,8 +223,8 @@ impl Sentinel {
         // With Redis or Valkey on either side, the commands contain no name.
         let is_named = self.member.is_tanist() && group.nodes.iter().all(|node| node.member.is_tanist());
         let known = (is_named && self.state.is_some()).then_some(&self.other_names)?;
-        let mut stored = group.nodes.iter().filter_map(|node| node.state.as_ref()?.group.as_ref());
-        stored.find(|name| **name != group.name && !known.contains(name)).map(String::as_str)
+        let mut stored = group.nodes.iter().filter_map(|node| node.state.as_ref()?.group());
+        stored.find(|name| *name != group.name && known.iter().all(|other| other != name))
     }
 
     /// Whether it is known that a node would refuse its login.
@@ -231,8 +234,16 @@ impl Sentinel {
 }
 
 impl Member {
-    pub(crate) fn is_up(&self) -> bool {
+    /// Whether it has replied.
+    #[must_use]
+    pub fn is_up(&self) -> bool {
         self.failure.is_none()
+    }
+
+    /// Whether it could not be read for this reason.
+    #[must_use]
+    pub fn has_failed_by(&self, cause: Cause) -> bool {
+        self.failure.as_ref().is_some_and(|absence| absence.cause == cause)
     }
 
     pub(crate) fn is_tanist(&self) -> bool {
@@ -249,6 +260,17 @@ pub(crate) struct DataFile {
 }
 
 impl Node {
+    /// Returns its `INFO`, if it runs.
+    #[must_use]
+    pub fn info(&self) -> Option<&Info> {
+        self.state.as_ref().map(|state| &state.info)
+    }
+
+    /// Whether its priority allows a promotion.
+    pub(crate) fn may_lead(&self) -> bool {
+        self.config.replica_priority > 0
+    }
+
     /// Whether it runs, and is the primary or receives the primary's log.
     pub(crate) fn is_in_sync(&self) -> bool {
         self.member.is_up() && self.lapse.is_none()
@@ -309,7 +331,7 @@ impl Node {
     /// Returns how this replica would delete keys of its primary once it is promoted.
     pub(crate) fn harm_as_successor(&self, primary: &Node) -> Option<&'static str> {
         let has_expiring_data = |state: &NodeState| {
-            ["expires", "subexpiry", "keys_with_volatile_items"].iter().any(|part| state.info.total(part) > 0)
+            state.info.databases.values().any(|db| db.expiring > 0 || db.with_expiring_fields > 0)
         };
         if (self.is_too_small_for(primary) || self.is_overfull_replica()) && self.evicts() {
             Some("evicts keys")
@@ -321,13 +343,12 @@ impl Node {
 
     /// Whether its command line has another value of a directive than the one that it uses now.
     pub(crate) fn would_revert(&self, directive: &str) -> bool {
-        self.state.iter().flat_map(|state| state.info.start_options(false)).any(|name| name == directive)
+        self.state.iter().flat_map(|state| state.info.options(false)).any(|name| name == directive)
     }
 
     /// Whether a directive that its file lacks would have the default after a restart, and not come from the command line.
     pub(crate) fn has_only_its_file(&self) -> bool {
-        let reports_options =
-            self.state.as_ref().is_some_and(|state| state.info.0.contains_key("tanist_start_options"));
+        let reports_options = self.info().is_some_and(|info| info.start_options.is_some());
         reports_options || self.host().is_some_and(|host| host.has_newer_file)
     }
 
@@ -342,36 +363,14 @@ impl Node {
                 && deployment.sentinels.iter().any(|sentinel| sentinel.member.is_tanist())
     }
 
-    /// Whether its `maxmemory` is lower than that of its running primary, and than the data there.
-    pub(crate) fn is_too_small_for(&self, primary: &Node) -> bool {
-        let used = primary.state.as_ref().map_or(0, |state| state.info.number("used_memory"));
-        let limit = Some(primary.config.maxmemory).filter(|limit| *limit > 0).unwrap_or(u64::MAX);
-        (1..used.min(limit)).contains(&self.config.maxmemory)
-    }
-
-    /// Whether it is a replica that needs a tenth more than its `maxmemory`, as with other encodings than its primary. That
-    /// of a full cache is always slightly above or below the limit.
-    pub(crate) fn is_overfull_replica(&self) -> bool {
-        let counted = |NodeState { info, .. }: &NodeState| {
-            info.number("used_memory").saturating_sub(info.number("mem_not_counted_for_evict"))
-        };
-        let limit = self.config.maxmemory;
-        !self.is_primary
-            && limit > 0
-            && self.state.as_ref().map_or(0, counted).saturating_sub(limit) > limit / 10
-    }
-
     /// Whether it is a replica with keys that its primary may lack. It deletes them when it connects.
     pub(crate) fn has_other_keys(&self) -> bool {
-        self.lapse == Some(Lapse::Foreign)
-            && self.state.as_ref().is_some_and(|state| state.info.total("keys") > 0)
+        self.lapse == Some(Lapse::Foreign) && self.info().is_some_and(|info| info.keys() > 0)
     }
 
     /// Whether its log has the members of quorum commit. A replica may show the directive without that.
     pub(crate) fn knows_quorum_commit(&self) -> bool {
-        self.state
-            .as_ref()
-            .map_or(self.config.quorum_commit, |state| state.info.number("tanist_quorum_members") > 0)
+        self.info().map_or(self.config.quorum_commit, |info| info.quorum_size > Some(0))
     }
 
     /// Whether its file would end a `replica-priority 0` that has not come from the command line.
@@ -469,6 +468,12 @@ impl Deployment {
             .iter()
             .map(|node| &node.member)
             .chain(self.sentinels.iter().map(|sentinel| &sentinel.member))
+    }
+
+    /// Returns the node with this name.
+    #[must_use]
+    pub fn node(&self, name: &str) -> Option<&Node> {
+        self.nodes.iter().chain(&self.spare_nodes).find(|node| node.member.name == name)
     }
 
     /// Gives all members on a host the first zone that one of them names.

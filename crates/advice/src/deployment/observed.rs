@@ -1,26 +1,28 @@
 //! What running members report about themselves, and what their hosts show.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tanist_config::Loaded;
-use tanist_protocol::info;
+use tanist_observation::{ClusterState, Info, Monitored, SentinelInfo};
+use tanist_protocol::NodeStatus;
 
 use crate::units::Bytes;
 
-/// The fields of `INFO`.
-#[derive(Clone, Debug, Default)]
-pub struct Fields(pub BTreeMap<String, String>);
-
-/// The state of a running node. A field is `None` or empty if the node has refused the command for it.
+/// The state of a running node. A field is `None` or empty if the node was not asked for it, or has refused the command.
 #[derive(Clone, Debug, Default)]
 pub struct NodeState {
-    /// All sections of `INFO`.
-    pub info: Fields,
-    /// Its id among the members of quorum commit; empty for Redis and Valkey.
-    pub member_id: String,
-    /// The name of its group, which a node of Tanist stores in its first election.
-    pub group: Option<String>,
+    /// Its `INFO`.
+    pub info: Info,
+    /// Its reply to `TANIST STATUS`, which Redis and Valkey lack.
+    pub status: Option<NodeStatus>,
+    /// What it reports about its cluster, if it is in cluster mode.
+    pub cluster: Option<Arc<ClusterState>>,
+    /// Why it has refused to queue a write.
+    pub refusal: Option<WriteRefusal>,
+    /// For the users that the sentinels report, the commands of a failover that they may not run.
+    pub denied_commands: BTreeMap<String, Vec<&'static str>>,
     /// The lines of `ACL LIST`. They have hashes of passwords, so they are only compared.
     pub users: Option<Vec<String>>,
     /// The duration of the slowest command in `SLOWLOG`.
@@ -39,14 +41,19 @@ pub struct NodeState {
     pub queue: Option<&'static str>,
     /// How much its log has grown in a second, if it is a primary.
     pub log_rate: Bytes,
-    /// The sections `replication` and `keyspace` half a second later, if it has a replica or a primary.
-    pub later: Option<Fields>,
-    /// Whether it imports or exports a slot with `CLUSTER SETSLOT`.
-    pub has_open_slot: bool,
-    /// The nodes of its cluster to which its link on the bus is down.
-    pub broken_links: Vec<String>,
+    /// Its `INFO` half a second later, if it has a replica or a primary.
+    pub later: Option<Info>,
     /// Only if it runs on the observer's host.
     pub host: Option<NodeHost>,
+}
+
+/// Why a primary does not accept a write.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum WriteRefusal {
+    /// It has not replied in time.
+    Held,
+    /// The error reply, which begins with its code.
+    Error(String),
 }
 
 /// What only the host of a node shows.
@@ -93,6 +100,14 @@ pub struct NodeHost {
 /// The state of a running sentinel.
 #[derive(Clone, Debug, Default)]
 pub struct SentinelState {
+    /// Its `INFO`, unless the user may not read that.
+    pub info: Option<SentinelInfo>,
+    /// Its description of the group.
+    pub group: Monitored,
+    /// The primary that it names to clients.
+    pub named: Option<String>,
+    /// The number of sentinels that can vote by its `CKQUORUM`, with itself.
+    pub votes: Option<usize>,
     /// The primary, the replicas and the other sentinels in its lists.
     pub listed: Vec<Listed>,
     /// The number of replicas that it monitors, including those that it does not list.
@@ -110,59 +125,44 @@ pub struct Listed {
     pub is_sentinel: bool,
     /// Whether it has one of the flags `s_down` and `disconnected`.
     pub is_unusable: bool,
+    /// The error with which it has rejected a login or a command of the sentinel.
+    pub refusal: Option<String>,
 }
 
-impl Fields {
-    /// Returns the value of a field; empty if there is none.
+impl NodeState {
+    /// Returns the name of its group, which a node of Tanist stores in its first election.
     #[must_use]
-    pub fn text(&self, name: &str) -> &str {
-        self.0.get(name).map_or("", String::as_str)
+    pub fn group(&self) -> Option<&str> {
+        self.status.as_ref().map(|status| status.group.as_str()).filter(|name| !name.is_empty())
     }
 
-    /// Returns the value of a field as a count; 0 if it is none.
-    #[must_use]
-    pub fn number(&self, name: &str) -> u64 {
-        self.text(name).parse().unwrap_or(0)
-    }
-
-    /// Returns the sum of a part, such as `keys`, over all databases.
-    #[must_use]
-    pub fn total(&self, part: &str) -> u64 {
-        self.by_database(part).map(|(_, count)| count).fold(0, u64::saturating_add)
-    }
-
-    /// Returns that part of each database, with the name of its field.
-    pub(super) fn by_database(&self, part: &str) -> impl Iterator<Item = (&String, u64)> {
-        let is_database =
-            |name: &str| name.strip_prefix("db").is_some_and(|rest| rest.parse::<u32>().is_ok());
-        let lines = self.0.iter().filter(move |(name, _)| is_database(name));
-        lines.filter_map(|(name, line)| Some((name, info::part(line, part)?.parse().ok()?)))
-    }
-
-    /// Returns the directives on the command line of a Tanist node that still have their values, or the others.
-    pub fn start_options(&self, are_kept: bool) -> impl Iterator<Item = &str> {
-        let options = info::parts(self.text("tanist_start_options"));
-        options.filter(move |(_, state)| (*state == "kept") == are_kept).map(|(name, _)| name)
+    /// Whether it has this id among the members of quorum commit.
+    pub(crate) fn has_id(&self, id: &str) -> bool {
+        self.status.as_ref().is_some_and(|status| status.node_id.to_string() == id)
     }
 
     /// Returns the addresses of the connected replicas, as they announce them.
     pub fn replicas(&self) -> impl Iterator<Item = String> {
-        self.replicas_within(u64::MAX)
+        self.info.real_replicas().map(|replica| replica.address.to_string())
     }
 
     /// The same without those that have stopped acknowledging, as a frozen one does.
     pub(crate) fn acknowledging_replicas(&self) -> impl Iterator<Item = String> {
-        self.replicas_within(1)
+        let recent = self.info.real_replicas().filter(|replica| replica.lag_seconds <= Some(1));
+        recent.map(|replica| replica.address.to_string())
+    }
+}
+
+impl SentinelState {
+    /// Returns its user on the nodes, which is empty without a password; `None` if it does not report that.
+    #[must_use]
+    pub fn user(&self) -> Option<&str> {
+        self.info.as_ref()?.users.get(&self.group.name).map(String::as_str)
     }
 
-    fn replicas_within(&self, seconds: u64) -> impl Iterator<Item = String> {
-        let lag = |line| info::part(line, "lag").and_then(|lag| lag.parse().ok()).unwrap_or(0);
-        let lines = self.0.iter().filter(move |(name, line)| info::is_replica(name) && seconds >= lag(line));
-        lines.filter_map(|(_, line)| {
-            // A tool that fetches a backup has no port, and is never online.
-            let port = info::part(line, "port")
-                .filter(|port| *port != "0" || info::part(line, "state") == Some("online"))?;
-            Some(format!("{}:{port}", info::part(line, "ip")?))
-        })
+    /// Whether it reports that it cannot store a vote.
+    #[must_use]
+    pub fn has_disk_fault(&self) -> bool {
+        self.info.as_ref().is_some_and(|info| info.process.has_disk_fault())
     }
 }

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use tanist_protocol::{DiskCondition, Identity, Kinship, Objection, info};
+use tanist_observation::{Info, Replica};
+use tanist_protocol::{DiskCondition, Kinship};
 
-use super::{Deployment, Fields, Node, NodeState};
+use super::{Deployment, Node, NodeState};
 use crate::outcome::Loss;
 
 /// The assumed lag of a replica. It is usually milliseconds, but no setting limits it.
@@ -93,8 +94,8 @@ impl Deployment {
         };
         let most = self.sentinels.iter().filter_map(|sentinel| sentinel.state.as_ref()).map(unlisted).max();
         let is_found = |node: &&Node| {
-            let is_hidden = !node.config.replica_announced
-                || node.state.as_ref().is_some_and(|state| state.info.text("replica_announced") == "0");
+            let is_hidden =
+                !node.config.replica_announced || node.info().is_some_and(|info| info.is_unannounced);
             is_hidden && !node.is_primary && node.lapse != Some(Lapse::Chained)
         };
         most.unwrap_or(0).saturating_sub(self.nodes.iter().filter(is_found).count())
@@ -110,82 +111,53 @@ impl Deployment {
             return false;
         };
         is_linked(node)
-            && primary.info.replicas().all(|name| name != node.member.name)
-            && primary.info.replicas().count() < shard().filter(|other| is_linked(other)).count()
+            && primary.replicas().all(|name| name != node.member.name)
+            && primary.replicas().count() < shard().filter(|other| is_linked(other)).count()
     }
-}
-
-impl Fields {
-    fn identity(&self) -> Option<Identity> {
-        Identity::of_info(|name| self.0.get(name).map(String::as_str))
-    }
-
-    /// Returns why the replica with this `INFO` keeps its data instead of copying its primary.
-    pub(crate) fn objection(&self) -> Option<Objection> {
-        Objection::parse(self.text("tanist_refusal"))
-    }
-}
-
-/// Whether the log of a primary contains that of a replica.
-fn is_prefix(replica: &Fields, primary: &Fields) -> bool {
-    [("master_replid", "master_repl_offset"), ("master_replid2", "second_repl_offset")].iter().any(
-        |(id, end)| {
-            primary.text(id) == replica.text("master_replid")
-                && primary.number(end) >= replica.number("master_repl_offset")
-        },
-    )
 }
 
 fn lapse(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<Lapse> {
-    let own = &node.state.as_ref()?.info;
-    if own.text("role") == "master" && own.text("tanist_role") != "idle" {
+    let here @ NodeState { info: own, .. } = node.state.as_ref()?;
+    if own.is_primary() {
         return Some(Lapse::Primary);
     }
-    let theirs = primary.state.as_ref().map(|state| &state.info);
-    let kinship = Kinship::between(own.identity(), theirs.and_then(Fields::identity));
-    if own.objection().is_some() || kinship == Kinship::Foreign {
+    let theirs = primary.info();
+    let kinship = Kinship::between(own.identity, theirs.and_then(|theirs| theirs.identity));
+    if own.objection.is_some() || kinship == Kinship::Foreign {
         return Some(Lapse::Foreign);
     }
-    if own.text("master_link_status") != "up" {
+    // The end of its history in the log of its primary, if that replies.
+    let common = theirs.map(|theirs| theirs.end_of(&own.replication_id));
+    if !own.is_linked() {
         // Redis reports offset 1 before its first sync.
-        let has_log = own.total("keys") > 0 || own.number("master_repl_offset") > 1;
-        let has_other_data = has_log && theirs.is_some_and(|theirs| !is_prefix(own, theirs));
+        let has_log = own.keys() > 0 || own.offset > 1;
+        let has_other_data = has_log && common.is_some_and(|end| end < Some(own.offset));
         return Some(if has_other_data { Lapse::Foreign } else { Lapse::Disconnected });
-    }
-    let has_its_log = |theirs: &Fields| {
-        [theirs.text("master_replid"), theirs.text("master_replid2")].contains(&own.text("master_replid"))
-    };
-    if !theirs.is_none_or(has_its_log) {
+    } else if common == Some(None) {
         return Some(Lapse::Foreign);
-    } else if replicas.contains(format!("{}:{}", own.text("master_host"), own.text("master_port")).as_str()) {
+    } else if node.follows.as_deref().is_some_and(|upstream| replicas.contains(upstream)) {
         return Some(Lapse::Chained);
     }
-    let theirs = theirs?;
-    let (here, there) = (node.state.as_ref()?, primary.state.as_ref()?);
-    let has_diverged =
-        own.text("tanist_own_changes") == "1" || !node.member.is_tanist() && here.lacks_any_key_of(there);
+    let there @ NodeState { info: Info { members, quorum, .. }, .. } = primary.state.as_ref()?;
+    let has_diverged = own.has_own_changes || !node.member.is_tanist() && here.lacks_any_key_of(there);
     if here.has_reached(there) && here.lacks_keys_of(there) || has_diverged {
         return Some(Lapse::Altered);
     } else if here.has_reached(there) && there.lacks_keys_of(here) && node.config.replica_read_only {
         return Some(Lapse::Fuller);
     }
-    let members: Vec<_> = info::Member::all(|name| theirs.0.get(name).map(String::as_str)).collect();
-    let is_it =
-        |member: &&info::Member<'_>| member.id == node.state.as_ref().map_or("", |state| &state.member_id);
-    match members.iter().find(is_it) {
+    let id = here.status.as_ref().map(|status| status.node_id.to_string());
+    let is_alone = members.len() == 2 && quorum.as_ref().is_some_and(|quorum| quorum.in_sync == 1);
+    match members.iter().find(|member| Some(&member.id) == id.as_ref()) {
         _ if members.is_empty() => None,
         None => Some(Lapse::Outsider),
-        Some(member) if member.state == Some(info::MemberState::Lost) => Some(Lapse::Dropped),
-        Some(_) => {
-            (members.len() == 2 && theirs.text("tanist_quorum_in_sync") == "1").then_some(Lapse::Dropped)
-        }
+        Some(member) => (member.is_lost || is_alone).then_some(Lapse::Dropped),
     }
 }
 
 impl Node {
     /// Whether it is a Tanist node that ignores `replicaof` at its start for that reason.
     pub(crate) fn has_role_from_sentinels(&self) -> bool {
-        self.state.as_ref().is_some_and(|state| state.group.is_some())
+        self.state.as_ref().is_some_and(|state| state.group().is_some())
     }
 
     pub(crate) fn has_only_snapshots(&self) -> bool {
@@ -195,9 +167,8 @@ impl Node {
     /// Whether it relies on a snapshot, and has keys from before its last one, which its host does not show.
     pub(crate) fn lacks_snapshot(&self) -> bool {
         let has_saved_keys = |NodeState { info, .. }: &NodeState| {
-            let saves = info.number("rdb_saves").saturating_sub(info.number("rdb_bgsave_in_progress"));
-            let had_file = saves + info.number("rdb_last_load_keys_loaded") > 0;
-            info.total("keys") > if had_file { 0 } else { info.number("rdb_changes_since_last_save") }
+            let had_file = info.saves > Some(info.is_saving.into()) || info.loaded_keys > Some(0);
+            info.keys() > if had_file { 0 } else { info.unsaved_changes }
         };
         !self.config.appendonly
             && self.host().is_some_and(|host| !host.has_snapshot)
@@ -206,71 +177,51 @@ impl Node {
 }
 
 impl NodeState {
-    fn readings(&self) -> impl Iterator<Item = &Fields> {
+    fn readings(&self) -> impl Iterator<Item = &Info> {
         [&self.info].into_iter().chain(&self.later)
     }
 
     /// Whether this replica has caught up with the first reading of its primary.
     fn has_reached(&self, primary: &NodeState) -> bool {
-        let reached = self.readings().map(|own| own.number("master_repl_offset")).max().unwrap_or(0);
-        reached + IDLE_BYTES >= primary.info.number("master_repl_offset")
+        self.readings().any(|own| own.offset.saturating_add(IDLE_BYTES) >= primary.info.offset)
     }
 
     /// Whether one of its databases has had fewer keys than that of its primary at the same position of the log.
     fn lacks_any_key_of(&self, primary: &NodeState) -> bool {
         self.readings().any(|own| {
-            let (offset, keys) =
-                (own.number("master_repl_offset"), BTreeMap::from_iter(own.by_database("keys")));
-            let level = primary
-                .readings()
-                .filter(|theirs| offset > 0 && theirs.number("master_repl_offset") == offset);
-            level
-                .flat_map(|theirs| theirs.by_database("keys"))
-                .any(|(db, count)| *keys.get(db).unwrap_or(&0) < count)
+            let keys = |number| own.databases.get(number).map_or(0, |db| db.keys);
+            let level = primary.readings().filter(|theirs| own.offset > 0 && theirs.offset == own.offset);
+            level.flat_map(|theirs| &theirs.databases).any(|(number, db)| keys(number) < db.keys)
         })
     }
 
     /// Whether it has had clearly fewer keys than another node all the time.
     fn lacks_keys_of(&self, other: &NodeState) -> bool {
-        let own = self.readings().map(|own| own.total("keys")).max().unwrap_or(0);
-        let theirs = other.readings().map(|theirs| theirs.total("keys")).min().unwrap_or(0);
-        let has_evicted = self.info.number("evicted_keys") > 0 && self.info.text("role") != "master";
+        let own = self.readings().map(Info::keys).max().unwrap_or(0);
+        let theirs = other.readings().map(Info::keys).min().unwrap_or(0);
+        let has_evicted = self.info.evicted_keys > 0 && self.info.is_replica;
         own + MIN_MISSING < theirs * if has_evicted { 98 } else { 90 } / 100
     }
 
     /// Whether this process may have received `CONFIG SET`, so that it may start with other settings.
     #[must_use]
     pub fn was_reconfigured(&self) -> bool {
-        self.is_before_redis_7() || self.has_run(&["config|set", "config|resetstat"])
+        self.info.process.is_before_redis_7() || self.has_run(&["config|set", "config|resetstat"])
     }
 
     /// Whether its statistics have one of these commands.
     pub(crate) fn has_run(&self, commands: &[&str]) -> bool {
-        commands.iter().any(|command| !self.info.text(&format!("cmdstat_{command}")).is_empty())
+        commands.iter().any(|command| self.info.calls.contains_key(*command))
     }
 
-    /// Whether its server has neither statistics of subcommands nor a manifest.
-    pub(crate) fn is_before_redis_7(&self) -> bool {
-        let major = self.info.text("redis_version").split('.').next();
-        major.and_then(|major| major.parse::<u32>().ok()).is_some_and(|major| major < 7)
-    }
-
-    /// Whether a rewrite of its append-only file runs or is scheduled.
-    pub(crate) fn is_rewriting(&self) -> bool {
-        self.info.number("aof_rewrite_in_progress") + self.info.number("aof_rewrite_scheduled") > 0
-    }
-
-    /// The same, or whether the last one has failed.
+    /// Whether a rewrite of its append-only file runs, is scheduled, or has failed.
     pub(crate) fn awaits_rewrite(&self) -> bool {
-        self.is_rewriting() || self.info.text("aof_last_bgrewrite_status") == "err"
+        self.info.is_rewriting() || self.info.has_failed_rewrite
     }
 
     /// Whether a backup or a full resync is reading its data.
     pub(crate) fn sends_snapshot(&self) -> bool {
-        self.info
-            .0
-            .iter()
-            .any(|(name, line)| info::is_replica(name) && info::part(line, "state") != Some("online"))
+        self.info.replicas.iter().any(|replica| !replica.is_online)
     }
 
     /// Whether a command may have changed the role of this process.
@@ -281,31 +232,28 @@ impl NodeState {
 
     /// Whether it reports a disk that is slow or hangs, or has a sync pending after a late one.
     pub(crate) fn has_slow_disk(&self) -> bool {
-        DiskCondition::parse(self.info.text("tanist_disk_state")) == Some(DiskCondition::Slow)
-            || self.info.text("tanist_version").is_empty()
-                && self.info.number("aof_delayed_fsync") > 0
-                && self.info.number("aof_pending_bio_fsync") > 0
+        let Info { process, delayed_syncs, pending_syncs, .. } = &self.info;
+        process.disk == Some(DiskCondition::Slow)
+            || !process.is_tanist() && *delayed_syncs > Some(0) && *pending_syncs > Some(0)
     }
 
     /// Like [`NodeState::was_reconfigured`], for the directives of its files. Only Tanist shows that.
     pub(crate) fn has_other_files(&self) -> bool {
-        self.was_reconfigured() && self.info.text("tanist_files_reconfigured") != "0"
+        self.was_reconfigured() && !self.info.has_files_of_start
     }
 
     /// Returns the writes of this primary that its slowest replica lacks. All of them have reported the offset `least`.
     pub(crate) fn lag(&self, least: u64) -> Loss {
-        let of_replica = |line: &String| {
-            let part = |name| info::part(line, name).and_then(|value| value.parse::<u64>().ok()).unwrap_or(0);
-            let bytes = self.info.number("master_repl_offset").saturating_sub(part("offset").max(least));
+        let of_replica = |replica: &Replica| {
+            let bytes = self.info.offset.saturating_sub(replica.offset.map_or(least, |own| own.max(least)));
             match bytes.saturating_mul(1000).checked_div(self.log_rate.0).map(Duration::from_millis) {
-                _ if info::part(line, "state") != Some("online") => Loss::None,
-                _ if part("lag") > REPORTED_LAG.as_secs() => Loss::Unlimited,
+                _ if !replica.is_online => Loss::None,
+                _ if replica.lag_seconds > Some(REPORTED_LAG.as_secs()) => Loss::Unlimited,
                 Some(time) if bytes > IDLE_BYTES && time > REPORTED_LAG => Loss::Writes(time),
                 None if bytes > IDLE_BYTES => Loss::Unlimited,
                 _ => Loss::None,
             }
         };
-        let lines = self.info.0.iter().filter(|(name, _)| info::is_replica(name));
-        lines.map(|(_, line)| of_replica(line)).fold(Loss::Writes(LAG), Loss::max)
+        self.info.replicas.iter().map(of_replica).fold(Loss::Writes(LAG), Loss::max)
     }
 }

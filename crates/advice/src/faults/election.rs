@@ -141,11 +141,9 @@ impl<'a> Scene<'_, 'a> {
         {
             return false;
         }
-        let connected = self
-            .primary
-            .state
-            .as_ref()
-            .map(|state| state.info.number("tanist_quorum_witnesses_connected") as usize);
+        let connected = self.primary.state.as_ref().map(|state| {
+            state.info.quorum.as_ref().and_then(|quorum| quorum.witnesses_connected).unwrap_or(0)
+        });
         let absent = connected.map_or(0, |connected| MAX_WITNESSES.saturating_sub(connected));
         if self.case.deployment.is_cluster {
             let all = self.voters.witnesses(self.shard, self.nodes);

@@ -46,17 +46,14 @@ const FIELD_EXPIRY: [&str; 7] =
 /// Returns what the files of a node lack after a crash of its process, or after a power failure, with the reason.
 pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, &'static str) {
     let config = &node.config;
-    let has_failed = |field| node.state.as_ref().is_some_and(|state| state.info.text(field) == "err");
+    let info = node.info();
     let host = node.host();
     let was_changed = node.state.as_ref().is_some_and(NodeState::was_reconfigured);
     // Redis and Valkey do not show whether a rewrite is the first one after `CONFIG SET appendonly yes` or a full resync.
     let is_first_rewrite =
-        node.state.as_ref().is_some_and(|state @ NodeState { info, .. }| match node.member.is_tanist() {
-            true => info.number("tanist_aof_incomplete") > 0,
-            false => {
-                (was_changed || !node.is_primary || info.number("second_repl_offset") > 0)
-                    && state.is_rewriting()
-            }
+        node.state.as_ref().is_some_and(|NodeState { info, .. }| match node.member.is_tanist() {
+            true => info.has_incomplete_aof,
+            false => (was_changed || !node.is_primary || info.second_offset > Some(0)) && info.is_rewriting(),
         });
     // Without `CONFIG SET`, the setting has come from the command line.
     let is_off_in_file = host.and_then(|host| host.file.as_ref()).is_some_and(|file| {
@@ -84,7 +81,9 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
         (true, _) if is_off_in_file => (Loss::Unlimited, "its configuration file lacks appendonly yes"),
         (true, _) if is_first_rewrite => (Loss::Unlimited, "its append-only file may not be complete yet"),
         (false, _) if config.save.is_empty() => (Loss::All, "it stores nothing on disk"),
-        (false, _) if has_failed("rdb_last_bgsave_status") => (Loss::Unlimited, "its snapshots fail"),
+        (false, _) if info.is_some_and(|info| info.has_failed_save) => {
+            (Loss::Unlimited, "its snapshots fail")
+        }
         (false, _) if node.state.as_ref().is_some_and(NodeState::sends_snapshot) => {
             (Loss::Unlimited, "it saves no snapshot while it sends one")
         }
@@ -92,7 +91,9 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
             let next = node.restarted().map_or(Loss::None, |next| snapshot_loss(case, &next));
             (snapshot_loss(case, node).max(next), "it loads its last snapshot")
         }
-        _ if has_failed("aof_last_write_status") => (Loss::Unlimited, "it cannot write its append-only file"),
+        _ if info.is_some_and(|info| info.has_failed_append) => {
+            (Loss::Unlimited, "it cannot write its append-only file")
+        }
         _ if node.state.as_ref().is_some_and(NodeState::has_slow_disk) => {
             (Loss::Unlimited, "its disk is slow or hangs")
         }
@@ -128,16 +129,18 @@ pub(crate) fn obstacle_to_replay(node: &Node) -> Option<(&'static str, &'static 
     if node.member.is_tanist() || !node.config.appendonly {
         return None;
     }
-    let is_since = |field, first: [u32; 2]| {
-        let version = node.state.as_ref().map_or("", |state| state.info.text(field));
-        version.split('.').map_while(|part| part.parse::<u32>().ok()).ge(first)
+    let is_since = |version: Option<&String>, first: [u32; 2]| {
+        version.is_some_and(|version| version.split('.').map_while(|part| part.parse::<u32>().ok()).ge(first))
     };
+    let process = node.info().map(|info| &info.process);
     let state = node.state.as_ref();
     let has_sorted = state.is_some_and(|state| state.has_run(&["sort"]));
-    let expires_fields =
-        state.is_some_and(|state| state.has_run(&FIELD_EXPIRY) || state.info.total("subexpiry") > 0);
+    let expires_fields = state.is_some_and(|state| {
+        state.has_run(&FIELD_EXPIRY) || state.info.total(|db| db.with_expiring_fields) > 0
+    });
     // Files do not show the version. Only these are known to ignore the user while they load.
-    let ignores_user = is_since("redis_version", [8, 8]) && !has_sorted || is_since("valkey_version", [9, 1]);
+    let ignores_user = is_since(process.and_then(|own| own.redis_version.as_ref()), [8, 8]) && !has_sorted
+        || is_since(process.and_then(|own| own.valkey_version.as_ref()), [9, 1]);
     if renamed_logged_command(node).is_some() {
         Some((
             "it writes a renamed command to its append-only file, and then does not start",
@@ -165,9 +168,8 @@ pub(crate) fn snapshot_loss(case: &Case<'_>, node: &Node) -> Loss {
     // Servers wait for more than that many whole seconds.
     let pause = reached.map(|point| Duration::from_secs(point.seconds.saturating_add(1))).min();
     // The pause begins when a snapshot is complete, and the next one counts only when that is, too.
-    let fields = ["rdb_last_bgsave_time_sec", "rdb_current_bgsave_time_sec"];
     let measured =
-        node.state.iter().flat_map(|state| fields.map(|field| Duration::from_secs(state.info.number(field))));
-    let duration = measured.fold(case.load_time(node), Duration::max);
+        node.info().into_iter().flat_map(|info| [info.last_save_seconds, info.current_save_seconds]);
+    let duration = measured.flatten().map(Duration::from_secs).fold(case.load_time(node), Duration::max);
     pause.map_or(Loss::Unlimited, |pause| Loss::Writes(pause.saturating_add(duration.saturating_mul(2))))
 }

@@ -252,8 +252,7 @@ impl<'a> Scene<'_, 'a> {
     fn lag(&self) -> (Loss, String) {
         // Redis and Valkey acknowledge only once a second, so the replicas themselves show more.
         let replicas = self.nodes.iter().filter(|node| !self.is_primary(node) && node.is_in_sync());
-        let least =
-            replicas.filter_map(|node| Some(node.state.as_ref()?.info.number("slave_repl_offset"))).min();
+        let least = replicas.filter_map(|node| Some(node.info()?.log_end())).min();
         let lag =
             self.primary.state.as_ref().map_or(Loss::Writes(LAG), |state| state.lag(least.unwrap_or(0)));
         (lag, "the replica lacks the writes that it had not received".to_owned())
@@ -271,7 +270,7 @@ impl<'a> Scene<'_, 'a> {
         let (all, left) = (self.nodes.len(), self.survivors().count());
         match &self.primary.state {
             _ if !self.has_quorum_commit() => (all, left),
-            Some(state) => (state.info.number("tanist_quorum_members").max(1) as usize, left),
+            Some(state) => (state.info.quorum_size.unwrap_or(1).max(1), left),
             None => (all.min(MAX_MEMBERS), left.saturating_sub(all.saturating_sub(MAX_MEMBERS))),
         }
     }

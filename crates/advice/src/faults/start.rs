@@ -95,7 +95,7 @@ pub(super) fn doubt_about_start(node: &Node) -> Option<&'static str> {
         Some("a file that its start needs is missing")
     } else if config.appendonly && host.is_some_and(|host| host.lacks_append_only_file) {
         Some("the append-only file that it writes is not in its dir")
-    } else if state.has_other_files() && state.info.text("config_file").is_empty() {
+    } else if state.has_other_files() && state.info.process.config_file.is_none() {
         Some("it has received CONFIG SET, and has no configuration file that keeps the result")
     } else if node.lacks_snapshot() {
         Some("its snapshot file is missing or outdated")

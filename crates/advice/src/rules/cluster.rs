@@ -1,17 +1,18 @@
 //! The rules about clusters.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use tanist_observation::SLOTS;
+
 use super::Severity::{Critical, Note, Warning};
-use super::{Fix, Found, Rule, Source};
+use super::{Effect, Fix, Found, Rule, Source};
 use crate::case::Case;
 use crate::deployment::{Node, Program, listens_widely};
 use crate::outcome::Fault;
 use crate::requirements::Input;
+use crate::survey::crowded_place;
 use crate::units::{counted, time};
-
-const SLOTS: u64 = tanist_types::HashSlot::COUNT as u64;
 
 pub(super) const RULES: &[Rule] = &[
     Rule::new(
@@ -98,50 +99,93 @@ fn unprotected(case: &Case<'_>, found: &mut Found) {
     misleading_places(case, found);
     // With requirements, the rules for loss and downtime decide whether it matters.
     let matters = !case.needs.checks(Input::Survive) || case.needs.faults.contains(&Fault::Host);
+    // The table of faults of a design has these weaknesses.
+    let of_voters = Warning.only_if(matters && case.deployment.is_running);
     for shard in &case.shards {
         let Node { member, config, .. } = shard[0];
         let effect = if config.cluster_require_full_coverage { "the whole cluster" } else { "its slots" };
+        let hosts: Vec<&str> = shard.iter().map(|node| &*node.member.host).collect();
         if shard.len() == 1 {
-            found.at(
-                member,
-                Warning.only_if(matters),
-                format!("it has no replica, and its failure stops {effect}"),
-                Fix::Remedy,
-            );
-        } else if shard.iter().all(|node| node.member.host == member.host) {
+            let own = shard[0].state.as_ref().and_then(|state| state.cluster.as_ref()?.map.own());
+            let fix = own.map_or(Fix::Remedy, |own| {
+                let remedy = found.rule.remedy;
+                Fix::Text(format!(
+                    "{remedy} An empty node of the cluster only needs `CLUSTER REPLICATE {}`.",
+                    super::quoted(&own.id)
+                ))
+            });
+            let evidence = format!("it has no replica, and its failure stops {effect}");
+            found.at(member, Warning.only_if(matters), evidence, fix).causes(Effect::Defect);
+        } else if hosts.iter().all(|host| *host == member.host) {
             let evidence = format!("its replicas are on its own host, whose failure stops {effect}");
-            found.at(member, Warning.only_if(matters && case.spans_hosts()), evidence, Fix::Remedy);
+            found
+                .at(member, Warning.only_if(matters && case.spans_hosts()), evidence, Fix::Remedy)
+                .causes(case.spans_hosts().then_some(Effect::Defect));
+        } else if let Some(host) = crowded_place(&hosts).filter(|_| shard[0].knows_quorum_commit()) {
+            let evidence = format!("its shard has no majority for quorum commit without the host {host}");
+            found.at(member, of_voters, evidence, Fix::text("Remove a node there.")).causes(Effect::Defect);
+        }
+        if shard.len() > 1 && shard[1..].iter().all(|node| node.config.cluster_replica_no_failover) {
+            let evidence = "no replica would replace it automatically; they have the flag nofailover";
+            found
+                .at(member, Note, evidence, Fix::text("Set `cluster-replica-no-failover no` on one."))
+                .causes(Effect::Surprise);
+        }
+        if shard[0]
+            .state
+            .as_ref()
+            .and_then(|state| state.cluster.as_ref())
+            .is_some_and(|own| own.info.awaits_witness)
+        {
+            let fix = Fix::text("Wait for up to half a minute.");
+            found.at(member, Note, "it is changing its witnesses", fix).causes(Effect::Defect);
         }
     }
-    if case.shards.len() < 3
-        && case.deployment.nodes.iter().any(|node| node.member.is_up() && !node.member.is_tanist())
-    {
-        let evidence = format!(
-            "the cluster has {}, and a failover needs a majority of their primaries",
-            counted(case.shards.len(), "shard")
-        );
-        found.add(Warning, evidence, Fix::text("Use at least three shards."));
+    let primaries = case.running().filter(|(node, state)| node.is_primary && state.info.is_primary());
+    if BTreeSet::from_iter(primaries.map(|(node, _)| node.knows_quorum_commit())).len() > 1 {
+        let fix = Fix::text("Give all nodes the same value of `quorum-commit`.");
+        found.add(Note, "only some shards have quorum commit", fix).causes(Effect::Surprise);
     }
+    let nodes = || case.deployment.nodes.iter().chain(&case.deployment.spare_nodes);
+    let (severity, evidence, fix) = if case.shards.len() < 3 && !case.is_only_tanist() {
+        let shards = counted(case.shards.len(), "shard");
+        (
+            Warning,
+            &*format!("the cluster has {shards}, and a failover needs a majority of their primaries"),
+            "Use at least three shards.",
+        )
+    } else if nodes().count() < 3 {
+        (of_voters, "a failover needs a majority, and so a cluster with at least three nodes", "Add a node.")
+    } else if BTreeSet::from_iter(nodes().map(|node| &node.member.host)).len() == 2 {
+        (of_voters, "with two hosts, the loss of one can leave no majority", "Add a third.")
+    } else {
+        return;
+    };
+    found.add(severity, evidence, Fix::text(fix)).causes(Effect::Defect);
 }
 
 fn down(case: &Case<'_>, found: &mut Found) {
-    for (node, state) in case.running().filter(|(_, state)| !state.info.text("cluster_state").is_empty()) {
-        let evidence = match SLOTS.saturating_sub(state.info.number("cluster_slots_assigned")) {
-            0 if state.info.text("cluster_state") == "ok" => continue,
+    for (node, cluster) in case.in_cluster() {
+        let evidence = match SLOTS.saturating_sub(cluster.info.assigned_slots) {
+            0 if cluster.info.is_up => continue,
             0 => "it reports that the cluster is down".to_owned(),
-            count => format!("its map has no owner for {}", counted(count as usize, "slot")),
+            count => format!("its map has no owner for {}", counted(count.into(), "slot")),
         };
         found.at(&node.member, Critical, evidence, Fix::Remedy);
     }
 }
 
 fn open_slot(case: &Case<'_>, found: &mut Found) {
-    // Tanist moves a slot as a whole, and closes it by itself.
     for (Node { member, .. }, _) in
-        case.running().filter(|(node, state)| state.has_open_slot && !node.member.is_tanist())
+        case.in_cluster().filter(|(_, own)| own.map.own().is_some_and(|own| own.is_moving))
     {
-        let severity = if member.program == Program::Redis { Critical } else { Warning };
-        found.at(member, severity, "it imports or exports a slot", Fix::Remedy);
+        let severity = match member.program {
+            Program::Redis => Critical,
+            Program::Valkey => Warning,
+            // It moves a slot as a whole, and closes it by itself.
+            Program::Tanist => Note,
+        };
+        found.at(member, severity, "it imports or exports a slot", Fix::Remedy).causes(Effect::Surprise);
     }
 }
 
@@ -154,17 +198,16 @@ fn stale(case: &Case<'_>, found: &mut Found) {
             config.cluster_node_timeout.saturating_mul(config.cluster_replica_validity_factor.into()),
         );
         let limit = limit.saturating_add(Duration::from_secs(config.repl_ping_replica_period.into()));
-        let evidence =
-            match state.info.text("master_link_down_since_seconds").parse::<i64>().map(u64::try_from) {
-                Ok(Err(_)) => "it has never reached its primary".to_owned(),
-                Ok(Ok(seconds)) if Duration::from_secs(seconds) > limit => {
-                    format!(
-                        "its link has been down for {seconds} s, and it takes over only within {}",
-                        time(limit)
-                    )
-                }
-                _ => continue,
-            };
+        let evidence = match state.info.seconds_without_link.map(u64::try_from) {
+            Some(Err(_)) => "it has never reached its primary".to_owned(),
+            Some(Ok(seconds)) if Duration::from_secs(seconds) > limit => {
+                format!(
+                    "its link has been down for {seconds} s, and it takes over only within {}",
+                    time(limit)
+                )
+            }
+            _ => continue,
+        };
         found.at(member, Critical, evidence, Fix::Remedy);
     }
 }
@@ -202,8 +245,9 @@ fn bus(case: &Case<'_>, found: &mut Found) {
                 .iter()
                 .any(|spare| spare.member.is_up() && spare.member.name == **name)
     };
-    for (node, state) in case.running() {
-        if let Some(other) = state.broken_links.iter().find(replies) {
+    for (node, cluster) in case.in_cluster() {
+        let broken = cluster.map.nodes().iter().filter(|other| other.is_disconnected);
+        if let Some(other) = broken.map(|other| &other.address).find(replies) {
             found.at(
                 &node.member,
                 Critical,

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use tanist_config::choice::AppendFsync;
+use tanist_protocol::DiskCondition;
 
 use super::Severity::{Critical, Warning};
-use super::{Fix, Found, Rule, Source, unsaved};
+use super::{Effect, Fix, Found, Rule, Source, unsaved};
 use crate::case::Case;
 use crate::deployment::{Node, NodeState, host_name, is_loopback};
 use crate::faults::{conflict_with_files, obstacle_to_replay, renamed_logged_command, snapshot_loss};
@@ -222,7 +223,7 @@ fn snapshots_only(case: &Case<'_>, found: &mut Found) {
 }
 
 fn append_only_not_active(case: &Case<'_>, found: &mut Found) {
-    for (node, _) in case.running().filter(|(_, state)| state.info.text("aof_enabled") == "0") {
+    for (node, _) in case.running().filter(|(_, state)| !state.info.has_aof) {
         if node.host().and_then(|host| host.file.as_ref()).is_some_and(|file| file.config.appendonly) {
             let severity = if node.member.is_tanist() { Warning } else { Critical };
             found.at(
@@ -241,27 +242,33 @@ fn saving_fails(case: &Case<'_>, found: &mut Found) {
     // A witness must store its vote.
     let spare = case.spare().filter_map(|node| Some((node, node.state.as_ref()?)));
     for (node, NodeState { info, .. }) in case.running().chain(spare) {
-        let fields = ["rdb_last_bgsave_status", "aof_last_write_status", "aof_last_bgrewrite_status"];
-        let is_used = |field: &&str| field.starts_with("rdb") || info.text("aof_enabled") == "1";
-        for field in fields.into_iter().filter(is_used).filter(|field| info.text(field) == "err") {
-            let fix = match field {
-                "aof_last_bgrewrite_status" => {
-                    Fix::text("Remove the cause that its log names, and send `BGREWRITEAOF`.")
-                }
-                _ => Fix::Remedy,
-            };
-            found.at(&node.member, Critical, format!("{field} is err"), fix);
+        for (has_failed, field, fix) in [
+            (info.has_failed_save, "rdb_last_bgsave_status", Fix::Remedy),
+            (info.has_aof && info.has_failed_append, "aof_last_write_status", Fix::Remedy),
+            (
+                info.has_aof && info.has_failed_rewrite,
+                "aof_last_bgrewrite_status",
+                Fix::text("Remove the cause that its log names, and send `BGREWRITEAOF`."),
+            ),
+        ] {
+            if has_failed {
+                let evidence = format!("it cannot write its files: {field} is err");
+                found.at(&node.member, Critical, evidence, fix).causes(Effect::Defect);
+            }
         }
-        if info.text("tanist_disk_state") == "state-failed" || info.text("tanist_disk_free") == "0" {
+        if info.process.disk == Some(DiskCondition::StateFailed) || info.process.is_disk_full() {
+            let evidence = "it could not store its data or a new role, because its disk is full, read-only or has failed";
             let fix = Fix::text("Free some space in its `dir`, or make that writable again.");
-            found.at(&node.member, Critical, "it could not store a new role", fix);
+            found.at(&node.member, Critical, evidence, fix).causes(Effect::Defect);
         } else if node.state.as_ref().is_some_and(NodeState::has_slow_disk) {
-            found.at(
-                &node.member,
-                Critical,
-                "its disk is slow or hangs",
-                Fix::text("Repair or relieve that disk."),
-            );
+            found
+                .at(
+                    &node.member,
+                    Critical,
+                    "its disk is slow or hangs",
+                    Fix::text("Repair or relieve that disk."),
+                )
+                .causes(node.member.is_tanist().then_some(Effect::Defect));
         } else if node.host().is_some_and(|host| host.has_read_only_dir) {
             let needs_files = node.member.is_tanist()
                 || node.config.cluster_enabled
@@ -307,10 +314,9 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
         let evidence = "its dir is in /tmp, which many systems empty when they boot";
         found.at(&node.member, Warning.only_if(keeps_data), evidence, Fix::text("Give it a lasting `dir`."));
     }
-    for (node, NodeState { info, .. }) in case.running() {
+    for (node, state @ NodeState { info, .. }) in case.running() {
         let Some(host) = node.host() else { continue };
-        let rewrites = ["aof_rewrite_in_progress", "aof_rewrite_scheduled", "tanist_aof_incomplete"];
-        let is_writing = rewrites.iter().any(|field| info.number(field) > 0);
+        let is_writing = info.is_rewriting() || info.has_incomplete_aof;
         if node.config.appendonly && host.lacks_append_only_file && !is_writing {
             let fix = Fix::text(
                 "If its `appenddirname` has files, they are those of another node or of a backup, so move them to a safe place. Then create that directory if it is missing, and send `BGREWRITEAOF`. Skip all this if you have put them there for its next start.",
@@ -341,7 +347,7 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
                 found.at(&node.member, Warning.only_if(keeps_data), evidence, Fix::at_restart(remedy));
             }
         }
-        if host.lacks_state_file && node.is_primary && info.replicas().next().is_some() {
+        if host.lacks_state_file && node.is_primary && state.replicas().next().is_some() {
             let evidence = "its next start would find no state file for its port, so its replicas would copy its older files";
             let fix = Fix::text(
                 "If its configuration file has another port, change that back. Otherwise let a replica take over, or send `SAVE` without writers and restart the node.",
@@ -420,7 +426,7 @@ fn weak_sync(case: &Case<'_>, found: &mut Found) {
                 Fix::set("no-appendfsync-on-rewrite", "no"),
             );
         }
-        if let Some(delays @ 1..) = node.state.as_ref().map(|state| state.info.number("aof_delayed_fsync")) {
+        if let Some(delays @ 1..) = node.info().and_then(|info| info.delayed_syncs) {
             let evidence = format!("aof_delayed_fsync is {delays}: syncs have taken more than two seconds");
             found.at(
                 &node.member,
@@ -497,9 +503,7 @@ fn unpredictable(case: &Case<'_>, found: &mut Found) {
 
 /// Returns the major and the minor version of a running node.
 fn version(node: &Node) -> Option<Vec<u32>> {
-    let fields = ["tanist_version", "valkey_version", "redis_version"];
-    let text = fields.iter().find_map(|field| node.state.as_ref()?.info.0.get(*field))?;
-    text.split('.').take(2).map(|part| part.parse().ok()).collect()
+    node.info()?.process.version()?.split('.').take(2).map(|part| part.parse().ok()).collect()
 }
 
 /// Reports the write commands of a primary that its replica lacks. Tanist applies those of Tanist under any name.
@@ -535,11 +539,17 @@ fn rejects_commands(case: &Case<'_>, found: &mut Found) {
         }
         lacks_commands(primary, replica, found);
         let Some(NodeState { info, .. }) = &replica.state else { continue };
-        for field in ["unexpected_error_replies", "tanist_apply_failures"]
-            .into_iter()
-            .filter(|field| info.number(field) > 0)
+        let failures = [
+            ("unexpected_error_replies", info.skipped_commands),
+            ("tanist_apply_failures", info.apply_failures),
+        ];
+        for (field, count) in
+            failures.into_iter().filter_map(|(field, count)| Some((field, count.filter(|n| *n > 0)?)))
         {
-            found.at(&replica.member, Critical, format!("{field} is {}", info.number(field)), Fix::Remedy);
+            let evidence = format!("it has skipped commands of its primary: {field} is {count}");
+            // Tanist copies the data again by itself.
+            let effect = (!replica.member.is_tanist()).then_some(Effect::Surprise);
+            found.at(&replica.member, Critical, evidence, Fix::Remedy).causes(effect);
         }
         if primary.member.program == replica.member.program && version(replica) < version(primary) {
             found.at(

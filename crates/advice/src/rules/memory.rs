@@ -52,7 +52,7 @@ pub(super) const RULES: &[Rule] = &[
 /// Returns a running node's part of a host with this many nodes, or the memory of its container if that is less.
 fn available(state: &NodeState, nodes: usize) -> Option<Bytes> {
     let of_host =
-        Some(Bytes(state.info.number("total_system_memory") / nodes as u64)).filter(|total| total.0 > 0);
+        state.info.system_memory.map(|total| Bytes(total / nodes as u64)).filter(|total| total.0 > 0);
     of_host.into_iter().chain(state.host.as_ref().and_then(|host| host.memory_limit)).min()
 }
 
@@ -78,7 +78,7 @@ fn memory_limit(case: &Case<'_>, found: &mut Found) {
         let share = usable_share(node);
         let (limit, memory) =
             (Bytes(node.config.maxmemory), node.state.as_ref().and_then(|state| available(state, 1)));
-        let used = node.state.as_ref().map_or(0, |state| state.info.number("used_memory"));
+        let used = node.info().map_or(0, |info| info.used_memory);
         let may_evict = node.config.maxmemory_policy != MaxmemoryPolicy::NoEviction;
         let fix = match memory.and_then(|_| fitting_limit(case, node.shard)) {
             None => Fix::Remedy,
@@ -125,7 +125,7 @@ fn memory_limit(case: &Case<'_>, found: &mut Found) {
 /// Returns the sum of the limits on the host of a node, and the memory of that host, if the sum exceeds it. Only one of
 /// the nodes is assumed to fork at a time.
 fn crowded_host(case: &Case<'_>, node: &Node, share: f64) -> Option<(Bytes, Bytes)> {
-    let total = node.state.as_ref()?.info.number("total_system_memory");
+    let total = node.info()?.system_memory?;
     let neighbours = case.configured().filter(|other| other.member.host == node.member.host);
     let limits = neighbours.map(|other| other.config.maxmemory).fold(0, u64::saturating_add);
     let headroom = node.config.maxmemory as f64 * (1.0 / (share + 0.05) - 1.0);
@@ -137,7 +137,7 @@ fn nothing_to_evict(case: &Case<'_>, found: &mut Found) {
         case.running().filter(|(node, _)| node.evicts() && node.is_primary)
     {
         let (policy, keys, expiring) =
-            (node.setting("maxmemory-policy"), info.total("keys"), info.total("expires"));
+            (node.setting("maxmemory-policy"), info.keys(), info.total(|db| db.expiring));
         if !case.needs.is_store()
             && queue.is_none()
             && policy.starts_with("volatile")
@@ -183,8 +183,10 @@ fn kernel(case: &Case<'_>, found: &mut Found) {
 
 fn clients(case: &Case<'_>, found: &mut Found) {
     for (Node { member, config, .. }, state) in case.running() {
-        let kinds = ["connected_clients", "connected_slaves", "cluster_connections"];
-        let connected = kinds.map(|field| state.info.number(field)).into_iter().fold(0, u64::saturating_add);
+        let info = &state.info;
+        let kinds =
+            [Some(info.connected_clients), Some(info.connected_replicas as u64), info.bus_connections];
+        let connected = kinds.into_iter().flatten().fold(0, u64::saturating_add);
         let limit = u64::from(config.maxclients);
         let more = || Fix::set("maxclients", limit * 2);
         if state.largest_output >= LARGE_OUTPUT && config.maxmemory_clients == PercentOrBytes::Bytes(0) {
@@ -202,7 +204,7 @@ fn clients(case: &Case<'_>, found: &mut Found) {
         if connected >= limit - limit / 10 {
             found.at(member, Warning, format!("{connected} of {limit} connections are in use"), more());
         }
-        if let rejected @ 1.. = state.info.number("rejected_connections") {
+        if let Some(rejected @ 1..) = info.rejected_connections {
             found.at(member, Warning, format!("rejected_connections is {rejected}"), more());
         }
     }
@@ -210,9 +212,7 @@ fn clients(case: &Case<'_>, found: &mut Found) {
 
 fn habits(case: &Case<'_>, found: &mut Found) {
     for (Node { member, .. }, state) in case.running() {
-        let calls = tanist_protocol::info::part(state.info.text("cmdstat_keys"), "calls")
-            .and_then(|calls| calls.parse().ok());
-        if let Some(calls @ MANY_KEYS_CALLS..) = calls {
+        if let Some(calls @ MANY_KEYS_CALLS..) = state.info.calls.get("keys").copied() {
             found.at(
                 member,
                 Note,
@@ -221,10 +221,10 @@ fn habits(case: &Case<'_>, found: &mut Found) {
             );
         }
         if state.is_monitored {
-            let fix = Fix::text("Find its flag `O` in `CLIENT LIST`, and send `CLIENT KILL ID <id>`.");
+            let fix = Fix::text("Find its flag `O` in `CLIENT LIST`, and send `CLIENT KILL ID NUMBER`.");
             found.at(member, Warning, "a client runs MONITOR", fix);
         }
-        if let scripts @ MANY_SCRIPTS.. = state.info.number("number_of_cached_scripts") {
+        if let Some(scripts @ MANY_SCRIPTS..) = state.info.scripts {
             let fix = Fix::text("Pass values to scripts as arguments, and send `SCRIPT FLUSH`.");
             found.at(member, Note, format!("{} scripts are cached", count(scripts)), fix);
         }

@@ -1,6 +1,9 @@
 //! The rules. Each finds one kind of mistake, and has the texts that explain it.
 
 mod cluster;
+mod election;
+mod group;
+mod logins;
 mod loss;
 mod memory;
 mod rehearsal;
@@ -20,11 +23,13 @@ pub(crate) use memory::MAX_HOST_SHARE;
 pub(crate) use rehearsal::rehearse;
 
 /// The rules by topic, in the order of the manual.
-pub const TOPICS: [(&str, &[Rule]); 8] = [
+pub const TOPICS: [(&str, &[Rule]); 10] = [
     ("Requirements", requirements::RULES),
     ("Loss of data", loss::RULES),
+    ("The state of a group", group::RULES),
     ("Sentinels", sentinels::RULES),
     ("The next primary", successors::RULES),
+    ("Logins and permissions", logins::RULES),
     ("Replication", replication::RULES),
     ("Memory and hosts", memory::RULES),
     ("Security", security::RULES),
@@ -76,6 +81,21 @@ pub enum Severity {
     Critical,
 }
 
+/// What a finding means for the health of a deployment, the most urgent one first. `tanist status` shows only such findings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Effect {
+    /// The group waits for an operator, so the remedies that need a primary or an election would not work.
+    Deadlock,
+    /// The primary does not accept writes.
+    Outage,
+    /// A member cannot do its work.
+    Defect,
+    /// The next failure would stop the writes. That can be judged only while the members agree.
+    Risk,
+    /// It may be intended, and leaves the deployment healthy, but could surprise after a failover.
+    Surprise,
+}
+
 /// A mistake that a rule has found.
 #[derive(Clone, Debug, Serialize)]
 pub struct Finding {
@@ -98,6 +118,9 @@ pub struct Finding {
     /// Whether its fix saves data that those of other findings could destroy, so that it comes first.
     #[serde(skip)]
     pub guards_data: bool,
+    /// `None` if the deployment is healthy with it.
+    #[serde(skip)]
+    pub(crate) effect: Option<Effect>,
     /// The settings that its fix changes.
     #[serde(skip)]
     changes: Vec<Change>,
@@ -205,6 +228,14 @@ impl Rule {
     }
 }
 
+impl Finding {
+    /// Sets its effect, unless it has a more urgent one for another member.
+    fn causes(&mut self, effect: impl Into<Option<Effect>>) -> &mut Finding {
+        self.effect = self.effect.into_iter().chain(effect.into()).min();
+        self
+    }
+}
+
 impl Severity {
     /// Returns this severity if the condition holds, and otherwise a note.
     fn only_if(self, condition: bool) -> Severity {
@@ -293,6 +324,7 @@ impl Found {
                 manual,
                 requirement: None,
                 guards_data: false,
+                effect: None,
                 changes,
                 differing: None,
             });
@@ -310,6 +342,12 @@ impl Found {
     }
 }
 
-fn quoted(word: &str) -> String {
-    tanist_text::words::quote_if_needed(word.as_bytes())
+/// Quotes an argument of a command for a node or a sentinel, so that it works in `redis-cli` and after that in a shell.
+pub(crate) fn quoted(word: &str) -> String {
+    match word.contains(|c: char| c == '\'' || c.is_control()) {
+        true => {
+            tanist_text::words::quote_if_needed(word.as_bytes()).replace('$', "\\x24").replace('`', "\\x60")
+        }
+        false => crate::for_shell(word.as_ref()),
+    }
 }

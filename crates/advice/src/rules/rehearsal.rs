@@ -105,7 +105,7 @@ impl Change {
             // A node would refuse an invalid value too.
             _ = Arc::make_mut(&mut node.config).set(name, &Vec::from_iter(value.split(' ')));
             if let ("quorum-commit", Some(state)) = (*name, &mut node.state) {
-                state.info.0.insert("tanist_quorum_members".to_owned(), voters.to_string());
+                state.info.quorum_size = Some(voters);
             }
         }
     }
@@ -136,7 +136,7 @@ fn extended_fix(finding: &Finding, changes: &[Change], case: &Case<'_>) -> Strin
         _ = write!(text, " Do the same on {everywhere}.");
     }
     for Change { name, .. } in changes {
-        if case.running().any(|(_, state)| state.info.start_options(true).any(|option| option == *name)) {
+        if case.running().any(|(_, state)| state.info.options(true).any(|option| option == *name)) {
             _ = write!(text, " Also change the option --{name} where the nodes are started.");
         }
     }

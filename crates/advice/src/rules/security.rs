@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Severity::{Critical, Warning};
-use super::{Fix, Found, Rule};
+use super::{Effect, Fix, Found, Rule};
 use crate::case::Case;
 use crate::deployment::{Node, listens_widely};
 use crate::units::time;
@@ -74,23 +74,16 @@ fn partial_tls(case: &Case<'_>, found: &mut Found) {
         if case.has_replicas && !node.config.tls_replication {
             found.at(&node.member, Warning, "tls-port is set, but tls-replication is no", Fix::Remedy);
         }
-        let field = |name| node.state.as_ref().map_or("", |state| state.info.text(name));
-        if !field("tanist_tls_problem").is_empty() {
-            let evidence =
-                format!("other members would refuse its certificate: {}", field("tanist_tls_problem"));
-            found.at(
-                &node.member,
-                Critical,
-                evidence,
-                Fix::text("Give it a certificate for servers and clients."),
-            );
+        let Some(info) = node.info() else { continue };
+        if let Some(problem) = &info.tls_problem {
+            let evidence = format!("other members would refuse its certificate: {problem}");
+            let fix = Fix::text("Give it a valid certificate for servers and clients.");
+            found.at(&node.member, Critical, evidence, fix).causes(Effect::Defect);
         }
-        let ends = [
-            "tls_server_cert_expires_in_seconds",
-            "tls_client_cert_expires_in_seconds",
-            "tls_ca_cert_expires_in_seconds",
-        ];
-        let [own, others @ ..] = ends.map(|name| field(name).parse::<i64>().ok());
+        let (own, others) = (
+            info.server_certificate_seconds,
+            [info.client_certificate_seconds, info.authority_certificate_seconds],
+        );
         // Zero also stands for a certificate that is not configured.
         let left = others.into_iter().flatten().filter(|seconds| *seconds != 0).chain(own).min();
         let (severity, evidence) =

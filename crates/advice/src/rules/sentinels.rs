@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use tanist_topology::majority;
+use tanist_observation::Cause;
+use tanist_topology::{Endpoint, majority};
 
 use super::Severity::{Critical, Note, Warning};
-use super::{Fix, Found, PASSWORD, Rule, Source, quoted};
+use super::{Effect, Fix, Found, Rule, Source, quoted};
 use crate::case::Case;
 use crate::deployment::{Lapse, Listed, Member, Node, Sentinel, Watch, host_name, is_loopback};
 use crate::faults::FAILOVER;
@@ -66,11 +67,6 @@ pub(super) const RULES: &[Rule] = &[
         "Put the file into a directory that the sentinel may write. In a container, mount the directory and not the file. Then send `SENTINEL FLUSHCONFIG`.",
         "reference/sentinel.md#a-file-that-cannot-be-written",
     ]).seen_in(Source::Host).casting_doubt(),
-    Rule::new("sentinel-cannot-log-in", cannot_log_in, [
-        "A sentinel takes a member that refuses it for down, and cannot promote it or get its vote.",
-        "Give the sentinels the passwords of the nodes and of each other, and check the network between them.",
-        "operate/security.md#passwords-and-users",
-    ]).spoiling_replicas(),
     Rule::new("unreachable-address", unreachable, [
         "Clients and sentinels connect to the address that a member announces, which is wrong behind NAT or a port mapping.",
         "Set `replica-announce-ip` and `replica-announce-port`, or `sentinel announce-ip`, to an address that all hosts reach.",
@@ -86,7 +82,25 @@ pub(super) const RULES: &[Rule] = &[
 fn too_few(case: &Case<'_>, found: &mut Found) {
     let count = case.deployment.sentinels.len();
     if case.is_replicated_group() && count < 3 {
-        found.add(Warning, format!("the group has {}", counted(count, "sentinel")), Fix::Remedy);
+        let evidence = format!(
+            "the group has {}, so no failover is possible after the next failure",
+            counted(count, "sentinel")
+        );
+        let add_host =
+            case.deployment.is_running.then(|| Fix::Text(case.deployment.invocation.add_host() + "."));
+        found.add(Warning, evidence, add_host.unwrap_or(Fix::Remedy)).causes(Effect::Risk);
+    }
+    if count == 0
+        && case.deployment.nodes.len() == 1
+        && case.deployment.is_running
+        && !case.deployment.is_cluster
+    {
+        let fix = Fix::text(
+            "If it has sentinels, name one with --sentinel. Otherwise `tanist join` makes a group of three hosts.",
+        );
+        found
+            .add(Note, "the node has no replica and no sentinel, so no failover is possible", fix)
+            .causes(Effect::Risk);
     }
     for sentinel in case.sentinels().filter(|_| case.deployment.is_running) {
         let mut users = sentinel.node_login.iter().map(|(user, _)| user).filter(|user| !user.is_empty());
@@ -108,7 +122,19 @@ fn too_few(case: &Case<'_>, found: &mut Found) {
 fn quorum(case: &Case<'_>, found: &mut Found) {
     let (all, running) = (case.deployment.sentinels.len(), case.sentinels().count());
     if case.is_replicated_group() && all > 0 && running < majority(all) {
-        found.add(Critical, format!("{running} of {all} sentinels reply, which is no majority"), Fix::Remedy);
+        found
+            .add(Critical, format!("{running} of {all} sentinels reply, which is no majority"), Fix::Remedy)
+            .causes(Effect::Risk);
+    }
+    let loss = case.worst_loss(case.sentinels().map(|sentinel| &*sentinel.member.host));
+    for (Sentinel { member, watch, .. }, state) in case.running_sentinels() {
+        let reached =
+            1 + state.listed.iter().filter(|listed| listed.is_sentinel && !listed.is_unusable).count();
+        if state.votes.is_some_and(|votes| votes < reached && votes < loss + watch.quorum.max(majority(all)))
+        {
+            let evidence = "it cannot vote, so no failover is possible after the next failure";
+            found.at(member, Warning, evidence, Fix::text("Its log has the reason.")).causes(Effect::Risk);
+        }
     }
     let is_asynchronous =
         case.configured().any(|node| !(node.config.quorum_commit && node.member.is_tanist()));
@@ -122,7 +148,7 @@ fn quorum(case: &Case<'_>, found: &mut Found) {
     for Sentinel { member, watch, .. } in
         case.sentinels().filter(|sentinel| sentinel.watch.quorum > majority(all))
     {
-        if watch.quorum >= running {
+        if watch.quorum + loss > running {
             let evidence =
                 format!("the quorum is {}, with {}", watch.quorum, counted(running, "running sentinel"));
             let severity = if watch.quorum > running { Critical } else { Warning };
@@ -132,7 +158,7 @@ fn quorum(case: &Case<'_>, found: &mut Found) {
                 ),
                 _ => Fix::Watch("quorum", majority(all).to_string()),
             };
-            found.at(member, severity, evidence, fix);
+            found.at(member, severity, evidence, fix).causes(Effect::Risk);
         }
     }
 }
@@ -154,6 +180,7 @@ fn single_point(case: &Case<'_>, found: &mut Found) {
     ];
     for (fault, severity) in places.into_iter().filter(|(fault, _)| *fault == Fault::Host || zones.len() > 1)
     {
+        let effect = (fault == Fault::Host && case.has_distinct_hosts).then_some(Effect::Risk);
         for victim in case.deployment.members() {
             let place = if fault == Fault::Host {
                 host_name(&victim.host)
@@ -162,20 +189,22 @@ fn single_point(case: &Case<'_>, found: &mut Found) {
             };
             let there = sentinels.iter().filter(|sentinel| fault.hits(victim, &sentinel.member)).count();
             if case.deployment.nodes.iter().all(|node| fault.hits(victim, &node.member)) {
-                found.add(severity, format!("{place} has all nodes"), Fix::Remedy);
+                found.add(severity, format!("{place} has all nodes"), Fix::Remedy).causes(effect);
             } else if sentinels.len() >= 3 && sentinels.len() - there < majority(sentinels.len()) {
-                found.add(
-                    severity,
-                    format!("{place} has {there} of {} sentinels", sentinels.len()),
-                    Fix::Remedy,
-                );
+                found
+                    .add(
+                        severity,
+                        format!("{place} has {there} of {} sentinels", sentinels.len()),
+                        Fix::Remedy,
+                    )
+                    .causes(effect);
             }
         }
     }
 }
 
 /// Returns the sentinels that list a member, and whether each of them cannot use it.
-fn views<'a>(case: &Case<'a>, member: &'a Member) -> impl Iterator<Item = (&'a Sentinel, bool)> {
+pub(super) fn views<'a>(case: &Case<'a>, member: &'a Member) -> impl Iterator<Item = (&'a Sentinel, bool)> {
     case.sentinels().filter_map(|sentinel| {
         let listed: &Listed =
             sentinel.state.as_ref()?.listed.iter().find(|listed| listed.name == member.name)?;
@@ -187,31 +216,26 @@ fn departed(case: &Case<'_>, found: &mut Found) {
     for member in
         case.deployment.sentinels.iter().map(|sentinel| &sentinel.member).filter(|member| !member.is_up())
     {
-        if case.deployment.idle_sentinels.contains(&member.name) {
+        if member.has_failed_by(Cause::LacksGroup) {
             let evidence = "it does not monitor this group, but the other sentinels still count it";
             let fix = "Let it monitor the current primary, with the name and the settings that the others have, or remove it.";
-            found.at(member, Warning, evidence, Fix::text(fix));
+            found.at(member, Warning, evidence, Fix::text(fix)).causes(Effect::Risk);
         } else if views(case, member).any(|(_, is_unusable)| is_unusable) {
             let fix = match case.sentinels().all(|sentinel| sentinel.member.is_tanist()) {
-                true => {
-                    let asked = views(case, member).next().map(|(sentinel, _)| &*sentinel.member.name);
-                    format!(
-                        "Start it, or run `tanist leave {} --sentinel {}`, with the options for the name, the users and TLS that this command has.",
-                        member.name,
-                        asked.unwrap_or_default()
-                    )
-                }
+                true => format!("Start it, or run `{}`.", case.deployment.invocation.leave(&member.name)),
                 false => format!(
                     "Start it, or send one sentinel after the other `SENTINEL RESET {}`.",
                     quoted(&case.deployment.name)
                 ),
             };
-            found.at(
-                member,
-                Warning,
-                "it does not reply, and the other sentinels still list it",
-                Fix::Text(fix),
-            );
+            found
+                .at(
+                    member,
+                    Warning,
+                    "it does not reply, and the other sentinels still list it",
+                    Fix::Text(fix),
+                )
+                .causes(Effect::Risk);
         }
     }
 }
@@ -266,11 +290,19 @@ fn listed_in_other_groups(case: &Case<'_>, found: &mut Found) {
 }
 
 fn renamed(case: &Case<'_>, found: &mut Found) {
-    for sentinel in case.sentinels() {
+    for (sentinel, state) in case.running_sentinels() {
         if let Some(name) = sentinel.former_name(case.deployment) {
             let evidence =
                 format!("it does not monitor {}, which is the name that the nodes know", quoted(name));
-            found.at(&sentinel.member, Critical, evidence, Fix::Remedy);
+            let Endpoint { host, port } = &state.group.primary.address;
+            let fix = format!(
+                "Send `SENTINEL MONITOR {} {} {port} {}` to each sentinel, and give that group the same settings, such as auth-pass. Clients can keep using {}.",
+                quoted(name),
+                quoted(host),
+                state.group.quorum,
+                case.deployment.name
+            );
+            found.at(&sentinel.member, Critical, evidence, Fix::Text(fix)).causes(Effect::Risk);
         }
     }
 }
@@ -288,7 +320,35 @@ fn copied(case: &Case<'_>, found: &mut Found) {
     }
 }
 
+/// Reports the sentinels whose view of the group is not settled.
+fn unsettled(case: &Case<'_>, found: &mut Found) {
+    for (sentinel, state) in case.running_sentinels() {
+        let lists = |other: &Listed| {
+            other.name == sentinel.member.name || state.listed.iter().any(|own| own.name == other.name)
+        };
+        let mut others =
+            case.running_sentinels().filter(|(_, other)| other.listed.len() > state.listed.len());
+        let lacking = others.find_map(|(_, other)| other.listed.iter().find(|listed| !lists(listed)));
+        let (evidence, fix) = match lacking {
+            _ if state.group.is_failing_over() => {
+                ("it is running a failover".to_owned(), "Wait for its end.".to_owned())
+            }
+            _ if state.info.as_ref().is_some_and(|info| info.is_tilted) => {
+                ("it was suspended (TILT)".to_owned(), "Wait until it acts again.".to_owned())
+            }
+            Some(Listed { name, is_unusable: true, .. }) => (
+                format!("it does not list {name}, which another sentinel cannot use"),
+                format!("Start that member, or remove it with `{}`.", case.deployment.invocation.leave(name)),
+            ),
+            Some(_) => ("it has not found all members yet".to_owned(), "Wait for a few seconds.".to_owned()),
+            None => continue,
+        };
+        found.at(&sentinel.member, Note, evidence, Fix::Text(fix)).causes(Effect::Risk);
+    }
+}
+
 fn disagree(case: &Case<'_>, found: &mut Found) {
+    unsettled(case, found);
     type Setting = (&'static str, fn(&Watch) -> String);
     let settings: [Setting; 4] = [
         ("the primary", |watch| watch.primary.clone()),
@@ -340,8 +400,13 @@ fn disagree(case: &Case<'_>, found: &mut Found) {
 }
 
 fn cannot_save(case: &Case<'_>, found: &mut Found) {
-    for sentinel in case.sentinels() {
-        if let Some(problem) = sentinel.state.as_ref().and_then(|state| state.file_problem.as_ref()) {
+    for (sentinel, state) in case.running_sentinels() {
+        if state.has_disk_fault() {
+            let evidence = "it cannot vote, because its disk is full, read-only or has failed";
+            let fix =
+                Fix::text("Free some space beside its configuration file, or make that writable again.");
+            found.at(&sentinel.member, Warning, evidence, fix).causes(Effect::Defect);
+        } else if let Some(problem) = &state.file_problem {
             // After a restart, those of Redis and Valkey name a former primary for good.
             let is_fatal = !sentinel.member.is_tanist()
                 && case.needs.forbids_downtime(Fault::Power, Downtime::UntilRepair);
@@ -350,47 +415,10 @@ fn cannot_save(case: &Case<'_>, found: &mut Found) {
     }
 }
 
-fn cannot_log_in(case: &Case<'_>, found: &mut Found) {
-    for sentinel in
-        case.sentinels().filter(|sentinel| case.configured().any(|node| sentinel.is_refused_by(node)))
-    {
-        let fix = Fix::Watch("auth-pass", PASSWORD.to_owned());
-        found.at(&sentinel.member, Critical, "its auth-pass is not the password of the nodes", fix);
-    }
-    for sentinel in case.sentinels() {
-        if let Some(user) = sentinel.denies_votes_to.as_deref().map(quoted) {
-            let evidence = format!("the user {user} of another sentinel may not ask it for votes");
-            let fix = format!(
-                "Give the others another sentinel-user. If no client uses this one, you can instead send `ACL SETUSER {user} +sentinel`, and save it."
-            );
-            found.at(&sentinel.member, Critical, evidence, Fix::Text(fix));
-        }
-    }
-    let nodes = case.deployment.nodes.iter().map(|node| (&node.member, false));
-    let all = nodes.chain(case.sentinels().map(|sentinel| (&sentinel.member, true)));
-    for (member, is_sentinel) in all.filter(|(member, _)| member.is_up()) {
-        let refused = views(case, member).filter(|(_, is_unusable)| *is_unusable);
-        let names: Vec<&str> = refused.map(|(sentinel, _)| sentinel.member.name.as_str()).collect();
-        if !names.is_empty() {
-            let evidence = format!("it replies, but is down or disconnected for {}", names.join(", "));
-            let command = match is_sentinel {
-                true => "SENTINEL CONFIG SET sentinel-pass PASSWORD".to_owned(),
-                false => format!("SENTINEL SET {} auth-pass PASSWORD", quoted(&case.deployment.name)),
-            };
-            let fix = Fix::Text(format!(
-                "If their log reports a wrong password, send them `{command}`. Otherwise the network between them has \
-                 failed, or the member is paused or has no role."
-            ));
-            found.at(member, Critical, evidence, fix);
-        }
-    }
-}
-
 /// Whether a node does not reply at its address, although its primary has it as a connected replica.
 pub(super) fn is_hidden(case: &Case<'_>, node: &Node) -> bool {
     let is_connected = || {
-        case.running()
-            .any(|(_, state)| state.info.acknowledging_replicas().any(|name| name == node.member.name))
+        case.running().any(|(_, state)| state.acknowledging_replicas().any(|name| name == node.member.name))
     };
     !node.member.is_up() && is_connected()
 }
@@ -398,7 +426,7 @@ pub(super) fn is_hidden(case: &Case<'_>, node: &Node) -> bool {
 /// Reports a primary with a replica that is none of the known nodes. That one confirms writes from an unknown place.
 fn unknown_replicas(shard: &[&Node], found: &mut Found) {
     let [primary @ Node { state: Some(state), .. }, replicas @ ..] = shard else { return };
-    let listed: Vec<String> = state.info.acknowledging_replicas().collect();
+    let listed: Vec<String> = state.acknowledging_replicas().collect();
     let distinct: BTreeSet<&String> = listed.iter().filter(|name| **name != primary.member.name).collect();
     let known =
         replicas.iter().filter(|node| !matches!(node.lapse, Some(Lapse::Chained | Lapse::Primary))).count();
@@ -463,7 +491,7 @@ fn unreachable(case: &Case<'_>, found: &mut Found) {
         case.deployment.members().any(|member| member.is_up() && !is_loopback(&member.host));
     for node in case.deployment.nodes.iter().filter(|_| case.deployment.is_running) {
         if is_hidden(case, node) {
-            let why = node.member.failure.as_deref().unwrap_or_default();
+            let why = node.member.failure.as_ref().map_or("", |absence| &absence.text);
             found.at(
                 &node.member,
                 Critical,

@@ -19,13 +19,13 @@ const APART: [&str; 4] = ["dir", "masterauth", "replicaof", "requirepass"];
 const OF_ONE_HOST: [&str; 5] = ["bind", "port", "protected-mode", "tls-port", "unixsocket"];
 
 pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
-    for (node, _) in case.running().filter(|(_, state)| state.is_before_redis_7()) {
+    for (node, _) in case.running().filter(|(_, state)| state.info.process.is_before_redis_7()) {
         let evidence = "it is older than Redis 7, so what it would load at its next start cannot be checked";
         let fix = Fix::at_restart("Upgrade it. The commands of the other fixes may need Redis 7 too.");
         found.at(&node.member, Warning, evidence, fix);
     }
     for (node, state) in case.running().filter(|(node, _)| !node.is_config_hidden) {
-        if state.info.text("config_file").is_empty() {
+        if state.info.process.config_file.is_none() {
             found.at(
                 &node.member,
                 Note,
@@ -33,9 +33,8 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
                 Fix::at_restart("Give it a configuration file with its present settings."),
             );
         }
-        for name in state.info.start_options(false).filter(|name| !is_harmless(name)).filter(|name| {
-            let declares_primary =
-                state.info.number("tanist_declared_primary") > 0 && !node.knows_quorum_commit();
+        for name in state.info.options(false).filter(|name| !is_harmless(name)).filter(|name| {
+            let declares_primary = state.info.is_declared_primary && !node.knows_quorum_commit();
             *name != "replicaof"
                 || declares_primary
                 || case.would_follow_again(node)
@@ -47,7 +46,7 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
             );
             found.at(&node.member, severity, format!("its command line has another value of {name}"), fix);
         }
-        if state.info.start_options(true).any(|name| name == "include") {
+        if state.info.options(true).any(|name| name == "include") {
             let evidence = "its command line includes a file, which may have changed since its start";
             found.at(
                 &node.member,
@@ -92,8 +91,7 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
             );
         }
         let has_newer_file = node.host().is_some_and(|host| host.has_newer_file);
-        let was_removed =
-            |name: &str| has_newer_file && !state.info.start_options(true).any(|kept| kept == name);
+        let was_removed = |name: &str| has_newer_file && !state.info.options(true).any(|kept| kept == name);
         for name in ["requirepass", "masterauth"]
             .into_iter()
             .filter(|name| file.seen.contains_key(name) || state.was_reconfigured() || was_removed(name))
@@ -156,19 +154,19 @@ fn differences(node: &Node, state: &NodeState, file: &Loaded, found: &mut Found)
             "appendonly" => saved == "yes",
             // Redis has another default.
             "repl-backlog-size" => value == "1048576" && !is_in_file,
-            "acl-pubsub-default" => state.is_before_redis_7() && !is_in_file,
+            "acl-pubsub-default" => state.info.process.is_before_redis_7() && !is_in_file,
             // Redis lacks it, and Valkey has it since 8.1.
             "rdb-version-check" if node.member.program == Program::Redis => true,
-            "rdb-version-check" => {
-                ["7.", "8.0."].iter().any(|old| state.info.text("valkey_version").starts_with(old))
-            }
+            "rdb-version-check" => ["7.", "8.0."].iter().any(|old| {
+                state.info.process.valkey_version.as_ref().is_some_and(|own| own.starts_with(old))
+            }),
             // Redis 8 ignores it in a cluster.
             "databases" => node.config.cluster_enabled && value == "1",
             // A server lowers it to its limit of open files.
             "maxclients" => file.config.maxclients > node.config.maxclients,
             _ => !has_changed && OF_ONE_HOST.contains(&name),
         };
-        if saved == value || is_expected || state.info.start_options(true).any(|kept| kept == name) {
+        if saved == value || is_expected || state.info.options(true).any(|kept| kept == name) {
             continue;
         }
         let evidence = match is_in_file {

@@ -5,9 +5,12 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use tanist_admin::client::resolve;
 use tanist_admin::cluster::{Cluster, Listed, Map};
-use tanist_admin::remote::{Group, resolve};
+use tanist_admin::observe::Depth;
 use tanist_admin::switchover::Request;
+use tanist_admin::target::Group;
+use tanist_advice::health::group_status;
 use tanist_metrics::status::{GroupStatus, NodeStatus};
 
 use super::report::Run;
@@ -32,7 +35,7 @@ pub trait Running {
 
 impl Running for Group {
     fn state(&mut self) -> Result<GroupStatus> {
-        self.status()
+        Ok(group_status(&self.observe(Depth::State)?))
     }
 
     fn settings(&self, state: &GroupStatus) -> Settings {

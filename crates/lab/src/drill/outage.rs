@@ -6,9 +6,8 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use tanist_admin::client::Value;
+use tanist_admin::client::{Value, connect};
 use tanist_admin::cluster::Listed;
-use tanist_admin::remote::connect;
 
 use super::STABLE_TIME;
 use super::settings::Settings;

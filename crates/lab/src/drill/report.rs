@@ -124,7 +124,7 @@ impl Run {
         };
         let command = match self.settings.is_of_cluster() {
             true => "CLUSTER FAILOVER TAKEOVER",
-            false => "SENTINEL FAILOVER <group> ACCEPT-LOSS",
+            false => "SENTINEL FAILOVER GROUP ACCEPT-LOSS",
         };
         Some(format!(
             "The group then waited for an operator, as its settings demand: no node could prove that it had all \

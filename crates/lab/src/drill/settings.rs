@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use serde::{Serialize, Serializer};
 use tanist_admin::account::Account;
+use tanist_admin::client;
 use tanist_admin::client::{Client, fields};
-use tanist_admin::remote;
 use tanist_config::{Directive, ServerConfig};
 use tanist_metrics::status::GroupStatus;
 use tanist_topology::Kind;
@@ -108,11 +108,11 @@ impl Settings {
     /// Reads the settings of a group that `tanist` did not start. Its members are named by their addresses.
     pub fn of_group(status: &GroupStatus, nodes: &Account, sentinels: &Account) -> Settings {
         let node = |address: &String| {
-            let client = remote::connect(address, nodes.password.as_deref()).ok();
+            let client = client::connect(address, nodes.password.as_deref()).ok();
             (address.clone(), client.and_then(|mut client| read_node(&mut client, &[]).ok()))
         };
         let sentinel = |address: &String| {
-            let client = remote::connect(address, sentinels.password.as_deref()).ok();
+            let client = client::connect(address, sentinels.password.as_deref()).ok();
             (
                 address.clone(),
                 client.and_then(|mut client| read_sentinel(&mut client, &status.name, &[]).ok()),
@@ -267,8 +267,8 @@ fn login(layout: &Layout, member: &Member) -> io::Result<Client> {
 }
 
 fn is_tanist(layout: &Layout, node: &Member) -> bool {
-    let info = login(layout, node).and_then(|mut client| client.info("server"));
-    info.is_ok_and(|info| info.contains_key("tanist_version"))
+    let info = login(layout, node).and_then(|mut client| client.process());
+    info.is_ok_and(|process| process.is_tanist())
 }
 
 fn read_node(client: &mut Client, extra_directives: &[String]) -> io::Result<Values> {

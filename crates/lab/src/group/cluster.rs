@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use tanist_admin::client::Client;
-use tanist_admin::cluster::{Listed, Reading};
+use tanist_admin::cluster::Listed;
+use tanist_admin::observe::cluster_map;
 
 use super::{Layout, Member};
 
@@ -20,7 +21,7 @@ pub(super) fn create(
 ) -> Result<()> {
     let connect = |node: &Member| -> Result<(Client, Listed)> {
         let mut client = layout.login(node)?;
-        let own = Reading::read(&mut client, &node.addr().to_string())?.map.own().cloned();
+        let own = cluster_map(&mut client, &node.addr().to_string())?.own().cloned();
         Ok((client, own.context("it does not list itself")?))
     };
     let nodes = layout
@@ -41,7 +42,7 @@ pub(super) fn create(
     let deadline = Instant::now() + limit;
     // The primaries choose their witnesses among the nodes that they know.
     for (client, node) in clients.iter_mut().zip(&listed) {
-        while Reading::read(client, &node.address)?.map.nodes().len() < listed.len() {
+        while cluster_map(client, &node.address)?.nodes().len() < listed.len() {
             ensure!(Instant::now() < deadline, "{} has not met all other nodes", node.address);
             check_stopped()?;
             sleep(Duration::from_millis(20));

@@ -6,9 +6,8 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
-use tanist_admin::client::Lookup;
 use tanist_admin::cluster::Survey;
-use tanist_admin::diagnosis::MAX_MEMBERS;
+use tanist_protocol::MAX_MEMBERS;
 
 use super::{Layout, LocalGroup, Member, View};
 
@@ -102,5 +101,5 @@ fn missing_members(layout: &Layout, primary: &Member, all: usize) -> Result<usiz
     if client.setting("quorum-commit")? != "yes" {
         return Ok(0);
     }
-    Ok(all.saturating_sub(client.info("replication")?.number("tanist_quorum_members")))
+    Ok(all.saturating_sub(client.describe()?.members.len()))
 }

@@ -5,7 +5,6 @@ use std::io::{self, ErrorKind};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
-use tanist_admin::client::Lookup;
 use tanist_admin::output::print_stderr;
 use tanist_admin::suggest::command;
 use tanist_topology::Kind;
@@ -137,8 +136,8 @@ impl LocalGroup {
             return None;
         }
         let client = self.layout.login_within(member, REPLY_TIMEOUT);
-        match client.and_then(|mut client| client.info("persistence")) {
-            Ok(info) => Some(info.get("rdb_bgsave_in_progress").is_some_and(|saves| saves == "1")),
+        match client.and_then(|mut client| client.describe()) {
+            Ok(info) => Some(info.is_saving),
             // Any reply counts, even that the password has changed.
             Err(e) if e.kind() == ErrorKind::Other => Some(false),
             Err(_) => None,
@@ -149,8 +148,8 @@ impl LocalGroup {
     /// only while it is connected to its primary, which has stopped before it. Returns whether that was requested.
     fn end_unsaved(&self, replica: &Member) -> io::Result<bool> {
         let mut client = self.layout.login_within(replica, REPLY_TIMEOUT)?;
-        let info = client.info("default")?;
-        if info.contains_key("shutdown_in_milliseconds") || info.text("slave_read_only") != "1" {
+        let info = client.describe()?;
+        if info.shutdown_milliseconds.is_some() || !info.is_read_only {
             return Ok(false);
         }
         // A node that exits sends no reply.

@@ -6,19 +6,20 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use tanist_admin::client::{Client, fields, items, text};
-use tanist_admin::cluster::{Listed, Reading, Survey};
-use tanist_admin::remote::connect;
+use tanist_admin::client::{Client, connect, fields, items, text};
+use tanist_admin::cluster::{Listed, Survey};
+use tanist_admin::observe::node_state;
+use tanist_admin::sentinels;
 use tanist_admin::suggest::command;
+use tanist_advice::deployment::NodeState;
 use tanist_metrics::QuorumStatus;
-use tanist_protocol::MAX_WITNESSES;
-use tanist_protocol::info::{is_replica, part};
+use tanist_observation::{Absence, Cause, Info, Listing, Monitored, Process};
+use tanist_protocol::{LinkState, MAX_WITNESSES, NodeRole};
 use tanist_topology::Kind;
-
-use crate::process::Program;
 
 use super::DRILLED_SLOT;
 use super::layout::{Layout, Member, reported_at};
+use crate::process::Program;
 
 /// State that a node reports.
 #[derive(Clone, Debug)]
@@ -343,9 +344,10 @@ impl Watcher {
     /// Queries all members.
     pub fn poll(&mut self, layout: &Layout) -> View {
         let mut view = View { dir: layout.dir.clone(), ..View::default() };
+        let mut states = BTreeMap::new();
         for member in &layout.members {
             match member.kind {
-                Kind::Node => view.nodes.push(self.node(layout, member)),
+                Kind::Node => view.nodes.push(self.node(layout, member, &mut states)),
                 Kind::Sentinel => view.sentinels.push(self.sentinel(layout, member)),
             }
         }
@@ -353,54 +355,25 @@ impl Watcher {
             view.expected_witnesses = MAX_WITNESSES;
         }
         if layout.is_cluster() {
-            view.cluster = Some(self.survey(layout, &view));
+            view.cluster = Some(survey(layout, states));
         }
         finish(&mut view);
         view
     }
 
-    /// Asks the nodes that have just replied about their cluster.
-    fn survey(&mut self, layout: &Layout, view: &View) -> Survey {
-        let mut readings = BTreeMap::new();
-        for (member, _) in layout.nodes().zip(&view.nodes).filter(|(_, node)| node.answers) {
-            let address = member.addr().to_string();
-            readings.extend(
-                self.ask(layout, member, |c| Reading::read(c, &address))
-                    .ok()
-                    .map(|reading| (address, reading)),
-            );
-        }
-        let map = readings
-            .values()
-            .map(|reading| &reading.map)
-            .max_by_key(|map| (map.nodes().len(), map.unassigned() == 0))
-            .cloned()
-            .unwrap_or_default();
-        let mut read = |node: &Listed| match readings.remove(&node.address) {
-            // Users may have added nodes of their own.
-            None if node.address.parse().is_ok_and(|addr| layout.at(addr).is_none()) => {
-                let client = connect(&node.address, layout.password(Kind::Node)).ok();
-                client.and_then(|mut client| Reading::read(&mut client, &node.address).ok())
-            }
-            reading => reading,
-        };
-        let all: Vec<_> =
-            map.nodes().iter().map(|node| read(node).ok_or_else(|| "does not answer".to_owned())).collect();
-        Survey::new(map, all)
-    }
-
-    fn node(&mut self, layout: &Layout, member: &Member) -> NodeView {
-        let mut node = NodeView::new(&member.label(), member.addr());
+    /// Also adds what the node has replied to `states`.
+    fn node(
+        &mut self,
+        layout: &Layout,
+        member: &Member,
+        states: &mut BTreeMap<String, NodeState>,
+    ) -> NodeView {
+        let (mut node, address) = (NodeView::new(&member.label(), member.addr()), member.addr().to_string());
         node.pid = member.alive().then(|| member.process.map(|p| p.pid)).flatten();
-        let info = self.ask(layout, member, |c| {
-            let mut info = c.info("replication")?;
-            info.append(&mut c.info("server")?);
-            info.append(&mut c.info("persistence")?);
-            Ok(info)
-        });
-        match info {
-            Ok(info) if node.pid.is_some() || is_member(layout, member, &info) => {
-                read_info(&mut node, &info);
+        match self.ask(layout, member, |c| node_state(c, &address)) {
+            Ok(state) if node.pid.is_some() || is_member(layout, member, &state.info.process) => {
+                read_info(&mut node, &state.info);
+                states.insert(address, state);
             }
             Err(e) if node.pid.is_some() && e.kind() == ErrorKind::PermissionDenied => {
                 node.refuses = Some(e.to_string());
@@ -415,19 +388,21 @@ impl Watcher {
         view.pid = member.alive().then(|| member.process.map(|p| p.pid)).flatten();
         let name = layout.name.clone();
         let answers = self.ask(layout, member, |c| {
-            let master = fields(&c.call(&["SENTINEL", "MASTER", &name])?);
-            let replicas = peers(layout, &c.call(&["SENTINEL", "REPLICAS", &name])?);
-            let sentinels = peers(layout, &c.call(&["SENTINEL", "SENTINELS", &name])?);
+            // It may lack the group.
+            let group = Monitored::read(&fields(&c.call(&["SENTINEL", "MASTER", &name])?)).ok();
+            let mut list =
+                |kind| group.as_ref().map_or(Ok(Vec::new()), |_| sentinels::members(c, kind, &name));
+            let lists = [list("REPLICAS")?, list("SENTINELS")?].map(|members| peers(layout, members));
             let named = c.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &name])?;
-            Ok((master, replicas, sentinels, addr(&named), c.info("server")?))
+            Ok((group, lists, addr(&named), c.process()?))
         });
-        let is_own = |info: &_| view.pid.is_some() || is_member(layout, member, info);
-        if let Some((master, replicas, sentinels, named, _)) = answers.ok().filter(|a| is_own(&a.4)) {
+        let is_own = |process: &_| view.pid.is_some() || is_member(layout, member, process);
+        if let Some((group, lists, named, _)) = answers.ok().filter(|a| is_own(&a.3)) {
             view.answers = true;
             view.primary = named;
-            view.flags = master.get("flags").cloned().unwrap_or_default();
-            view.config_epoch = master.get("config-epoch").and_then(|e| e.parse().ok()).unwrap_or(0);
-            (view.replicas, view.sentinels) = (replicas, sentinels);
+            (view.flags, view.config_epoch) =
+                group.map(|group| (group.primary.flags, group.epoch)).unwrap_or_default();
+            [view.replicas, view.sentinels] = lists;
         }
         view
     }
@@ -459,46 +434,50 @@ impl Watcher {
     }
 }
 
+/// Returns the survey of a cluster whose nodes have replied with these states.
+fn survey(layout: &Layout, mut states: BTreeMap<String, NodeState>) -> Survey {
+    let maps = states.values().filter_map(|state| Some(&state.cluster.as_ref()?.map));
+    let map = maps.max_by_key(|map| (map.nodes().len(), map.unassigned() == 0)).cloned().unwrap_or_default();
+    // Users may have added nodes of their own.
+    let is_added = |node: &&Listed| node.address.parse().is_ok_and(|addr| layout.at(addr).is_none());
+    for Listed { address, .. } in map.nodes().iter().filter(is_added) {
+        let client = connect(address, layout.password(Kind::Node)).ok();
+        states.extend(
+            client.and_then(|mut client| Some((address.clone(), node_state(&mut client, address).ok()?))),
+        );
+    }
+    let silent = Absence::new(Cause::Silent, "it does not answer");
+    Survey::new(map.clone(), map.nodes().iter().map(|node| states.get(&node.address).ok_or(&silent)))
+}
+
 /// Whether the reply is from this member and not from another group on the same port. Needed for processes of other
 /// users, whose details in `/proc` are not readable.
-fn is_member(layout: &Layout, member: &Member, info: &BTreeMap<String, String>) -> bool {
-    info.get("config_file").is_some_and(|file| *file == layout.conf(member).to_string_lossy())
+fn is_member(layout: &Layout, member: &Member, process: &Process) -> bool {
+    process.config_file.as_ref().is_some_and(|file| *file == layout.conf(member).to_string_lossy())
 }
 
-/// Returns the name and version of a server from its `INFO`.
-pub fn version(info: &BTreeMap<String, String>) -> String {
-    ["tanist_version", "valkey_version", "redis_version"]
-        .iter()
-        .find_map(|f| info.get(*f).map(|v| format!("{} {v}", f.trim_end_matches("_version"))))
-        .unwrap_or_default()
+/// Returns the name and version of a server.
+pub fn version(process: &Process) -> String {
+    format!("{:?} {}", process.program(), process.version().unwrap_or_default()).to_lowercase()
 }
 
-fn read_info(node: &mut NodeView, info: &BTreeMap<String, String>) {
-    let number = |name: &str| info.get(name).and_then(|v| v.parse::<u64>().ok());
+fn read_info(node: &mut NodeView, info: &Info) {
     node.answers = true;
-    let is_loading = info.get("loading").is_some_and(|yes| yes == "1");
-    node.loading = is_loading.then(|| info.get("loading_loaded_perc").and_then(|p| p.parse().ok()));
-    let read = ["loading_loaded_bytes", "master_sync_read_bytes"];
-    node.progress = read.iter().filter_map(|name| number(name)).sum();
-    node.version = version(info);
-    node.role = match (info.get("tanist_role").map(String::as_str), info.get("role").map(String::as_str)) {
-        (Some(role), _) => role.to_owned(),
-        (None, Some("master")) => "primary".to_owned(),
-        (None, Some("slave")) => "replica".to_owned(),
-        (None, other) => other.unwrap_or_default().to_owned(),
-    };
-    node.offset = number("slave_repl_offset").or_else(|| number("master_repl_offset"));
-    node.quorum = QuorumStatus::read(|name| info.get(name).map(String::as_str));
-    node.link = info.get("master_link_status").cloned().unwrap_or_default();
-    node.follows = info.get("master_host").zip(info.get("master_port")).and_then(|(h, p)| parse_addr(h, p));
-    for (name, value) in info {
-        if is_replica(name) && value.contains("state=online") {
-            // Replicas can be known by host names, which are not looked up.
-            let ip = part(value, "ip").and_then(|ip| ip.parse().ok()).unwrap_or(Ipv4Addr::UNSPECIFIED.into());
-            let port = part(value, "port").and_then(|port| port.parse().ok());
-            node.online.extend(port.map(|port| SocketAddr::new(ip, port)));
-        }
-    }
+    node.loading = info.is_loading.then_some(info.loaded_percent);
+    node.progress = info.loaded_bytes.into_iter().chain(info.resync_bytes).sum();
+    node.version = version(&info.process);
+    let role =
+        info.tanist_role.unwrap_or(if info.is_replica { NodeRole::Replica } else { NodeRole::Primary });
+    node.role = role.word().to_owned();
+    node.offset = Some(info.log_end());
+    node.quorum.clone_from(&info.quorum);
+    node.link = info.link.map_or("", LinkState::word).to_owned();
+    node.follows = info.primary().and_then(|primary| parse_addr(&primary.host, &primary.port.to_string()));
+    // Replicas can be known by host names, which are not looked up.
+    let online = info.replicas.iter().filter(|replica| replica.is_online).map(|replica| &replica.address);
+    node.online = online
+        .map(|at| SocketAddr::new(at.host.parse().unwrap_or(Ipv4Addr::UNSPECIFIED.into()), at.port))
+        .collect();
 }
 
 /// Computes the replicas' lag, and the sentinels' flags of each node or the slots of its shard.
@@ -534,20 +513,18 @@ fn finish(view: &mut View) {
     }
 }
 
-fn peers(layout: &Layout, reply: &tanist_admin::client::Value) -> BTreeMap<SocketAddr, String> {
-    let of = |entry| {
-        let f = fields(entry);
-        let port: u16 = f.get("port")?.parse().ok()?;
+fn peers(layout: &Layout, members: Vec<Listing>) -> BTreeMap<SocketAddr, String> {
+    let of = |Listing { address: at, flags, .. }: Listing| {
         // A host name is only looked up if the port does not identify the member.
-        let unknown = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port);
-        let addr = match f.get("ip")?.parse::<IpAddr>() {
-            Ok(ip) => SocketAddr::new(ip, port),
+        let unknown = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), at.port);
+        let addr = match at.host.parse::<IpAddr>() {
+            Ok(ip) => SocketAddr::new(ip, at.port),
             Err(_) if layout.reported_at(unknown).is_some() => unknown,
-            Err(_) => parse_addr(f.get("ip")?, f.get("port")?).unwrap_or(unknown),
+            Err(_) => parse_addr(&at.host, &at.port.to_string()).unwrap_or(unknown),
         };
-        Some((layout.reported_at(addr).map_or(addr, Member::addr), f.get("flags")?.clone()))
+        (layout.reported_at(addr).map_or(addr, Member::addr), flags)
     };
-    items(reply).iter().filter_map(of).collect()
+    members.into_iter().map(of).collect()
 }
 
 /// Returns the address in a `get-master-addr-by-name` reply.

@@ -1,6 +1,14 @@
 use super::*;
 use crate::ports::local;
 
+/// Returns the `INFO` of a primary with these lines changed.
+fn info(lines: &str) -> Info {
+    let usual = "run_id:r uptime_in_seconds:1 role:master master_replid:a master_repl_offset:0 connected_slaves:0 \
+        connected_clients:1 used_memory:9 maxmemory:0 maxmemory_policy:noeviction evicted_keys:0 rdb_changes_since_last_save:0";
+    let fields = usual.split_whitespace().chain(lines.lines()).filter_map(|line| line.split_once(':'));
+    Info::read(&fields.map(|(name, value)| (name.into(), value.into())).collect()).unwrap()
+}
+
 fn sentinel(port: u16) -> SentinelView {
     let others = [101, 102, 103].into_iter().filter(|p| *p != port);
     SentinelView {
@@ -49,7 +57,10 @@ fn outdated_master_down_flag_is_ignored() {
 fn loading_node_is_reported() {
     let read_node = |lines: &[(&str, &str)]| {
         let mut node = NodeView::new("node-1", local(1));
-        read_info(&mut node, &lines.iter().map(|(k, v)| ((*k).into(), (*v).into())).collect());
+        read_info(
+            &mut node,
+            &info(&lines.iter().map(|(name, value)| format!("{name}:{value}\n")).collect::<String>()),
+        );
         node
     };
     let loading = [
@@ -101,9 +112,6 @@ fn every_disagreement_is_described() {
 
 #[test]
 fn info_of_primary_and_replica_is_read() {
-    let info = |text: &str| -> BTreeMap<String, String> {
-        text.lines().filter_map(|l| l.split_once(':')).map(|(k, v)| (k.into(), v.into())).collect()
-    };
     let mut primary = NodeView::new("node-1", local(7001));
     let text = "role:master\nslave0:ip=127.0.0.1,port=7002,state=online,offset=9,lag=0\n\
                 slave1:ip=127.0.0.1,port=7003,state=wait_bgsave,offset=0,lag=0\nmaster_repl_offset:12\n\

@@ -5,13 +5,15 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use tanist_admin::diagnosis::MAX_MEMBERS;
 use tanist_admin::environment::read_topology;
+use tanist_advice::Deployment;
+use tanist_advice::health::Health;
 use tanist_config::file::ConfigFile;
 use tanist_config::{Loaded, ServerConfig};
+use tanist_protocol::MAX_MEMBERS;
 use tanist_topology::directives::words;
 use tanist_topology::hosts::canonical;
-use tanist_topology::{Endpoint, Kind, Topology, majority};
+use tanist_topology::{Kind, Topology};
 
 use crate::configuration::mistakes::{Line, check_each};
 
@@ -37,7 +39,8 @@ pub(crate) fn check(path: &Path) -> Result<Vec<String>> {
             counted(nodes, "node")
         ),
     }];
-    let has_several_hosts = spans_hosts(&topology);
+    let all = topology.nodes.iter().chain(&topology.sentinels);
+    let has_several_hosts = BTreeSet::from_iter(all.map(|member| canonical(&member.host))).len() > 1;
     check_each(&topology.directives, &topology.name, |line, place| {
         // Included files are on the members' hosts.
         let warnings = line.check(&mut |_| Ok(Vec::new())).context(place.to_owned())?;
@@ -47,9 +50,16 @@ pub(crate) fn check(path: &Path) -> Result<Vec<String>> {
         out.extend(warnings.map(|why| format!("warning: {place}: {why}")));
         Ok(())
     })?;
-    let placement = if topology.shards > 0 { failover_in_cluster(&topology) } else { failover(&topology) };
-    let weaknesses = placement.into_iter().chain(node_settings(&topology));
-    out.extend(weaknesses.map(|why| format!("warning: {why}")));
+    let deployment =
+        Deployment::of_topology_with(&topology, &mut |_| Ok(Vec::new())).map_err(anyhow::Error::msg)?;
+    let Health { missing, warnings } = Health::of(&deployment, None);
+    out.extend(
+        missing
+            .into_iter()
+            .chain(warnings)
+            .chain(node_settings(&topology))
+            .map(|why| format!("warning: {why}")),
+    );
     Ok(out)
 }
 
@@ -74,53 +84,7 @@ fn why_not_shared(line: Line<'_>) -> Option<&'static str> {
     }
 }
 
-fn hosts(members: &[Endpoint]) -> Vec<String> {
-    members.iter().map(|member| canonical(&member.host)).collect()
-}
-
-fn spans_hosts(topology: &Topology) -> bool {
-    BTreeSet::from_iter([hosts(&topology.nodes), hosts(&topology.sentinels)].concat()).len() > 1
-}
-
-/// Returns how many of these members are left after the worst loss of one host, or of one process if there is only one host.
-fn survivors(topology: &Topology, members: &[Endpoint]) -> usize {
-    let hosts = hosts(members);
-    let most = hosts.iter().map(|host| hosts.iter().filter(|other| *other == host).count()).max();
-    members.len().saturating_sub(most.filter(|_| spans_hosts(topology)).unwrap_or(1))
-}
-
-/// Returns why the placement of the members prevents a failover.
-fn failover(topology: &Topology) -> Option<String> {
-    let Topology { nodes, sentinels, .. } = topology;
-    let why = if nodes.len() == 1 {
-        "no replica can take over; add a line 'node HOST'"
-    } else if survivors(topology, nodes) == 0 {
-        "all nodes are on one host; add a node on another one"
-    } else if survivors(topology, sentinels) < majority(sentinels.len()) {
-        "a failover needs a majority of the sentinels; use three on different hosts"
-    } else {
-        return None;
-    };
-    Some(why.to_owned())
-}
-
-/// The same for a cluster.
-fn failover_in_cluster(topology: &Topology) -> Option<String> {
-    let (shards, nodes) = (usize::from(topology.shards), &topology.nodes);
-    let is_weak = |shard: &usize| {
-        survivors(topology, &nodes.iter().skip(*shard).step_by(shards).cloned().collect::<Vec<_>>()) == 0
-    };
-    match (0..shards).find(is_weak) {
-        Some(shard) => Some(format!(
-            "{} has no replica on another host; the nodes after the primaries follow them in turn",
-            nodes[shard]
-        )),
-        None => (survivors(topology, nodes) < majority(nodes.len()))
-            .then(|| "a failover needs a majority of the nodes; use three hosts".to_owned()),
-    }
-}
-
-/// Returns the settings with which the nodes would not work as a group.
+/// Returns the directives that contradict the topology.
 fn node_settings(topology: &Topology) -> Vec<String> {
     let read = |index| {
         let lines = topology.directives.lines_of(Kind::Node, index, &topology.name).join("\n");
@@ -128,17 +92,9 @@ fn node_settings(topology: &Topology) -> Vec<String> {
     };
     let configs: Vec<ServerConfig> = (1..=topology.nodes.len()).filter_map(read).collect();
     let any = |has: &dyn Fn(&ServerConfig) -> bool| configs.iter().any(has);
-    let left = survivors(topology, &topology.nodes).max(1);
+
     let has_quorum_commit = topology.quorum_commit || any(&|config| config.quorum_commit);
     let findings = [
-        (
-            any(&|config| config.min_replicas_max_lag > 0 && config.min_replicas_to_write as usize >= left),
-            "after one failure, too few replicas are left for min-replicas-to-write, and all writes are refused",
-        ),
-        (
-            configs.len() > 1 && configs.iter().skip(1).all(|config| config.replica_priority == 0),
-            "no replica can take over, because all have replica-priority 0",
-        ),
         (
             any(&|config| config.replicaof.is_some()),
             "remove replicaof: the sentinels decide which node is the primary",
@@ -146,10 +102,6 @@ fn node_settings(topology: &Topology) -> Vec<String> {
         (
             topology.shards == 0 && any(&|config| config.cluster_enabled),
             "remove cluster-enabled: the nodes of a cluster have no sentinels",
-        ),
-        (
-            any(&|config| config.databases != configs[0].databases),
-            "all nodes need the same number of databases",
         ),
         (any(&|config| config.requirepass != configs[0].requirepass), "all nodes need the same password"),
         (
@@ -180,9 +132,9 @@ mod tests {
         }
         for (lines, expected) in [
             ("node a", "no replica"),
-            ("node a; node b", "majority of the sentinels"),
-            ("node a; node b; sentinel a 1; sentinel A 2; sentinel b", "majority of the sentinels"),
-            ("node a 1; node a 2; sentinel a; sentinel b; sentinel c", "on one host"),
+            ("node a; node b", "no failover is possible"),
+            ("node a; node b; sentinel a 1; sentinel A 2; sentinel b", "has 2 of 3 sentinels"),
+            ("node a 1; node a 2; sentinel a; sentinel b; sentinel c", "has all nodes"),
             ("abc; node-directive min-replicas-to-write 2", "too few replicas"),
             ("abc; node-directive replica-priority 0", "replica-priority 0"),
             ("abc; node-directive replicaof a 6379", "remove replicaof"),
@@ -190,7 +142,7 @@ mod tests {
             ("abc; node-directive port 7000", "line of each member"),
             ("abc; node-directive bind 127.0.0.1 -::1", "cannot connect"),
             ("abc; node-directive replica-announce-ip a", "one address"),
-            ("abc; member-directive b 6379 databases 1", "same number"),
+            ("abc; member-directive b 6379 databases 1", "databases is '1'"),
             ("abc; member-directive b 6379 requirepass x", "same password"),
             ("abc; node d; node e; node f; quorum-commit yes", "five nodes"),
         ] {

@@ -7,7 +7,7 @@ use std::sync::mpsc::channel;
 use std::time::Duration;
 
 use tanist_admin::account::Users;
-use tanist_admin::client::Lookup;
+
 use tanist_admin::environment::Group;
 use tanist_admin::output::print_stderr;
 use tanist_config::ServerConfig;
@@ -53,8 +53,8 @@ fn has_unlimited_node(group: &Group) -> bool {
         let (account, sender) = (Users::default().account(Kind::Node, group), sender.clone());
         // A name lookup can take longer than the timeout, so the thread may outlive this function.
         std::thread::spawn(move || {
-            let info = account.reach(&node).ok().and_then(|mut node| node.info("memory").ok());
-            if info.is_some_and(|info| info.text("maxmemory") == "0") {
+            let info = account.reach(&node).ok().and_then(|mut node| node.describe().ok());
+            if info.is_some_and(|info| info.max_memory == 0) {
                 let _ = sender.send(());
             }
         });

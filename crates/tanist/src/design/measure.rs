@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use tanist_admin::client::{Client, Lookup};
+use tanist_admin::client::Client;
 use tanist_advice::{Capacity, Requirements};
 use tanist_lab::process::Program;
 use tanist_lab::{Directory, Server, ports};
@@ -108,7 +108,11 @@ impl Load {
         let info = self.clients[0].info(section)?;
         fields
             .iter()
-            .map(|field| info.text(field).parse::<f64>().with_context(|| format!("INFO lacks {field}")))
+            .map(|field| {
+                info.get(*field)
+                    .and_then(|value| value.parse::<f64>().ok())
+                    .with_context(|| format!("INFO lacks {field}"))
+            })
             .sum()
     }
 }

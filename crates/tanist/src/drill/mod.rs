@@ -12,6 +12,7 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
+use options::GroupOptions;
 use tanist_admin::account::Account;
 use tanist_admin::duration::{millis, seconds, within};
 use tanist_admin::target::{Fallback, Reached, Shape, Target, TargetOptions};
@@ -25,7 +26,6 @@ use tanist_lab::group::{LocalGroup, view};
 
 use crate::cli::at_least_one;
 use crate::directories::Local;
-use options::GroupOptions;
 
 /// Heading of the options that apply only to a temporary group.
 const TEMPORARY: &str = "Options for the temporary group (without a target)";
@@ -208,7 +208,7 @@ impl Drill {
     ) -> Result<(Run, String)> {
         let run = replace_primary(running, &self.options(stop), &mut |phase| show(bar, phase))?;
         let mut primary = account.connect(&run.to)?;
-        Ok((run, view::version(&primary.info("server")?)))
+        Ok((run, view::version(&primary.process()?)))
     }
 }
 

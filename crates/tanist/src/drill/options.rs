@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
-use tanist_admin::diagnosis::MAX_MEMBERS;
 use tanist_admin::duration::{self, whole_millis};
 use tanist_config::ServerConfig;
 use tanist_lab::drill::full_disk::require_stored;
@@ -19,6 +18,7 @@ use tanist_lab::group::{GroupSpec, config};
 use tanist_lab::links::namespaces;
 use tanist_lab::ports;
 use tanist_lab::process::{Program, lock_starts};
+use tanist_protocol::MAX_MEMBERS;
 use tanist_topology::{Directives, Network, Topology};
 
 use crate::configuration;

@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+use tanist_advice::health::Health;
+use tanist_metrics::FailoverInfo;
 use tanist_metrics::status::{GroupStatus, NodeStatus};
-use tanist_metrics::{FailoverInfo, QuorumStatus};
+use tanist_observation::Info;
 
 /// The result of asking all members once.
 #[derive(Clone, Debug, Default)]
@@ -14,13 +16,6 @@ pub(super) struct Observation {
     pub(super) health: Health,
     /// The nodes and sentinels that have replied, by their `address` in `groups`.
     pub(super) readings: BTreeMap<String, Reading>,
-}
-
-/// The findings of `tanist status`.
-#[derive(Clone, Debug, Default, Serialize)]
-pub(super) struct Health {
-    pub(super) missing: Vec<String>,
-    pub(super) warnings: Vec<String>,
 }
 
 /// The part of a member's `INFO` that the page uses. A value is `None` if the member does not report it.
@@ -87,32 +82,27 @@ impl Observation {
 }
 
 impl Reading {
-    /// Reads the default sections of `INFO`, and the section `failovers`.
-    pub(super) fn read<'i>(field: impl Fn(&str) -> Option<&'i str>) -> Reading {
-        let number = |name: &str| field(name)?.parse::<u64>().ok();
-        let is_primary =
-            field("role") == Some("master") && field("tanist_role").is_none_or(|role| role == "primary");
-        let guarantee = match QuorumStatus::read(&field) {
+    /// `info` is `None` for a sentinel.
+    pub(super) fn of(info: Option<&Info>, failovers: FailoverInfo) -> Reading {
+        let Some(info) = info else { return Reading { failovers, ..Reading::default() } };
+        let guarantee = match &info.quorum {
             Some(quorum) if quorum.has_single_copy() || quorum.members.len() == 1 => Guarantee::SingleCopy,
             Some(_) => Guarantee::QuorumCommit,
-            None if field("min_slaves_good_slaves").is_some() => Guarantee::MinReplicas,
+            None if info.good_replicas.is_some() => Guarantee::MinReplicas,
             None => Guarantee::Asynchronous,
         };
         let set_aside = || {
-            Some(SetAside {
-                files: number("tanist_set_aside_files")?,
-                bytes: number("tanist_set_aside_bytes")?,
-                dropped: number("tanist_set_aside_dropped")?,
-                error: field("tanist_set_aside_error").map(str::to_owned),
-            })
+            let (files, bytes, dropped) =
+                (info.set_aside_files?, info.set_aside_bytes?, info.set_aside_dropped?);
+            Some(SetAside { files, bytes, dropped, error: info.set_aside_error.clone() })
         };
         Reading {
-            operations: number("instantaneous_ops_per_sec"),
-            memory: number("used_memory"),
-            max_memory: number("maxmemory").filter(|bytes| *bytes > 0),
-            guarantee: is_primary.then_some(guarantee),
+            operations: info.operations_per_second,
+            memory: Some(info.used_memory),
+            max_memory: Some(info.max_memory).filter(|bytes| *bytes > 0),
+            guarantee: info.is_primary().then_some(guarantee),
             set_aside: set_aside(),
-            failovers: FailoverInfo::read(&field),
+            failovers,
         }
     }
 }

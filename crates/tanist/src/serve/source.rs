@@ -1,190 +1,96 @@
-//! Finds the target and asks its members, with commands that only read.
+//! Observes the target again and again. The member that was given need not be among those that reply.
 
 use std::collections::BTreeMap;
-use std::thread;
-use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use tanist_admin::cluster::{Cluster, Survey};
-use tanist_admin::diagnosis::{Findings, Members};
-use tanist_admin::observe::Observer;
-use tanist_admin::remote::lone_status;
-use tanist_admin::suggest::Access;
-use tanist_admin::target::{Reached, Shape, Target};
+use tanist_admin::observe::Depth;
+use tanist_admin::target::Target;
 use tanist_advice::{Capacity, Report, Requirements, examine};
-use tanist_lab::group::{Layout, View, Watcher};
+use tanist_lab::group::{Layout, View};
 use tanist_metrics::status::{GroupStatus, NodeStatus, SentinelStatus};
 use tanist_topology::Kind;
 
-use super::observation::{Health, Observation, Reading};
-use crate::directories;
+use super::observation::{Observation, Reading};
+use crate::status::Situation;
 
-/// Number of members that are asked at the same time, so that silent ones do not add up.
-const AT_ONCE: usize = 32;
-
-/// A group or cluster, and the logins on its members.
+/// A group or a cluster.
 pub(super) struct Source {
-    target: Target,
-    subject: Subject,
-    logins: Observer,
-    /// The members of the last observation that succeeded, those that replied first.
-    members: Vec<(Kind, String)>,
-}
-
-enum Subject {
-    Directory(Box<Layout>, Watcher),
-    Group,
-    Cluster(Box<Cluster>),
-    Node(String),
+    given: Target,
+    /// The same with the members that have replied in the last observation that succeeded.
+    known: Target,
 }
 
 impl Source {
     /// Connects to the target.
-    pub(super) fn open(mut target: Target) -> Result<Source> {
-        let subject = match &target.dir {
-            Some(dir) => {
-                Subject::Directory(Box::new(Layout::load(dir)?), Watcher::new(Duration::from_secs(1)))
-            }
-            None => match target.connect()? {
-                Reached::Group(group) => {
-                    if target.shape == Shape::Unknown {
-                        (target.shape, target.members) =
-                            (Shape::Group, vec![(Kind::Sentinel, group.access.sentinel)]);
-                    }
-                    (target.name, target.access.name) = (Some(group.name.clone()), Some(group.name));
-                    target.sentinel_account = group.sentinel_account;
-                    Subject::Group
-                }
-                Reached::Cluster(mut cluster) => cluster.survey().map(|_| Subject::Cluster(cluster))?,
-                Reached::Node(address) => Subject::Node(address),
-            },
-        };
-        Ok(Source { logins: target.observer(), target, subject, members: Vec::new() })
+    pub(super) fn open(target: Target) -> Result<Source> {
+        let given = if target.dir.is_some() { target } else { target.identified()? };
+        Ok(Source { known: given.clone(), given })
     }
 
     /// Returns the target in words.
     pub(super) fn name(&self) -> String {
-        match &self.subject {
-            Subject::Directory(layout, _) => format!("`tanist serve` for {}", layout.dir.display()),
-            _ => self.target.source(),
-        }
+        self.given
+            .dir
+            .as_ref()
+            .map_or_else(|| self.given.source(), |dir| format!("`tanist serve` for {}", dir.display()))
     }
 
-    /// Asks all members. The member that was given need not be among those that reply.
+    /// Asks all members.
     pub(super) fn observe(&mut self) -> Observation {
-        let (groups, Findings { missing, warnings }) = match self.status() {
-            Ok(status) => status,
-            Err(error) => {
-                return Observation::failed(
-                    self.logins.name.clone().unwrap_or_default(),
-                    format!("{error:#}"),
-                );
-            }
-        };
-        let mut members = Vec::new();
-        for group in &groups {
-            members.extend(group.nodes.iter().map(|node| (Kind::Node, &node.address, node.is_up)));
-            members.extend(group.sentinels.iter().map(|one| (Kind::Sentinel, &one.address, one.is_up)));
-        }
-        members.sort_by_key(|(.., is_up)| !is_up);
-        self.members = members.iter().map(|(kind, name, _)| (*kind, address(name).to_owned())).collect();
-        members.retain(|(.., is_up)| *is_up);
-        let (mut readings, this) = (BTreeMap::new(), &self.logins);
-        for chunk in members.chunks(AT_ONCE) {
-            thread::scope(|scope| {
-                let start = chunk.iter().map(|&(kind, name, _)| {
-                    scope.spawn(move || Some((name.clone(), read(this, kind, address(name)).ok()?)))
-                });
-                readings.extend(Vec::from_iter(start).into_iter().filter_map(|thread| thread.join().ok()?));
-            });
-        }
-        Observation { groups, health: Health { missing, warnings }, readings }
+        let name = self.given.name.clone().unwrap_or_default();
+        self.attempt().unwrap_or_else(|error| Observation::failed(name, format!("{error:#}")))
     }
 
     /// Returns a job that examines the members as `tanist doctor` does without requirements.
     pub(super) fn doctor(&self) -> impl FnOnce() -> Result<Report> + Send + use<> {
-        let (observer, members) = (self.logins.clone(), self.members.clone());
+        let target = self.known.clone();
         move || {
-            let (deployment, needs) = (observer.observe(&members)?, Requirements::default());
+            let (deployment, needs) = (target.observe(Depth::Everything)?, Requirements::default());
             ensure!(!deployment.nodes.is_empty(), "no node with data was found");
             Ok(examine(&deployment, &needs, &Capacity::estimate(&needs)))
         }
     }
 
-    fn status(&mut self) -> Result<(Vec<GroupStatus>, Findings)> {
-        match &mut self.subject {
-            Subject::Cluster(cluster) => Ok(shards(&cluster.survey()?)),
-            Subject::Group => {
-                let members = [&self.members[..], &self.target.members].concat();
-                let mut group = Target { members, ..self.target.clone() }.group()?;
-                let status = group.status()?;
-                let findings = group.diagnose(&status);
-                Ok((vec![status], findings))
+    fn attempt(&mut self) -> Result<Observation> {
+        // A member that has left since would count as down if it were asked together with the others.
+        let one = |member: &(Kind, String)| {
+            Situation::of(&Target { members: vec![member.clone()], ..self.given.clone() })
+        };
+        let mut attempts = self.known.members.iter().chain(&self.given.members).map(one);
+        let first = attempts.next().unwrap_or_else(|| Situation::of(&self.given));
+        let situation = first.or_else(|error| attempts.flatten().next().ok_or(error))?;
+        let (all, mut groups) = (&situation.deployment, situation.groups());
+        let nodes = all.nodes.iter().chain(&all.spare_nodes).map(|node| (&node.member, node.info()));
+        let members = nodes.chain(all.sentinels.iter().map(|sentinel| (&sentinel.member, None)));
+        let running = members.filter(|(member, _)| member.is_up());
+        let mut readings: BTreeMap<String, Reading> = running
+            .map(|(member, info)| (member.name.clone(), Reading::of(info, member.failovers.clone())))
+            .collect();
+        match (&situation.local, &all.survey) {
+            (_, Some(survey)) => {
+                let trouble = survey.disagreement().filter(|_| survey.map.unassigned() > 0);
+                groups.splice(..0, trouble.map(|trouble| GroupStatus { trouble, ..GroupStatus::default() }));
             }
-            Subject::Node(address) => {
-                let status = lone_status(address, &self.target.node_account);
-                let findings = Findings { missing: vec![status.trouble.clone()], ..Findings::default() };
-                Ok((vec![status], findings))
-            }
-            Subject::Directory(layout, watcher) => {
-                // The group may have been stopped and started; an unreadable file keeps the old state.
-                if let Ok(new) = Layout::load(&layout.dir) {
-                    **layout = new;
+            (Some((layout, view)), None) => {
+                ensure!(!layout.is_cluster(), view.agreement().err().unwrap_or_default());
+                groups = vec![group(layout, view)];
+                for (node, shown) in view.nodes.iter().zip(&groups[0].nodes) {
+                    let reading = readings.remove(&node.addr.to_string());
+                    readings.extend(reading.map(|reading| (shown.address.clone(), reading)));
                 }
-                self.logins = directories::target(layout).observer();
-                let view = watcher.poll(layout);
-                let Some(survey) = &view.cluster else {
-                    return Ok((vec![group(layout, &view)], findings(layout, &view, &self.logins)));
-                };
-                ensure!(!survey.map.nodes().is_empty(), view.agreement().err().unwrap_or_default());
-                Ok(shards(survey))
             }
+            (None, None) => {}
         }
-    }
-}
-
-/// Removes the label of a member in a local directory.
-fn address(name: &str) -> &str {
-    name.rsplit(' ').next().unwrap_or(name)
-}
-
-fn read(logins: &Observer, kind: Kind, address: &str) -> Result<Reading> {
-    let account = if kind == Kind::Node { &logins.node_account } else { &logins.sentinel_account };
-    let mut client = account.connect(address)?;
-    // `INFO all` would start a count of the key sizes.
-    let mut info = client.info("default")?;
-    info.extend(client.info("failovers")?);
-    Ok(Reading::read(|name| info.get(name).map(String::as_str)))
-}
-
-fn shards(survey: &Survey) -> (Vec<GroupStatus>, Findings) {
-    let unassigned = survey.disagreement().filter(|_| survey.map.unassigned() > 0);
-    let unassigned = unassigned.map(|trouble| GroupStatus { trouble, ..GroupStatus::default() });
-    (unassigned.into_iter().chain(survey.shards()).collect(), survey.findings())
-}
-
-fn findings(layout: &Layout, view: &View, logins: &Observer) -> Findings {
-    let primary = view.sentinels.iter().find_map(|sentinel| sentinel.primary).map(|addr| addr.to_string());
-    let mut nodes: Vec<_> =
-        view.nodes.iter().filter(|node| node.answers).map(|node| node.addr.to_string()).collect();
-    nodes.sort_by_key(|node| Some(node) != primary.as_ref());
-    let sentinels: Vec<_> =
-        view.sentinels.iter().filter(|one| one.answers).map(|one| one.addr.to_string()).collect();
-    let members = Members {
-        name: &layout.name,
-        access: &Access {
-            sentinel: sentinels.first().cloned().unwrap_or_default(),
-            ..directories::target(layout).access
-        },
-        silent_nodes: view.nodes.len() - nodes.len(),
-        nodes,
-        sentinels,
-        node_account: &logins.node_account,
-        sentinel_account: &logins.sentinel_account,
-    };
-    match view.agreement() {
-        Ok(_) => members.diagnose(),
-        Err(why) => members.diagnose_nodes(why, None, primary.as_deref()),
+        if let Some((layout, _)) = &situation.local {
+            // The group may have been started again with other members or passwords.
+            self.known = crate::directories::target(layout);
+        } else {
+            let kind = if all.sentinels.is_empty() { Kind::Node } else { Kind::Sentinel };
+            let is_of_kind = |name: &String| all.sentinels.is_empty() || all.node(name).is_none();
+            self.known.members =
+                readings.keys().filter(|name| is_of_kind(name)).map(|name| (kind, name.clone())).collect();
+        }
+        Ok(Observation { groups, health: situation.health, readings })
     }
 }
 

@@ -1,23 +1,33 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tanist_metrics::PastFailover;
 use tanist_metrics::status::{GroupStatus, NodeStatus};
+use tanist_metrics::{FailoverInfo, PastFailover};
+use tanist_observation::Info;
+use tanist_protocol::NodeRole;
 
 use super::charts::SPAN;
 use super::observation::{Observation, Reading};
 use super::page::{Content, MAX_REPORT_AGE};
 
-const PRIMARY: &str = "role:master\nused_memory:7";
-const REPLICA: &str = "role:slave\nused_memory:7";
+const PRIMARY: &str = "role:master";
+const REPLICA: &str = "role:slave";
 
 /// Returns the group `g` of the nodes `a:1` and `b:1`, in which these members have replied to `INFO`.
 fn group(replies: &[(&str, &str)]) -> Observation {
     let nodes = ["a:1", "b:1"].map(|address| NodeStatus { address: address.into(), ..NodeStatus::default() });
-    let read = |info| {
-        Reading::read(|name| {
-            tanist_protocol::info::fields(info).find(|field| field.0 == name).map(|field| field.1)
-        })
+    let read = |text: &str| {
+        let field = |name: &str| {
+            tanist_protocol::info::fields(text).find(|field| field.0 == name).map(|field| field.1)
+        };
+        let info = field("role").map(|role| Info {
+            is_replica: role == "slave",
+            tanist_role: field("tanist_role").and_then(NodeRole::parse),
+            good_replicas: field("min_slaves_good_slaves").map(|_| 1),
+            used_memory: 7,
+            ..Info::default()
+        });
+        Reading::of(info.as_ref(), FailoverInfo::read(field))
     };
     Observation {
         groups: vec![GroupStatus { name: "g".into(), nodes: nodes.into(), ..GroupStatus::default() }],

@@ -103,7 +103,11 @@ fn status_names_what_is_missing_and_the_remedy_helps() {
     });
     assert_eq!(call(&primary, "CONFIG SET replicate-users no"), "OK");
     assert_eq!(call(&primary, "ACL SETUSER app on >secret"), "OK");
-    group.expect("status --wait 60", 0, &format!("warning: {} lacks users", group.node(1)));
+    group.expect(
+        "status --wait 60",
+        0,
+        &format!("{}: these users are not as on its primary: app", group.node(2)),
+    );
     assert!([&primary, &sentinel].iter().all(|member| call(member, "INFO").contains("tanist_disk_free:")));
     // A member that is down does not hide other faults.
     call(&group.node(2), "SHUTDOWN NOSAVE");
@@ -134,13 +138,13 @@ fn status_finds_logins_and_permissions_that_only_the_next_failover_needs() {
     change("ACL SETUSER admin on nopass ~* &* +@all");
     change("ACL SETUSER member on >old &* +@all -psync -tanist|promote");
     change("CONFIG SET masteruser member masterauth old");
-    finds("`ACL SETUSER member +psync`");
+    finds("`ACL SETUSER member +psync +replconf +ping`");
     change("ACL SETUSER member +psync");
     healthy();
     change("ACL SETUSER default >secret");
     finds("has no password for");
     send(&sentinels, "SENTINEL SET shop auth-user member auth-pass old");
-    finds("`ACL SETUSER member +tanist|promote`");
+    finds("`ACL SETUSER member '+tanist|promote'`");
     change("ACL SETUSER member +tanist|promote -publish");
     finds("lacks a permission");
     change("ACL SETUSER member +publish >new");

@@ -112,7 +112,7 @@ fn single_node_is_shown_but_is_not_healthy() {
         "unknown command",
     );
     let run = |words: &str| run(&dir, &[], &format!("{words} --url redis://{}", ports::local(port)));
-    fails(run("status"), "not healthy: no sentinel is connected");
+    fails(run("status"), "not healthy: the node has no replica and no sentinel");
     succeeds(run("status --agree"), "primary");
     fails(run("failover"), "is in no cluster, and no sentinel is connected to it");
 }

@@ -9,8 +9,9 @@ const INTRODUCTION: &str = "\
 
 # Rules of the designer and the doctor
 
-[`tanist design`](../operate/design.md) and [`tanist doctor`](../operate/doctor.md) apply these rules. The name of each \
-one leads to the section that explains it. Rules marked *running* need the members to run, and those marked *host* also \
+[`tanist design`](../operate/design.md) and [`tanist doctor`](../operate/doctor.md) apply these rules, and \
+[`tanist status`](../operate/maintenance.md#check-the-health-of-a-group) shows those findings that affect health. The name \
+of each rule leads to the section that explains it. Rules marked *running* need the members to run, and those marked *host* also \
 need the command to run on their host.
 ";
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::net::SocketAddr;
 
 use anyhow::{Context, Result, ensure};
-use tanist_admin::client::{Client, Lookup, items, text};
+use tanist_admin::client::{Client, items, text};
 use tanist_lab::group::LocalGroup;
 use tanist_lab::process::Process;
 use tanist_lab::within;
@@ -47,7 +47,7 @@ impl Deployment {
         all.run(group, host, "node-2", Kind::Node, node(last_port + 1).follow(&primary))?;
         let connect = || Client::connect(all.primary, RECOVERY_TIMEOUT);
         within(RECOVERY_TIMEOUT, "the other deployment has a replica", || {
-            Ok(connect()?.info("replication")?.text("slave0").contains("state=online"))
+            Ok(connect()?.describe()?.replicas.iter().any(|replica| replica.is_online))
         })?;
         connect()?.call(&["SET", KEY, "1"])?;
         let mut sentinel = config(Kind::Sentinel, all.sentinel.port());

@@ -8,14 +8,14 @@ mod transfer;
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
+use tanist_advice::changes::succession::{differences, is_empty, require_files, require_same_time};
 use tanist_types::SlotSet;
 
-use super::fitness::{differences, is_empty, require_files, require_same_time, storing_node};
+use super::checks::storing_node;
 use super::plan::{Named, Plan, Planner};
 use super::steps::{Step, Worker};
 use super::{Answer, BY_MEMORY, Run, carry_out, converge, creation, show};
 use crate::account::Account;
-use crate::client::Lookup;
 use crate::client::{Client, text};
 use crate::cluster::{Cluster, Listed, Map, Survey};
 use crate::output::{print_progress, print_result};
@@ -118,22 +118,24 @@ impl Migrate {
         for primary in source.map.owners() {
             let nodes =
                 [primary].into_iter().chain(source.map.replicas(primary).filter(|node| !node.is_failing));
-            models.push(storing_node(nodes.map(|node| &*node.address), |address| source.connect(address))?);
+            models.push(storing_node(&source.cluster, nodes.map(|node| &*node.address))?);
         }
+        let primaries = source
+            .map
+            .owners()
+            .map(|primary| source.cluster.node(&primary.address))
+            .collect::<Result<Vec<_>>>()?;
         for new in all {
-            let mut node = worker.connect(new)?;
-            for Listed { address, .. } in source.map.owners() {
-                require_same_time((new, &mut node), (address, &mut source.connect(address)?))?;
-            }
-            let lack = models
-                .iter_mut()
-                .find_map(|(old, model)| require_files((new, &mut node), (old, model)).err());
-            plan.warnings.extend(lack.map(|why| why.to_string()));
-            if node.info("memory")?.number("number_of_libraries") > 0 {
+            let node = worker.cluster.node(new)?;
+            primaries.iter().try_for_each(|primary| require_same_time(&node, primary))?;
+            plan.warnings.extend(
+                models.iter().find_map(|model| require_files(&node, model).err()).map(|why| why.to_string()),
+            );
+            if node.info().is_some_and(|info| info.libraries > Some(0)) {
                 plan.warnings
                     .push(format!("{new} has function libraries, which those of the old cluster replace"));
             }
-            plan.warnings.extend(differences((new, &mut node), (old, &mut source.connect(old)?))?);
+            plan.warnings.extend(differences(&node, &source.cluster.node(old)?));
         }
         Ok(plan)
     }
@@ -182,9 +184,7 @@ impl Migrate {
 /// Names each node whose keys are deleted, so that the operator notices a wrong address.
 fn announce_deletion(worker: &mut Worker) -> Result<()> {
     for Listed { address, .. } in worker.cluster.survey_same()?.map.owners() {
-        let databases = worker.connect(address)?.info("keyspace")?;
-        let keys = |line: &String| line.strip_prefix("keys=")?.split(',').next()?.parse::<u64>().ok();
-        let count: u64 = databases.values().filter_map(keys).sum();
+        let count = worker.connect(address)?.describe()?.keys();
         print_result(format_args!(
             "the {count} keys and all functions in the shard of {address} are deleted first"
         ))?;
@@ -202,7 +202,7 @@ fn settle_alone(worker: &mut Worker, source: &Source) -> Result<Map> {
 }
 
 fn require_empty(mut node: Client, address: &str) -> Result<()> {
-    ensure!(is_empty(&mut node)?, "{address} has keys; --discard-data deletes them");
+    ensure!(is_empty(&node.describe()?), "{address} has keys; --discard-data deletes them");
     Ok(())
 }
 

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use tanist_observation::Info;
 
-use crate::client::{Client, Fields, Lookup};
+use crate::client::Client;
 use crate::cluster::{Cluster, Listed, Map};
 use crate::output::print_stderr;
 
@@ -21,19 +22,19 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A cluster that serves all slots.
 pub(super) struct Source {
-    cluster: Cluster,
+    pub(super) cluster: Cluster,
     pub(super) map: Map,
     /// The address of each node whose writes were ended, with its former values of the two directives.
     closed: Vec<(String, [String; 2])>,
 }
 
-/// Returns the number of keys in each database, from the fields of `INFO`.
-pub(super) fn key_counts(info: &Fields) -> Vec<String> {
-    let count = |(db, line): (&String, &String)| {
-        let keys = line.split(',').next()?.strip_prefix("keys=")?;
-        (db.starts_with("db") && keys != "0").then(|| format!("{keys} in {db}"))
-    };
-    info.iter().filter_map(count).collect()
+/// Returns the number of keys in each database.
+pub(super) fn key_counts(info: &Info) -> Vec<String> {
+    info.databases
+        .iter()
+        .filter(|(_, db)| db.keys > 0)
+        .map(|(number, db)| format!("{} in db{number}", db.keys))
+        .collect()
 }
 
 fn can_end_writes(version: &str) -> bool {
@@ -53,7 +54,8 @@ impl Source {
         for node in self.map.nodes() {
             let address = &node.address;
             let mut client = self.connect(address)?;
-            let version = client.info("server")?.text("redis_version").to_owned();
+            let version =
+                client.process()?.redis_version.with_context(|| format!("{address} reports no version"))?;
             ensure!(
                 can_end_writes(&version),
                 "{address} runs Redis {version}, whose scripts cannot be kept from writing. Upgrade it to \
@@ -94,8 +96,8 @@ impl Source {
     }
 
     /// Returns the `INFO` of a primary.
-    pub(super) fn info(&self, primary: &Listed) -> Result<Fields> {
-        self.connect(&primary.address)?.info("default").with_context(|| primary.address.clone())
+    pub(super) fn info(&self, primary: &Listed) -> Result<Info> {
+        self.connect(&primary.address)?.describe().with_context(|| primary.address.clone())
     }
 
     /// Makes all nodes refuse writes, the replicas first, so that no failover resumes them.

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail, ensure};
 
 use super::relay::{Progress, Relay};
 use super::source::{Source, key_counts};
-use crate::client::{Client, Lookup};
+use crate::client::Client;
 use crate::cluster::{Listed, Map};
 use crate::output::{confirm, print_progress, print_stderr};
 use crate::reshard::steps::{POLL, REPORT, Worker};
@@ -116,7 +116,7 @@ impl Transfer<'_, '_> {
             return Ok(());
         }
         // A running snapshot lacks the last keys.
-        while node.info("persistence")?.number("rdb_bgsave_in_progress") > 0 {
+        while node.describe()?.is_saving {
             if self.worker.is_stopped() || start.elapsed() >= self.worker.timeout {
                 print_stderr(format_args!(
                     "warning: {address} is still saving an earlier snapshot. Send it BGSAVE when that has ended"
@@ -168,7 +168,7 @@ impl Transfer<'_, '_> {
 
     /// Waits until the new primaries have what the old ones have now.
     fn catch_up(&mut self, limit: Duration) -> Result<()> {
-        let end = |pair: &Pair| Ok(self.source.info(&pair.old)?.text("master_repl_offset").parse::<u64>()?);
+        let end = |pair: &Pair| Ok(self.source.info(&pair.old)?.offset);
         let (ends, start) = (self.pairs.iter().map(end).collect::<Result<Vec<_>>>()?, Instant::now());
         for (pair, end) in self.pairs.iter().zip(ends) {
             while pair.progress.offset() < Some(end) {
@@ -222,7 +222,7 @@ impl Transfer<'_, '_> {
                 "a replica of {} lacks the data",
                 new.address
             );
-            let (theirs, ours) = (key_counts(&self.source.info(old)?), key_counts(&target.info("keyspace")?));
+            let (theirs, ours) = (key_counts(&self.source.info(old)?), key_counts(&target.describe()?));
             if theirs != ours {
                 let [theirs, ours] = [theirs, ours].map(|counts| counts.join(", "));
                 bail!(

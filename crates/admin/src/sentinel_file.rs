@@ -6,18 +6,18 @@ use std::path::Path;
 use anyhow::{Context, Result, anyhow, bail};
 use tanist_config::ServerConfig;
 use tanist_config::file::{ConfigFile, Statement};
+use tanist_observation::{Listing, Monitored};
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::durable;
 use tanist_sentinel_core::Config;
 use tanist_text::lossless;
 use tanist_topology::Endpoint;
 
-use super::survey::is_example;
-use crate::client::{self, Fields};
+use crate::client;
 use crate::host;
 
 /// The file of the Debian package and the release archive.
-pub(super) const PATH: &str = "/etc/tanist/sentinel.conf";
+pub(crate) const PATH: &str = "/etc/tanist/sentinel.conf";
 /// The files of the packages of Valkey and Redis.
 const FORMER_PATHS: [&str; 3] =
     ["/etc/valkey/sentinel.conf", "/etc/redis/sentinel.conf", "/etc/redis-sentinel.conf"];
@@ -35,13 +35,18 @@ const FOR_CLIENTS: [&str; 10] = [
     "unixsocket",
 ];
 
-pub(super) struct SentinelFile {
+/// Whether a group is the example in the packages, which monitors the node beside the sentinel.
+pub(crate) fn is_example(group: &Monitored) -> bool {
+    host::is_loopback(&group.primary.address.host)
+}
+
+pub(crate) struct SentinelFile {
     text: Vec<u8>,
-    pub(super) config: ServerConfig,
+    pub(crate) config: ServerConfig,
 }
 
 /// A change of the file.
-pub(super) enum Change {
+pub(crate) enum Change {
     /// Gives a directive this value.
     Set(&'static str, String),
     /// Removes the id, so that the sentinel generates one at its start.
@@ -49,13 +54,13 @@ pub(super) enum Change {
 }
 
 /// Returns the directive with the port to which this command connects.
-pub(super) fn port_directive() -> &'static str {
+pub(crate) fn port_directive() -> &'static str {
     if client::tls().is_some() { "tls-port" } else { "port" }
 }
 
 impl SentinelFile {
     /// Returns `None` if there is no such file, or this user may not read it.
-    pub(super) fn read() -> Result<Option<SentinelFile>> {
+    pub(crate) fn read() -> Result<Option<SentinelFile>> {
         match durable::read_text(Path::new(PATH)) {
             Err(e) if matches!(e.kind(), ErrorKind::NotFound | ErrorKind::PermissionDenied) => Ok(None),
             text => SentinelFile::parse(text.context(PATH)?).map(Some),
@@ -70,7 +75,7 @@ impl SentinelFile {
     }
 
     /// Returns the address at which this host reaches its sentinel.
-    pub(super) fn address(&self) -> Result<Endpoint> {
+    pub(crate) fn address(&self) -> Result<Endpoint> {
         let config = &self.config;
         let port = match client::tls() {
             Some(_) if config.tls_port == 0 || !config.tls_replication => {
@@ -95,31 +100,35 @@ impl SentinelFile {
     }
 
     /// Returns the id that the sentinel has stored.
-    pub(super) fn id(&self) -> Option<String> {
+    pub(crate) fn id(&self) -> Option<String> {
         self.lines("myid").pop()?.pop()
     }
 
     /// Whether the sentinel logs in to the nodes of this group as a named user.
-    pub(super) fn has_node_user(&self, group: &str) -> bool {
+    pub(crate) fn has_node_user(&self, group: &str) -> bool {
         self.lines("auth-user").iter().any(|words| words.get(1).is_some_and(|name| name == group))
     }
 
     /// Returns the groups as the sentinel would describe them after its start.
-    pub(super) fn groups(&self) -> Vec<Fields> {
-        let describe = |words: Vec<String>| -> Option<Fields> {
+    pub(crate) fn groups(&self) -> Vec<Monitored> {
+        let describe = |words: Vec<String>| -> Option<Monitored> {
             let [_, name, ip, port, quorum] = <[String; 5]>::try_from(words).ok()?;
             let of_group =
                 |option| self.lines(option).into_iter().filter(|words| words.get(1) == Some(&name));
-            let fields = [
-                ("config-epoch", of_group("config-epoch").flatten().last().unwrap_or_default()),
-                ("num-slaves", of_group("known-replica").chain(of_group("known-slave")).count().to_string()),
-                ("num-other-sentinels", of_group("known-sentinel").count().to_string()),
-                ("name", name),
-                ("ip", ip),
-                ("port", port),
-                ("quorum", quorum),
-            ];
-            Some(fields.into_iter().map(|(field, value)| (field.to_owned(), value)).collect())
+            let address = Endpoint::new(&ip, port.parse().ok()?);
+            Some(Monitored {
+                epoch: of_group("config-epoch")
+                    .flatten()
+                    .last()
+                    .and_then(|epoch| epoch.parse().ok())
+                    .unwrap_or(0),
+                replicas: of_group("known-replica").chain(of_group("known-slave")).count(),
+                other_sentinels: of_group("known-sentinel").count(),
+                quorum: quorum.parse().ok()?,
+                primary: Listing { address, ..Listing::default() },
+                name,
+                ..Monitored::default()
+            })
         };
         self.lines("monitor").into_iter().filter_map(describe).filter(|group| !is_example(group)).collect()
     }
@@ -149,7 +158,7 @@ impl SentinelFile {
     }
 
     /// Changes directives in the file. The sentinel must not run, because it would overwrite them.
-    pub(super) fn change(changes: &[Change]) -> Result<()> {
+    pub(crate) fn change(changes: &[Change]) -> Result<()> {
         if changes.is_empty() {
             return Ok(());
         }
@@ -163,7 +172,7 @@ impl SentinelFile {
 
     /// Returns the file of the Redis or Valkey sentinel that has monitored this group on this host, with those of its lines that
     /// matter and that this file lacks.
-    pub(super) fn left_behind(&self, group: &str) -> Option<(&'static str, Vec<String>)> {
+    pub(crate) fn left_behind(&self, group: &str) -> Option<(&'static str, Vec<String>)> {
         FORMER_PATHS.into_iter().find_map(|path| Some((path, self.lacks(&std::fs::read(path).ok()?, group)?)))
     }
 
@@ -201,7 +210,7 @@ fn is_option(line: &Statement, option: &str) -> bool {
 }
 
 /// Returns the replicas that a former Redis or Valkey sentinel of this host has recorded.
-pub(super) fn former_replicas() -> Vec<Endpoint> {
+pub(crate) fn former_replicas() -> Vec<Endpoint> {
     FORMER_PATHS
         .into_iter()
         .flat_map(|path| known_replicas(&std::fs::read(path).unwrap_or_default()))
@@ -263,8 +272,8 @@ mod tests {
             sentinel config-epoch shop 7\nsentinel known-replica shop 10.0.0.1 6379\n";
         let mut file = file(&format!("sentinel myid {}\n{groups}", "a".repeat(40)));
         let [shop] = &file.groups()[..] else { panic!("the example is no group") };
-        let fields = ["name", "ip", "config-epoch", "num-slaves", "num-other-sentinels"];
-        assert_eq!(fields.map(|field| &shop[field]), ["shop", "10.0.0.2", "7", "1", "0"]);
+        assert_eq!((&*shop.name, &*shop.primary.address.host), ("shop", "10.0.0.2"));
+        assert_eq!((shop.epoch, shop.replicas, shop.other_sentinels), (7, 1, 0));
         assert_eq!(file.id(), Some("a".repeat(40)));
         file.remove_id().unwrap();
         assert_eq!(file.text, groups.as_bytes());

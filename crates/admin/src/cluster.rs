@@ -1,24 +1,19 @@
 //! Clusters that `tanist` did not start: everything is asked from their nodes, which may be those of Redis or Valkey.
 
-mod map;
-mod survey;
-
 use std::io::ErrorKind;
-use std::thread;
 
 use anyhow::{Context, Result, anyhow, ensure};
+pub use tanist_advice::Survey;
+use tanist_advice::deployment::Node;
+pub(crate) use tanist_advice::survey::crowded_place;
+pub use tanist_observation::{Listed, Map, SLOTS};
 use tanist_topology::{Endpoint, Kind};
 use tanist_types::SlotSet;
 
 use crate::account::{Account, Users};
 use crate::client::TlsOptions;
 use crate::environment;
-pub use map::{Listed, Map, SLOTS};
-pub(crate) use survey::crowded_place;
-pub use survey::{Reading, Survey};
-
-/// Number of nodes that are asked at the same time, so that silent ones do not add up.
-const AT_ONCE: usize = 32;
+use crate::observe::{self, Depth, cluster_map, node_state, note_host_names};
 
 /// A running cluster.
 #[derive(Debug)]
@@ -34,15 +29,6 @@ pub struct Cluster {
 /// Returns `HOST:PORT`, with an IPv6 address in brackets.
 pub(crate) fn address_of(node: &Endpoint) -> String {
     if node.host.contains(':') { format!("[{}]:{}", node.host, node.port) } else { node.to_string() }
-}
-
-/// Lets the certificate of each node be for the host name that it announces. The map is from a node that was verified.
-pub(crate) fn note_host_names(map: &Map) {
-    for node in map.nodes().iter().filter(|node| !node.hostname.is_empty()) {
-        if let Ok(ip) = node.host().trim_matches(['[', ']']).parse() {
-            tanist_runtime::tls::note_host_name(ip, &node.hostname);
-        }
-    }
 }
 
 /// Asks the other nodes in the `cluster-config-file` of a stopped node for the slots of its shard. Returns `None` if the file
@@ -63,7 +49,7 @@ pub fn slots_of_stopped_node(
         let account = Users::default().account(Kind::Node, &environment::Group::for_command(tls)?);
         let mut cluster = Cluster::with_account(&node.address, account);
         cluster.account.password = cluster.account.password.or(password.map(str::to_owned));
-        let map = cluster.read(&node.address)?.map;
+        let map = cluster.map_of(&node.address)?;
         let primary =
             map.primary_of(&own.id).with_context(|| format!("{} does not list this node", node.address))?;
         Ok(primary.slot_set())
@@ -88,9 +74,14 @@ impl Cluster {
         self.known = nodes.map(|node| node.address.clone()).collect();
     }
 
-    pub(crate) fn read(&self, address: &str) -> Result<Reading> {
-        let reading = Reading::read(&mut self.account.connect(address)?, address);
-        reading.inspect(|reading| note_host_names(&reading.map)).map_err(|error| match error.kind() {
+    /// Reads the settings and the state of a node, which need not be in the cluster.
+    pub(crate) fn node(&self, address: &str) -> Result<Node> {
+        observe::node(&self.account, address, Depth::Settings)
+    }
+
+    /// Reads the map of a node, which need not be in the cluster.
+    pub(crate) fn map_of(&self, address: &str) -> Result<Map> {
+        cluster_map(&mut self.account.connect(address)?, address).map_err(|error| match error.kind() {
             ErrorKind::PermissionDenied => {
                 anyhow!("{address} refuses: {error} Set REDISCLI_AUTH or TANIST_PASSWORD")
             }
@@ -105,33 +96,29 @@ impl Cluster {
         self.survey_same()
     }
 
-    /// Asks all nodes of the cluster that was asked before. Passes over a node that has got the address of one of them, or
-    /// was reset.
-    pub(crate) fn survey_same(&mut self) -> Result<Survey> {
+    /// Returns the map of the first known node that replies. Passes over a node that has got the address of one of the last
+    /// survey, or was reset.
+    pub(crate) fn map(&self) -> Result<Map> {
         let mut maps = self.known.iter().map(|address| {
-            let map = self.read(address)?.map;
+            let map = self.map_of(address)?;
             let is_same = self.last.as_ref().is_none_or(|last| map.continues(last));
             ensure!(is_same, "the node at {address} is no longer one of the cluster");
             Ok(map)
         });
-        let map =
-            maps.next().context("there is no node")?.or_else(|error| maps.flatten().next().ok_or(error))?;
+        maps.next().context("there is no node")?.or_else(|error| maps.flatten().next().ok_or(error))
+    }
+
+    /// Asks all nodes of the cluster that was asked before.
+    pub(crate) fn survey_same(&mut self) -> Result<Survey> {
+        let map = self.map()?;
         self.last = map.has_owners().then(|| map.clone());
         self.known.truncate(1);
         self.known.extend(map.nodes().iter().map(|node| node.address.clone()));
-        let read = |node: &Listed| {
-            self.read(&node.address).map_err(|e| format!("cannot be asked: {}", e.root_cause()))
-        };
-        let read_all = |nodes: &[Listed]| {
-            thread::scope(|scope| {
-                let threads: Vec<_> = nodes.iter().map(|node| scope.spawn(|| read(node))).collect();
-                let result = |thread: thread::ScopedJoinHandle<'_, _>| {
-                    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-                };
-                threads.into_iter().map(result).collect::<Vec<_>>()
-            })
-        };
-        let readings: Vec<_> = map.nodes().chunks(AT_ONCE).flat_map(read_all).collect();
-        Ok(Survey::new(map, readings))
+        let states = observe::side_by_side(&mut self.known[1..], |address| {
+            let state =
+                self.account.connect(address).and_then(|mut node| Ok(node_state(&mut node, address)?));
+            state.map_err(|error| observe::absence(&error))
+        });
+        Ok(Survey::new(map, states.iter().map(Result::as_ref)))
     }
 }

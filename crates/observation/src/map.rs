@@ -30,6 +30,8 @@ pub struct Listed {
     pub slots: Vec<RangeInclusive<u16>>,
     /// Whether it imports or exports a slot.
     pub is_moving: bool,
+    /// Whether the link of the map's owner to it is down.
+    pub is_disconnected: bool,
 }
 
 /// The nodes, ordered by the first slot of their shard, each primary before its replicas.
@@ -40,7 +42,7 @@ impl Listed {
     /// Returns `None` for a line that is malformed, or whose node has not completed its handshake.
     fn parse(line: &str, asked: &str) -> Option<Listed> {
         let words: Vec<&str> = line.split_whitespace().collect();
-        let [id, endpoint, flags, primary, _ping, _pong, _epoch, _link, slots @ ..] = &words[..] else {
+        let [id, endpoint, flags, primary, _ping, _pong, _epoch, link, slots @ ..] = &words[..] else {
             return None;
         };
         let has = |names: &[&str]| flags.split(',').any(|flag| names.contains(&flag));
@@ -62,6 +64,7 @@ impl Listed {
             primary: has(&["slave", "replica"]).then(|| (*primary).to_owned()),
             slots: slots.iter().filter_map(range).collect(),
             is_moving: slots.iter().any(|slot| slot.starts_with('[')),
+            is_disconnected: *link == "disconnected",
         })
     }
 
@@ -71,13 +74,13 @@ impl Listed {
     }
 
     /// Whether it has one of these addresses. `CLUSTER NODES` lists those of IPv6 without brackets.
-    pub(crate) fn is_at(&self, addresses: &[String]) -> bool {
+    pub fn is_at(&self, addresses: &[String]) -> bool {
         let bare = |address: &str| address.replace(['[', ']'], "");
         addresses.iter().any(|address| bare(address) == bare(&self.address))
     }
 
     /// Its slots as a set.
-    pub(crate) fn slot_set(&self) -> SlotSet {
+    pub fn slot_set(&self) -> SlotSet {
         self.slots.iter().cloned().flatten().filter_map(HashSlot::new).collect()
     }
 
@@ -100,7 +103,7 @@ impl Listed {
 impl Map {
     /// Returns the median number of replicas of the shards with slots, but at least one if any shard has one: the others may
     /// have just lost theirs.
-    pub(crate) fn usual_replicas(&self) -> Option<usize> {
+    pub fn usual_replicas(&self) -> Option<usize> {
         let mut counts: Vec<usize> = self.owners().map(|owner| self.replicas(owner).count()).collect();
         counts.sort_unstable();
         Some(*counts.get(counts.len() / 2)?.max(counts.last()?.min(&1)))
@@ -176,13 +179,13 @@ impl Map {
     }
 
     /// Whether both have the same nodes in the same roles.
-    pub(crate) fn has_roles_of(&self, other: &Map) -> bool {
+    pub fn has_roles_of(&self, other: &Map) -> bool {
         let is_same = |own: &Listed| other.node(&own.id).is_some_and(|node| node.primary == own.primary);
         self.0.len() == other.0.len() && self.0.iter().all(is_same)
     }
 
     /// Whether this is the map of a node that was in an earlier one with slots, and is still in a cluster with slots.
-    pub(crate) fn continues(&self, earlier: &Map) -> bool {
+    pub fn continues(&self, earlier: &Map) -> bool {
         self.has_owners() && self.own().is_some_and(|own| earlier.node(&own.id).is_some())
     }
 }

@@ -1,0 +1,73 @@
+//! The passwords of the users as which a command logs in, from the variables and the topology file.
+
+use tanist_topology::Kind;
+use tanist_topology::directives::words;
+
+use super::Group;
+use crate::account::{Account, Users};
+
+impl Users {
+    /// Returns the account for members of this kind. `group` has the passwords of the environment variables.
+    pub fn account(&self, kind: Kind, group: &Group) -> Account {
+        self.account_with(kind, group, &|name| std::env::var(name).ok())
+    }
+
+    fn account_with(&self, kind: Kind, group: &Group, variable: &dyn Fn(&str) -> Option<String>) -> Account {
+        let (option, prefix) = match kind {
+            Kind::Node => (&self.user, "TANIST"),
+            Kind::Sentinel => (&self.sentinel_user, "TANIST_SENTINEL"),
+        };
+        let variable = |name| variable(&format!("{prefix}_{name}")).filter(|value| !value.is_empty());
+        let user = option.clone().or_else(|| variable("USER")).filter(|user| user != "default");
+        // The user's line in a topology file has the rank that `requirepass` has for the user `default`.
+        let is_given = variable("PASSWORD").or_else(|| variable("PASSWORD_FILE")).is_some();
+        let lines = group.topology.directives.lines(kind);
+        let of_file = user.as_deref().filter(|_| !is_given).and_then(|user| password_in(lines, user));
+        Account { user, password: of_file.or(Account::of_default(kind, group).password) }
+    }
+}
+
+/// Returns the last plain-text password that these directives give the user.
+fn password_in(lines: &[String], user: &str) -> Option<String> {
+    lines.iter().rev().find_map(|line| match words(line).ok()?.as_slice() {
+        [directive, name, rules @ ..] if directive.eq_ignore_ascii_case("user") && name == user => {
+            rules.iter().rev().find_map(|rule| rule.strip_prefix('>').map(str::to_owned))
+        }
+        _ => None,
+    })
+}
+
+impl Account {
+    /// Returns the account of the user `default` on members of this kind.
+    pub(crate) fn of_default(kind: Kind, group: &Group) -> Account {
+        Account::with_password(match kind {
+            Kind::Node => group.password.as_deref(),
+            Kind::Sentinel => group.sentinel_password.as_deref(),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn option_precedes_variable_and_variable_precedes_file() {
+        let account = |option: Option<&str>, kind, variables: &[(&str, &str)]| {
+            let variable =
+                |name: &str| variables.iter().find(|(n, _)| *n == name).map(|(_, v)| (*v).to_owned());
+            let mut group = Group::read_for_client(&variable).unwrap();
+            group.topology.directives.node.push("user admin on >filed +@all".into());
+            let users = Users { user: option.map(Into::into), sentinel_user: None };
+            let Account { user, password } = users.account_with(kind, &group, &variable);
+            format!("{}:{}", user.unwrap_or_default(), password.unwrap_or_default())
+        };
+        let (user, cli) = (("TANIST_USER", "ops"), ("REDISCLI_AUTH", "cli"));
+        assert_eq!(account(None, Kind::Node, &[user, cli]), "ops:cli");
+        assert_eq!(account(Some("default"), Kind::Node, &[user, cli]), ":cli");
+        assert_eq!(account(Some("admin"), Kind::Node, &[user, cli]), "admin:filed");
+        assert_eq!(account(Some("admin"), Kind::Node, &[("TANIST_PASSWORD", "given")]), "admin:given");
+        assert_eq!(account(Some("admin"), Kind::Sentinel, &[user, cli]), ":cli");
+        assert_eq!(account(None, Kind::Sentinel, &[("TANIST_SENTINEL_USER", "s"), cli]), "s:cli");
+    }
+}

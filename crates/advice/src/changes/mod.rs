@@ -1,0 +1,29 @@
+//! The conditions under which a command may change the members of a running deployment. They are checked before the first
+//! change, with the comparisons that the rules use.
+
+pub mod departure;
+pub mod succession;
+
+use std::fmt;
+
+/// Why a change must not be made, and what would allow it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Veto(String);
+
+impl fmt::Display for Veto {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Veto {}
+
+/// Fails with this text unless a condition holds.
+macro_rules! require {
+    ($condition:expr, $($text:tt)+) => {
+        if !$condition {
+            return Err($crate::changes::Veto(format!($($text)+)));
+        }
+    };
+}
+use require;

@@ -1,0 +1,159 @@
+//! Whether the members of a group agree on its primary, as the sentinel that was asked lists them.
+
+use tanist_metrics::status::{GroupStatus, NodeStatus, SentinelStatus};
+use tanist_observation::{Cause, Info};
+
+use super::Disagreement;
+use crate::deployment::{Deployment, Node, Sentinel, SentinelState};
+
+/// Returns the state of each member of a running group.
+#[must_use]
+pub fn group_status(deployment: &Deployment) -> GroupStatus {
+    judge(deployment).0
+}
+
+impl Deployment {
+    /// Returns the sentinel that was asked first, or else any that has replied.
+    fn asked_sentinel(&self) -> Option<(&Sentinel, &SentinelState)> {
+        let running = self.sentinels.iter().filter_map(|sentinel| Some((sentinel, sentinel.state.as_ref()?)));
+        running.min_by_key(|(sentinel, _)| {
+            self.entry.as_ref().is_none_or(|(_, name)| *name != sentinel.member.name)
+        })
+    }
+
+    /// Returns the nodes of a group as that sentinel lists them, the primary first.
+    #[must_use]
+    pub fn listed_nodes(&self) -> Vec<&Node> {
+        let Some((_, state)) = self.asked_sentinel() else {
+            let (primary, replicas): (Vec<&Node>, Vec<&Node>) =
+                self.nodes.iter().partition(|node| node.is_primary);
+            return [primary, replicas].concat();
+        };
+        state.listed.iter().filter_map(|listed| self.node(&listed.name)).collect()
+    }
+
+    /// Returns that sentinel and those that it lists, with their addresses.
+    fn listed_sentinels(&self) -> Vec<(&str, &Sentinel)> {
+        let Some((asked, state)) = self.asked_sentinel() else {
+            return self.sentinels.iter().map(|sentinel| (&*sentinel.member.name, sentinel)).collect();
+        };
+        let given =
+            self.entry.as_ref().filter(|(_, name)| *name == asked.member.name).map(|(given, _)| given);
+        let find = |name: &String| self.sentinels.iter().find(|sentinel| sentinel.member.name == *name);
+        let others = state.listed.iter().filter_map(|listed| Some((&*listed.name, find(&listed.name)?)));
+        [(&**given.unwrap_or(&asked.member.name), asked)].into_iter().chain(others).collect()
+    }
+}
+
+/// Returns what is unusual about a node of this group, whose first node is the primary.
+fn note(node: &Node, nodes: &[&Node]) -> Option<String> {
+    let Some(info) = node.info() else {
+        return node
+            .member
+            .failure
+            .as_ref()
+            .map(|why| format!("cannot connect to {}: {why}", node.member.name));
+    };
+    if std::ptr::eq(node, nodes[0]) {
+        return info.is_replica.then(|| "it is a replica".to_owned());
+    }
+    let upstream = node.follows.as_deref().unwrap_or_default();
+    Some(if !info.is_replica {
+        "it is no replica".to_owned()
+    } else if !info.is_linked() {
+        "no connection to its primary".to_owned()
+    } else if nodes[0].info().is_some_and(|primary| primary.replication_id != info.replication_id) {
+        format!("it follows {upstream}, and has another log than the primary")
+    } else if nodes[1..].iter().any(|other| other.member.name == upstream) {
+        // The primary does not count its copy.
+        format!("it follows the replica {upstream}, not the primary")
+    } else {
+        return None;
+    })
+}
+
+fn view(sentinel: &Sentinel) -> String {
+    match sentinel.state.as_ref().map(|state| &state.named) {
+        Some(Some(primary)) => format!("names {primary}"),
+        None if sentinel.member.has_failed_by(Cause::LacksGroup) => "names no primary".to_owned(),
+        Some(None) => "names no primary".to_owned(),
+        None => "does not reply".to_owned(),
+    }
+}
+
+pub(super) fn judge(deployment: &Deployment) -> (GroupStatus, Option<Disagreement>) {
+    let (nodes, sentinels) = (deployment.listed_nodes(), deployment.listed_sentinels());
+    let (primary, info) =
+        (nodes.first().map(|node| &node.member.name), nodes.first().and_then(|node| node.info()));
+    let of_node = |(index, node): (usize, &&Node)| {
+        let (note, is_linked) = (note(node, &nodes), node.info().is_some_and(Info::is_linked));
+        let lag = |(primary, own): (&Info, &Info)| primary.log_end().saturating_sub(own.log_end());
+        NodeStatus {
+            address: node.member.name.clone(),
+            role: if index == 0 { "primary" } else { "replica" }.to_owned(),
+            is_up: node.member.is_up(),
+            lag: info.zip(node.info()).filter(|_| index > 0 && (note.is_none() || !is_linked)).map(lag),
+            note: note.unwrap_or_default(),
+        }
+    };
+    let of_sentinel = |(address, sentinel): &(&str, &Sentinel)| SentinelStatus {
+        address: (*address).to_owned(),
+        is_up: sentinel.member.is_up() || sentinel.member.has_failed_by(Cause::LacksGroup),
+        view: view(sentinel),
+    };
+    let mut status = GroupStatus {
+        name: deployment.name.clone(),
+        primary: primary.cloned(),
+        quorum: info.and_then(|info| info.quorum.clone()),
+        nodes: nodes.iter().enumerate().map(of_node).collect(),
+        sentinels: sentinels.iter().map(of_sentinel).collect(),
+        ..GroupStatus::default()
+    };
+    let named = |sentinel: &Sentinel| sentinel.state.as_ref()?.named.clone();
+    let dissenter = sentinels.iter().find(|(_, sentinel)| named(sentinel).as_ref() != primary);
+    let mut remedy =
+        "`--wait` waits until that is resolved; if it lasts, the log of that member has the reason"
+            .to_owned();
+    status.trouble = if deployment.asked_sentinel().is_some_and(|(_, state)| state.group.primary.is_down()) {
+        "the primary does not reply".to_owned()
+    } else if let Some(node) = status.nodes.iter().find(|node| !node.note.is_empty()) {
+        format!("{}: {}", node.address, if node.is_up { &node.note } else { "no reply" })
+    } else if let Some((address, sentinel)) = dissenter {
+        if named(sentinel).is_none() {
+            remedy = format!(
+                "`--wait` waits until it has found the other sentinels. If it no longer monitors the group, run `{}` on its host",
+                deployment.invocation.suggest_local("join HOST...")
+            );
+        }
+        format!("the sentinel {address} {}", view(sentinel))
+    } else {
+        return (status, None);
+    };
+    let remedy = Some(remedy_for_absent(deployment, &status).unwrap_or(remedy));
+    let text = status.trouble.clone();
+    (status, Some(Disagreement { text, remedy }))
+}
+
+fn remedy_for_absent(deployment: &Deployment, status: &GroupStatus) -> Option<String> {
+    let nodes = status.nodes.iter().map(|node| (&node.address, node.is_up));
+    let all = nodes.chain(status.sentinels.iter().map(|sentinel| (&sentinel.address, sentinel.is_up)));
+    let absent: Vec<&str> = all.filter(|(_, is_up)| !is_up).map(|(address, _)| address.as_str()).collect();
+    let first = absent.first()?;
+    Some(if deployment.nodes.iter().any(|node| node.member.has_failed_by(Cause::Denied)) {
+        "Set REDISCLI_AUTH to the password of the nodes; for a named user, add --user".to_owned()
+    } else if deployment.sentinels.iter().any(|sentinel| sentinel.member.has_failed_by(Cause::Denied)) {
+        "Set TANIST_SENTINEL_PASSWORD to the password of the sentinels; for a named user, add --sentinel-user"
+            .to_owned()
+    } else if status.nodes.first().is_some_and(|primary| !primary.is_up) {
+        // No member can be removed while the primary is down.
+        format!(
+            "Start {}. If a majority of the sentinels runs, `--wait` waits for their failover",
+            absent.join(", ")
+        )
+    } else {
+        format!(
+            "Start {first}, or remove it with `{}` if it is gone for good",
+            deployment.invocation.leave(first)
+        )
+    })
+}

@@ -1,0 +1,95 @@
+//! Whether a deployment is healthy: its members agree, it accepts writes, and it would do so again after the next failure.
+//!
+//! The findings are those of the [`crate::rules`] that have an effect on that, each as one sentence with its remedy.
+
+mod agreement;
+#[cfg(test)]
+mod tests;
+
+use serde::Serialize;
+
+use crate::case::Case;
+use crate::rules::{Effect, Finding, Rule};
+use crate::{Capacity, Deployment, Requirements};
+pub use agreement::group_status;
+
+/// Why the members are not in a steady state with one primary for all keys.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Disagreement {
+    /// The first member that differs, and how.
+    pub text: String,
+    /// What helps unless the group waits for an operator, if the text does not say that.
+    pub remedy: Option<String>,
+}
+
+/// The result of the judgement.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Health {
+    /// What keeps the deployment from being healthy, the most urgent first. A disagreement precedes all others.
+    pub missing: Vec<String>,
+    /// What may be intended, but could surprise after a failover.
+    pub warnings: Vec<String>,
+}
+
+impl Disagreement {
+    /// Creates one without a separate remedy.
+    #[must_use]
+    pub fn new(text: String) -> Disagreement {
+        Disagreement { text, remedy: None }
+    }
+
+    /// Returns that of a running group or cluster.
+    #[must_use]
+    pub fn of(deployment: &Deployment) -> Option<Disagreement> {
+        match &deployment.survey {
+            Some(survey) => survey.disagreement().map(Disagreement::new),
+            None => agreement::judge(deployment).1,
+        }
+    }
+}
+
+impl Health {
+    /// Applies the rules to a deployment that runs, or is read from files.
+    #[must_use]
+    pub fn of(deployment: &Deployment, disagreement: Option<Disagreement>) -> Health {
+        let needs = Requirements::default();
+        let capacity = Capacity::estimate(&needs);
+        let case = Case::new(deployment, &needs, &capacity);
+        let findings = Rule::all().filter(|rule| rule.input.is_none()).flat_map(|rule| rule.apply(&case));
+        let mut findings: Vec<(Effect, Finding)> =
+            findings.filter_map(|one| Some((one.effect?, one))).collect();
+        findings.sort_by_key(|(effect, _)| *effect);
+        let is_stuck = findings.first().is_some_and(|(effect, _)| *effect == Effect::Deadlock);
+        let is_steady = disagreement.is_none() && !is_stuck;
+        let first = disagreement.map(|Disagreement { text, remedy }| match remedy.filter(|_| !is_stuck) {
+            Some(remedy) => format!("{text}. {remedy}"),
+            None => text,
+        });
+        let mut health = Health { missing: Vec::from_iter(first), warnings: Vec::new() };
+        for (effect, finding) in findings {
+            match effect {
+                Effect::Outage if is_stuck => {}
+                Effect::Risk if !is_steady => {}
+                Effect::Surprise => health.warnings.push(sentence(&finding, deployment)),
+                _ => health.missing.push(sentence(&finding, deployment)),
+            }
+        }
+        health
+    }
+}
+
+fn sentence(Finding { members, evidence, fix, .. }: &Finding, deployment: &Deployment) -> String {
+    let is_sentinel =
+        |name: &String| deployment.sentinels.iter().any(|sentinel| sentinel.member.name == *name);
+    let subject = match &members[..] {
+        [] => return format!("{evidence}. {fix}"),
+        [name] if is_sentinel(name) => format!("the sentinel {name}"),
+        names if names.iter().all(is_sentinel) => format!("each of the sentinels {}", names.join(", ")),
+        [name] => name.clone(),
+        names => format!("each of {}", names.join(", ")),
+    };
+    match evidence.strip_prefix("it ") {
+        Some(rest) => format!("{subject} {rest}. {fix}"),
+        None => format!("{subject}: {evidence}. {fix}"),
+    }
+}

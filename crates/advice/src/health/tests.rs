@@ -1,0 +1,511 @@
+//! Tests of the health of groups. Those of clusters are beside their survey.
+
+use std::sync::Arc;
+
+use tanist_metrics::QuorumStatus;
+use tanist_observation::{Absence, Cause, Database, Info, Monitored, QuorumMember, SentinelInfo};
+use tanist_protocol::{DiskCondition, LinkState, NodeRole, NodeStatus, Readiness, Standing};
+use tanist_resp::Value;
+use tanist_topology::Endpoint;
+
+use super::*;
+use crate::Invocation;
+use crate::deployment::{Listed, Member, Node, NodeState, Program, Sentinel, SentinelState, WriteRefusal};
+
+/// Returns the group `shop` with a node and a sentinel on each of the hosts 10.0.0.`n`. The ports of a host are numbered.
+fn group(hosts: &[u8]) -> Deployment {
+    let member = |index: usize, port: usize| {
+        let (host, earlier) =
+            (hosts[index], hosts[..index].iter().filter(|other| **other == hosts[index]).count());
+        Member {
+            name: format!("10.0.0.{host}:{}", port + earlier),
+            host: format!("10.0.0.{host}"),
+            ..Member::default()
+        }
+    };
+    let node = |index| {
+        let link = (index > 0).then_some(LinkState::Up);
+        let state = Some(NodeState {
+            info: Info { is_replica: index > 0, link, ..Info::default() },
+            ..NodeState::default()
+        });
+        Node { member: member(index, 6379), is_primary: index == 0, state, ..Node::default() }
+    };
+    let sentinel = |index| {
+        let entry = |(other, port)| Listed {
+            name: member(other, port).name,
+            is_sentinel: port > 6379,
+            ..Listed::default()
+        };
+        let peers = (0..hosts.len()).filter(|other| *other != index).map(|other| (other, 26379));
+        let mut state = SentinelState {
+            info: Some(SentinelInfo::default()),
+            group: Monitored { name: "shop".into(), quorum: 2, ..Monitored::default() },
+            named: Some(member(0, 6379).name),
+            listed: (0..hosts.len()).map(|other| (other, 6379)).chain(peers).map(entry).collect(),
+            ..SentinelState::default()
+        };
+        state.group.primary.address = Endpoint::new("10.0.0.1", 6379);
+        let mut sentinel =
+            Sentinel { member: member(index, 26379), state: Some(state), ..Sentinel::default() };
+        sentinel.watch.quorum = 2;
+        sentinel
+    };
+    Deployment {
+        name: "shop".into(),
+        is_running: true,
+        nodes: (0..hosts.len()).map(node).collect(),
+        sentinels: (0..hosts.len()).map(sentinel).collect(),
+        invocation: Invocation {
+            member: " --sentinel s:1".into(),
+            options: " --tls".into(),
+            ..Invocation::default()
+        },
+        ..Deployment::default()
+    }
+}
+
+fn state(group: &mut Deployment, index: usize) -> &mut NodeState {
+    group.nodes[index].state.as_mut().unwrap()
+}
+
+fn info(group: &mut Deployment, index: usize) -> &mut Info {
+    &mut state(group, index).info
+}
+
+fn view(group: &mut Deployment, index: usize) -> &mut SentinelState {
+    group.sentinels[index].state.as_mut().unwrap()
+}
+
+fn set(group: &mut Deployment, index: usize, name: &str, value: &str) {
+    Arc::make_mut(&mut group.nodes[index].config).set(name, &[value]).unwrap();
+}
+
+fn id(letter: char) -> String {
+    letter.to_string().repeat(40)
+}
+
+/// Gives a node the status of a voting replica of Tanist, whose id is `a`, `b` and so on. Returns that.
+fn status(group: &mut Deployment, index: usize) -> &mut NodeStatus {
+    let id = id((b'a' + index as u8).into());
+    let words = format!(
+        "node-id {id} run-id {id} role replica promised-epoch 1 accepted-epoch 1 last-epoch 1 offset 0 voting 1"
+    );
+    let mut status =
+        NodeStatus::parse(&Value::Array(words.split(' ').map(|word| Value::Bulk(word.into())).collect()))
+            .unwrap();
+    status.role = if index == 0 { NodeRole::Primary } else { NodeRole::Replica };
+    state(group, index).status.insert(status)
+}
+
+/// Lets the primary report members of quorum commit on the hosts 10.0.0.1 and following: `+` is connected, and `-` lost.
+fn members<'g>(group: &'g mut Deployment, states: &str) -> &'g mut QuorumStatus {
+    let member = |(state, (host, letter)): (char, (u8, char))| QuorumMember {
+        id: id(letter),
+        address: Some(Endpoint::new(&format!("10.0.0.{host}"), 6379)),
+        is_lost: state == '-',
+    };
+    let (info, mut quorum) = (info(group, 0), QuorumStatus::default());
+    info.members = states.chars().zip((1..).zip('a'..)).map(member).collect();
+    for member in &info.members {
+        quorum.members.push(Default::default());
+        quorum.members.last_mut().unwrap().state = if member.is_lost { "lost" } else { "online" }.into();
+    }
+    quorum.in_sync = states.len();
+    info.quorum.insert(quorum)
+}
+
+fn stop(group: &mut Deployment, index: usize) {
+    (group.nodes[index].state, group.nodes[index].member.failure) =
+        (None, Some(Absence::new(Cause::Refused, "refused")));
+}
+
+fn missing(group: &Deployment) -> Vec<String> {
+    Health::of(group, None).missing
+}
+
+/// Returns the finding that the group waits for an operator; empty if it does not.
+fn deadlock(group: &Deployment) -> String {
+    let is_deadlock =
+        |line: &String| ["ACCEPT-LOSS", "TANIST RESTORE"].iter().any(|remedy| line.contains(remedy));
+    missing(group).into_iter().find(is_deadlock).unwrap_or_default()
+}
+
+fn refuse(group: &mut Deployment, error: &str) {
+    state(group, 0).refusal = Some(WriteRefusal::Error(error.into()));
+}
+
+fn rename(group: &mut Deployment) {
+    (0..3).for_each(|index| status(group, index).group = "old".into());
+}
+
+/// Gives a node this much data, and a limit with a policy.
+fn fill(group: &mut Deployment, index: usize, used: u64, limit: u64, policy: &str) {
+    set(group, index, "maxmemory", &limit.to_string());
+    set(group, index, "maxmemory-policy", policy);
+    let info = info(group, index);
+    (info.used_memory, info.max_memory, info.eviction_policy) = (used, limit, policy.into());
+}
+
+#[test]
+fn groups_that_survive_a_failure_are_healthy() {
+    for hosts in [&[1, 2, 3][..], &[1, 2, 3, 4], &[1, 1, 1], &[1, 1, 2, 2, 3]] {
+        assert_eq!(
+            (missing(&group(hosts)), Disagreement::of(&group(hosts))),
+            (Vec::new(), None),
+            "{hosts:?}"
+        );
+    }
+    let mut all = group(&[1, 2, 3]);
+    members(&mut all, "+++");
+    set(&mut all, 0, "min-replicas-to-write", "1");
+    // The other nodes are Redis or Valkey.
+    status(&mut all, 1).voting = false;
+    assert_eq!(missing(&all), [""; 0]);
+}
+
+#[test]
+fn harmless_differences_are_healthy() {
+    let mut all = group(&[1, 2, 3]);
+    rename(&mut all);
+    all.sentinels.iter_mut().for_each(|sentinel| sentinel.other_names = vec!["old".into()]);
+    info(&mut all, 0).process.disk_free = Some(1_000_000);
+    set(&mut all, 2, "replica-priority", "0");
+    set(&mut all, 2, "requirepass", "other");
+    assert_eq!(missing(&all), [""; 0]);
+    // A loopback address, or one of another family, may belong to the only host.
+    for other in ["127.0.0.1", "fd00::1"] {
+        let mut all = group(&[1, 1, 1]);
+        all.sentinels[0].member.host = other.into();
+        assert_eq!(missing(&all), [""; 0]);
+    }
+}
+
+#[test]
+fn each_lack_is_named_with_its_remedy() {
+    type Change = fn(&mut Deployment);
+    let cases: &[(&str, Change)] = &[
+        ("A new member runs at 10.0.0.3:6379. Send `TANIST FORGET cc", |g| {
+            members(g, "++-+");
+            status(g, 2).node_id = id('d').parse().unwrap();
+        }),
+        ("10.0.0.3:6379: renamed, or denied to the sentinels: PSYNC", |g| {
+            state(g, 2).unavailable_commands.push("psync".into())
+        }),
+        ("Repair its disk, or move", |g| refuse(g, "MISCONF Errors writing")),
+        ("`tanist failover --sentinel s:1 --tls`", |g| refuse(g, "BUSY")),
+        ("CONFIG SET maxmemory", |g| refuse(g, "OOM command not allowed")),
+        ("repeat `tanist join`", |g| {
+            refuse(g, "NOQUORUM in any words");
+            set(g, 0, "quorum-commit-forming", "yes");
+        }),
+        ("no role yet). It waits for an election", |g| info(g, 0).tanist_role = Some(NodeRole::Idle)),
+        ("CLIENT UNPAUSE", |g| state(g, 0).refusal = Some(WriteRefusal::Held)),
+        ("Start the missing members", |g| info(g, 0).lacks_majority = true),
+        ("10.0.0.3:6379 cannot write its files", |g| {
+            (info(g, 2).has_aof, info(g, 2).has_failed_append) = (true, true)
+        }),
+        ("no replica that could replace the primary. Add a host: run `tanist join HOST... --tls`", |g| {
+            g.nodes.truncate(1)
+        }),
+        ("`replica-announced no`", |g| {
+            g.nodes.truncate(1);
+            info(g, 0).connected_replicas = 2;
+        }),
+        ("replica-priority 100", |g| (1..3).for_each(|index| set(g, index, "replica-priority", "0"))),
+        ("has restarted and cannot vote", |g| (0..3).for_each(|index| status(g, index).voting = index == 0)),
+        ("10.0.0.2:6379: min-replicas-to-write is 2", |g| set(g, 1, "min-replicas-to-write", "2")),
+        ("pick-policy majority", |g| {
+            g.nodes.pop();
+            status(g, 0).majority = Some(true);
+        }),
+        ("`tanist leave 10.0.0.4:6379 --sentinel s:1 --tls`", |g| _ = members(g, "+++-")),
+        ("1 of the 2 members", |g| _ = members(g, "++")),
+        ("is not Tanist's", |g| {
+            members(g, "+++");
+            g.sentinels[1].member.program = Program::Valkey;
+        }),
+        ("SENTINEL SET shop auth-pass", |g| view(g, 2).listed[0].is_unusable = true),
+        ("`tanist leave 10.0.0.4:26379 --sentinel s:1 --tls`", |g| {
+            let gone =
+                Listed { name: "10.0.0.4:26379".into(), is_sentinel: true, is_unusable: true, refusal: None };
+            view(g, 2).listed.push(gone);
+        }),
+        ("has not found all members", |g| _ = view(g, 1).listed.remove(1)),
+        ("is running a failover", |g| view(g, 1).group.primary.flags = "master,failover_in_progress".into()),
+        ("SENTINEL SET shop quorum 2", |g| g.sentinels[1].watch.quorum = 3),
+        ("10.0.0.3:6379: a client has paused it", |g| info(g, 2).is_paused = true),
+        ("10.0.0.3:6379 could not store", |g| info(g, 2).process.disk_free = Some(4096)),
+        ("10.0.0.3:6379: its disk is slow or hangs", |g| info(g, 2).process.disk = Some(DiskCondition::Slow)),
+        ("within the last ten seconds", |g| {
+            (1..3).for_each(|index| info(g, index).process.disk = Some(DiskCondition::Recovered))
+        }),
+        ("send `BGREWRITEAOF`", |g| (info(g, 0).has_aof, info(g, 0).has_failed_rewrite) = (true, true)),
+        ("`CONFIG SET tls-replication yes`", |g| set(g, 1, "port", "0")),
+        ("10.0.0.2:6379 needs more than its maxmemory, so as the primary it would refuse writes", |g| {
+            fill(g, 1, 9, 8, "volatile-lru");
+            info(g, 1).databases.insert(0, Database { keys: 5, ..Database::default() });
+        }),
+        ("sentinel 10.0.0.3:26379 cannot vote", |g| {
+            view(g, 2).info.as_mut().unwrap().process.disk_free = Some(0)
+        }),
+        ("sentinel 10.0.0.3:26379 cannot vote", |g| {
+            view(g, 2).info.as_mut().unwrap().process.disk = Some(DiskCondition::StateFailed)
+        }),
+        ("10.0.0.2:6379: other nodes require a password", |g| {
+            set(g, 2, "requirepass", "secret");
+            set(g, 0, "masterauth", "secret");
+        }),
+        ("`ACL SETUSER 'a$b' +multi '+client|kill'`", |g| {
+            state(g, 1).denied_commands.insert("a$b".into(), vec!["multi", "client|kill"]);
+        }),
+        ("permission on 10.0.0.2:6379 (NOPERM x)", |g| {
+            view(g, 2).listed[1].refusal = Some("NOPERM x".into())
+        }),
+        ("SET sentinel-pass PASSWORD", |g| view(g, 2).listed[3].refusal = Some("WRONGPASS".into())),
+        ("`SENTINEL MONITOR old 10.0.0.1 6379 2`", rename),
+        ("on the host of the primary", |g| {
+            g.nodes = group(&[1, 1, 2]).nodes;
+            set(g, 2, "replica-priority", "0");
+        }),
+        ("host 10.0.0.1 has all nodes", |g| g.nodes = group(&[1, 1, 1]).nodes),
+        ("host 10.0.0.1 has 3 of 3 sentinels", |g| g.sentinels = group(&[1, 1, 1]).sentinels),
+        ("cannot vote, so no failover", |g| view(g, 0).votes = Some(2)),
+        ("possible after the next failure", |g| *g = group(&[1, 2])),
+        ("has 2 of 3 sentinels", |g| *g = group(&[1, 2, 2])),
+        ("10.0.0.2:6379: other members would refuse its certificate: a.crt", |g| {
+            set(g, 1, "tls-port", "6380");
+            info(g, 1).tls_problem = Some("a.crt".into());
+        }),
+    ];
+    for (expected, change) in cases {
+        let mut all = group(&[1, 2, 3]);
+        change(&mut all);
+        let found = missing(&all);
+        assert!(found.iter().any(|line| line.contains(expected)), "{found:?} should say {expected:?}");
+        let needs = Requirements::default();
+        let report = crate::examine(&all, &needs, &Capacity::estimate(&needs));
+        let is_shown = |line: &String| {
+            report.findings.iter().any(|one| line.contains(one.evidence.trim_start_matches("it ")))
+        };
+        assert!(found.iter().all(is_shown), "the doctor lacks one of {found:?}");
+    }
+}
+
+#[test]
+fn lost_majority_has_only_the_remedy_that_works() {
+    // Each node that replies has the id of its letter, and the first one lists the members a, b and c.
+    let group_of = |ids: &str, silent: usize| {
+        let mut all = group(&[1, 2, 3]);
+        all.nodes.truncate(ids.len() + silent);
+        (ids.len()..all.nodes.len()).for_each(|index| stop(&mut all, index));
+        for (index, letter) in ids.chars().enumerate() {
+            let status = status(&mut all, index);
+            status.node_id = id(letter).parse().unwrap();
+            status.members =
+                (index == 0).then(|| "abc".chars().map(|letter| id(letter).parse().unwrap()).collect());
+        }
+        all
+    };
+    for (ids, silent, is_lost) in [("ade", 0, true), ("abe", 0, false), ("ad", 1, false), ("a", 0, false)] {
+        assert_eq!(deadlock(&group_of(ids, silent)).contains("quorum commit is lost"), is_lost, "{ids}");
+    }
+    let mut all = group_of("ade", 0);
+    members(&mut all, "+--");
+    info(&mut all, 0).lacks_majority = true;
+    let found = missing(&all);
+    assert!(found.len() == 1 && found[0].contains("`SENTINEL FAILOVER shop ACCEPT-LOSS`"), "{found:?}");
+}
+
+#[test]
+fn two_members_survive_a_failure_with_three_witnesses() {
+    for (states, in_sync, connected, expected) in [
+        ("++", 2, 3, ""),
+        ("++", 2, 2, "need three running Tanist sentinels"),
+        ("++", 1, 3, "only one copy is left"),
+        ("+-", 1, 3, "Start 10.0.0.2:6379"),
+        ("+-", 1, 1, "ACCEPT-LOSS"),
+    ] {
+        let mut all = group(&[1, 2, 3]);
+        all.nodes.pop();
+        if states == "+-" {
+            stop(&mut all, 1);
+        }
+        let quorum = members(&mut all, states);
+        (quorum.witnesses, quorum.in_sync, quorum.witnesses_connected) = (3, in_sync, Some(connected));
+        let found = missing(&all).join("\n");
+        assert!(found.contains(expected) && found.is_empty() == expected.is_empty(), "{found}");
+    }
+}
+
+#[test]
+fn group_without_an_electable_node_has_only_remedies_that_work() {
+    // One letter for each node that replies, of three: a primary, one that is cut off, a voter, a restarted node, a restarted
+    // primary that waits for its replicas, a node that loads its files, and a new one.
+    let finding = |letters: &str, needs_majority| {
+        let mut all = group(&[1, 2, 3]);
+        (letters.len()..3).for_each(|index| stop(&mut all, index));
+        for (index, letter) in letters.chars().enumerate() {
+            info(&mut all, index).lacks_majority = letter == 'c';
+            let status = status(&mut all, index);
+            status.role = if "pcn".contains(letter) { NodeRole::Primary } else { NodeRole::Idle };
+            (status.voting, status.majority) = ("pcvn".contains(letter), Some(needs_majority));
+            status.readiness = Readiness::new(letter == 'l', "we".contains(letter));
+            status.log_end.pos.0 = u64::from(letter == 'w');
+            (status.standing, status.ex_primary) =
+                (Standing::with_defects(letter == 'n', false), (letter == 'c').then_some(status.accepted));
+        }
+        deadlock(&all)
+    };
+    for (letters, needs_majority) in
+        [("v", true), ("c", true), ("vr", true), ("vn", true), ("w", false), ("n", false)]
+    {
+        let finding = finding(letters, needs_majority);
+        assert!(
+            finding.contains("Start the nodes") && finding.contains("shop ACCEPT-LOSS`"),
+            "{letters}: {finding}"
+        );
+    }
+    assert!(finding("e", false).contains("or restart"), "it has deleted its data for a full resync");
+    assert!(finding("err", true).contains("ACCEPT-LOSS"), "it has crashed before its first snapshot");
+    assert!(finding("rrr", true).contains("most data, send `SENTINEL FAILOVER shop ACCEPT-LOSS`"));
+    assert_eq!(["", "p", "vv", "cv", "cr", "vvr", "vl"].map(|letters| finding(letters, true)), [""; 7]);
+    assert_eq!(["v", "r", "nv", "wrr"].map(|letters| finding(letters, false)), [""; 4]);
+}
+
+#[test]
+fn offsets_in_the_files_of_another_server_do_not_choose_the_data_to_keep() {
+    let mut all = group(&[1, 2]);
+    for (index, end) in [10, 900].into_iter().enumerate() {
+        let status = status(&mut all, index);
+        (status.role, status.quorum_commit, status.voting) = (NodeRole::Idle, true, false);
+        (status.standing, status.log_end.pos.0) = (Standing::Blank, end);
+    }
+    let finding = deadlock(&all);
+    assert!(finding.contains("`TANIST RESTORE`") && !finding.contains("ACCEPT-LOSS"), "{finding}");
+}
+
+#[test]
+fn replica_that_was_passed_over_needs_an_operator_although_the_restarted_primary_replies() {
+    let mut all = group(&[1, 2]);
+    for index in 0..2 {
+        let status = status(&mut all, index);
+        (status.role, status.quorum_commit) = (NodeRole::Idle, true);
+        status.members = Some(['a', 'b'].map(|letter| id(letter).parse().unwrap()).to_vec());
+        status.witnesses = vec![id('c').parse().unwrap()];
+        (status.voting, status.promised.epoch.0) = (index == 1, 2);
+    }
+    let finding = deadlock(&all);
+    assert!(finding.contains("shop ACCEPT-LOSS`") && !finding.contains("append-only"), "{finding}");
+    info(&mut all, 0).has_unused_aof = true;
+    assert!(deadlock(&all).starts_with("the append-only file of 10.0.0.1:6379 was not loaded"));
+}
+
+#[test]
+fn replica_that_would_lack_memory_as_the_primary_is_not_healthy() {
+    let is_found = |change: fn(&mut Deployment)| {
+        let mut all = group(&[1, 2, 3]);
+        fill(&mut all, 2, 2000, 1000, "noeviction");
+        change(&mut all);
+        missing(&all).join("\n").contains("would refuse writes")
+    };
+    assert!(is_found(|_| ()));
+    let harmless: [fn(&mut Deployment); 4] = [
+        |g| fill(g, 2, 2000, 0, "noeviction"),
+        |g| fill(g, 2, 2000, 1000, "allkeys-lru"),
+        |g| info(g, 2).uncounted_memory = Some(1500),
+        |g| set(g, 2, "replica-priority", "0"),
+    ];
+    assert_eq!(harmless.map(is_found), [false; 4]);
+}
+
+/// The same data can take more memory in another program.
+#[test]
+fn replica_that_would_evict_what_the_primary_keeps_is_not_healthy() {
+    for (used, limit, is_found) in
+        [(400, 1000, true), (990, 1000, true), (1200, 1000, false), (1400, 4000, false)]
+    {
+        let mut all = group(&[1, 2, 3]);
+        fill(&mut all, 0, used, limit, "allkeys-lru");
+        fill(&mut all, 1, 1400, 1000, "allkeys-lru");
+        assert_eq!(missing(&all).join("\n").contains("would evict keys"), is_found, "{used} of {limit}");
+    }
+}
+
+#[test]
+fn differences_between_nodes_are_warnings() {
+    let warnings = |users: [&str; 2], change: fn(&mut Deployment)| {
+        let mut all = group(&[1, 2]);
+        all.sentinels = group(&[1, 2, 3]).sentinels;
+        for (index, line) in users.into_iter().enumerate() {
+            state(&mut all, index).users =
+                Some(vec!["user default on nopass ~* &* +@all".into(), format!("user {line}")]);
+        }
+        change(&mut all);
+        let Health { missing, warnings } = Health::of(&all, None);
+        assert_eq!(missing, [""; 0]);
+        warnings.join("\n")
+    };
+    for other in ["b on #1 +get", "a on #2 +get", "a off #1 +get", "a on #1 +set"] {
+        assert!(warnings(["a on #1 +get", other], |_| ()).contains("not as on its primary: a"), "{other}");
+    }
+    assert!(warnings(["a off", "a on #1"], |_| ()).contains("not as on its primary: a."));
+    assert_eq!(warnings(["a on #1 #2", "a on #2 #1"], |_| ()), "");
+    assert_eq!(
+        warnings(["a on #1", "a on #1 +get"], |g| info(g, 0).process.redis_version = Some("7".into())),
+        ""
+    );
+    let skipped = warnings(["a", "a"], |g| {
+        (g.nodes[1].member.program, info(g, 1).skipped_commands) = (Program::Redis, Some(2));
+    });
+    assert!(skipped.starts_with("10.0.0.2:6379 has skipped commands"), "{skipped}");
+    let stored = warnings(["a", "a"], |g| set(g, 1, "appendonly", "yes"));
+    assert!(stored.starts_with("10.0.0.1:6379: appendonly is 'no', but 'yes' on a replica"), "{stored}");
+    let settings = warnings(["a", "a"], |g| {
+        for (name, here, there) in [
+            ("appendfsync", "always", "no"),
+            ("notify-keyspace-events", "xE", "Ex"),
+            ("port", "1", "2"),
+            ("maxmemory-policy", "noeviction", "allkeys-lru"),
+        ] {
+            set(g, 0, name, here);
+            set(g, 1, name, there);
+        }
+    });
+    assert!(settings.starts_with("10.0.0.2:6379: maxmemory-policy is 'allkeys-lru'"), "{settings}");
+    assert_eq!(settings.lines().count(), 1, "{settings}");
+    let rejected = warnings(["a", "a"], |g| {
+        (0..2).for_each(|index| state(g, index).users = None);
+        set(g, 1, "requirepass", "secret");
+    });
+    assert!(rejected.starts_with("10.0.0.1:6379: other nodes require a password"), "{rejected}");
+}
+
+#[test]
+fn first_member_that_differs_is_the_disagreement() {
+    type Change = fn(&mut Deployment);
+    let cases: [(&str, &str, Change); 6] = [
+        ("10.0.0.2:6379: no reply", "`tanist leave 10.0.0.2:6379 --sentinel s:1 --tls`", |g| stop(g, 1)),
+        ("10.0.0.1:6379: no reply", "waits for their failover", |g| stop(g, 0)),
+        ("10.0.0.2:6379: no reply", "Set REDISCLI_AUTH", |g| {
+            stop(g, 1);
+            g.nodes[1].member.failure = Some(Absence::new(Cause::Denied, "in any words"));
+        }),
+        ("10.0.0.3:6379: it follows b:1, and has another log than the primary", "`--wait`", |g| {
+            (g.nodes[2].follows, info(g, 2).replication_id) = (Some("b:1".into()), "x".into());
+        }),
+        ("10.0.0.3:6379: it follows the replica 10.0.0.2:6379, not the primary", "`--wait`", |g| {
+            g.nodes[2].follows = Some("10.0.0.2:6379".into());
+        }),
+        ("the sentinel 10.0.0.3:26379 names no primary", "`tanist join HOST... --tls`", |g| {
+            view(g, 2).named = None
+        }),
+    ];
+    for (expected, remedy, change) in cases {
+        let mut all = group(&[1, 2, 3]);
+        change(&mut all);
+        assert_eq!(group_status(&all).trouble, expected);
+        let found = Health::of(&all, Disagreement::of(&all)).missing;
+        assert!(found.len() == 1 && found[0].starts_with(expected) && found[0].contains(remedy), "{found:?}");
+    }
+}

@@ -1,0 +1,60 @@
+//! Why a member could not be read.
+
+use std::fmt;
+use std::io::{self, ErrorKind};
+
+/// A member that could not be read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Absence {
+    /// What decisions depend on.
+    pub cause: Cause,
+    /// The details for a message.
+    pub text: String,
+}
+
+/// The kinds of [`Absence`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cause {
+    /// Its host refuses the connection, so it is down and not cut off.
+    Refused,
+    /// It has not replied in time.
+    Silent,
+    /// It rejects the login, or the user lacks a permission.
+    Denied,
+    /// It is a sentinel that does not monitor the group.
+    LacksGroup,
+    /// Another node of a cluster replies at its address.
+    Replaced,
+    /// Any other error.
+    Other,
+}
+
+impl Absence {
+    /// Creates one.
+    pub fn new(cause: Cause, text: impl Into<String>) -> Absence {
+        Absence { cause, text: text.into() }
+    }
+}
+
+impl From<&io::Error> for Absence {
+    fn from(error: &io::Error) -> Absence {
+        let cause = match error.kind() {
+            ErrorKind::WouldBlock | ErrorKind::TimedOut => {
+                return Absence::new(Cause::Silent, "it does not reply");
+            }
+            ErrorKind::ConnectionRefused => Cause::Refused,
+            ErrorKind::PermissionDenied => Cause::Denied,
+            _ => Cause::Other,
+        };
+        // A server that lacks `AUTH` repeats its arguments, and so the password.
+        Absence::new(cause, error.to_string().split(", with args").next().unwrap_or_default())
+    }
+}
+
+impl fmt::Display for Absence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+impl std::error::Error for Absence {}

@@ -1,0 +1,101 @@
+//! The replies of a sentinel to `SENTINEL MASTER`, `MASTERS`, `REPLICAS` and `SENTINELS`.
+
+use tanist_topology::Endpoint;
+
+use crate::Fields;
+use crate::record::required;
+
+record! {
+    /// A node or another sentinel in the lists of a sentinel.
+    #[derive(PartialEq, Eq)]
+    Listing
+    required {
+        flags: String = "flags",
+    }
+    optional {
+        /// is missing until the sentinel has reached the member.
+        run_id: String = "runid",
+        /// is the error with which the member has rejected a login or a command.
+        refusal: String = "refusal",
+        down_milliseconds: u64 = "s-down-time",
+    }
+    flags {}
+    derived {
+        /// Its address.
+        address: Endpoint = |fields| Ok(Endpoint { host: required(fields, "ip")?, port: required(fields, "port")? }),
+    }
+}
+
+record! {
+    /// A group that a sentinel monitors.
+    #[derive(PartialEq, Eq)]
+    Monitored
+    required {
+        name: String = "name",
+        quorum: usize = "quorum",
+        replicas: usize = "num-slaves",
+        other_sentinels: usize = "num-other-sentinels",
+        epoch: u64 = "config-epoch",
+    }
+    optional {
+        id: String = "group-id",
+        /// is reported while no node that replies has the id of the group.
+        missing_id: String = "missing-group-id",
+        /// has the ids of the sentinels of removed hosts, separated by commas.
+        excluded: String = "excluded",
+        silent_after_milliseconds: u64 = "silent-after-milliseconds",
+    }
+    flags {}
+    derived {
+        /// Its primary.
+        primary: Listing = Listing::read,
+        /// All fields, which include the options of `SENTINEL SET`.
+        settings: Fields = |fields| Ok(fields.clone()),
+    }
+}
+
+impl Listing {
+    /// Whether it has this flag.
+    #[must_use]
+    pub fn has_flag(&self, flag: &str) -> bool {
+        self.flags.split(',').any(|own| own == flag)
+    }
+
+    /// Whether the sentinel takes it for down.
+    #[must_use]
+    pub fn is_down(&self) -> bool {
+        self.has_flag("s_down") || self.has_flag("o_down")
+    }
+
+    /// Whether the sentinel reaches it.
+    #[must_use]
+    pub fn is_usable(&self) -> bool {
+        !self.is_down() && !self.has_flag("disconnected")
+    }
+}
+
+impl Monitored {
+    /// Whether the sentinel is running a failover.
+    #[must_use]
+    pub fn is_failing_over(&self) -> bool {
+        self.primary.has_flag("failover_in_progress")
+    }
+
+    /// Returns the number of its sentinels, with this one and with those that do not reply.
+    #[must_use]
+    pub fn sentinels(&self) -> usize {
+        self.other_sentinels.saturating_add(1)
+    }
+
+    /// Whether it has neither a replica nor a second sentinel.
+    #[must_use]
+    pub fn is_lone(&self) -> bool {
+        self.replicas == 0 && self.other_sentinels == 0
+    }
+
+    /// Whether the sentinel has never reached any of its nodes.
+    #[must_use]
+    pub fn is_unconfirmed(&self) -> bool {
+        self.primary.run_id.is_none() && self.replicas == 0 && self.epoch == 0
+    }
+}
