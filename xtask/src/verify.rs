@@ -8,7 +8,7 @@ use anyhow::{Context, Result, bail};
 use xtask::shell::{cargo, output, root, step};
 
 /// Core crates: they make decisions and do no I/O.
-const CORES: [&str; 19] = [
+const CORES: [&str; 20] = [
     "text",
     "types",
     "acl",
@@ -16,6 +16,7 @@ const CORES: [&str; 19] = [
     "resp",
     "protocol",
     "topology",
+    "observation",
     "advice",
     "collections",
     "keyspace",
