@@ -219,8 +219,10 @@ impl NodeVisit {
             }
             let reply = self.client.call(&["SET", "tanist:status", "", "XX"])?;
             self.client.call(&["DISCARD"])?;
-            // That this user may not write says nothing about the others.
-            Ok(reply.as_error().filter(|error| !error.starts_with(b"NOPERM")).and(text(&reply)))
+            // That this user may not write, or that this one command is renamed, says nothing about other writes.
+            let is_particular =
+                |error: &[u8]| error.starts_with(b"NOPERM") || error.starts_with(b"ERR unknown command");
+            Ok(reply.as_error().filter(|error| !is_particular(error)).and(text(&reply)))
         };
         match attempt() {
             Ok(error) => error.map(WriteRefusal::Error),

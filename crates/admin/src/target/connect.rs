@@ -1,6 +1,6 @@
 //! Asks the members of a target what they belong to.
 
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use tanist_topology::Kind;
 
 use super::{Group, Shape, Target};
@@ -85,7 +85,7 @@ impl Target {
         {
             return self.through([address].into_iter());
         }
-        info.map_err(|why| match is_denied {
+        let process = info.map_err(|why| match is_denied {
             true => anyhow!(
                 "{address} refuses: {why} Set REDISCLI_AUTH or TANIST_PASSWORD; for a named user, add --user"
             ),
@@ -106,7 +106,17 @@ impl Target {
         }
         let mut target = Target { name: Some(name.clone()), ..self.clone() };
         target.access.name = Some(name.clone());
-        target.through(announced.iter().filter(|(_, group)| group == name).map(|(sentinel, _)| sentinel))
+        let sentinels = announced.iter().filter(|(_, group)| group == name);
+        first_success(sentinels.map(|(sentinel, _)| {
+            let mut group = Group::open(sentinel, &target)?;
+            // Behind a tunnel or NAT, an announced address can lead to another group of the same name.
+            ensure!(
+                group.has_process(&process.run_id)?,
+                "a sentinel of {address} announces the address {sentinel}, but the sentinel there does not list that \
+                 node, so it may belong to another group. Name a sentinel with --sentinel"
+            );
+            Ok(Reached::Group(Box::new(group)))
+        }))
     }
 }
 
@@ -122,10 +132,15 @@ impl Reached {
 /// Returns the addresses of the sentinels that announce themselves on a node, each with its name for the group.
 fn announced_sentinels(mut node: Client) -> Result<Vec<(String, String)>> {
     let subscribers = fields(&node.request(&["PUBSUB", "NUMSUB", "__sentinel__:hello"])?);
-    Ok(match subscribers.into_values().next().and_then(|count| count.parse().ok()) {
-        Some(count @ 1..) => hellos(node, count).into_iter().collect(),
-        _ => Vec::new(),
-    })
+    let Some(count @ 1..) = subscribers.into_values().next().and_then(|count| count.parse().ok()) else {
+        return Ok(Vec::new());
+    };
+    let announced = hellos(node, count);
+    ensure!(
+        !announced.is_empty(),
+        "they are silent, or this user may not subscribe to __sentinel__:hello. Name one with --sentinel"
+    );
+    Ok(announced.into_iter().collect())
 }
 
 /// Returns whether the first of these members that replies is a sentinel that can be asked with this account.

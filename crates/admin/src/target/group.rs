@@ -68,6 +68,13 @@ impl Group {
         Ok(sentinels::addresses(&mut self.sentinel, kind, &self.name)?)
     }
 
+    /// Returns whether the sentinel knows the process with this run id as a node of the group.
+    pub(super) fn has_process(&mut self, run_id: &str) -> Result<bool> {
+        let mut nodes = sentinels::members(&mut self.sentinel, "REPLICAS", &self.name)?;
+        nodes.push(self.describe()?.primary);
+        Ok(nodes.iter().any(|node| node.run_id.as_deref() == Some(run_id)))
+    }
+
     /// Asks all members.
     pub fn observe(&self, depth: Depth) -> Result<Deployment> {
         let (node_account, sentinel_account) = (self.node_account.clone(), self.sentinel_account.clone());

@@ -33,7 +33,7 @@ pub enum Fallback {
     First,
     /// The only one of these, which is then named on standard error.
     Only,
-    /// This host's sentinel, or its node of a cluster. If that does not run, the only other one, if there is one.
+    /// This host's sentinel, or its node of a cluster, unless `TANIST_URL` is set too. If that does not run, the only other one.
     Own(Kind),
     /// The variables, or else this host's sentinel, which may start later. A service does not depend on its directory.
     Service,
@@ -78,12 +78,14 @@ impl Fallback {
             Kind::Node => (Shape::Cluster, format!("127.0.0.1:{}", Kind::Node.default_port())),
         };
         let on_host = |(shape, address): (Shape, String)| Origin::Host(shape, Addresses::of(&address));
+        let mut of_variables = of_variables(&variables)?;
         if let Fallback::Own(kind) = self
             && listens(&own(kind).1)
         {
-            return Ok(on_host(own(kind)));
+            // The variables of a container describe the group of its own member.
+            of_variables.retain(|origin| matches!(origin, Origin::Url(_)));
+            all = vec![on_host(own(kind))];
         }
-        let of_variables = of_variables(&variables)?;
         if of_variables.is_empty() && matches!(self, Fallback::First | Fallback::Only) {
             all.extend(running_member().map(on_host));
         }
