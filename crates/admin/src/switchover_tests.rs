@@ -14,7 +14,11 @@ fn bulk(text: &str) -> String {
 }
 
 fn member(port: u16) -> String {
-    format!("*4\r\n{}", ["ip", "127.0.0.1", "port", &port.to_string()].map(bulk).concat())
+    let fields = format!(
+        "name g ip 127.0.0.1 port {port} flags master quorum 1 num-slaves 1 num-other-sentinels 1 config-epoch 0"
+    );
+    let fields: Vec<String> = fields.split(' ').map(bulk).collect();
+    format!("*{}\r\n{}", fields.len(), fields.concat())
 }
 
 /// Makes attempts through the first of several sentinels with these `INFO` texts, which never change the primary. Returns the
@@ -47,7 +51,7 @@ fn attempts_with(request: Request<'_>, infos: &[&'static str], count: usize) -> 
                             accepted.lock().unwrap().push(format!("{i} {}", words[2..].join(" ")));
                             "+OK\r\n".to_owned()
                         }
-                        _ => bulk(info),
+                        _ => bulk(&format!("run_id:{i}\nuptime_in_seconds:1\n{info}")),
                     };
                     io::Write::write_all(&mut output, reply.as_bytes()).unwrap();
                 }

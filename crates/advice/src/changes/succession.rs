@@ -10,7 +10,7 @@ use crate::deployment::{Node, Storage};
 /// Maximum time by which the clock of a node that gets keys may be ahead.
 const MAX_LEAD: Duration = Duration::from_secs(5);
 
-/// Fails if a replica of a mixed group may be promoted, and would lose data although it has the whole log.
+/// Fails if a replica may be promoted, and would lose data although it has the whole log.
 pub fn require_fit(replica: &Node, primary: Option<&Node>) -> Result<(), Veto> {
     let Some(info) = replica.info().filter(|_| replica.may_lead()) else { return Ok(()) };
     let name = &replica.member.name;
@@ -20,10 +20,11 @@ pub fn require_fit(replica: &Node, primary: Option<&Node>) -> Result<(), Veto> {
          and restart it without its data files, or give it replica-priority 0; a restart with them hides the gap. If you do \
          not need those writes, reset its statistics with CONFIG RESETSTAT"
     );
-    // The servers need different amounts of memory for the same keys.
-    let is_mixed = primary.is_some_and(|primary| primary.member.is_tanist() != replica.member.is_tanist());
+    // A cache may evict a few keys more, but the servers need very different amounts of memory for the same keys.
+    let keeps_more =
+        |primary: &Node| !primary.evicts() || primary.member.is_tanist() != replica.member.is_tanist();
     require!(
-        !(is_mixed && replica.is_overfull_replica() && replica.evicts()),
+        !(primary.is_some_and(keeps_more) && replica.is_overfull_replica() && replica.evicts()),
         "{name} needs {} bytes for the data, so it would evict keys as the primary. Raise its maxmemory of {}",
         info.counted_memory(),
         info.max_memory

@@ -1,6 +1,9 @@
 //! Tests how the commands find their target, and that they print none of its passwords.
 
+use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::process::Output;
+use std::time::Duration;
 
 use tanist_lab::{Server, ports};
 
@@ -64,6 +67,31 @@ fn group_is_found_in_each_way_but_never_changed_by_a_guess() {
 }
 
 #[test]
+fn announced_address_that_leads_to_another_group_is_not_used() {
+    let near = GroupDir::started("near", &["--down-after", "5s"]);
+    let (dir, port) = (directory("far"), ports::free_block(1).unwrap());
+    let mut server = command();
+    server.arg("server");
+    let _far = Server::node(server, port, dir.clone(), &[]).unwrap();
+    let mut subscriber = TcpStream::connect(ports::local(port)).unwrap();
+    subscriber.write_all(b"SUBSCRIBE __sentinel__:hello\r\n").unwrap();
+    subscriber.read_exact(&mut [0]).unwrap();
+    let failover = || run(&dir, &[], &format!("failover --url {}", ports::local(port)));
+    fails(failover(), "Name one with --sentinel");
+
+    let hello = format!("PUBLISH __sentinel__:hello 127.0.0.1,{},id,0,tanist", near.sentinel_port);
+    std::thread::scope(|scope| {
+        let failover = scope.spawn(failover);
+        while !failover.is_finished() {
+            call(port, &hello);
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        fails(failover.join().unwrap(), "may belong to another group");
+    });
+    assert!(call(near.port, "ROLE").starts_with("master"));
+}
+
+#[test]
 fn failover_replaces_the_primary_of_the_chosen_shard_only() {
     let dir = GroupDir::new("cluster");
     let port = dir.port;
@@ -94,7 +122,9 @@ fn failover_replaces_the_primary_of_the_chosen_shard_only() {
     assert_eq!(primaries(), [true, false, false, true]);
     succeeds(run("cluster rebalance --dry-run --timeout 1min --dir cluster"), "");
 
-    call(port + 2, "CONFIG SET replica-priority 0");
+    call(port + 2, "CONFIG SET maxmemory 1 maxmemory-policy allkeys-lru");
+    fails(run("failover --slot 0"), "would evict keys as the primary");
+    call(port + 2, "CONFIG SET maxmemory 0 replica-priority 0");
     fails(run("failover --slot 0"), "has replica-priority 0");
     call(port + 2, "SHUTDOWN");
     fails(run("failover --slot 0"), "nothing was changed");
@@ -105,7 +135,8 @@ fn single_node_is_shown_but_is_not_healthy() {
     let (dir, port) = (directory("single"), ports::free_block(1).unwrap());
     let mut server = command();
     server.arg("server");
-    let _node = Server::node(server, port, dir.clone(), &["--rename-command", "AUTH", ""]).unwrap();
+    let renamed = ["AUTH", "SET", "COMMAND"].map(|name| ["--rename-command", name, ""]);
+    let _node = Server::node(server, port, dir.clone(), &renamed.concat()).unwrap();
     // The reply to an unknown command repeats its arguments.
     fails(
         run(&dir, &[], &format!("status --url redis://:hunter2@{}", ports::local(port))),
@@ -113,6 +144,7 @@ fn single_node_is_shown_but_is_not_healthy() {
     );
     let run = |words: &str| run(&dir, &[], &format!("{words} --url redis://{}", ports::local(port)));
     fails(run("status"), "not healthy: the node has no replica and no sentinel");
+    assert!(!text(&run("status")).contains("unknown command"));
     succeeds(run("status --agree"), "primary");
     fails(run("failover"), "is in no cluster, and no sentinel is connected to it");
 }
