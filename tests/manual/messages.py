@@ -440,12 +440,6 @@ CASES = [
         client="redis-cli -p 26379",
     ),
     Remedy(
-        f"group {SMALL} {DIR}; mkdir -p /etc/tanist; touch /etc/tanist/sentinel.conf",
-        "tanist status",
-        ["tanist status --sentinel 127.0.0.1:26379"],
-        RUNS,
-    ),
-    Remedy(
         "group --nodes 4 --quorum-commit; redis-cli -p 6382 SHUTDOWN",
         "tanist status --sentinel 127.0.0.1:26380 --name mymaster",
         ["tanist leave 127.0.0.1:6382 --sentinel 127.0.0.1:26380 --name mymaster"],

@@ -71,6 +71,8 @@ impl Node {
         let differs = |name: &&str| match *name {
             "save" => self.save_points() != model.save_points(),
             "appendfsync" if !model.config.appendonly => false,
+            // A replica gets this one through the log, so its file need not have it.
+            "replicate-users" if self.info().is_none() => false,
             name => self.setting(name) != model.setting(name),
         };
         SHARED
