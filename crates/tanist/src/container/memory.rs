@@ -1,7 +1,7 @@
 //! The `maxmemory` that an orchestrator derives from the container's memory limit.
 //!
 //! A node that has always run under its limit without `maxmemory` may have more data than that, and would begin to evict keys
-//! or refuse writes. Such a node does not get the setting, and neither do the nodes that join it later.
+//! or refuse writes. Such a node does not get the setting, and neither does a new node for which its data is too large.
 
 use std::sync::mpsc::channel;
 use std::time::Duration;
@@ -25,7 +25,8 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
 /// Returns the `maxmemory` of a node without its own. `has_run`: its directory has the files of an earlier run.
 pub(super) fn default(group: &Group, config: &ServerConfig, has_run: bool) -> Option<String> {
     let value = std::env::var(VARIABLE).ok().filter(|value| !value.is_empty())?;
-    choose(value, config, || has_run || has_unlimited_node(group))
+    let bytes = value.parse().unwrap_or(0);
+    choose(value, config, || has_run || has_larger_node(group, bytes))
 }
 
 fn choose(value: String, config: &ServerConfig, is_unlimited: impl FnOnce() -> bool) -> Option<String> {
@@ -46,15 +47,15 @@ fn choose(value: String, config: &ServerConfig, is_unlimited: impl FnOnce() -> b
     Some(value).filter(|value| value != "0")
 }
 
-/// Returns whether a listed node runs without `maxmemory`.
-fn has_unlimited_node(group: &Group) -> bool {
+/// Returns whether a listed node runs without `maxmemory`, and uses more than these bytes.
+fn has_larger_node(group: &Group, bytes: u64) -> bool {
     let (sender, replies) = channel();
     for node in group.all_nodes().unwrap_or_default() {
         let (account, sender) = (Users::default().account(Kind::Node, group), sender.clone());
         // A name lookup can take longer than the timeout, so the thread may outlive this function.
         std::thread::spawn(move || {
             let info = account.reach(&node).ok().and_then(|mut node| node.describe().ok());
-            if info.is_some_and(|info| info.max_memory == 0) {
+            if info.is_some_and(|info| info.max_memory == 0 && info.used_memory > bytes) {
                 let _ = sender.send(());
             }
         });

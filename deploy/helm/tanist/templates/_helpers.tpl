@@ -73,9 +73,7 @@ Not empty if a switch is on. Takes a list of the chart's context and the name of
 "false" would count as true in a condition.
 */}}
 {{- define "tanist.on" -}}
-{{- $value := (first .).Values.AsMap }}
-{{- range splitList "." (last .) }}{{ $value = get ($value | default dict) . }}{{ end }}
-{{- $text := include "tanist.text" $value }}
+{{- $text := include "tanist.text" (include "tanist.at" . | fromJson).value }}
 {{- if has (lower $text) (list "true" "yes" "on" "1") }}yes
 {{- else if not (has (lower $text) (list "false" "no" "off" "0" "")) }}
 {{- fail (printf "%s must be true or false, not '%s'" (last .) $text) }}
