@@ -13,6 +13,7 @@ UNUSED = [
     ({"cluster": {"shards": 4, "replicas": 1}, "tls": {"existingSecret": "own"}}, ["cluster.shards", "tls.existingSecret"]),
     ({"cluster": {"enabled": True}, "replica": {"replicaCount": 5}, "sentinel": {"masterSet": "m"}}, ["replica.replicaCount", "sentinel.masterSet"]),
     ({"metrics": {"serviceMonitor": {"enabled": True}}}, ["metrics.serviceMonitor.enabled"]),
+    ({"networkPolicy": True}, ["networkPolicy"]),
     ({"replica": {"disableCommands": ["config", "KEYS"], "podAntiAffinityPreset": "Hard"}}, ["replica.podAntiAffinityPreset", "replica.disableCommands"]),
     ({"auth": {"existingSecret": "own"}, "pdb": {"minAvailable": 2, "maxUnavailable": 2}}, ["auth.password", "pdb.maxUnavailable"]),
 ]
@@ -66,6 +67,7 @@ def check_names():
     install = ["install", "r", CHART, "--dry-run=client", "--kubeconfig=/dev/null"]
     assert "did you mean quorumCommit?" in helm(*install, values={"quorumcommit": True}).partition("NOTES:")[2]
     assert "quorumcommit" in helm(*install, values={"quorumcommit": True, "strictValues": True}, fails=True)
+    assert "set tls.enabled" in helm(*install, values={"tls": True}, fails=True)
     # A default that no template reads would be neither used nor named.
     templates = "".join(path.read_text() for path in (CHART / "templates").iterdir())
     assert not [path for path, _ in leaves(defaults) if "resources" not in path and path[-1] not in templates]

@@ -73,6 +73,12 @@ Not empty if a switch is on. Takes a list of the chart's context and the name of
 "false" would count as true in a condition.
 */}}
 {{- define "tanist.on" -}}
+{{- $parent := last . | splitList "." | initial | join "." }}
+{{- /* Earlier charts have ignored these two, so values files may have anything there. */}}
+{{- if not (has $parent (list "" "networkPolicy" "metrics.serviceMonitor")) }}
+{{- $map := (include "tanist.at" (list (first .) $parent) | fromJson).value }}
+{{- if and $map (not (kindIs "map" $map)) }}{{ fail (printf "%s is no switch; set %s" $parent (last .)) }}{{ end }}
+{{- end }}
 {{- $text := include "tanist.text" (include "tanist.at" . | fromJson).value }}
 {{- if has (lower $text) (list "true" "yes" "on" "1") }}yes
 {{- else if not (has (lower $text) (list "false" "no" "off" "0" "")) }}
