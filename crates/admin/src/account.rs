@@ -6,10 +6,7 @@ use anyhow::{Context, Result};
 use clap::Args;
 use tanist_topology::{Endpoint, Kind};
 
-use crate::client::{Client, Login};
-
-/// The heading of the options for users and TLS.
-pub(crate) const LOGIN: &str = "Login and TLS";
+use crate::client::{Client, LOGIN, Login};
 
 /// Options for a group whose user `default` is switched off or lacks permissions.
 #[derive(Args, Clone, Debug, Default)]

@@ -23,9 +23,10 @@ use tanist_runtime::stream::blocking::BlockingStream;
 use tanist_runtime::tls::{self, ClientFiles};
 use tanist_topology::{Configuration, Endpoint, TlsFiles};
 
-use crate::account::LOGIN;
-
 pub use tanist_resp::Value;
+
+/// The heading of the options for users and TLS.
+pub(crate) const LOGIN: &str = "Login and TLS";
 
 /// Options to connect to servers with TLS.
 #[derive(Args, Clone, Debug, Default)]

@@ -33,8 +33,8 @@ use clap::{Args, Subcommand};
 use tanist_topology::Kind;
 use tanist_types::SlotSet;
 
-use crate::account::{LOGIN, Users};
-use crate::client::TlsOptions;
+use crate::account::Users;
+use crate::client::{LOGIN, TlsOptions};
 use crate::cluster::Survey;
 use crate::duration;
 use crate::environment::Group;

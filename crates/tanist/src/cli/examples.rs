@@ -21,7 +21,7 @@ tanist up --detach --shards 3 --quorum-commit",
         "down",
         "# Stop the group in ./cluster, or the one in another directory
 tanist down
-tanist down --dir /tmp/other",
+tanist down --dir other",
     ),
     (
         "join",
