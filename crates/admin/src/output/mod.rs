@@ -4,6 +4,7 @@
 //! is the same for both.
 
 mod layout;
+mod urls;
 
 use std::fmt::Display;
 use std::io::{ErrorKind, IsTerminal, Result, Write, stderr, stdin, stdout};
@@ -17,8 +18,9 @@ use serde::Serialize;
 use serde_json::Value;
 use tanist_advice::text::Width;
 
-pub use crate::target::address::without_passwords;
 pub use layout::wrap;
+pub(crate) use urls::SCHEMES;
+pub use urls::without_passwords;
 
 /// Returns the number of columns of a terminal, or 80 if it reports none. Returns `None` for a pipe or a file.
 pub fn columns(stream: &impl AsFd) -> Option<usize> {

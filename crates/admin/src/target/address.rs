@@ -12,10 +12,7 @@ use percent_encoding::percent_decode_str;
 use tanist_topology::{Endpoint, Kind};
 
 use crate::account::Account;
-
-/// The schemes, and whether each stands for TLS.
-const SCHEMES: [(&str, bool); 4] =
-    [("redis://", false), ("rediss://", true), ("valkey://", false), ("valkeys://", true)];
+use crate::output::SCHEMES;
 
 /// Members of one group or cluster, and what their URL says about connections.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -102,25 +99,6 @@ fn member(text: &str, kind: Kind) -> Result<String, &'static str> {
     }
 }
 
-/// Replaces the login and the query of each URL in a text by `***`, also if the URL was mistaken for a path.
-pub fn without_passwords(text: &str) -> String {
-    let hide = |word: &str| {
-        // A path has only one of the two slashes.
-        let starts =
-            SCHEMES.iter().filter_map(|(name, _)| word.to_ascii_lowercase().find(&name[..name.len() - 1]));
-        let Some(start) = starts.min().or(word.find("://")) else { return word.to_owned() };
-        let rest = word[start..].split_once('/').map_or("", |(_, rest)| rest.trim_start_matches('/'));
-        let hosts = rest.rsplit('@').next().unwrap_or(rest);
-        let login = if hosts.len() < rest.len() { "***@" } else { "" };
-        let (hosts, query) = match hosts.find("password=") {
-            Some(at) => (&hosts[..at], format!("password=***{}", &hosts[hosts.trim_end().len()..])),
-            None => (hosts, String::new()),
-        };
-        format!("{}{login}{hosts}{query}", &word[..word.len() - rest.len()])
-    };
-    text.split_inclusive(char::is_whitespace).map(hide).collect()
-}
-
 /// Parses the value of an option, and leaves the value out of the error.
 #[derive(Clone)]
 pub(crate) struct Discreet<T>(fn(&str) -> Result<T, &'static str>);
@@ -163,6 +141,7 @@ mod tests {
     use proptest::test_runner::RngSeed;
 
     use super::*;
+    use crate::output::without_passwords;
 
     fn members(text: &str, kind: Kind) -> String {
         Addresses::parse(text, kind).unwrap().members.join(" ")
