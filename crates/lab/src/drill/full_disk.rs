@@ -33,7 +33,7 @@ pub(super) fn fill(layout: &Layout, node: &Member) -> Result<Instant> {
 pub(super) fn free(layout: &Layout, node: &Member) -> Result<()> {
     node.limit_files(false)?;
     let mut client = layout.login(node)?;
-    if client.info("persistence")?.get("rdb_last_bgsave_status").is_some_and(|status| status == "err") {
+    if client.describe()?.has_failed_save {
         client.call(&["BGSAVE", "SCHEDULE"])?;
     }
     Ok(())

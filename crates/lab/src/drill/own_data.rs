@@ -1,27 +1,25 @@
 //! Protects the data that a running group had before a drill.
 
-use std::collections::BTreeMap;
-
 use anyhow::{Context, Result, bail};
 use tanist_admin::client;
+use tanist_observation::Info;
 
 use super::settings::{ExtraDirectives, Settings};
 use super::{Fault, Options};
 use crate::group::{Layout, Member, config};
 
 /// What a node reports, and how it would start again.
-struct Info {
-    /// The fields of `INFO`.
-    fields: BTreeMap<String, String>,
+struct Node {
+    info: Info,
     /// Its configuration file has `appendonly yes` and its present `dir`, which `CONFIG SET` alone does not change.
     loads_append_only_file: bool,
 }
 
-impl Info {
-    fn read(layout: &Layout, node: &Member) -> Result<Info> {
+impl Node {
+    fn read(layout: &Layout, node: &Member) -> Result<Node> {
         let cannot = || format!("cannot check the data of {}", node.label());
         let mut client = layout.login(node).with_context(cannot)?;
-        let fields = client.info("default").with_context(cannot)?;
+        let info = client.describe().with_context(cannot)?;
         // The command may be renamed.
         let dir = client::fields(&client.call(&["CONFIG", "GET", "dir"]).with_context(cannot)?).remove("dir");
         let has_moved = |configured: &str| {
@@ -31,44 +29,25 @@ impl Info {
         };
         let loaded = config::read_node(layout, node, &std::fs::read(layout.conf(node))?);
         // The file of another program may be unreadable here.
-        Ok(Info {
-            fields,
+        Ok(Node {
+            info,
             loads_append_only_file: loaded
                 .map_or(true, |loaded| loaded.config.appendonly && !has_moved(&loaded.config.dir)),
         })
     }
 
-    fn is(&self, name: &str, value: &str) -> bool {
-        self.fields.get(name).is_some_and(|found| found == value)
-    }
-
-    /// Whether the node has keys in any database, or functions.
-    fn has_data(&self) -> bool {
-        let is_database = |name: &String| name.strip_prefix("db").is_some_and(|n| n.parse::<u32>().is_ok());
-        self.fields.keys().any(is_database)
-            || self.fields.get("number_of_libraries").is_some_and(|count| count != "0")
-    }
-
     /// Whether the node's files have all its data if it is killed now.
     fn has_stored_all(&self) -> bool {
         // The append-only file is incomplete until the first rewrite has succeeded, and `INFO` does not show which one that is.
-        let awaits_rewrite = self.is("aof_rewrite_in_progress", "1")
-            || self.is("aof_rewrite_scheduled", "1")
-            || self.is("aof_last_bgrewrite_status", "err");
-        self.loads_append_only_file
-            && self.is("aof_enabled", "1")
-            && self.is("aof_last_write_status", "ok")
-            && !awaits_rewrite
-    }
-
-    fn is_tanist(&self) -> bool {
-        self.fields.contains_key("tanist_version")
+        let info = &self.info;
+        let awaits_rewrite = info.is_rewrite_running || info.is_rewrite_scheduled || info.has_failed_rewrite;
+        self.loads_append_only_file && info.has_aof && !info.has_failed_append && !awaits_rewrite
     }
 }
 
 /// Refuses a fault that can leave no copy of the group's data.
 pub fn require_safe(layout: &Layout, options: &Options) -> Result<()> {
-    let nodes = layout.nodes().map(|node| Info::read(layout, node)).collect::<Result<Vec<_>>>()?;
+    let nodes = layout.nodes().map(|node| Node::read(layout, node)).collect::<Result<Vec<_>>>()?;
     let Some((why, remedy)) = danger(&nodes, options.fault, options.down_for.is_some()) else {
         return Ok(());
     };
@@ -82,7 +61,7 @@ pub fn require_safe(layout: &Layout, options: &Options) -> Result<()> {
 
 /// Returns whether the primary that `fault` has ended would delete the data of the other nodes if it returned as their primary.
 pub(super) fn would_empty_replicas(layout: &Layout, fault: Fault) -> bool {
-    let others = || layout.nodes().filter_map(|node| Info::read(layout, node).ok()).collect::<Vec<_>>();
+    let others = || layout.nodes().filter_map(|node| Node::read(layout, node).ok()).collect::<Vec<_>>();
     matches!(fault, Fault::Crash | Fault::Reboot) && danger(&others(), fault, true).is_some()
 }
 
@@ -112,14 +91,14 @@ pub fn require_majority(layout: &Layout, fault: Fault) -> Result<()> {
 }
 
 /// Returns why the data would be lost, and how to prevent that. `is_timed`: the primary may return before it is replaced.
-fn danger(nodes: &[Info], fault: Fault, is_timed: bool) -> Option<(&'static str, &'static str)> {
-    let is_stored = nodes.iter().all(Info::has_stored_all);
+fn danger(nodes: &[Node], fault: Fault, is_timed: bool) -> Option<(&'static str, &'static str)> {
+    let is_stored = nodes.iter().all(Node::has_stored_all);
     // A restarted Tanist primary first copies the data back from its replicas.
-    let returns_as_primary = is_timed && !nodes.iter().all(Info::is_tanist);
+    let returns_as_primary = is_timed && !nodes.iter().all(|node| node.info.process.is_tanist());
     let store = "Send CONFIG SET appendonly yes and CONFIG REWRITE to every node and wait for the rewrite";
     let emptied = "a Redis or Valkey primary that returns without its data empties its replicas";
     match fault {
-        _ if !nodes.iter().any(Info::has_data) => None,
+        _ if !nodes.iter().any(|node| node.info.has_data()) => None,
         Fault::Outage if !is_stored => {
             Some(("not every node would restart from a complete append-only file", store))
         }
@@ -133,14 +112,21 @@ fn danger(nodes: &[Info], fault: Fault, is_timed: bool) -> Option<(&'static str,
 mod tests {
     use super::*;
 
+    const REQUIRED: &str = "run_id:a uptime_in_seconds:1 role:master master_replid:b master_repl_offset:0 \
+        connected_slaves:0 connected_clients:1 used_memory:1 maxmemory:0 maxmemory_policy:noeviction evicted_keys:0 \
+        rdb_changes_since_last_save:0";
     const TANIST: &str = "tanist_version:1";
     const STORED: &str = "aof_enabled:1 aof_last_write_status:ok aof_base_size:88";
 
     fn is_refused(fault: Fault, is_timed: bool, nodes: &[&[&str]]) -> bool {
         let info = |parts: &&[&str]| {
-            let fields = parts.iter().flat_map(|part| part.split(' ')).filter_map(|f| f.split_once(':'));
+            let fields = parts
+                .iter()
+                .chain([&REQUIRED])
+                .flat_map(|part| part.split(' '))
+                .filter_map(|f| f.split_once(':'));
             let fields = fields.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-            Info { fields, loads_append_only_file: true }
+            Node { info: Info::read(&fields).unwrap(), loads_append_only_file: true }
         };
         danger(&nodes.iter().map(info).collect::<Vec<_>>(), fault, is_timed).is_some()
     }
@@ -149,22 +135,22 @@ mod tests {
     fn outage_is_refused_unless_every_node_has_stored_its_data() {
         let refused = |nodes: &[&[&str]]| is_refused(Fault::Outage, true, nodes);
         assert!(!refused(&[&[TANIST, "number_of_libraries:0"]]), "there is no data");
-        assert!(refused(&[&[TANIST, "db7:keys=1"]]));
+        assert!(refused(&[&[TANIST, "db7:keys=1,expires=0"]]));
         assert!(refused(&[&[TANIST, "number_of_libraries:1"]]));
-        assert!(!refused(&[&["db0:keys=1", STORED], &[STORED]]));
-        assert!(refused(&[&["db0:keys=1", STORED], &["aof_enabled:0"]]));
-        assert!(refused(&[&["db0:keys=1", STORED, "aof_last_write_status:err"]]));
-        assert!(refused(&[&["db0:keys=1", STORED, "aof_rewrite_in_progress:1"]]));
+        assert!(!refused(&[&["db0:keys=1,expires=0", STORED], &[STORED]]));
+        assert!(refused(&[&["db0:keys=1,expires=0", STORED], &["aof_enabled:0"]]));
+        assert!(refused(&[&["db0:keys=1,expires=0", STORED, "aof_last_write_status:err"]]));
+        assert!(refused(&[&["db0:keys=1,expires=0", STORED, "aof_rewrite_in_progress:1"]]));
     }
 
     #[test]
     fn early_return_of_an_empty_primary_is_refused_only_for_other_servers() {
         for fault in [Fault::Reboot, Fault::Crash] {
-            assert!(is_refused(fault, true, &[&["db0:keys=1"]]));
-            assert!(!is_refused(fault, true, &[&["db0:keys=1", TANIST]]));
+            assert!(is_refused(fault, true, &[&["db0:keys=1,expires=0"]]));
+            assert!(!is_refused(fault, true, &[&["db0:keys=1,expires=0", TANIST]]));
         }
-        assert!(!is_refused(Fault::Crash, false, &[&["db0:keys=1"]]));
-        assert!(!is_refused(Fault::Crash, true, &[&["db0:keys=1", STORED]]));
-        assert!(is_refused(Fault::Reboot, true, &[&["db0:keys=1", STORED]]));
+        assert!(!is_refused(Fault::Crash, false, &[&["db0:keys=1,expires=0"]]));
+        assert!(!is_refused(Fault::Crash, true, &[&["db0:keys=1,expires=0", STORED]]));
+        assert!(is_refused(Fault::Reboot, true, &[&["db0:keys=1,expires=0", STORED]]));
     }
 }
