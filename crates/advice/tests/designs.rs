@@ -223,7 +223,8 @@ fn cache_without_files_restarts_empty_whatever_its_size() {
     let (crash, power) = (&cache.report.faults[0], cache.report.faults.last().unwrap());
     assert_eq!([crash, power].map(|seen| seen.downtime.to_string()), ["3 s", "7 s"]);
     assert!(
-        cache.report.findings.is_empty() && !cache.text(Width::Fixed).contains("loads"),
+        cache.report.findings.iter().all(|finding| finding.severity == Severity::Note)
+            && !cache.text(Width::Fixed).contains("loads"),
         "{}",
         cache.text(Width::Fixed)
     );

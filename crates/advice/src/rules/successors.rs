@@ -118,10 +118,7 @@ fn lacks_candidate(case: &Case<'_>, nodes: &[&Node], found: &mut Found) {
             "If that lasts, check whether these have `replica-announced no`, or announce a wrong address.";
         report(Warning, "the sentinels list none of the replicas of the primary", fix);
     } else if nodes.len() == 1 {
-        // A design has a single node only if the requirements allow that.
-        if case.deployment.is_running {
-            report(Warning, "there is no replica that could replace the primary", &add_host);
-        }
+        report(Warning, "there is no replica that could replace the primary", &add_host);
     } else if all_candidates(&|node| {
         node.info().is_some_and(|info| info.process.disk == Some(DiskCondition::Recovered))
     }) {
