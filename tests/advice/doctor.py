@@ -858,14 +858,10 @@ def node_of_another_group_at_the_address_of_a_replica(site):
     try:
         other.start_group()
         wait("the other id", lambda: all(node.info("tanist_group_sealed") == "1" for node in other.nodes), TIMEOUT)
-        # A node without keys would give up its id.
-        other.nodes[0].order("SET key value")
-        wait("the key", lambda: other.nodes[2].info("db0"), TIMEOUT)
-        other.nodes[2].order("SAVE")
     finally:
         other.stop()
     site.nodes[2].stop()
-    site.nodes[2].restart(f"dir {other.nodes[2].directory}")
+    site.nodes[2].restart(f"dir {other.nodes[2].directory}", f"replicaof {other.nodes[0].host} 6379")
 
 
 @case("node-down", tanist=True)
