@@ -198,6 +198,11 @@ impl Requirements {
         self.checked.contains(&input)
     }
 
+    /// Whether surviving this fault is required, or the user has not said which faults matter.
+    pub(crate) fn may_need(&self, fault: Fault) -> bool {
+        !self.checks(Input::Survive) || self.faults.contains(&fault)
+    }
+
     /// Whether the data is known to exist nowhere else.
     pub(crate) fn is_store(&self) -> bool {
         let limits_loss = self.checks(Input::MaxLoss) && self.max_loss < Loss::Unlimited;

@@ -10,7 +10,6 @@ use super::{Effect, Fix, Found, Rule, Source};
 use crate::case::Case;
 use crate::deployment::{Node, Program, listens_widely};
 use crate::outcome::Fault;
-use crate::requirements::Input;
 use crate::survey::crowded_place;
 use crate::units::{counted, time};
 
@@ -98,7 +97,7 @@ fn unprotected(case: &Case<'_>, found: &mut Found) {
     }
     misleading_places(case, found);
     // With requirements, the rules for loss and downtime decide whether it matters.
-    let matters = !case.needs.checks(Input::Survive) || case.needs.faults.contains(&Fault::Host);
+    let matters = case.needs.may_need(Fault::Host);
     // The table of faults of a design has these weaknesses.
     let of_voters = Warning.only_if(matters && case.deployment.is_running);
     for shard in &case.shards {

@@ -9,6 +9,7 @@ use super::Severity::{Critical, Note, Warning};
 use super::{Effect, Fix, Found, Rule, Severity, Source};
 use crate::case::Case;
 use crate::deployment::{Lapse, Node};
+use crate::outcome::Fault;
 use crate::requirements::Usage;
 use crate::units::counted;
 
@@ -118,7 +119,11 @@ fn lacks_candidate(case: &Case<'_>, nodes: &[&Node], found: &mut Found) {
             "If that lasts, check whether these have `replica-announced no`, or announce a wrong address.";
         report(Warning, "the sentinels list none of the replicas of the primary", fix);
     } else if nodes.len() == 1 {
-        report(Warning, "there is no replica that could replace the primary", &add_host);
+        report(
+            Warning.only_if(case.needs.may_need(Fault::Host)),
+            "there is no replica that could replace the primary",
+            &add_host,
+        );
     } else if all_candidates(&|node| {
         node.info().is_some_and(|info| info.process.disk == Some(DiskCondition::Recovered))
     }) {
