@@ -68,13 +68,17 @@ impl Eq for SourceLine {}
 
 /// Returns a line for a message, with `***` instead of its password and all that follows.
 ///
-/// The line may be invalid, so a directive also counts if it is misspelt, or written as `name=value`.
+/// The line may be invalid, so a directive also counts if it is misspelt, or written as `name=value`. A URL can
+/// contain a password.
 #[must_use]
 pub fn without_password(line: &str) -> String {
     let mut start = 0;
     for word in line.split_inclusive([' ', '\t', '=', ':']) {
         let name = word.trim_matches([' ', '\t', '=', ':', '"', '\'']).to_ascii_lowercase();
         let is_directive = name.bytes().all(|byte| byte.is_ascii_alphabetic() || byte == b'-');
+        if word.starts_with("//") && line[..start].ends_with(':') {
+            return format!("{}//***", &line[..start]);
+        }
         // The rules of a user that add and remove a password.
         if name.starts_with(['>', '<']) {
             return format!("{}***", &line[..start]);
@@ -196,6 +200,7 @@ mod tests {
             ("node-directive masterauth \"a", "node-directive masterauth ***"),
             ("sentinel auth-pass g a", "sentinel auth-pass ***"),
             ("user u on \">a b\" +x", "user u on ***"),
+            ("replicaof redis://u:a@h 1", "replicaof redis://***"),
             ("requirepass", "requirepass"),
             ("tls-auth-clients x", "tls-auth-clients x"),
         ] {

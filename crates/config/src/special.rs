@@ -197,6 +197,11 @@ impl Codec for ReplicaOf {
     const MULTI: bool = true;
 
     fn parse(&self, args: &[&str], _: &Self::Value, _: Source) -> Result<Self::Value, InvalidValue> {
+        if args.first().is_some_and(|host| host.contains("://") || host.contains('@')) {
+            return Err(
+                "expected a host and a port, not a URL. The password belongs in masterauth".to_owned()
+            );
+        }
         let [host, port] = args else {
             return Err("wrong number of arguments".to_owned());
         };

@@ -16,12 +16,17 @@ impl Address {
     /// Parses two arguments of a command that name a primary.
     ///
     /// # Errors
-    /// If the port is out of range, or the host is empty, too long, or contains spaces or control characters.
+    /// If the port is out of range, or the host is empty, too long, or contains spaces or control characters. A URL is
+    /// refused too, because the address appears in the log.
     pub fn from_arguments(host: &[u8], port: &[u8]) -> Result<Address, BadRequest> {
         let port = tanist_resp::number::parse_i64(port).and_then(|port| u16::try_from(port).ok());
         let port = port.ok_or(BadRequest::Port)?;
         let host = std::str::from_utf8(host).map_err(|_| BadRequest::Host)?;
-        if host.is_empty() || host.len() > 255 || host.bytes().any(|b| b.is_ascii_control() || b == b' ') {
+        if host.is_empty()
+            || host.len() > 255
+            || host.bytes().any(|b| b.is_ascii_control() || b" @".contains(&b))
+            || host.contains("://")
+        {
             return Err(BadRequest::Host);
         }
         Ok(Address { host: host.to_owned(), port })

@@ -179,7 +179,15 @@ fn mistaken_password_is_not_repeated() {
     std::fs::write(dir.join("node.conf"), "requirepass hunter2 x\n").unwrap();
     std::fs::write(dir.join("sentinel.conf"), "sentinel auth-pass g hunter2\n").unwrap();
     std::fs::write(dir.join("topology"), "node a\nnode-directive user u >hunter2 +x\n").unwrap();
-    for line in ["check node.conf", "check sentinel.conf", "check topology", "server node.conf"] {
+    std::fs::write(dir.join("replica.conf"), "replicaof redis://me:hunter2@localhost 1\n").unwrap();
+    for line in [
+        "check node.conf",
+        "check sentinel.conf",
+        "check topology",
+        "server node.conf",
+        "server replica.conf",
+        "server --replicaof redis://:hunter2@localhost 1",
+    ] {
         fails(run(&dir, &[], line), "***'");
     }
     for line in [
