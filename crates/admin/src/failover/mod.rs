@@ -60,19 +60,15 @@ impl Failover {
             "nothing was changed: {} is a group, which has no shards. Omit --shard and --slot",
             group.name
         );
-        let mut to = None;
-        if let Some(given) = &self.to {
-            let mut nodes = [vec![group.primary()?], group.listed("REPLICAS")?].concat();
-            match find_node(&nodes, &group.name, "--to", given)? {
-                0 => return Ok(format!("{} is the primary of {} already", nodes[0], group.name)),
-                index => to = Some(nodes.remove(index)),
-            }
-        }
+        let mut nodes = [vec![group.primary()?], group.listed("REPLICAS")?].concat();
+        let to = match self.to.as_ref().map(|to| find_node(&nodes, &group.name, "--to", to)).transpose()? {
+            Some(0) => return Ok(format!("{} is the primary of {} already", nodes[0], group.name)),
+            index => index.map(|index| nodes[index].clone()),
+        };
         if !self.allow_lost_writes {
-            let mut replicas = group.listed("REPLICAS")?;
-            replicas.retain(|replica| to.as_ref().is_none_or(|to| to == replica));
-            let primary = group.primary()?.to_string();
-            require_fit(&group.node_account, &primary, &replicas)?;
+            let primary = nodes.remove(0).to_string();
+            nodes.retain(|replica| to.as_ref().is_none_or(|to| to == replica));
+            require_fit(&group.node_account, &primary, &nodes)?;
         }
         let request = to.as_ref().map_or(Request::any(self.allow_lost_writes), Request::To);
         let (primary, time) = group.switch_over(self.timeout, request)?;

@@ -33,7 +33,7 @@ impl Failover {
              failover with --allow-lost-writes",
             primary.address
         );
-        let replica = successor(cluster, &survey, primary, to)?;
+        let replica = successor(&survey, primary, to)?;
         if !self.allow_lost_writes {
             require_fit(&cluster.account, &primary.address, &[Endpoint::parse(&replica.address, 0)?])?;
         }
@@ -79,24 +79,14 @@ impl Failover {
 }
 
 fn node<'a>(map: &'a Map, option: &str, given: &str) -> Result<&'a Listed> {
-    let address = |node: &Listed| {
-        let port = node.address.rsplit(':').next().and_then(|port| port.parse().ok());
-        Endpoint::new(node.host().trim_matches(['[', ']']), port.unwrap_or_default())
-    };
-    let all: Vec<Endpoint> = map.nodes().iter().map(address).collect();
+    let all = map.nodes().iter().map(|node| Endpoint::parse(&node.address, 0)).collect::<Result<Vec<_>>>()?;
     Ok(&map.nodes()[find_node(&all, "the cluster", option, given)?])
 }
 
 /// Returns the replica `to`, or else the one that lags least. Fails if it cannot take over.
-fn successor<'a>(
-    cluster: &Cluster,
-    survey: &'a Survey,
-    primary: &'a Listed,
-    to: Option<&'a Listed>,
-) -> Result<&'a Listed> {
+fn successor<'a>(survey: &'a Survey, primary: &'a Listed, to: Option<&'a Listed>) -> Result<&'a Listed> {
     let shard = survey.shard(primary);
-    let priority =
-        |node: &Listed| cluster.account.connect(&node.address).ok()?.setting("replica-priority").ok();
+
     let mut obstacles = Vec::new();
     let is_fit = |replica: &&Listed| {
         let note =
@@ -107,7 +97,7 @@ fn successor<'a>(
             _ if to.is_some() => return true,
             _ if replica.stays_replica => "has cluster-replica-no-failover",
             _ if survey.is_learner(replica) => "does not count for quorum commit",
-            _ if priority(replica).is_some_and(|priority| priority == "0") => "has replica-priority 0",
+            _ if !survey.may_lead(replica) => "has replica-priority 0",
             _ if note.is_empty() || !survey.replies(primary) => return true,
             _ => note,
         };

@@ -235,6 +235,11 @@ impl Survey {
         self.reading(node).map_or(0, Reading::offset)
     }
 
+    /// Whether the priority of a node allows its promotion. That of a node that has not replied is taken to.
+    pub fn may_lead(&self, node: &Listed) -> bool {
+        self.reading(node).is_none_or(|reading| reading.info.may_lead())
+    }
+
     /// Whether a replica is known to have all of the primary's log that another one has.
     pub fn covers(&self, replica: &Listed, other: &Listed, primary: &Listed) -> bool {
         self.reading(other).is_none_or(|reading| !reading.info.is_loading)

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use tanist_admin::client::resolve;
 use tanist_admin::cluster::{Cluster, Listed, Map};
+use tanist_admin::failover::take_over;
 use tanist_admin::observe::Depth;
 use tanist_admin::switchover::Request;
 use tanist_admin::target::Group;
@@ -74,17 +75,9 @@ impl Running for Cluster {
     }
 
     fn replace_primary(&mut self, limit: Duration) -> Result<()> {
-        let (map, deadline) = (self.survey()?.map, Instant::now() + limit);
+        let map = self.survey()?.map;
         let replica = map.replicas(drilled(&map)?).next().context("the shard has no replica")?;
-        let mut client = self.account.connect(&replica.address)?;
-        client.request(&["CLUSTER", "FAILOVER"]).context("CLUSTER FAILOVER was refused")?;
-        while !client.call_line("ROLE")?.starts_with("master ") {
-            if Instant::now() > deadline {
-                bail!("{} has not taken over; its log has the reason", replica.address);
-            }
-            sleep(Duration::from_millis(10));
-        }
-        Ok(())
+        take_over(self, replica, false, limit)
     }
 }
 
