@@ -318,6 +318,13 @@ impl Client {
         Ok(Info::read(&self.info("default")?)?)
     }
 
+    /// Returns the `INFO` of a data node with a further section. Redis before 7 takes only one at a time.
+    pub fn describe_with(&mut self, section: &str) -> io::Result<Info> {
+        let mut fields = self.info("default")?;
+        fields.extend(self.info(section)?);
+        Ok(Info::read(&fields)?)
+    }
+
     /// Returns the process of a node or a sentinel.
     pub fn process(&mut self) -> io::Result<Process> {
         Ok(Process::read(&self.info("default")?)?)

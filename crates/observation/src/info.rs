@@ -8,7 +8,7 @@ use tanist_protocol::{Identity, LinkState, NodeRole, Objection};
 use tanist_topology::Endpoint;
 
 use crate::record::{lookup, optional, required};
-use crate::{Fields, Missing, Process};
+use crate::{Fields, History, Missing, Process};
 
 record! {
     /// The default sections of a node's `INFO`. The fields of other sections are `None` or empty unless they were requested.
@@ -25,9 +25,7 @@ record! {
         unsaved_changes: u64 = "rdb_changes_since_last_save",
     }
     optional {
-        former_replication_id: String = "master_replid2",
-        /// is one more than the offset at which the former id ends.
-        second_offset: u64 = "second_repl_offset",
+
         primary_port: u16 = "master_port",
         replica_offset: u64 = "slave_repl_offset",
         priority: u32 = "slave_priority",
@@ -101,6 +99,8 @@ record! {
     derived {
         /// Its process.
         process: Process = Process::read,
+        /// Its replication log.
+        log: History = History::read,
         /// Whether `role` is `slave`. A node of Tanist without a role can report either value.
         is_replica: bool = |fields| Ok(required::<String>(fields, "role")? != "master"),
         /// `tanist_role`
@@ -270,17 +270,6 @@ impl Info {
     #[must_use]
     pub fn log_end(&self) -> u64 {
         self.replica_offset.unwrap_or(self.offset)
-    }
-
-    /// Returns the offset up to which its log has this replication id, if it has or had that one.
-    #[must_use]
-    pub fn end_of(&self, replication_id: &str) -> Option<u64> {
-        if self.replication_id == replication_id {
-            return Some(self.offset);
-        }
-        self.second_offset
-            .filter(|_| self.former_replication_id.as_deref() == Some(replication_id))?
-            .checked_sub(1)
     }
 
     /// Returns the sum of a count over all databases.

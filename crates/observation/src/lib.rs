@@ -10,6 +10,7 @@ mod record;
 
 mod absence;
 mod cluster;
+mod history;
 mod info;
 mod listing;
 mod map;
@@ -19,6 +20,7 @@ mod tests;
 
 pub use absence::{Absence, Cause};
 pub use cluster::{ClusterInfo, ClusterState, MoveJob};
+pub use history::{History, Position};
 pub use info::{Database, Info, QuorumMember, Replica};
 pub use listing::{Listing, Monitored};
 pub use map::{Listed, Map, SLOTS};

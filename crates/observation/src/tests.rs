@@ -54,8 +54,8 @@ fn node_without_a_role_is_no_primary() {
 #[test]
 fn former_replication_id_ends_before_the_second_offset() {
     let promoted = info("master_replid2:b second_repl_offset:51");
-    assert_eq!(["a", "b", "c"].map(|id| promoted.end_of(id)), [Some(90), Some(50), None]);
-    assert_eq!(info("master_replid2:b second_repl_offset:-1").end_of("b"), None);
+    assert_eq!(["a", "b", "c"].map(|id| promoted.log.end_of(id)), [Some(90), Some(50), None]);
+    assert_eq!(info("master_replid2:b second_repl_offset:-1").log.end_of("b"), None);
 }
 
 #[test]
@@ -83,6 +83,6 @@ proptest! {
     ) {
         let mut all = fields(&format!("{NODE} {GROUP} cluster_slots_assigned:0"));
         all.extend(changes);
-        let _ = (Info::read(&all).map(|info| (info.keys(), info.end_of("b"))), Monitored::read(&all), MoveJob::read(&all));
+        let _ = (Info::read(&all).map(|info| (info.keys(), info.log.end_of("b"))), Monitored::read(&all), MoveJob::read(&all));
     }
 }

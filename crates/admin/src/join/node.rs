@@ -20,6 +20,7 @@ use super::settings::Settings;
 use super::survey::{self, NodeState, Survey};
 use super::warn;
 use crate::client::{self, Client, fields};
+use crate::observe::Hellos;
 use crate::output::print_result;
 use crate::{host, local_node};
 
@@ -112,7 +113,7 @@ impl LocalNode {
     }
 
     pub(super) fn read_state(&mut self) -> Result<()> {
-        let watchers = super::probe::count_sentinels(&mut self.client);
+        let watchers = Hellos::senders(&mut self.client).unwrap_or(0);
         self.state =
             NodeState { is_open: self.state.is_open, watchers, ..NodeState::read(&mut self.client)? };
         Ok(())
@@ -308,7 +309,7 @@ impl LocalNode {
             // A primary with a full disk hands over to the first node that can write.
             if !info.is_replica {
                 let own = NodeState::read(&mut self.client)?;
-                if survey.node(&plan.primary).is_some_and(|primary| !own.has_writes_of(&primary.state)) {
+                if survey.node(&plan.primary).is_some_and(|primary| !own.log.contains(&primary.state.log)) {
                     bail!(
                         "the node has become a primary without the data of {}. Its log has the reason",
                         plan.primary

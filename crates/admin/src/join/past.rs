@@ -59,7 +59,7 @@ impl Past {
         }
         // The group at the same addresses may be a new one, or have returned to an earlier state.
         let mut members = survey.nodes.iter().filter(|node| plan.is_in_group(&node.address, survey));
-        let returns = members.any(|member| member.state.has_data && member.state.has_writes_of(own))
+        let returns = members.any(|member| member.state.has_data && member.state.log.contains(&own.log))
             && detached_from
                 .as_ref()
                 .is_some_and(|host| plan.is_in_group(&Endpoint::new(host, plan.primary.port), survey));

@@ -159,7 +159,7 @@ impl Plan {
         if let Some(open) = survey.node(&primary).filter(|node| node.state.is_open) {
             // On the host of a primary of Redis or Valkey, the command would require to stop that.
             let or_there =
-                if open.state.starts.is_empty() { "" } else { ", or run this command on that host" };
+                if open.state.log.starts.is_empty() { "" } else { ", or run this command on that host" };
             bail!(
                 "the primary {primary} has no password, and its clients could not use a node that has one. Set requirepass and \
                  masterauth on all nodes and auth-pass on the sentinels first{or_there}"
@@ -305,7 +305,7 @@ fn require_kept_files(
     let OtherNode { address, state, .. } = primary;
     let others = nodes.iter().filter(|(at, _)| at != address);
     let mut with_data = others.clone().filter(|(_, other)| other.has_data && other.is_replica_of(address));
-    match with_data.clone().find(|(_, replica)| !state.has_writes_of(replica)) {
+    match with_data.clone().find(|(_, replica)| !state.log.contains(&replica.log)) {
         Some((replica, _)) if known > 0 => bail!(
             "the primary {address} has lost its files, and lacks writes that {replica} has. Wait for the failover, and try again"
         ),
@@ -387,8 +387,8 @@ fn require_fit_primary(
     nodes: &[(Endpoint, NodeState)],
     access: Option<&Access>,
 ) -> Result<()> {
-    let ahead = nodes.iter().filter(|(_, state)| state.has_data && !own.has_writes_of(state));
-    let ahead = ahead.max_by_key(|(_, state)| (state.end.offset, state.follows.is_none()));
+    let ahead = nodes.iter().filter(|(_, state)| state.has_data && !own.log.contains(&state.log));
+    let ahead = ahead.max_by_key(|(_, state)| (state.log.end.offset, state.follows.is_none()));
     let refusing =
         nodes.iter().find(|(_, state)| state.has_data && state.objection == Some(Objection::Foreign));
     if let Some((replica, _)) = refusing.filter(|_| own.has_replicas && own.follows.is_none()) {

@@ -1,5 +1,6 @@
 use super::super::scene::Scene;
-use super::super::survey::Position;
+use tanist_observation::{History, Position};
+
 use super::*;
 
 fn at(host: u8) -> Endpoint {
@@ -13,7 +14,7 @@ fn node(host: u8, follows: Option<u8>, has_data: bool) -> (Endpoint, NodeState) 
 #[test]
 fn node_that_was_promoted_manually_is_not_replaced_by_an_empty_one() {
     let (address, mut survivor) = node(2, None, true);
-    survivor.end.offset += 1;
+    survivor.log.end.offset += 1;
     let refusal = require_fit_primary("g", &NodeState::default(), &[(address, survivor)], None).unwrap_err();
     assert!(refusal.to_string().contains("10.0.0.2:6379 is a primary with writes"), "{refusal}");
 }
@@ -54,7 +55,8 @@ fn nodes_without_sentinels_keep_their_primary() {
 }
 
 fn with_log(host: u8, follows: Option<u8>, id: &str, offset: u64) -> (Endpoint, NodeState) {
-    (at(host), NodeState { end: Position { id: id.into(), offset }, ..node(host, follows, true).1 })
+    let log = History { end: Position { id: id.into(), offset }, ..History::default() };
+    (at(host), NodeState { log, ..node(host, follows, true).1 })
 }
 
 #[test]
@@ -67,8 +69,8 @@ fn node_without_the_writes_of_the_replicas_does_not_replace_the_primary() {
         "{error}"
     );
     let is_fit = |id, offset, (previous, end): (&str, u64)| {
-        let previous_end = Position { id: previous.into(), offset: end };
-        let own = NodeState { previous_end, ..with_log(1, None, id, offset).1 };
+        let mut own = with_log(1, None, id, offset).1;
+        own.log.previous_end = Some(Position { id: previous.into(), offset: end });
         require_fit_primary("g", &own, &nodes, None).is_ok()
     };
     assert!(is_fit("a", 100, ("", 0)) && is_fit("b", 500, ("a", 100)));

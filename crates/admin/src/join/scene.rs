@@ -4,12 +4,12 @@ use std::net::TcpListener;
 use std::time::Duration;
 
 use anyhow::Result;
-use tanist_observation::Monitored;
+use tanist_observation::{Monitored, Position};
 use tanist_topology::{DEFAULT_NAME, Endpoint};
 
 use super::login::Login;
 use super::plan::Plan;
-use super::survey::{NodeState, OtherNode, Position, Survey};
+use super::survey::{NodeState, OtherNode, Survey};
 use crate::client::Client;
 use crate::environment::Group;
 use crate::suggest::Access;
@@ -29,7 +29,8 @@ fn setting(word: &str) -> (&str, &str) {
 }
 
 fn node(words: &[&str]) -> NodeState {
-    let mut state = NodeState { end: Position { id: "empty".into(), offset: 0 }, ..NodeState::default() };
+    let mut state = NodeState::default();
+    state.log.end.id = "empty".into();
     for word in words {
         match setting(word) {
             ("open", _) => state.is_open = true,
@@ -42,14 +43,14 @@ fn node(words: &[&str]) -> NodeState {
             ("idle", _) => state.is_idle = true,
             ("replicas", _) => state.has_replicas = true,
             ("unused", _) => state.has_unused_file = true,
-            ("ids", ids) => state.starts = ids.split(',').filter_map(Position::parse).collect(),
+            ("ids", ids) => state.log.starts = ids.split(',').filter_map(Position::parse).collect(),
             ("linked", _) => state.is_linked = true,
             ("syncing", _) => state.is_syncing = true,
             ("promised", epoch) => state.promised = epoch.parse().unwrap(),
             ("of", host) => state.follows = Some(at(host)),
             ("left", host) => state.detached_from = Some(at(host).host),
-            ("log", id) => (state.has_data, state.end) = (true, Position { id: id.into(), offset: 100 }),
-            ("after", id) => state.previous_end = Position { id: id.into(), offset: 100 },
+            ("log", id) => (state.has_data, state.log.end) = (true, Position { id: id.into(), offset: 100 }),
+            ("after", id) => state.log.previous_end = Some(Position { id: id.into(), offset: 100 }),
             _ => panic!("unknown word {word}"),
         }
     }

@@ -8,15 +8,16 @@ use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use anyhow::{Context, Error, Result, bail};
-use tanist_observation::Monitored;
+use tanist_observation::{History, Monitored};
 use tanist_protocol::{Identity, Kinship, NodeRole, Objection, Standing};
 use tanist_topology::Endpoint;
 
 use super::login::{self, Login, Logins};
 use super::plan::Plan;
-use super::probe;
+
 use super::service::Service;
 use crate::client::Client;
+use crate::observe::Hellos;
 use crate::sentinel_file::{former_replicas, is_example};
 use crate::{host, sentinels};
 
@@ -53,28 +54,7 @@ pub(super) struct NodeState {
     pub(super) stays_replica: bool,
     /// The epoch that it has promised. It refuses a primary of an earlier one.
     pub(super) promised: u64,
-    /// The end of its replication log.
-    pub(super) end: Position,
-    /// Where its log left the previous replication id, as after a promotion.
-    pub(super) previous_end: Position,
-    /// Where each replication id of its log begins. Redis, Valkey and earlier releases do not report that.
-    pub(super) starts: Vec<Position>,
-}
-
-/// A position in a replication log.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Position {
-    /// The replication id.
-    pub(super) id: String,
-    pub(super) offset: u64,
-}
-
-impl Position {
-    /// Parses `id@offset`.
-    pub(super) fn parse(text: &str) -> Option<Position> {
-        let (id, offset) = text.split_once('@')?;
-        Some(Position { id: id.to_owned(), offset: offset.parse().ok()? })
-    }
+    pub(super) log: History,
 }
 
 /// The result of a connection attempt.
@@ -190,14 +170,10 @@ pub(super) fn has_primary(group: &Monitored, node: &Endpoint) -> bool {
 
 impl NodeState {
     pub(super) fn read(node: &mut Client) -> io::Result<NodeState> {
-        let (info, status) = (node.describe()?, node.status()?);
-        let ids = node.info("debug")?.remove("tanist_replids");
+        let (info, status) = (node.describe_with("debug")?, node.status()?);
         let (detached, primary): (Vec<_>, Vec<_>) =
             info.primary().into_iter().partition(|primary| primary.port == 0);
-        let previous_end = info
-            .former_replication_id
-            .clone()
-            .and_then(|id| Some(Position { offset: info.end_of(&id)?, id }));
+
         Ok(NodeState {
             is_linked: info.is_linked(),
             is_syncing: info.is_syncing,
@@ -210,7 +186,7 @@ impl NodeState {
             is_idle: info.is_idle(),
             has_data: info.is_loading || info.has_data(),
             has_unused_file: info.has_unused_aof,
-            starts: ids.iter().flat_map(|ids| ids.split(' ')).filter_map(Position::parse).collect(),
+
             has_replicas: info.connected_replicas > 0,
             watchers: 0,
             is_open: false,
@@ -219,14 +195,13 @@ impl NodeState {
             promised: status.as_ref().map_or(0, |status| status.promised.epoch.0),
             identity: status.as_ref().and_then(|status| status.identity),
             objection: status.and_then(|status| status.objection),
-            end: Position { id: info.replication_id, offset: info.offset },
-            previous_end: previous_end.unwrap_or_default(),
+            log: info.log,
         })
     }
 
     /// The greatest replica is most like its primary.
     fn rank(&self) -> impl Ord + use<> {
-        (!self.stays_replica, self.end.offset)
+        (!self.stays_replica, self.log.end.offset)
     }
 
     /// Whether it has had users and settings as a member, which those of another replica must not replace.
@@ -244,27 +219,15 @@ impl NodeState {
 
     /// Whether its log is a part or a branch of the other node's log, at most one promotion ago, and not of another group.
     pub(super) fn shares_log_with(&self, other: &NodeState) -> bool {
-        self.kinship(other) != Kinship::Foreign
-            && [&other.end, &other.previous_end].iter().any(|end| end.id == self.end.id)
+        self.kinship(other) != Kinship::Foreign && self.log.branches_from(&other.log)
     }
 
     /// Whether the two are of one group. Without sealed ids, their logs must have a common beginning.
     pub(super) fn is_related_to(&self, other: &NodeState) -> bool {
         match self.kinship(other) {
-            Kinship::Unknown => {
-                self.shares_log_with(other)
-                    || other.shares_log_with(self)
-                    || self.starts.iter().any(|own| other.starts.iter().any(|start| start.id == own.id))
-            }
+            Kinship::Unknown => self.log.is_related_to(&other.log),
             kinship => kinship == Kinship::Same,
         }
-    }
-
-    /// Whether its log contains the whole log of the other node.
-    pub(super) fn has_writes_of(&self, other: &NodeState) -> bool {
-        let earlier = self.starts.windows(2).map(|pair| (&pair[0].id, pair[1].offset));
-        let mut ends = earlier.chain([&self.end, &self.previous_end].map(|end| (&end.id, end.offset)));
-        ends.any(|(id, offset)| *id == other.end.id && offset >= other.end.offset)
     }
 }
 
@@ -372,11 +335,12 @@ impl Survey {
             return Ok(());
         }
         let counts =
-            self.nodes.iter_mut().map(|node| (probe::count_sentinels(&mut node.client), &node.address));
+            self.nodes.iter_mut().map(|node| (Hellos::senders(&mut node.client).unwrap_or(0), &node.address));
         let own = usize::from(!self.own_groups.is_empty());
         let Some((count, address)) = counts.max().filter(|(count, _)| *count > own) else { return Ok(()) };
         let Presence::Found(node) = ask_node(address, &logins.node)? else { return Ok(()) };
-        let mut announced = probe::announced_sentinels(node.client, count);
+        let mut announced: BTreeSet<Endpoint> =
+            Hellos::listen(node.client, count).0.into_iter().map(|(sentinel, _)| sentinel).collect();
         announced.retain(|sentinel| !host::is_local(&sentinel.host));
         let before = self.sentinels.len();
         for address in &announced {
@@ -470,7 +434,7 @@ impl Survey {
             return None;
         }
         let is_model = |replica: &NodeState| {
-            let is_tanist = !replica.starts.is_empty();
+            let is_tanist = !replica.log.starts.is_empty();
             replica.has_data && replica.is_replica_of(&plan.this) && (own.is_open || !is_tanist)
         };
         self.nodes.iter_mut().filter(|node| is_model(&node.state)).max_by_key(|node| node.state.rank())

@@ -4,6 +4,7 @@
 
 mod assembly;
 mod details;
+mod hellos;
 mod host;
 mod node;
 mod sentinel;
@@ -21,9 +22,9 @@ use crate::account::Account;
 use crate::client::{connect, resolve};
 use crate::sentinels;
 use assembly::{Aliases, assemble};
+pub(crate) use hellos::Hellos;
 use node::NodeVisit;
 pub use node::{cluster_map, node_state, note_host_names};
-pub(crate) use sentinel::hellos;
 
 /// Number of members that are asked at the same time, so that silent ones do not add up.
 const AT_ONCE: usize = 128;
@@ -172,19 +173,12 @@ impl Observer {
             _ => None,
         });
         let Some((count, address)) = nodes.max() else { return Ok(Vec::new()) };
-        let hellos =
-            self.node_account.connect(address).map(|client| hellos(client, count)).unwrap_or_default();
-        let groups = || hellos.iter().map(|(_, group)| group);
-        self.name = self.name.take().or_else(|| {
-            let users = |name: &&String| groups().filter(|other| other == name).count();
-            groups().max_by_key(users).cloned()
-        });
-        if let (0, Some(name), Some(other)) = (known, &self.name, groups().next())
-            && groups().all(|group| group != name)
-        {
-            bail!("the sentinels of {address} call the group {other}, not {name}");
+        let node = self.node_account.connect(address);
+        let hellos = node.map(|client| Hellos::listen(client, count)).unwrap_or_default();
+        if known == 0 || self.name.is_none() {
+            self.name = hellos.name(self.name.as_deref(), address)?;
         }
-        Ok(hellos.into_iter().collect())
+        Ok(hellos.0.into_iter().map(|(sentinel, group)| (sentinel.to_string(), group)).collect())
     }
 }
 

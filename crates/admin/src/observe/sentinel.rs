@@ -1,7 +1,6 @@
-//! Reads the state of one sentinel, and finds sentinels by their announcements.
+//! Reads the state of one sentinel.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use tanist_advice::deployment::{Listed, Member, Program, Sentinel, SentinelState, Watch, is_loopback};
@@ -10,9 +9,6 @@ use tanist_observation::{Absence, Cause, Listing, Monitored, Process, SentinelIn
 use super::{Depth, host, member};
 use crate::client::{self, Client, Value, items, text};
 use crate::sentinels;
-
-/// Every sentinel announces itself within this time.
-const HELLO_PERIOD: Duration = Duration::from_millis(2300);
 
 /// Reads a sentinel's view of a group: the one with this name, or its only one.
 pub(super) fn read(client: &mut Client, address: &str, name: Option<&str>, depth: Depth) -> Result<Sentinel> {
@@ -135,22 +131,4 @@ fn is_open(client: &mut Client, member: &Member, info: &SentinelInfo) -> bool {
     listens_widely
         && client::tls().is_none()
         && users.iter().flat_map(items).filter_map(text).any(admits_anybody)
-}
-
-/// Listens on a node for this many different announcements. Returns the address of the sentinel and the group of each.
-pub(crate) fn hellos(mut node: Client, count: usize) -> BTreeSet<(String, String)> {
-    let (deadline, mut found) = (Instant::now() + HELLO_PERIOD, BTreeSet::new());
-    let mut reply = node.request(&["SUBSCRIBE", "__sentinel__:hello"]);
-    while let Ok(message) = reply {
-        let payload = items(&message).get(2).and_then(text).unwrap_or_default();
-        if let [host, port, _id, _epoch, group, ..] = payload.split(',').collect::<Vec<_>>()[..] {
-            found.insert((format!("{host}:{port}"), group.to_owned()));
-        }
-        let left = deadline.saturating_duration_since(Instant::now());
-        if found.len() >= count || left.is_zero() {
-            break;
-        }
-        reply = node.set_timeout(Some(left)).and_then(|()| node.read());
-    }
-    found
 }

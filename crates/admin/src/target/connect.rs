@@ -5,9 +5,9 @@ use tanist_topology::Kind;
 
 use super::{Group, Shape, Target};
 use crate::account::Account;
-use crate::client::{Client, connect, fields};
+use crate::client::connect;
 use crate::cluster::Cluster;
-use crate::observe::hellos;
+use crate::observe::Hellos;
 use crate::sentinels;
 
 /// What a target has turned out to be.
@@ -94,21 +94,23 @@ impl Target {
         if member.describe()?.is_cluster {
             return Ok(self.as_cluster());
         }
-        let announced =
-            announced_sentinels(member).with_context(|| format!("cannot find the sentinels of {address}"))?;
-        let count = |name: &&String| announced.iter().filter(|(_, group)| group == *name).count();
-        let Some(usual) = announced.iter().map(|(_, group)| group).max_by_key(count) else {
+        let count = Hellos::senders(&mut member)
+            .with_context(|| format!("cannot find the sentinels of {address}"))?;
+        if count == 0 {
             return Ok(Reached::Node(address.clone()));
-        };
-        let name = self.name.as_ref().unwrap_or(usual);
-        if count(&name) == 0 {
-            bail!("the sentinels of {address} call the group {usual}, not {name}");
         }
+        let hellos = Hellos::listen(member, count);
+        let name = hellos.name(self.name.as_deref(), address)?.filter(|_| !hellos.0.is_empty());
+        let name = name.with_context(|| {
+            format!(
+                "cannot find the sentinels of {address}: they are silent, or this user may not subscribe to \
+                 __sentinel__:hello. Name one with --sentinel"
+            )
+        })?;
         let mut target = Target { name: Some(name.clone()), ..self.clone() };
         target.access.name = Some(name.clone());
-        let sentinels = announced.iter().filter(|(_, group)| group == name);
-        first_success(sentinels.map(|(sentinel, _)| {
-            let mut group = Group::open(sentinel, &target)?;
+        first_success(hellos.of_group(&name).map(|sentinel| {
+            let mut group = Group::open(&sentinel.to_string(), &target)?;
             // Behind a tunnel or NAT, an announced address can lead to another group of the same name.
             ensure!(
                 group.has_process(&process.run_id)?,
@@ -127,20 +129,6 @@ impl Reached {
             "{address} is in no cluster, and no sentinel is connected to it. If it has one, name that with --sentinel"
         )
     }
-}
-
-/// Returns the addresses of the sentinels that announce themselves on a node, each with its name for the group.
-fn announced_sentinels(mut node: Client) -> Result<Vec<(String, String)>> {
-    let subscribers = fields(&node.request(&["PUBSUB", "NUMSUB", "__sentinel__:hello"])?);
-    let Some(count @ 1..) = subscribers.into_values().next().and_then(|count| count.parse().ok()) else {
-        return Ok(Vec::new());
-    };
-    let announced = hellos(node, count);
-    ensure!(
-        !announced.is_empty(),
-        "they are silent, or this user may not subscribe to __sentinel__:hello. Name one with --sentinel"
-    );
-    Ok(announced.into_iter().collect())
 }
 
 /// Returns whether the first of these members that replies is a sentinel that can be asked with this account.

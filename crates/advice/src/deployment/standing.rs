@@ -127,7 +127,7 @@ fn lapse(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<Lapse
         return Some(Lapse::Foreign);
     }
     // The end of its history in the log of its primary, if that replies.
-    let common = theirs.map(|theirs| theirs.end_of(&own.replication_id));
+    let common = theirs.map(|theirs| theirs.log.end_of(&own.replication_id));
     if !own.is_linked() {
         // Redis reports offset 1 before its first sync.
         let has_log = own.keys() > 0 || own.offset > 1;

@@ -53,7 +53,9 @@ pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, 
     let is_first_rewrite =
         node.state.as_ref().is_some_and(|NodeState { info, .. }| match node.member.is_tanist() {
             true => info.has_incomplete_aof,
-            false => (was_changed || !node.is_primary || info.second_offset > Some(0)) && info.is_rewriting(),
+            false => {
+                (was_changed || !node.is_primary || info.log.previous_end.is_some()) && info.is_rewriting()
+            }
         });
     // Without `CONFIG SET`, the setting has come from the command line.
     let is_off_in_file = host.and_then(|host| host.file.as_ref()).is_some_and(|file| {
