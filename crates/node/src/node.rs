@@ -290,6 +290,7 @@ impl Node {
         if self.clients.pause.is_some_and(|p| p.until <= now.mono) {
             self.unpause(outs);
         }
+        self.stamp_log(now);
         let was_suspended = self.scripting.is_suspended();
         self.suspended_slice(now, outs, watch);
         self.advance_set_aside(now, outs);

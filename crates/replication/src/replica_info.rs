@@ -1,6 +1,7 @@
 //! The options of `REPLCONF`, in which a replica describes itself: their encoding and their parser.
 
 use crate::mark::Mark;
+use crate::observer::Observer;
 use crate::primary_link::Handshake;
 use crate::terms::Terms;
 use crate::wire::Ack;
@@ -86,6 +87,8 @@ pub struct ReplicaInfo {
     pub filter: SnapshotFilter,
     /// It is the former primary of this node and copies back what it lost in a restart.
     pub restores: bool,
+    /// Its kind, if it only observes the group.
+    pub observer: Option<Observer>,
     /// Its identity, if it is a Tanist node.
     pub id: Option<TanistId>,
     /// Its promised and accepted epochs.
@@ -170,6 +173,7 @@ impl ReplicaInfo {
                 }
                 b"rdb-filter-only" => info.filter = filter(value)?,
                 b"tanist-restore" => info.restores = number::<u8>(value)? == 1,
+                b"tanist-observer" => info.observer = Some(Observer::parse(value).ok_or_else(syntax)?),
                 b"tanist-group-of" => info.terms.group_of = node_ids(value)?,
                 b"tanist-keeps" => info.terms.kept_epoch = Some(Epoch(number(value)?)),
                 b"tanist-identity" => {
@@ -210,11 +214,11 @@ impl ReplicaInfo {
         }
     }
 
-    /// Returns whether it is a replica that keeps all data. Backup tools, clients that only read the log
-    /// (`redis-cli --replica`) and a former primary that copies its data back are not.
+    /// Returns whether it is a replica that keeps all data for the group. Backup tools, observers, clients that only read
+    /// the log (`redis-cli --replica`) and a former primary that copies its data back are not.
     #[must_use]
     pub fn keeps_data(&self) -> bool {
-        !self.rdb_only && !self.restores && self.filter == SnapshotFilter::All
+        !self.rdb_only && !self.restores && self.filter == SnapshotFilter::All && self.observer.is_none()
     }
 
     /// Returns whether it is a replica that announces no version, as all versions of Redis do.

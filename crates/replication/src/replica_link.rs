@@ -41,6 +41,8 @@ pub(crate) enum State {
     SnapshotHead { framing: Framing },
     /// The rest of the snapshot.
     SnapshotBody { framing: Framing, cursor: LogPos, progress: Mono },
+    /// The commit of the entries in the snapshot, which lacks only its end mark (OB2).
+    Commit { mark: [u8; 40] },
     /// The first acknowledgement, sent after loading. Earlier log bytes could be taken for the end of the snapshot.
     Loaded,
     /// New entries.
@@ -77,6 +79,8 @@ pub struct ReplicaLink {
     pub(crate) is_held: bool,
     /// A later link of the same replica. This one is then only the half-open rest of a connection.
     pub(crate) successor: Option<LinkId>,
+    /// OB2: an observer may receive the log up to here.
+    pub(crate) committed: LogPos,
 }
 
 /// Why a link has to be closed.
@@ -134,6 +138,7 @@ impl ReplicaLink {
             pace: Pace::Free,
             is_held: false,
             successor: None,
+            committed: LogPos::ZERO,
         }
     }
 
@@ -144,9 +149,10 @@ impl ReplicaLink {
             State::Handshake => return None,
             State::Snapshot { .. } => LinkPhase::WaitSnapshot,
             // Writes cannot rely on a replica that has not loaded its snapshot.
-            State::SnapshotHead { .. } | State::SnapshotBody { .. } | State::Loaded => {
-                LinkPhase::SendSnapshot
-            }
+            State::SnapshotHead { .. }
+            | State::SnapshotBody { .. }
+            | State::Commit { .. }
+            | State::Loaded => LinkPhase::SendSnapshot,
             State::Online { .. } | State::AwaitClose { .. } => LinkPhase::Online,
         })
     }
@@ -160,6 +166,18 @@ impl ReplicaLink {
     #[must_use]
     pub fn is_online(&self) -> bool {
         matches!(self.state, State::Online { .. })
+    }
+
+    /// OB1: whether the group may depend on it.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(crate) fn takes_part(&self) -> bool {
+        self.info.observer.is_none()
+    }
+
+    /// Returns the position up to which it may receive a log that ends at `end`.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(crate) fn visible_end(&self, end: LogPos) -> LogPos {
+        if self.info.observer.is_some() { self.committed.min(end) } else { end }
     }
 
     /// The announced address and port; by default the connection's address, and port 0.
@@ -185,9 +203,10 @@ impl ReplicaLink {
     pub(crate) fn needs_from(&self) -> Option<LogPos> {
         match self.state {
             State::Handshake | State::Snapshot { .. } | State::AwaitClose { .. } => None,
-            State::SnapshotHead { .. } | State::SnapshotBody { .. } | State::Loaded => {
-                (!self.info.rdb_only).then_some(self.log_from)
-            }
+            State::SnapshotHead { .. }
+            | State::SnapshotBody { .. }
+            | State::Commit { .. }
+            | State::Loaded => (!self.info.rdb_only).then_some(self.log_from),
             State::Online { cursor } => Some(cursor),
         }
     }
@@ -242,6 +261,8 @@ impl ReplicaLink {
     ) -> Result<(), Fault> {
         match self.state {
             State::Online { cursor } => {
+                let visible = self.visible_end(backlog.end()).0.saturating_sub(cursor.0);
+                let max = max.min(usize::try_from(visible).unwrap_or(usize::MAX));
                 let cursor = backlog.read(cursor, max, out).ok_or(Fault::Overrun)?;
                 self.state = State::Online { cursor };
             }
@@ -263,6 +284,10 @@ impl ReplicaLink {
                 let Some(transfer) = transfer else { return Ok(()) };
                 self.fill_snapshot_body(transfer, max, now, out)?;
             }
+            State::Commit { mark } if self.visible_end(self.log_from) == self.log_from => {
+                out.extend_from_slice(&mark);
+                self.end_snapshot(Framing::Mark, now);
+            }
             _ => {}
         }
         Ok(())
@@ -279,19 +304,29 @@ impl ReplicaLink {
         let next = transfer.read(cursor, max, out).ok_or(Fault::Overrun)?;
         let progress = if next > cursor { now } else { progress };
         self.state = State::SnapshotBody { framing, cursor: next, progress };
-        if transfer.len() == Some(next.0) {
-            if framing == Framing::Mark {
-                out.extend_from_slice(&transfer.mark);
+        match framing {
+            _ if transfer.len() != Some(next.0) => {}
+            // The snapshot can end meanwhile, so that a replica which the commit needs gets its own.
+            Framing::Mark if self.info.observer.is_some() => {
+                self.state = State::Commit { mark: transfer.mark }
             }
-            self.acked.last_seen = now;
-            self.state = if self.info.rdb_only {
-                State::AwaitClose { since: now }
-            } else if framing == Framing::Mark {
-                State::Loaded
-            } else {
-                State::Online { cursor: self.log_from }
-            };
+            Framing::Mark => {
+                out.extend_from_slice(&transfer.mark);
+                self.end_snapshot(framing, now);
+            }
+            Framing::Length => self.end_snapshot(framing, now),
         }
         Ok(())
+    }
+
+    fn end_snapshot(&mut self, framing: Framing, now: Mono) {
+        self.acked.last_seen = now;
+        self.state = if self.info.rdb_only {
+            State::AwaitClose { since: now }
+        } else if framing == Framing::Mark {
+            State::Loaded
+        } else {
+            State::Online { cursor: self.log_from }
+        };
     }
 }

@@ -6,6 +6,7 @@
 
 use crate::backlog::Backlog;
 use crate::lineage::{Lineage, Relation};
+use crate::observer::Observer;
 use crate::pace::{MAX_LAG_OUT_OF_SYNC, Pace, Progress};
 use crate::replica_info::{Dialect, ReplicaInfo, SnapshotFilter, SnapshotNeeds};
 use crate::replica_link::{Fault, Framing, LinkId, LinkPhase, ReplicaLink, State};
@@ -113,6 +114,8 @@ pub enum SyncDecision {
     Full(Option<FullSyncReason>),
     /// Refused: the replica has promised a higher epoch than this node's. The reply says so.
     Fenced,
+    /// Refused: an observer cannot continue, and takes no snapshot. The reply says so.
+    NoLog,
 }
 
 /// Why a partial resync was not possible.
@@ -126,6 +129,19 @@ pub enum FullSyncReason {
     BacklogGone,
     /// A replication id begins without a marker, so a Tanist replica would continue under the old one (R4).
     NoMarker,
+}
+
+impl FullSyncReason {
+    /// Continues a sentence about the log of the primary.
+    const fn text(self) -> &'static str {
+        match self {
+            FullSyncReason::UnknownHistory | FullSyncReason::NoMarker => "has another history",
+            FullSyncReason::Diverged => "lacks the last entries of the observer",
+            FullSyncReason::BacklogGone => {
+                "has dropped that position, because of repl-backlog-size or a restore"
+            }
+        }
+    }
 }
 
 /// An action that is due.
@@ -169,6 +185,8 @@ pub struct Replicas {
     max_buffered: u64,
     /// A link may have enough pending data to slow the writers down.
     may_lag: bool,
+    /// Saves the search for observers in each step of a node that has never had one.
+    has_had_observer: bool,
 }
 
 impl Replicas {
@@ -183,6 +201,7 @@ impl Replicas {
             pinged: None,
             max_buffered: MAX_BUFFERED,
             may_lag: false,
+            has_had_observer: false,
         }
     }
 
@@ -207,14 +226,37 @@ impl Replicas {
         self.links.get(&id)
     }
 
-    /// The links that have sent `PSYNC` or `SYNC`, ordered by id.
-    pub fn attached(&self) -> impl Iterator<Item = (LinkId, &ReplicaLink)> {
+    /// The links that have sent `PSYNC` or `SYNC`, ordered by id. Observers are among them.
+    pub fn readers(&self) -> impl Iterator<Item = (LinkId, &ReplicaLink)> + Clone {
         self.links.iter().filter(|(_, l)| l.phase().is_some()).map(|(&id, l)| (id, l))
     }
 
-    /// The links that receive the log.
+    /// The readers that are observers.
+    pub fn observers(&self) -> impl Iterator<Item = (LinkId, &ReplicaLink)> + Clone {
+        self.readers().filter(|(_, l)| l.info.observer.is_some())
+    }
+
+    /// Whether [`Replicas::observers`] has any.
+    #[inline]
+    #[must_use]
+    pub fn has_observers(&self) -> bool {
+        self.has_had_observer && self.observers().next().is_some()
+    }
+
+    /// OB1: the other readers. All that the group depends on is derived from these.
+    pub fn attached(&self) -> impl Iterator<Item = (LinkId, &ReplicaLink)> {
+        self.readers().filter(|(_, l)| l.takes_part())
+    }
+
+    /// Those of them that receive the log.
     pub fn online(&self) -> impl Iterator<Item = (LinkId, &ReplicaLink)> {
-        self.links.iter().filter(|(_, l)| l.is_online()).map(|(&id, l)| (id, l))
+        self.links.iter().filter(|(_, l)| l.is_online() && l.takes_part()).map(|(&id, l)| (id, l))
+    }
+
+    /// OB2: lets the present observers receive the log up to `end`.
+    pub fn set_committed(&mut self, end: LogPos) {
+        let observers = self.links.values_mut().filter(|l| l.info.observer.is_some() && l.phase().is_some());
+        observers.for_each(|link| link.committed = link.committed.max(end));
     }
 
     /// The acknowledgements of the online links, one for each replica.
@@ -225,7 +267,7 @@ impl Replicas {
     /// Returns whether any link has sent `PSYNC` or `SYNC`.
     #[must_use]
     pub fn any_attached(&self) -> bool {
-        self.attached().next().is_some()
+        self.readers().next().is_some()
     }
 
     /// Handles a `PSYNC` or `SYNC` of link `id`. Appends the immediate reply to `out`.
@@ -241,6 +283,7 @@ impl Replicas {
         let Served { epoch, sender, node, identity, lineage, backlog } = log;
         self.supersede_links_before(id);
         let link = self.links.entry(id).or_insert_with(|| ReplicaLink::new(String::new(), now));
+        self.has_had_observer |= link.info.observer.is_some();
         // R1: a replica that has promised a higher epoch must not follow this node.
         if let Some((promised, _)) = link.info.epochs
             && promised > epoch
@@ -272,6 +315,12 @@ impl Replicas {
                 }
             }
         };
+        // Without an end mark, a snapshot could not wait for its commit.
+        if link.info.observer.is_some_and(|kind| kind == Observer::Backup || !link.info.eof) {
+            let why = reason.map_or("needs a position", FullSyncReason::text);
+            out.extend_from_slice(format!("-{} the log of this node {why}\r\n", Observer::NO_LOG).as_bytes());
+            return SyncDecision::NoLog;
+        }
         link.plain_sync = request.plain;
         link.state = State::Snapshot { since: now };
         link.last_keepalive = now;
@@ -543,10 +592,12 @@ impl Replicas {
     /// Returns whether bytes for link `id` are available.
     #[must_use]
     pub fn has_pending(&self, id: LinkId, backlog: &Backlog) -> bool {
-        let is_held = self.paused || self.links.get(&id).is_some_and(|l| l.is_held);
-        match self.links.get(&id).map(|l| l.state) {
-            Some(State::Online { cursor }) => cursor < backlog.end() && !is_held,
-            Some(State::SnapshotHead { .. } | State::SnapshotBody { .. }) => true,
+        let Some(link) = self.links.get(&id) else { return false };
+        match link.state {
+            State::Online { cursor } => {
+                cursor < link.visible_end(backlog.end()) && !self.paused && !link.is_held
+            }
+            State::SnapshotHead { .. } | State::SnapshotBody { .. } | State::Commit { .. } => true,
             _ => false,
         }
     }
@@ -659,7 +710,7 @@ impl ReplicaLink {
             State::Handshake | State::Snapshot { .. } => None,
             // Loading has no time limit. The empty lines that the replica sends meanwhile are not counted here; TCP
             // keepalive detects a dead one.
-            State::SnapshotHead { .. } | State::Loaded => None,
+            State::SnapshotHead { .. } | State::Commit { .. } | State::Loaded => None,
             // It has read everything that is available.
             State::SnapshotBody { cursor, .. } if cursor == read_timeouts.end => None,
             State::SnapshotBody { progress, .. } => match read_timeouts.stall {

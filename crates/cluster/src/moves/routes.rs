@@ -89,6 +89,12 @@ impl Cluster {
         self.ledger().hidden().fold(SlotSet::new(), |all, slots| all.union(slots))
     }
 
+    /// Returns the slots that this shard has handed over, and whose keys it still keeps whole.
+    #[must_use]
+    pub fn released_slots(&self) -> SlotSet {
+        self.ledger().released.as_ref().map(|handover| handover.slots.clone()).unwrap_or_default()
+    }
+
     /// The slots whose keys must not change, because their copy is complete.
     #[must_use]
     pub fn held_slots(&self) -> Option<&SlotSet> {

@@ -94,6 +94,7 @@ impl Node {
         if from == 0 && !self.clients.admits_request(id, buf.len(), now.mono, &mut self.stats, outs) {
             return BatchResult { done: batch.len(), next: Next::Close };
         }
+        self.stamp_log(now);
         let Some(mut session) = self.clients.sessions.take(id) else {
             return BatchResult { done: batch.len(), next: Next::Close };
         };

@@ -32,6 +32,7 @@ impl Node {
     }
 
     fn run_moves(&mut self, work: Work, now: Now, outs: &mut Outputs) {
+        self.stamp_log(now);
         // These may begin a snapshot, and come first.
         if work == Work::Slice && self.cluster.as_ref().is_some_and(|cluster| cluster.core.awaits_snapshot())
         {

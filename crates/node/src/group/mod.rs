@@ -1,7 +1,8 @@
 //! This node in its group: what each step of replication means for the other components.
 //!
 //! - `members`: the members of a group with quorum commit.
-//! - `primary`: inputs from the primary; `sync`: replacing the data by its snapshot; `replicas`: serving replicas.
+//! - `primary`: inputs from the primary; `sync`: replacing the data by its snapshot; `replicas`: serving replicas;
+//!   `observers`: serving observers.
 //! - `stall`: an entry of the primary that cannot be applied; `disk`: a disk that has failed.
 //! - `set_aside`: keeping the writes that a full resync removes.
 //!
@@ -11,6 +12,7 @@
 mod disk;
 mod members;
 mod notes;
+mod observers;
 mod primary;
 mod replicas;
 mod scripts;
@@ -57,6 +59,9 @@ impl Node {
         }
         self.log.write_file(&self.config, &self.saving, now, outs);
         self.log.sync_if_due(&self.config, &self.saving, now, outs);
+        if self.repl.replicas.links.has_observers() {
+            self.serve_observers(now, outs);
+        }
     }
 
     /// Runs after every step of replication: applies grants, sends new log entries, writes the state file and publishes

@@ -27,6 +27,7 @@ impl Node {
                 outs.log(LogLevel::Warning, format!("Refused replica {name}: it has promised a later epoch"));
                 return;
             }
+            SyncDecision::NoLog => return,
             SyncDecision::Partial => {
                 self.stats.sync_partial_ok += 1;
                 outs.log(
@@ -61,9 +62,13 @@ impl Node {
     pub(crate) fn handle_ack(&mut self, link: LinkId, ack: Ack, now: Now, outs: &mut Outputs) {
         let before = self.repl.replicas.links.get(link);
         let was_online = before.is_some_and(ReplicaLink::is_online);
+        let is_observer = before.is_some_and(|link| link.info.observer.is_some());
         // A replica joins the roster, or can become a member, when its first acknowledgement counts.
         let is_new = before.is_some_and(|link| counted(link.acked(), false) == LogPos::ZERO);
         if !self.repl.replicas.note_ack(link, ack, &self.log, now, outs) {
+            return;
+        }
+        if is_observer {
             return;
         }
         if !was_online {

@@ -6,6 +6,7 @@
 //! - `file`: writes the append-only file; `rewrite`: replaces its beginning by a snapshot; `load`: loads it;
 //!   `location`: where it is; `presence`: whether it is still there; `written`: which of its entries replies wait for,
 //!   if not for a sync; `reload`: what is kept while a running node loads it.
+//! - `timestamps`: when the log records the time.
 
 pub(crate) mod apply;
 pub(crate) mod effects;
@@ -17,6 +18,7 @@ mod presence;
 pub(crate) mod reload;
 pub(crate) mod request;
 pub(crate) mod rewrite;
+mod timestamps;
 pub(crate) mod written;
 
 use effects::Effects;
@@ -28,6 +30,7 @@ use rewrite::Rewrites;
 use tanist_replication::{AckRequest, Backlog, Lineage, LogEnd, Marker, Members, Segment};
 use tanist_resp::Piece;
 use tanist_types::{DbIndex, Epoch, LogPos, Mono, ReplId};
+use timestamps::Timestamps;
 
 /// The log, and the entry that is being built.
 #[derive(Debug)]
@@ -63,6 +66,7 @@ pub(crate) struct Log {
     pub(crate) takes_effects: bool,
     /// While slots are copied to another shard, the entries that were not searched for their changes yet.
     pub(crate) tap: Option<Vec<u8>>,
+    timestamps: Timestamps,
     /// Entries recorded for tests.
     #[cfg(test)]
     pub(crate) recorded: Option<Vec<u8>>,
@@ -88,6 +92,7 @@ impl Log {
             is_starting: false,
             takes_effects,
             tap: None,
+            timestamps: Timestamps::default(),
             #[cfg(test)]
             recorded: None,
         }

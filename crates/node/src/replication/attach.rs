@@ -22,7 +22,7 @@ impl Repl {
         self.replicas.links.link(link, ip_of(&session.peer.addr), now.mono);
         let served = self.served(log);
         let decision = self.replicas.links.psync(link, request, served, now.mono, out);
-        if matches!(decision, SyncDecision::Fenced) {
+        if matches!(decision, SyncDecision::Fenced | SyncDecision::NoLog) {
             return decision;
         }
         session.kind = SessionKind::Replica;

@@ -483,7 +483,7 @@ impl Downstream {
 
     /// Closes the connections of the replicas with a host and port that `matches` selects.
     pub(crate) fn close_at(&mut self, matches: impl Fn(&str, u16) -> bool, outs: &mut Outputs) {
-        let selected = self.links.attached().filter(|(_, link)| matches(link.address().0, link.address().1));
+        let selected = self.links.readers().filter(|(_, link)| matches(link.address().0, link.address().1));
         self.close(selected.map(|(id, _)| id).collect(), outs);
     }
 

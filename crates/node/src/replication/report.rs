@@ -11,6 +11,7 @@ use tanist_protocol::info::{Member, MemberState};
 use tanist_protocol::{
     Address, DiskCondition, LinkState, NodeRole, Objection, STATE_CHANNEL, StateChange, StatePush,
 };
+use tanist_replication::{LinkPhase, Observer};
 use tanist_text::line::{ListValue, OneLine};
 use tanist_types::{LogPos, Now};
 
@@ -76,6 +77,18 @@ impl Repl {
                 replica.lag.as_secs()
             );
             line(&format!("slave{i}"), &value);
+        }
+        for (i, (_, link)) in self.replicas.links.observers().enumerate() {
+            let ((ip, port), acked) = (link.address(), link.acked());
+            let value = format!(
+                "kind={},ip={},port={port},state={},offset={},lag={}",
+                link.info.observer.map_or("", Observer::word),
+                ListValue(&ip),
+                link.phase().map_or("", LinkPhase::info),
+                acked.received,
+                now.mono.since(acked.last_seen).as_secs()
+            );
+            line(&format!("tanist_observer{i}"), &value);
         }
         line("replicas_waiting_psync", &0);
         line("master_failover_state", &self.role.failover_state());

@@ -26,7 +26,7 @@ pub(super) fn failover(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if ctx.node.is_replica() {
         return Err(Error::new("ERR FAILOVER is not valid when server is a replica."));
     }
-    if !ctx.node.repl.replicas.links.any_attached() {
+    if ctx.node.repl.replicas.links.attached().next().is_none() {
         return Err(Error::new("ERR FAILOVER requires connected replicas."));
     }
     if force && (timeout.is_none() || target.is_none()) {

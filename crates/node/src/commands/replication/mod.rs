@@ -190,6 +190,10 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
     let streaming = ctx.node.repl.role.upstream().is_some_and(|up| up.link.is_streaming());
     // A node without a role has no log to serve, except to another one that lost more of it.
     let lacks_log = ctx.node.is_replica() && !restores && (!streaming || ctx.node.repl.is_resuming());
+    let observes = ctx.node.repl.replicas.links.get(link).is_some_and(|l| l.info.observer.is_some());
+    if observes && !ctx.node.admits_observers() {
+        return Err(Error::fixed("NOPRIMARYLINK only a primary serves observers"));
+    }
     if lacks_log || ctx.node.repl.copy.stalls.has_partial_entry() {
         return Err(Error::fixed(PsyncReply::NO_LINK));
     }

@@ -1,0 +1,119 @@
+//! Observers: readers of the log that take no part in their group, and the timestamps that the log has for them.
+//!
+//! Invariants (`docs/internals/invariants.md`):
+//! - OB1: an observer counts for nothing: no majority, no `WAIT`, no limit on writers, no election and no shutdown.
+//! - OB2: it receives only committed entries, and the end of a snapshot only when that is committed.
+
+use std::fmt;
+use tanist_resp::encode_command;
+use tanist_types::SlotSet;
+
+/// What an observer is (`REPLCONF tanist-observer`).
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Observer {
+    /// A node with all data.
+    Standby,
+    /// `tanist backup`. It fetches its snapshots on other connections, so it never gets a full resync.
+    Backup,
+}
+
+impl Observer {
+    /// The option of `REPLCONF`.
+    pub const OPTION: &'static str = "tanist-observer";
+    /// The code of the error that a backup gets instead of a full resync.
+    pub const NO_LOG: &'static str = "NOLOG";
+
+    /// Its name in `REPLCONF` and `INFO`.
+    #[must_use]
+    pub const fn word(self) -> &'static str {
+        match self {
+            Observer::Standby => "standby",
+            Observer::Backup => "backup",
+        }
+    }
+
+    /// Parses that name.
+    #[must_use]
+    pub fn parse(word: &[u8]) -> Option<Observer> {
+        [Observer::Standby, Observer::Backup].into_iter().find(|kind| kind.word().as_bytes() == word)
+    }
+}
+
+/// The entry with which a second begins: the entries before it were written earlier, by the clock of the primary.
+///
+/// It is the argument of a `PING`, which other servers ignore: `TANIST-TIME:SECOND`, in a cluster followed by
+/// `/SERVED/RELEASED`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Timestamp {
+    /// Seconds since 1970.
+    pub second: i64,
+    /// Only in a cluster.
+    pub slots: Option<Box<HeldSlots>>,
+}
+
+/// The slots of which a shard has all keys.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct HeldSlots {
+    /// Those that it serves.
+    pub served: SlotSet,
+    /// Those that it has just handed over. Their keys are current until the target serves them.
+    pub released: SlotSet,
+}
+
+impl Timestamp {
+    /// Begins the argument of the `PING`.
+    pub const PREFIX: &'static str = "TANIST-TIME:";
+
+    /// Appends it as a log entry.
+    pub fn put(&self, out: &mut Vec<u8>) {
+        encode_command(out, &[b"PING", format!("{}{self}", Timestamp::PREFIX).as_bytes()]);
+    }
+
+    /// Parses the argument of a `PING`; `None` if it is no timestamp.
+    #[must_use]
+    pub fn parse_entry(argument: &[u8]) -> Option<Timestamp> {
+        Timestamp::parse(std::str::from_utf8(argument.strip_prefix(Timestamp::PREFIX.as_bytes())?).ok()?)
+    }
+
+    /// Parses the text after the prefix.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Timestamp> {
+        let Some((second, slots)) = text.split_once('/') else {
+            return Some(Timestamp { second: text.parse().ok()?, slots: None });
+        };
+
+        let (served, released) = slots.split_once('/')?;
+        let slots = HeldSlots { served: SlotSet::parse(served)?, released: SlotSet::parse(released)? };
+        Some(Timestamp { second: second.parse().ok()?, slots: Some(Box::new(slots)) })
+    }
+}
+
+impl fmt::Display for Timestamp {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.second)?;
+        self.slots.iter().try_for_each(|slots| write!(f, "/{}/{}", slots.served, slots.released))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    #[test]
+    fn timestamp_is_parsed_as_it_is_written() {
+        for text in ["1800000000", "7/-/-", "7/0-99,200/-", "7/5/6-9"] {
+            assert_eq!(Timestamp::parse(text).unwrap().to_string(), text);
+        }
+        assert_eq!(["", "x", "7/0-99", "7/16384/-"].map(Timestamp::parse), [None, None, None, None]);
+    }
+
+    proptest! {
+        #[test]
+        fn random_text_is_refused_or_stable(text in "[0-9/,-]{0,24}") {
+            if let Some(timestamp) = Timestamp::parse(&text) {
+                prop_assert_eq!(Timestamp::parse(&timestamp.to_string()), Some(timestamp));
+            }
+        }
+    }
+}
