@@ -107,6 +107,10 @@ def local_group_loses_its_majority(scene):
         wait("the charts", are_lines_drawn, TIMEOUT)
         assert scene.texts("#doctor td details[open]"), "an update has closed the details"
         scene.look("healthy")
+        call(nodes[0]["port"], "CONFIG", "SET", "maxmemory", "1")
+        scene.shows("Not healthy: writes fail")
+        call(nodes[0]["port"], "CONFIG", "SET", "maxmemory", "0")
+        scene.shows(HEALTHY)
         os.kill(nodes[0]["pid"], signal.SIGKILL)
         scene.shows(NOT_HEALTHY, "The primary's process ended · write gap", "If a process crashes, at worst")
         assert len(scene.texts("path.bad")) == 3
@@ -130,7 +134,7 @@ def remote_group_hangs_and_sets_writes_aside(scene):
     scene.tanist("failover", *target)
     # The page also has the failovers before its start.
     scene.serve(*target)
-    scene.shows(HEALTHY, "Guarantee: Asynchronous replication. ", "A switchover was requested")
+    scene.shows(HEALTHY, "Guarantee: Asynchronous replication. ", "The primary handed over")
     scene.gap_begins_with("Pause")
 
     primary = next(node for node in nodes if "role:master" in node.call("INFO"))
@@ -150,7 +154,7 @@ def remote_group_hangs_and_sets_writes_aside(scene):
     page = scene.browser.value("location.port")
 
     scene.open(sentinels[0].metrics_port)
-    scene.shows("this sentinel", "A switchover was requested · write gap")
+    scene.shows("this sentinel", "The primary handed over · write gap")
     scene.look("sentinel")
     scene.open(primary.metrics_port)
     scene.shows("this node", "Primary: ")
@@ -161,7 +165,7 @@ def remote_group_hangs_and_sets_writes_aside(scene):
     wait("the view of another sentinel", lambda: f"127.0.0.1:{sentinels[0].port}no reply" in scene.texts(".card.down"), TIMEOUT)
     for sentinel in sentinels[1:]:
         sentinel.kill()
-    scene.shows("Their state below is outdated", NO_PRIMARY, "A switchover was requested")
+    scene.shows("Their state below is outdated", NO_PRIMARY, "The primary handed over")
     scene.look("no-sentinel")
 
 

@@ -254,7 +254,7 @@ impl Client {
             if !self.has_tls && self.chunk[..n].starts_with(TLS_ALERT) {
                 return Err(io::Error::new(
                     io::ErrorKind::InvalidData,
-                    "the server expects TLS on this port",
+                    "the server expects TLS on this port; use --tls or rediss://",
                 ));
             }
             self.decoder.feed(&self.chunk[..n]);

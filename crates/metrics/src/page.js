@@ -9,7 +9,7 @@ const GUARANTEES = {
 };
 const REASONS = {
   "crash": "The primary was down",
-  "planned": "A switchover was requested",
+  "planned": "The primary handed over",
   "disk": "The disk of the primary failed",
   "forced": "An operator forced a failover",
   "accept-loss": "An operator forced a failover and accepted the loss of writes",
@@ -85,12 +85,13 @@ function bytes(count) {
   return `${value.toFixed(unit && value < 10 ? 1 : 0)} ${["bytes", "KB", "MB", "GB", "TB"][unit]}`;
 }
 
-function verdict({ health: { missing, warnings }, doctor }, groups) {
+function verdict({ health: { missing, warnings, has_outage }, doctor }, groups) {
   const kinds = [...new Set(groups.map(group => group.guarantee))];
   const having = kind => groups.filter(group => group.guarantee === kind).map(group => group.name).join("; ");
   const count = severity => doctor.report.findings.filter(finding => finding.severity === severity).length;
+  const trouble = kinds.includes(null) ? "no single primary was found" : has_outage ? "writes fail" : "the next failure may not be survived";
   return h("section", { id: "verdict" }, h(missing.length ? "div.card.down" : "div.card.up",
-    missing.length ? h("h1.bad", kinds.includes(null) ? "Not healthy: no single primary was found" : "Not healthy: the next failure may not be survived")
+    missing.length ? h("h1.bad", `Not healthy: ${trouble}`)
       : h("h1.good", "Healthy: the next failure of a member would be survived"),
     missing.map(text => h("p.bad", prose(text))),
     kinds.map(kind => h("p", h("b", kinds.length > 1 ? `Guarantee of ${having(kind)}: ` : "Guarantee: "),
@@ -98,7 +99,7 @@ function verdict({ health: { missing, warnings }, doctor }, groups) {
     doctor?.report && !doctor.outdated && doctor.report.faults.filter(({ fault }) => ["process", "host"].includes(fault)).map(fault =>
       h("p", h("b", `If ${fault.description}, at worst: `), `loses ${fault.loss.text}; downtime ${fault.downtime.text}.`)),
     warnings.map(text => h("p.warning", "Warning: ", prose(text))),
-    doctor?.report && h(count("critical") ? "p.bad" : "p.faint",
+    doctor?.report && !doctor.outdated && h(count("critical") ? "p.bad" : "p.faint",
       h("a", { href: "#doctor" }, `Doctor: ${count("critical")} critical, ${counted(count("warning"), "warning")}, ${counted(count("note"), "note")}`))));
 }
 

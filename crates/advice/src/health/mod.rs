@@ -29,6 +29,8 @@ pub struct Health {
     pub missing: Vec<String>,
     /// What may be intended, but could surprise after a failover.
     pub warnings: Vec<String>,
+    /// Whether a primary refuses or holds writes now.
+    pub has_outage: bool,
 }
 
 impl Disagreement {
@@ -65,7 +67,8 @@ impl Health {
             Some(remedy) => format!("{text}. {remedy}"),
             None => text,
         });
-        let mut health = Health { missing: Vec::from_iter(first), warnings: Vec::new() };
+        let has_outage = findings.iter().any(|(effect, _)| *effect == Effect::Outage);
+let mut health = Health { missing: Vec::from_iter(first), warnings: Vec::new(), has_outage };
         for (effect, finding) in findings {
             match effect {
                 Effect::Outage if is_stuck => {}

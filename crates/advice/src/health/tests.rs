@@ -442,7 +442,7 @@ fn differences_between_nodes_are_warnings() {
                 Some(vec!["user default on nopass ~* &* +@all".into(), format!("user {line}")]);
         }
         change(&mut all);
-        let Health { missing, warnings } = Health::of(&all, None);
+        let Health { missing, warnings, .. } = Health::of(&all, None);
         assert_eq!(missing, [""; 0]);
         warnings.join("\n")
     };

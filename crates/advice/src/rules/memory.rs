@@ -86,7 +86,8 @@ fn memory_limit(case: &Case<'_>, found: &mut Found) {
                 "Give it more memory first. A limit that fits now would evict keys, or stop the writes.",
             ),
             Some(fitting) if may_evict && case.needs.usage != Usage::Cache => Fix::text(format!(
-                "Make maxmemory-policy noeviction unless its keys may be lost, and then set maxmemory to {fitting}."
+                "Make maxmemory-policy noeviction unless its keys may be lost, and then set maxmemory to {}.",
+fitting.directive()
             )),
             Some(fitting) => Fix::set("maxmemory", fitting.directive()),
         };

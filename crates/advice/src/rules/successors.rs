@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use tanist_config::Rename;
+use tanist_observation::Info;
 use tanist_protocol::{DiskCondition, NodeStatus};
 
 use super::Severity::{Critical, Note, Warning};
@@ -232,6 +233,11 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
 
 /// Reports a replica whose data exceeds its `maxmemory`.
 fn lacks_memory(primary: &Node, replica: &Node, found: &mut Found) {
+    // The primary's own finding has the cause then.
+    let is_full = |info: &Info| (1..=info.counted_memory()).contains(&info.max_memory);
+    if !primary.evicts() && primary.info().is_some_and(is_full) && primary.config.maxmemory <= replica.config.maxmemory {
+        return;
+    }
     let shortage = replica.shortage_in_place_of(primary).filter(|_| replica.may_lead());
     if shortage.is_some() || replica.is_overfull_replica() && !replica.is_too_small_for(primary) {
         let harm = shortage.unwrap_or("evict keys or refuse writes");

@@ -237,7 +237,11 @@ impl Layout {
     /// Lets this process connect to the members, if they use TLS.
     pub(super) fn trust(&self) -> Result<()> {
         let Some(authority) = self.authority() else { return Ok(()) };
-        client::use_tls(&ClientFiles { authorities: Some(path_text(&authority)), ..ClientFiles::default() })
+        // The members may require a certificate. Other users of this host cannot read its key.
+        let files = certificates::files(&self.dir.join(TLS_DIR));
+        let is_readable = std::fs::File::open(lossless::path(&files.key)).is_ok();
+        let identity = is_readable.then_some((files.certificate, files.key));
+        client::use_tls(&ClientFiles { authorities: Some(path_text(&authority)), identity, ..ClientFiles::default() })
     }
 
     /// Returns the `redis-cli` command to connect to a member.

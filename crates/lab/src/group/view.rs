@@ -212,7 +212,7 @@ impl View {
         }
         if let Some(cluster) = &self.cluster {
             let silent =
-                self.nodes.iter().find(|n| !n.answers).map(|n| format!("{} does not answer", n.label));
+                self.nodes.iter().find(|n| !n.answers).map(|n| self.silence(&n.label));
             let is_unlisted =
                 |n: &&NodeView| cluster.map.nodes().iter().all(|node| node.address != n.addr.to_string());
             // Once all slots are served, such a node has been removed on purpose.
@@ -253,7 +253,7 @@ impl View {
         for s in &self.sentinels {
             let Some(primary) = s.primary else {
                 if !s.answers {
-                    return Err(format!("{} does not answer", s.label));
+                    return Err(self.silence(&s.label));
                 }
                 return Err(format!("{} names no primary", s.label));
             };
@@ -265,6 +265,16 @@ impl View {
         named.ok_or_else(|| "the group has no sentinels".to_owned())
     }
 
+    /// Returns the sentence about a member that does not reply, which also names all others.
+    fn silence(&self, label: &str) -> String {
+        let nodes = self.nodes.iter().filter(|node| !node.answers).map(|node| &*node.label);
+        let sentinels = self.sentinels.iter().filter(|one| !one.answers).map(|one| &*one.label);
+        match Vec::from_iter(nodes.chain(sentinels).filter(|other| *other != label)).join(", ") {
+            others if others.is_empty() => format!("{label} does not answer"),
+            others => format!("{label} does not answer, nor {others}"),
+        }
+    }
+
     fn nodes_follow(&self, primary: SocketAddr) -> Result<(), String> {
         let named = self.node_at(primary).map(|node| node.addr);
         for node in &self.nodes {
@@ -273,7 +283,7 @@ impl View {
                 return Err(format!("{label} refuses this command: {error}"));
             }
             if !node.answers {
-                return Err(format!("{label} does not answer"));
+                return Err(self.silence(label));
             }
             if Some(node.addr) == named {
                 if node.role != "primary" {

@@ -108,7 +108,7 @@ pub fn explain(error: &Error) -> String {
             // A new authority often has the name of the old one. Then only its signature differs.
             CertificateError::UnknownIssuer | CertificateError::BadSignature => {
                 "the other side's certificate is not issued by an authority of \
-                 tls-ca-cert-file or tls-ca-cert-dir"
+                 tls-ca-cert-file or tls-ca-cert-dir, or of --cacert in a command"
                     .to_owned()
             }
             CertificateError::NotValidForNameContext { expected, presented } => format!(

@@ -52,7 +52,7 @@ pub(crate) fn check(path: &Path) -> Result<Vec<String>> {
     })?;
     let deployment =
         Deployment::of_topology_with(&topology, &mut |_| Ok(Vec::new())).map_err(anyhow::Error::msg)?;
-    let Health { missing, warnings } = Health::of(&deployment, None);
+    let Health { missing, warnings, .. } = Health::of(&deployment, None);
     out.extend(
         missing
             .into_iter()

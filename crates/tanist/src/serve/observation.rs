@@ -58,7 +58,7 @@ impl Observation {
     /// Describes a group or cluster of which no member could be asked.
     pub(super) fn failed(name: String, trouble: String) -> Observation {
         Observation {
-            health: Health { missing: vec![trouble.clone()], warnings: Vec::new() },
+            health: Health { missing: vec![trouble.clone()], ..Health::default() },
             groups: vec![GroupStatus { name, trouble, ..GroupStatus::default() }],
             readings: BTreeMap::new(),
         }

@@ -96,10 +96,11 @@ impl Content {
     }
 }
 
-/// Returns the members that reply, the guarantees of the primaries, and the numbers of findings. The texts of findings can
-/// contain offsets, which change all the time.
+/// Returns the members that reply, the guarantees of the primaries, and the findings. These are without their
+/// numbers, because offsets change all the time.
 fn outline(observation: &Observation) -> impl PartialEq {
     let Observation { readings, health, .. } = observation;
     let members: Vec<_> = readings.iter().map(|(address, reading)| (address, reading.guarantee)).collect();
-    (members, health.missing.len(), health.warnings.len())
+    let findings = health.missing.iter().chain(&health.warnings);
+(members, Vec::from_iter(findings.map(|text| text.replace(|c: char| c.is_ascii_digit(), ""))))
 }

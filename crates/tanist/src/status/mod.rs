@@ -75,7 +75,7 @@ impl Status {
 }
 
 fn json(situation: &Situation) -> String {
-    let Situation { source, local, health: Health { missing, warnings }, .. } = situation;
+    let Situation { source, local, health: Health { missing, warnings, .. }, .. } = situation;
     let mut json = match local {
         Some((layout, view)) => local::as_json(layout, view),
         None => {
@@ -88,7 +88,7 @@ fn json(situation: &Situation) -> String {
 }
 
 fn text(situation: &Situation, is_good: bool) -> String {
-    let Situation { deployment, local, agrees, health: Health { missing, warnings }, .. } = situation;
+    let Situation { deployment, local, agrees, health: Health { missing, warnings, .. }, .. } = situation;
     let groups = situation.groups();
     let (table, verdict) = match (local, &deployment.survey) {
         (Some((layout, view)), _)
