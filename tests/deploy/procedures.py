@@ -211,9 +211,9 @@ def change_password(group):
 
 
 def back_up_and_restore(group):
-    backups = Page("operate/backups.md")
-    assert backups.blocks("Backups", 1) == [group.profile]
-    [backup] = backups.blocks("Back up", 1)
+    backups = Page("operate/restore-files.md")
+    assert backups.blocks("Restore the files of a node", 1) == [group.profile]
+    [backup] = backups.blocks("Copy the data of a node", 1)
     [restore] = backups.blocks("Restore", 1)
     backups.require_complete()
     for role in ("primary", "replica"):

@@ -174,3 +174,13 @@ stopped_replica() {
     printf '%s\n' MULTI "SET key value" "COPY key key DB 1" EXEC | redis-cli
     eventually prints tanist_apply_state:partial redis-cli -p 6380 INFO replication
 }
+
+# A group whose log a backup stores in backups/orders. It has two orders, and then gets a FLUSHALL.
+flushed_with_backup() {
+    group
+    tanist backup --to backups/orders --follow >backup.log 2>&1 &
+    eventually tanist backup list backups/orders
+    redis-cli MSET order:17 paid order:18 open
+    redis-cli FLUSHALL
+    eventually tanist backup search backups/orders --command FLUSHALL
+}

@@ -5,6 +5,7 @@
 
 #![forbid(unsafe_code)]
 
+mod backup;
 mod failover;
 mod info;
 mod names;
@@ -15,6 +16,7 @@ mod sentinel;
 pub mod status;
 mod text;
 
+pub use backup::{BackupCounts, backup};
 pub use failover::{FailoverInfo, PastFailover, Step};
 pub use node::{Config, SlowLog, node};
 pub use proxy::{ProxyCounts, proxy};
@@ -51,6 +53,7 @@ mod tests {
         let failovers = Failovers { counts, steps, ..Failovers::default() };
         let group = Group { candidate: Some(String::new()), failovers, ..Group::default() };
         let all = replica + &node(&info, config, SlowLog::default()) + &sentinel(&info, &[group]);
+        let all = all + &backup(&BackupCounts::default());
         let known = names(&all);
         for (file, text) in [
             ("alerts.yml", include_str!("../../../deploy/prometheus/alerts.yml")),

@@ -27,7 +27,12 @@ pub(crate) enum Role {
 pub fn run(args: &[OsString]) -> Option<ExitCode> {
     let (role, args) = role(args)?;
     Some(match role {
-        Role::Server => tanist_server::main(args),
+        Role::Server => {
+            if std::env::var_os(tanist_backup::END_WITH_PARENT).is_some() {
+                _ = rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL));
+            }
+            tanist_server::main(args)
+        }
         Role::Container => container::main(&args[1..]),
         Role::CheckAof => redis_check_aof::main(&args),
         Role::CheckRdb => redis_check_rdb::main(&args),

@@ -150,6 +150,11 @@ pub(super) const PARTS: &[Part] = &[
     full("losses", &[
         isolated("mistakes of operators", "tests/losses/run.py $TESTED/tanist"),
     ]),
+    full("backups", &[
+        isolated("group", "tests/backups/history.py $TESTED/tanist $SEAWEEDFS"),
+        isolated("cluster", "tests/backups/history.py $TESTED/tanist $SEAWEEDFS --cluster"),
+        isolated("stores and peers", "tests/backups/stores.py $TESTED/tanist $SEAWEEDFS $VALKEY"),
+    ]),
     full("cluster", &[OPERATORS, HANGING_DISKS]),
     full("redis", &[
         listens("drill", "$TESTED/tanist drill crash --rate 500 --server-bin redis-server --sentinel-bin redis-sentinel"),

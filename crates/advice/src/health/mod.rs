@@ -68,7 +68,7 @@ impl Health {
             None => text,
         });
         let has_outage = findings.iter().any(|(effect, _)| *effect == Effect::Outage);
-let mut health = Health { missing: Vec::from_iter(first), warnings: Vec::new(), has_outage };
+        let mut health = Health { missing: Vec::from_iter(first), warnings: Vec::new(), has_outage };
         for (effect, finding) in findings {
             match effect {
                 Effect::Outage if is_stuck => {}

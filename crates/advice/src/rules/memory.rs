@@ -87,7 +87,7 @@ fn memory_limit(case: &Case<'_>, found: &mut Found) {
             ),
             Some(fitting) if may_evict && case.needs.usage != Usage::Cache => Fix::text(format!(
                 "Make maxmemory-policy noeviction unless its keys may be lost, and then set maxmemory to {}.",
-fitting.directive()
+                fitting.directive()
             )),
             Some(fitting) => Fix::set("maxmemory", fitting.directive()),
         };

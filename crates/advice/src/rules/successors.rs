@@ -235,7 +235,10 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
 fn lacks_memory(primary: &Node, replica: &Node, found: &mut Found) {
     // The primary's own finding has the cause then.
     let is_full = |info: &Info| (1..=info.counted_memory()).contains(&info.max_memory);
-    if !primary.evicts() && primary.info().is_some_and(is_full) && primary.config.maxmemory <= replica.config.maxmemory {
+    if !primary.evicts()
+        && primary.info().is_some_and(is_full)
+        && primary.config.maxmemory <= replica.config.maxmemory
+    {
         return;
     }
     let shortage = replica.shortage_in_place_of(primary).filter(|_| replica.may_lead());

@@ -241,7 +241,11 @@ impl Layout {
         let files = certificates::files(&self.dir.join(TLS_DIR));
         let is_readable = std::fs::File::open(lossless::path(&files.key)).is_ok();
         let identity = is_readable.then_some((files.certificate, files.key));
-        client::use_tls(&ClientFiles { authorities: Some(path_text(&authority)), identity, ..ClientFiles::default() })
+        client::use_tls(&ClientFiles {
+            authorities: Some(path_text(&authority)),
+            identity,
+            ..ClientFiles::default()
+        })
     }
 
     /// Returns the `redis-cli` command to connect to a member.

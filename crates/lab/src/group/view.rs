@@ -211,8 +211,7 @@ impl View {
             return Err(why);
         }
         if let Some(cluster) = &self.cluster {
-            let silent =
-                self.nodes.iter().find(|n| !n.answers).map(|n| self.silence(&n.label));
+            let silent = self.nodes.iter().find(|n| !n.answers).map(|n| self.silence(&n.label));
             let is_unlisted =
                 |n: &&NodeView| cluster.map.nodes().iter().all(|node| node.address != n.addr.to_string());
             // Once all slots are served, such a node has been removed on purpose.

@@ -1,7 +1,7 @@
 //! The examples at the end of each help. Each command follows a comment with its purpose.
 
 /// The examples by the name of their command; that of the program is empty.
-pub(super) const EXAMPLES: [(&str, &str); 29] = [
+pub(super) const EXAMPLES: [(&str, &str); 33] = [
     (
         "",
         "# Start a group on this machine, and see what a crash loses
@@ -133,8 +133,34 @@ tanist doctor --sentinel 10.0.0.1 --max-downtime 2s",
 tanist check tanist.conf dump.rdb",
     ),
     (
+        "backup",
+        "# One backup of a group or a cluster
+tanist backup --to /backups/orders --url redis://10.0.0.1:6379
+# Keep every second of the last two weeks
+tanist backup --to s3://bucket/orders --follow --keep 14d",
+    ),
+    (
+        "backup list",
+        "# Show the times that can be restored
+tanist backup list s3://bucket/orders",
+    ),
+    (
+        "backup search",
+        "# Find the writes to a key
+tanist backup search s3://bucket/orders --key order:17",
+    ),
+    (
+        "backup verify",
+        "# Test that the newest point can be loaded
+tanist backup verify s3://bucket/orders",
+    ),
+    (
         "restore",
-        "# With the node stopped
+        "# Undo a FLUSHALL
+tanist restore s3://bucket/orders --before FLUSHALL --url redis://10.0.0.1:6379
+# Look at the data of a second, in a new local group
+tanist restore s3://bucket/orders --at 2027-01-05T14:31:07 --into old
+# Give a snapshot to a stopped node
 tanist restore backup.rdb --config /etc/tanist/tanist.conf",
     ),
     (

@@ -19,7 +19,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("Plan and build a deployment", &["design", "join", "leave", "cluster"]),
     ("See how it is doing", &["status", "doctor", "serve", "watch", "health"]),
     ("Move the primary", &["failover", "step-down"]),
-    ("Check and recover data", &["check", "restore", "set-aside"]),
+    ("Keep and recover data", &["backup", "restore", "check", "set-aside"]),
     ("Run a process", &["server", "sentinel", "proxy", "container"]),
 ];
 
@@ -33,7 +33,7 @@ fn fallback(command: &str) -> Option<&'static str> {
             "Without an option for the target, it is the directory ./cluster, or else the one in TANIST_TOPOLOGY, TANIST_NODES, \
              TANIST_SENTINELS or TANIST_URL, or else Tanist's service or container on this host."
         }
-        "failover" | "watch" => {
+        "failover" | "watch" | "backup" | "restore" => {
             "Without an option for the target, it is found as for `tanist status`, but only if there is exactly one."
         }
         "cluster add" | "cluster remove" | "cluster rebalance" => {

@@ -19,6 +19,7 @@ use tanist_admin::proxy::Proxy;
 use tanist_admin::reshard::Reshard;
 use tanist_admin::step_down::StepDown;
 use tanist_admin::suggest::{for_unexpected, is_secret};
+use tanist_backup::Backup;
 
 use crate::check::Check;
 use crate::design::Designer;
@@ -57,6 +58,7 @@ enum Command {
     Design(Designer),
     Doctor(Doctor),
     Check(Check),
+    Backup(Backup),
     Restore(Restore),
     SetAside(SetAside),
     Health(Health),
@@ -168,6 +170,7 @@ fn execute(command: &Command) -> Result<bool> {
         Command::Design(designer) => designer.execute(),
         Command::Doctor(doctor) => doctor.execute(),
         Command::Check(check) => check.execute(),
+        Command::Backup(backup) => backup.execute(&Local),
         Command::Restore(restore) => restore.execute().map(|()| true),
         Command::SetAside(command) => command.execute().map(|()| true),
         Command::Health(health) => health.execute(),

@@ -1,8 +1,10 @@
-//! `tanist restore`: prepares a stopped node, so that its next start replaces the data of its group.
+//! `tanist restore`: returns to a point of an archive (`archive`), or prepares a stopped node, so that its next start
+//! replaces the data of its group.
 //!
-//! It only changes files; the node does the rest (rule B6). In a cluster, it first asks another node for the slots of the shard.
+//! For that, it only changes files; the node does the rest (rule B6). In a cluster, it first asks another node for the slots of the shard.
 
 mod append_only;
+mod archive;
 mod slots;
 mod target;
 
@@ -13,8 +15,8 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Error, Result, bail};
-use clap::Args;
-use tanist_admin::client::TlsOptions;
+use clap::{ArgGroup, Args};
+
 use tanist_admin::output::{print_result, print_stderr};
 use tanist_cluster::Coverage;
 use tanist_config::{CommandLine, ServerConfig};
@@ -29,36 +31,54 @@ use tanist_text::lossless;
 use tanist_types::Rng;
 
 use append_only::AppendOnlyFile;
+use archive::FromArchive;
 use slots::Shard;
 use target::{Target, reach};
 
-/// Replace the data of a group by a backup
+/// Return to the data of a backup
 ///
-/// Run it on the host of a stopped node: the primary, a replica or a new one. At its next start the node becomes the
-/// primary with that data, Tanist sentinels elect it, and the other nodes copy it. All later writes are lost. Without
-/// such sentinels, send 'TANIST RESTORE FROM <host> <port>' to the nodes that follow another address.
+/// From an archive of `tanist backup`, it restores the newest point, a second, or the data before a command. It writes that
+/// to a running group or cluster, after it has checked the archive, shown its plan, asked, and set the present data aside.
+/// Stop the writing applications first. With --into, it starts a new local group instead.
+///
+/// With --config, it gives a snapshot or an append-only file to a stopped node: the primary, a replica or a new one. At its
+/// next start the node becomes the primary with that data, Tanist sentinels elect it, and the other nodes copy it. All later
+/// writes are lost. Without such sentinels, send 'TANIST RESTORE FROM <host> <port>' to the nodes that follow another address.
 #[derive(Args, Debug)]
+#[command(group = ArgGroup::new("node_files").multiple(true).args(["config", "directives"]).conflicts_with_all(["recovery", "into", "Place"]))]
 pub(crate) struct Restore {
-    /// A snapshot file, or a copy of the directory of the append-only file [default: the node's own files, such as an append-only file that was cut or put back]
+    /// An archive: a directory, or s3://BUCKET/PREFIX. With --config: a snapshot file, or a copy of the directory of the
+    /// append-only file [default: the node's own files]
+    #[arg(required_unless_present = "node_files")]
     backup: Option<PathBuf>,
-    /// The node's configuration file
-    #[arg(long, value_name = "FILE", required_unless_present = "directives")]
+    /// The configuration file of a stopped node
+    #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// In a cluster, also restore a backup that lacks slots of the shard. That deletes their keys
-    #[arg(long)]
+    #[arg(long, requires = "node_files")]
     ignore_slots: bool,
     #[command(flatten)]
     target: Target,
-    #[command(flatten)]
-    tls: TlsOptions,
+
     /// The options that the node is started with, such as --dir and --port
     #[arg(last = true, value_name = "DIRECTIVES")]
     directives: Vec<String>,
+    #[command(flatten)]
+    archive: FromArchive,
 }
 
 impl Restore {
-    /// Puts the backup in place, and records the request in the node's state file.
     pub(crate) fn execute(&self) -> Result<()> {
+        match &self.backup {
+            Some(archive) if self.config.is_none() && self.directives.is_empty() => {
+                self.archive.execute(archive)
+            }
+            _ => self.prepare_node(),
+        }
+    }
+
+    /// Puts the backup in place, and records the request in the node's state file.
+    fn prepare_node(&self) -> Result<()> {
         let config = self.read_config()?;
         let (dir, port) = (fs::canonicalize(lossless::path(&config.dir))?, config.main_port());
         let own = StateFile::new(&dir, port);
@@ -116,8 +136,11 @@ impl Restore {
                 None => bail!("{} has no data files: name a backup", dir.display()),
             },
         };
-        let shard =
-            if self.ignore_slots { None } else { Shard::find(&config, &dir, states.len() < 2, &self.tls)? };
+        let shard = if self.ignore_slots {
+            None
+        } else {
+            Shard::find(&config, &dir, states.len() < 2, &self.archive.target.tls)?
+        };
         if shard.is_none() && !self.ignore_slots && has_state {
             slots::require_no_shard(stored_state(state)?.as_ref(), &config)?;
         }

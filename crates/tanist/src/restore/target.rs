@@ -12,7 +12,7 @@ use tanist_text::lossless;
 use tanist_types::{GroupId, Rng};
 
 #[derive(Args, Debug)]
-#[group(multiple = false)]
+#[group(multiple = false, requires = "node_files")]
 pub(super) struct Target {
     /// Take the node out of its group and begin a new one, as for the test of a backup or with a clone of a host
     #[arg(long)]

@@ -102,5 +102,5 @@ fn outline(observation: &Observation) -> impl PartialEq {
     let Observation { readings, health, .. } = observation;
     let members: Vec<_> = readings.iter().map(|(address, reading)| (address, reading.guarantee)).collect();
     let findings = health.missing.iter().chain(&health.warnings);
-(members, Vec::from_iter(findings.map(|text| text.replace(|c: char| c.is_ascii_digit(), ""))))
+    (members, Vec::from_iter(findings.map(|text| text.replace(|c: char| c.is_ascii_digit(), ""))))
 }

@@ -7,7 +7,7 @@ mod live;
 mod relocate;
 pub(crate) mod restart;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -29,7 +29,7 @@ use self::applied::Applied;
 use crate::configuration;
 
 /// Start a group or a cluster on this host and show its state; Ctrl-C stops it.
-#[derive(Args, Debug)]
+#[derive(Args, Debug, Default)]
 pub(crate) struct Up {
     /// File that describes the group: its members and their directives. Each of its hosts gets a loopback address
     #[arg(long, value_name = "FILE", conflicts_with_all = ["shards", "nodes", "sentinels", "port", "sentinel_port", "name"])]
@@ -91,10 +91,31 @@ const PROXY_PORT: u16 = 6378;
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Up {
+    /// Returns the options for one node with one sentinel, on free ports.
+    pub(crate) fn for_a_look(dir: &Path, databases: u32) -> Result<Up> {
+        let port = ports::free_block(2)?;
+        Ok(Up {
+            dir: dir.to_owned(),
+            nodes: Some(1),
+            sentinels: Some(1),
+            port: Some(port),
+            sentinel_port: Some(port + 1),
+            directive: vec![format!("databases {databases}")],
+            detach: true,
+            ..Up::default()
+        })
+    }
+
     /// Starts the group. In the foreground, returns after it has been stopped.
     pub(crate) fn execute(&self) -> Result<()> {
-        let stop = signals::stop_flag()?;
+        self.execute_with(|_| Ok(()))
+    }
+
+    /// The same, after `fill` has put files into the directory of the first node.
+    pub(crate) fn execute_with(&self, fill: impl FnOnce(&Path) -> Result<()>) -> Result<()> {
         let (mut group, quorum_commit) = self.prepare()?;
+        group.layout.nodes().next().map_or(Ok(()), |node| fill(&group.layout.member_dir(node)))?;
+        let stop = signals::stop_flag()?;
         // Until the group is ready, `tanist down` stops this process, which then stops the members that it has
         // started.
         let previous_supervisor =

@@ -2,6 +2,7 @@
 //!
 //! Those that turn TLS on for their whole process are programs of their own.
 
+mod backups;
 mod check;
 mod container;
 #[path = "../containers/mod.rs"]

@@ -1,4 +1,4 @@
-//! Tests append-only files that were edited by hand, as `docs/operate/backups.md` describes it.
+//! Tests append-only files that were edited by hand, as `docs/operate/restore-files.md` describes it.
 
 use std::fs;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! Tests `tanist restore` and repairs, as `docs/operate/backups.md` and `persistence.md` describe them.
+//! Tests `tanist restore` and repairs, as `docs/operate/restore-files.md` and `persistence.md` describe them.
 
 use std::fs::{self, File};
 use std::net::TcpListener;

@@ -1,0 +1,172 @@
+//! Whose archive this is, and which process follows the log.
+//!
+//! Claims are numbered, a number can be written only once, and the last claim counts. So of two processes that begin at the same
+//! time, one finds the claim of the other.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context, Result, bail, ensure};
+use serde::{Deserialize, Serialize};
+
+use super::{Archive, Document};
+
+pub(super) const DIRECTORY: &str = "claims";
+
+/// Whether an object has the name of a claim.
+pub(super) fn is_claim(name: &str) -> bool {
+    name.strip_suffix(".json")
+        .and_then(|name| name.rsplit('/').next())
+        .is_some_and(|number| number.parse::<u64>().is_ok())
+}
+
+/// What tells a deployment from others, over failovers, restarts and reshardings.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Marks {
+    /// The ids of the group or of the shards. Redis, Valkey and a node that has never had a replica have none.
+    pub(crate) groups: BTreeSet<String>,
+    pub(crate) replication_ids: BTreeSet<String>,
+    pub(crate) addresses: BTreeSet<String>,
+}
+
+impl Marks {
+    /// Whether a deployment with these marks is the one that had the `earlier` ones. Addresses are reused, so they count only
+    /// where there is no id.
+    fn continues(&self, earlier: &Marks) -> bool {
+        !self.groups.is_disjoint(&earlier.groups)
+            || !self.replication_ids.is_disjoint(&earlier.replication_ids)
+            || earlier.groups.is_empty() && !self.addresses.is_disjoint(&earlier.addresses)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Claim {
+    number: u64,
+    /// The number of the first claim of this deployment.
+    pub(crate) owner: u64,
+    pub(crate) marks: Marks,
+    /// The name that the process which follows the log has chosen.
+    pub(crate) follower: Option<String>,
+}
+
+/// What a process asks for.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Role<'a> {
+    /// Its name, to replace the process that follows the log.
+    pub(crate) follower: Option<&'a str>,
+    /// Whether it may take the archive from another deployment.
+    pub(crate) adopts: bool,
+}
+
+impl Claim {
+    fn name(&self) -> String {
+        format!("{DIRECTORY}/{:010}.json", self.number)
+    }
+
+    /// Fails unless it is for the deployment with these marks.
+    pub(crate) fn require_for(&self, marks: &Marks, archive: &Archive) -> Result<()> {
+        ensure!(
+            marks.continues(&self.marks),
+            "{} has the backups of another deployment, which was at {}. Choose another place. If this one has replaced \
+             it, add --adopt; the earlier backups stay until --keep removes them",
+            archive.store.location,
+            Vec::from_iter(self.marks.addresses.iter().take(3).map(String::as_str)).join(", ")
+        );
+        Ok(())
+    }
+}
+
+impl Archive {
+    fn last_claim(&self) -> Result<Option<Claim>> {
+        let all = self.store.list(DIRECTORY)?;
+        let Some(last) = all.iter().rfind(|object| is_claim(&object.name)) else { return Ok(None) };
+        let path = self.path(&last.name);
+        let bytes = self.store.read(&last.name)?.with_context(|| format!("{path} has disappeared"))?;
+        Document::decode(&bytes).with_context(|| format!("cannot read {path}")).map(Some)
+    }
+
+    /// Records that the archive belongs to the deployment with these marks, unless it has that already. Returns the claim in
+    /// effect, which is that of another deployment if this one may not take the archive.
+    pub(crate) fn claim(&self, marks: &Marks, role: Role<'_>) -> Result<Claim> {
+        const ATTEMPTS: usize = 10;
+        for _ in 0..ATTEMPTS {
+            let last = self.last_claim()?;
+            let number = last.as_ref().map_or(1, |last| last.number + 1);
+            let mut new = Claim {
+                number,
+                owner: number,
+                marks: marks.clone(),
+                follower: role.follower.map(Into::into),
+            };
+            match last {
+                Some(last) if marks.continues(&last.marks) => {
+                    (new.owner, new.follower) = (last.owner, new.follower.or(last.follower.clone()));
+                    if (&new.marks, &new.follower) == (&last.marks, &last.follower) {
+                        return Ok(last);
+                    }
+                }
+                Some(last) if !role.adopts => return Ok(last),
+                _ => {}
+            }
+            let (name, bytes) = (new.name(), Document::encode(&new));
+            if self.store.write_new(&name, &bytes)? {
+                if self.store.try_write_new(&name, &bytes)? {
+                    self.store.delete(vec![name])?;
+                    bail!(
+                        "{} ignores conditional writes (If-None-Match), so two processes could damage the archive. Upgrade \
+                         that store, or use a directory",
+                        self.store.location
+                    );
+                }
+                return Ok(new);
+            }
+        }
+        bail!("other processes keep claiming {}", self.store.location)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::archive::temporary;
+
+    /// Parses the groups, replication ids and addresses, one letter each, with slashes between the three.
+    fn marks(text: &str) -> Marks {
+        let mut sets = text.split('/').map(|letters| letters.chars().map(String::from).collect());
+        let [groups, replication_ids, addresses] = [(); 3].map(|()| sets.next().unwrap());
+        Marks { groups, replication_ids, addresses }
+    }
+
+    #[test]
+    fn address_identifies_only_a_deployment_without_an_id() {
+        for (earlier, now, is_same) in [
+            ("g/r/a", "g/s/b", true),
+            ("gh/r/a", "hi/s/b", true),
+            ("g/r/a", "h/s/a", false),
+            ("g/r/a", "/s/a", false),
+            ("/r/a", "/s/ab", true),
+            ("/r/a", "g/r/b", true),
+            ("/r/a", "/s/b", false),
+        ] {
+            assert_eq!(marks(now).continues(&marks(earlier)), is_same, "{earlier} {now}");
+        }
+    }
+
+    #[test]
+    fn only_an_adoption_changes_the_owner_and_only_a_follower_replaces_one() {
+        let (archive, _dir) = temporary();
+        let claim = |text, follower, adopts| {
+            let claim = archive.claim(&marks(text), Role { follower, adopts }).unwrap();
+            (
+                claim.require_for(&marks(text), &archive).is_ok(),
+                claim.owner,
+                claim.follower.unwrap_or_default(),
+            )
+        };
+        assert_eq!(claim("g/r/a", Some("one"), false), (true, 1, "one".into()));
+        assert_eq!(claim("g/s/a", None, true), (true, 1, "one".into()));
+        assert_eq!(claim("h/t/a", Some("two"), false), (false, 1, "one".into()));
+        assert_eq!(claim("g/s/a", Some("two"), false), (true, 1, "two".into()));
+        assert_eq!(claim("h/t/a", None, true), (true, 4, String::new()));
+        assert_eq!(claim("g/s/a", None, false), (false, 4, String::new()));
+    }
+}

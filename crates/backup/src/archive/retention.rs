@@ -1,0 +1,146 @@
+//! Removes what no second within the time to keep needs.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+
+use super::{Archive, Catalog, Manifest, Segment, claim, manifest, segment};
+use crate::time::Second;
+
+/// An object to which no manifest refers may belong to a backup that is running, for this long.
+const MAX_UPLOAD_TIME: Duration = Duration::from_secs(24 * 3600);
+/// Number of claims that stay, so that a process which has just listed them finds the last one.
+const KEPT_CLAIMS: usize = 20;
+
+/// What is to be removed.
+#[derive(Default)]
+struct Surplus<'a> {
+    snapshots: Vec<&'a Manifest>,
+    /// Timelines, each with the number of its first segment that stays.
+    logs: Vec<(&'a str, u64)>,
+}
+
+impl Catalog {
+    /// Returns the oldest second that must stay. It counts back from the newest point, so a backup that has stopped removes
+    /// nothing more, and from the clock of this host, in case that of a node is ahead.
+    fn horizon(&self, keep: Duration, now: Second) -> Option<Second> {
+        Some(self.newest()?.second.min(now).minus(keep))
+    }
+
+    fn surplus(&self, horizon: Second) -> Surplus<'_> {
+        let mut surplus = Surplus::default();
+        for timeline in &self.timelines {
+            let name = &*timeline.first().timeline;
+            if *timeline.seconds().end() < horizon {
+                surplus.snapshots.extend(&timeline.snapshots);
+                surplus.logs.extend(timeline.has_log().then_some((name, u64::MAX)));
+            } else if let Some(base) = timeline.base(horizon) {
+                surplus.snapshots.extend(timeline.snapshots.iter().take_while(|snapshot| *snapshot != base));
+                surplus.logs.extend(base.log.map(|log| (name, log.segment)));
+            }
+        }
+        surplus
+    }
+}
+
+impl Archive {
+    /// Removes the snapshots and segments that only earlier seconds than the last `keep` need. Returns the number of snapshots.
+    pub(crate) fn remove_old(&self, keep: Duration) -> Result<usize> {
+        let catalog = self.catalog()?;
+        if let Some(damage) = catalog.damage.first() {
+            bail!("old backups are kept, because {damage}. Delete that object to continue");
+        }
+        let Some(horizon) = catalog.horizon(keep, Second::now()) else { return Ok(0) };
+        let Surplus { snapshots, logs } = catalog.surplus(horizon);
+        // The manifests go first, so that an interruption leaves none whose data is missing.
+        self.store.delete(snapshots.iter().map(|snapshot| snapshot.name()).collect())?;
+        self.store.delete(snapshots.iter().map(|snapshot| snapshot.file.name.clone()).collect())?;
+        for (timeline, first_kept) in logs {
+            self.remove_segments(timeline, first_kept)?;
+        }
+        self.remove_leftovers(&catalog, horizon.minus(MAX_UPLOAD_TIME))?;
+        Ok(snapshots.len())
+    }
+
+    fn remove_segments(&self, timeline: &str, first_kept: u64) -> Result<()> {
+        for dir in self.store.directories(&format!("{}/{timeline}", segment::DIRECTORY))? {
+            let mut names = Vec::from_iter(self.store.list(&dir)?.into_iter().map(|object| object.name));
+            let is_last = names.iter().any(|name| Segment::number(name) >= Some(first_kept));
+            names.retain(|name| Segment::number(name).is_some_and(|number| number < first_kept));
+            self.store.delete(names)?;
+            if is_last {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes outdated claims, and what interrupted backups have written before this second.
+    fn remove_leftovers(&self, catalog: &Catalog, before: Second) -> Result<()> {
+        let snapshots = catalog.timelines.iter().flat_map(|timeline| &timeline.snapshots);
+        let used = snapshots
+            .flat_map(|one| [one.file.name.clone(), format!("{}/{}", segment::DIRECTORY, one.timeline)]);
+        let used: BTreeSet<String> = used.collect();
+        let mut left = self.store.list(manifest::DIRECTORY)?;
+        left.retain(|object| manifest::is_snapshot(&object.name) && !used.contains(&object.name));
+        for dir in self.store.directories(segment::DIRECTORY)?.iter().filter(|dir| !used.contains(*dir)) {
+            left.extend(
+                self.store.list(dir)?.into_iter().filter(|object| Segment::number(&object.name).is_some()),
+            );
+        }
+        left.retain(|object| object.written < before);
+        let claims =
+            self.store.list(claim::DIRECTORY)?.into_iter().filter(|object| claim::is_claim(&object.name));
+        left.extend(claims.rev().skip(KEPT_CLAIMS));
+        self.store.delete(left.into_iter().map(|object| object.name).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::{btree_set, vec};
+    use proptest::prelude::*;
+
+    use super::super::catalog::tests::timeline;
+    use super::*;
+
+    #[test]
+    fn snapshot_before_the_horizon_stays_with_its_log() {
+        let timelines =
+            vec![timeline("a", None, &[1], Some(5)), timeline("b", None, &[10, 20, 30], Some(40))];
+        let catalog = Catalog { timelines, damage: Vec::new() };
+        let horizon = |now| catalog.horizon(Duration::from_secs(15), Second(now));
+        assert_eq!([horizon(1000), horizon(30)], [Some(Second(25)), Some(Second(15))]);
+        let Surplus { snapshots, logs } = catalog.surplus(Second(25));
+        assert_eq!(Vec::from_iter(snapshots.iter().map(|snapshot| snapshot.second.0)), [1, 10]);
+        assert_eq!(logs, [("a", u64::MAX), ("b", 20)]);
+    }
+
+    proptest! {
+        #[test]
+        fn each_second_from_the_horizon_on_keeps_what_it_needs(
+            shapes in vec((btree_set(0..60_i64, 1..4), proptest::option::of(0..20_i64), any::<bool>()), 1..6),
+            keep in 0..40_u64,
+            now in 0..200_i64,
+        ) {
+            let timelines = shapes.iter().enumerate().map(|(i, (seconds, more, is_first))| {
+                let seconds = Vec::from_iter(seconds.iter().copied().take(if more.is_some() { 3 } else { 1 }));
+                let slots = if *is_first { "0-4" } else { "5-9" };
+                timeline(&i.to_string(), Some(slots), &seconds, more.map(|more| seconds[seconds.len() - 1] + more))
+            });
+            let catalog = Catalog { timelines: timelines.collect(), damage: Vec::new() };
+            let Some(horizon) = catalog.horizon(Duration::from_secs(keep), Second(now)) else { return Ok(()) };
+            prop_assert!(horizon <= catalog.newest().unwrap().second);
+            let surplus = catalog.surplus(horizon);
+            for second in (horizon.0..100).map(Second) {
+                for timeline in catalog.covers(second).iter().flat_map(|cover| &cover.timelines) {
+                    let base = timeline.base(second).unwrap();
+                    prop_assert!(!surplus.snapshots.contains(&base));
+                    let mut cuts = surplus.logs.iter().filter(|(name, _)| *name == base.timeline);
+                    prop_assert!(cuts.all(|(_, first_kept)| *first_kept <= base.log.unwrap().segment));
+                }
+            }
+        }
+    }
+}

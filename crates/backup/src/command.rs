@@ -1,0 +1,202 @@
+//! The command line of `tanist backup`.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use clap::{Args, Subcommand};
+use tanist_admin::duration;
+use tanist_admin::output::{print_report, print_result};
+use tanist_admin::target::{Directories, Fallback, TargetOptions};
+use tanist_advice::text::table;
+use tanist_advice::units::{Bytes, count, counted, parse_time};
+
+use crate::archive::Archive;
+use crate::list::Report;
+use crate::restore::point::PointOptions;
+use crate::restore::search::{Found, Query, search};
+use crate::scratch::Scratch;
+use crate::source::Source;
+use crate::store::Location;
+use crate::take::{follow, once};
+use crate::time::Second;
+
+/// A shorter time is probably meant in another unit, and a cluster needs some seconds around its newest point.
+const MIN_KEEP: Duration = Duration::from_secs(10);
+const DAY: Duration = Duration::from_secs(24 * 3600);
+
+/// Back up a group or a cluster to a directory or to S3, once or continuously
+///
+/// The snapshots come from replicas where there are any. With --follow, the archive also gets the log, so that `tanist restore`
+/// can return to any second. A single backup also works for Redis and Valkey.
+///
+/// S3 needs the usual settings: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and, for another server, AWS_ENDPOINT_URL.
+/// A profile in ~/.aws and the role of a pod or an instance work too.
+#[derive(Args, Debug)]
+#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
+pub struct Backup {
+    #[command(subcommand)]
+    command: Option<Command>,
+    /// The archive: a directory, or s3://BUCKET/PREFIX
+    #[arg(long, value_name = "ARCHIVE", required = true, value_parser = Location::parse)]
+    to: Option<Location>,
+    /// Keep running, and store the log and further snapshots
+    #[arg(long)]
+    follow: bool,
+    /// Remove what is only needed for points that are this much older than the newest one, such as 14d [default: keep all]
+    #[arg(long, value_name = "TIME", value_parser = duration::within(parse_time, MIN_KEEP..=Duration::MAX))]
+    keep: Option<Duration>,
+    /// The time between two snapshots; a restore replays the log since the last one [default: 6h]
+    #[arg(long, value_name = "TIME", requires = "follow", value_parser = duration::within(parse_time, Duration::from_secs(1)..=365 * DAY))]
+    snapshot_every: Option<Duration>,
+    /// Serve /metrics over HTTP at this address, such as 0.0.0.0:9124
+    #[arg(long, value_name = "ADDRESS", requires = "follow")]
+    listen: Option<String>,
+    /// Continue the archive of a deployment that this one has replaced
+    #[arg(long)]
+    adopt: bool,
+    #[command(flatten)]
+    scratch: Scratch,
+    #[command(flatten)]
+    target: TargetOptions,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Show the times that an archive has, and its gaps
+    ///
+    /// The exit status is 1 if it has no point, or if its manifests or the ends of its logs are damaged.
+    List {
+        /// A directory, or s3://BUCKET/PREFIX
+        #[arg(value_parser = Location::parse)]
+        archive: Location,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Find writes in the archived log, to restore the data before one
+    Search(Search),
+    /// Load a point of an archive on a private node, and replay its log
+    ///
+    /// This host needs the memory of the largest shard. The exit status is 2 if the point cannot be restored.
+    Verify {
+        /// A directory, or s3://BUCKET/PREFIX
+        #[arg(value_parser = Location::parse)]
+        archive: Location,
+        #[command(flatten)]
+        point: PointOptions,
+        #[command(flatten)]
+        scratch: Scratch,
+    },
+}
+
+#[derive(Args, Debug)]
+struct Search {
+    /// A directory, or s3://BUCKET/PREFIX
+    #[arg(value_parser = Location::parse)]
+    archive: Location,
+    /// Only commands with this name; can be repeated. The log has effects, so a script appears as its commands
+    #[arg(long, value_name = "NAME")]
+    command: Vec<String>,
+    /// Only commands with a key that matches this pattern of SCAN, and flushes; can be repeated
+    #[arg(long, value_name = "PATTERN")]
+    key: Vec<String>,
+    /// The first second to search [default: a day before the last one]
+    #[arg(long, value_name = "TIME", value_parser = Second::parse)]
+    since: Option<Second>,
+    /// The last second to search [default: the end of the archive]
+    #[arg(long, value_name = "TIME", value_parser = Second::parse)]
+    until: Option<Second>,
+    /// Show this many commands, the newest last
+    #[arg(long, value_name = "N", default_value = "20", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    limit: u32,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+impl Backup {
+    /// Runs the command. Returns `false` if its result is negative.
+    ///
+    /// # Errors
+    /// If the deployment or the archive cannot be used.
+    pub fn execute(&self, directories: &dyn Directories) -> Result<bool> {
+        match (&self.command, &self.to) {
+            (Some(Command::List { archive, json }), _) => {
+                let report = Report::of(&Archive::open(archive)?.catalog()?);
+                print_report(*json, || &report, || report.text())?;
+                Ok(report.is_good())
+            }
+            (Some(Command::Search(search)), _) => search.execute(),
+            (Some(Command::Verify { archive, point, scratch }), _) => {
+                verify(archive, point, scratch).map(|()| true)
+            }
+            (None, Some(to)) => self.take(to, directories).map(|()| true),
+            (None, None) => unreachable!("the parser requires --to"),
+        }
+    }
+
+    fn take(&self, to: &Location, directories: &dyn Directories) -> Result<()> {
+        let mut source = Source::open(self.target.find(Fallback::Only, directories)?)?;
+        let Backup { adopt, keep, scratch, .. } = self;
+        let archive = Archive::create(to)?;
+        if self.follow {
+            let (interval, listen) = (self.snapshot_every.unwrap_or(DAY / 4), self.listen.as_deref());
+            return follow::run(
+                &mut source,
+                &archive,
+                &follow::Options { adopts: *adopt, keep: *keep, interval, listen, scratch },
+            );
+        }
+        let manifests = once::take(&mut source, &archive, *adopt, scratch)?;
+        let keys = count(manifests.iter().map(|manifest| manifest.file.keys).sum());
+        let size = Bytes(manifests.iter().map(|manifest| manifest.file.bytes).sum());
+        print_result(format_args!("Backed up {keys} keys of {} to {to} ({size}).", manifests[0].second))?;
+        match keep.map(|keep| archive.remove_old(keep)).transpose()? {
+            None | Some(0) => Ok(()),
+            Some(removed) => Ok(print_result(format_args!("Removed {}.", counted(removed, "old snapshot")))?),
+        }
+    }
+}
+
+impl Search {
+    fn execute(&self) -> Result<bool> {
+        let archive = Archive::open(&self.archive)?;
+        let catalog = archive.catalog()?;
+        let end = catalog
+            .timelines
+            .iter()
+            .filter(|timeline| timeline.has_log())
+            .map(|timeline| *timeline.seconds().end())
+            .max();
+        ensure!(end.is_some(), "{} has no log; `tanist backup --follow` writes one", self.archive);
+        let until = self.until.or(end).unwrap_or_else(Second::now);
+        let since = self.since.unwrap_or(until.minus(DAY));
+        let query = Query { commands: &self.command, keys: &self.key, seconds: since..=until };
+        let found = search(&archive, &catalog, &query, self.limit as usize)?;
+        let text = || {
+            let row = |one: &Found| {
+                [one.second.to_string(), one.place.to_string(), one.database.to_string(), one.command.clone()]
+            };
+            let heading = ["time", "place", "db", "command"].map(str::to_owned);
+            match found.is_empty() {
+                true => format!("No such write is in the log between {since} and {until}."),
+                false => table(&Vec::from_iter([heading].into_iter().chain(found.iter().map(row)))),
+            }
+        };
+        print_report(self.json, || serde_json::json!({ "writes": found }), text)?;
+        Ok(!found.is_empty())
+    }
+}
+
+fn verify(location: &Location, point: &PointOptions, scratch: &Scratch) -> Result<()> {
+    let workspace = scratch.workspace()?;
+    let point = point.download(&Archive::open(location)?, workspace.path())?;
+    for part in &point.parts {
+        let (keys, writes) = (count(part.load()?.1.keys()), count(part.writes));
+        let (of_shard, second) = (part.manifest.of_shard(), part.manifest.second);
+        print_result(format_args!(
+            "Loaded the snapshot{of_shard} of {second} and {writes} writes: {keys} keys."
+        ))?;
+    }
+    Ok(print_result(format_args!("{location} can restore {}.", point.description))?)
+}

@@ -1,0 +1,129 @@
+//! Describes the times that an archive has.
+
+use serde::Serialize;
+use tanist_advice::text::table;
+use tanist_advice::units::{Bytes, count, time};
+
+use crate::archive::{Catalog, Gap, Timeline};
+use crate::time::Second;
+
+/// The result of `tanist backup list`.
+#[derive(Serialize)]
+pub(crate) struct Report {
+    /// The newest second that has all shards.
+    newest: Option<Second>,
+    ranges: Vec<Range>,
+    damage: Vec<String>,
+}
+
+/// The seconds of one timeline.
+#[derive(Serialize)]
+struct Range {
+    shard: String,
+    from: Second,
+    to: Second,
+    has_log: bool,
+    snapshots: usize,
+    /// These two are of the newest snapshot.
+    keys: u64,
+    bytes: u64,
+    /// The time between the shard's previous log and this one.
+    gap: Option<Gap>,
+}
+
+impl Report {
+    pub(crate) fn of(catalog: &Catalog) -> Report {
+        let range = |(i, timeline): (usize, &Timeline)| {
+            let (first, file) = (timeline.first(), &timeline.last().file);
+            let is_same_log = |other: &&Timeline| other.has_log() && other.first().shard == first.shard;
+            let previous =
+                catalog.timelines[..i].iter().filter(is_same_log).map(|other| *other.seconds().end()).max();
+            // The times decide, because a process that has crashed could not record the cause.
+            let gap =
+                previous.filter(|since| timeline.has_log() && since.plus(1) < first.second).map(|since| {
+                    Gap {
+                        since,
+                        cause: first
+                            .gap
+                            .as_ref()
+                            .map_or("the backup has begun again".to_owned(), |gap| gap.cause.clone()),
+                    }
+                });
+            let (from, to) = timeline.seconds().into_inner();
+            let (has_log, snapshots) = (timeline.has_log(), timeline.snapshots.len());
+            Range {
+                shard: first.shard.clone(),
+                from,
+                to,
+                has_log,
+                snapshots,
+                keys: file.keys,
+                bytes: file.bytes,
+                gap,
+            }
+        };
+        Report {
+            newest: catalog.newest().map(|cover| cover.second),
+            ranges: catalog.timelines.iter().enumerate().map(range).collect(),
+            damage: catalog.damage.clone(),
+        }
+    }
+
+    /// Whether something can be restored, and no damage was found.
+    pub(crate) fn is_good(&self) -> bool {
+        self.newest.is_some() && self.damage.is_empty()
+    }
+
+    pub(crate) fn text(&self) -> String {
+        let shard = |range: &Range| {
+            if range.shard.is_empty() { "-".to_owned() } else { format!("{:.8}", range.shard) }
+        };
+        let row = |range: &Range| {
+            let to = if range.has_log { range.to.to_string() } else { "(no log)".to_owned() };
+            [
+                shard(range),
+                range.from.to_string(),
+                to,
+                range.snapshots.to_string(),
+                count(range.keys),
+                Bytes(range.bytes).to_string(),
+            ]
+        };
+        let heading = ["shard", "from", "to", "snapshots", "keys", "size"].map(str::to_owned);
+        let mut lines = vec![
+            table(&Vec::from_iter([heading].into_iter().chain(self.ranges.iter().map(row))))
+                .trim_end()
+                .to_owned(),
+        ];
+        lines.retain(|_| !self.ranges.is_empty());
+        for (range, Gap { since, cause }) in
+            self.ranges.iter().filter_map(|range| Some((range, range.gap.as_ref()?)))
+        {
+            let of_shard =
+                if range.shard.is_empty() { String::new() } else { format!(" of shard {}", shard(range)) };
+            lines.push(format!(
+                "warning: the log{of_shard} has a gap between {since} and {}, because {cause}",
+                range.from
+            ));
+        }
+        lines.extend(self.damage.iter().map(|damage| format!("warning: {damage}")));
+        lines.push(match self.newest {
+            Some(second) => format!("The newest point is {second}, {} ago.", time(second.age())),
+            None => "There is no point to restore.".to_owned(),
+        });
+        lines.join("\n")
+    }
+}
+
+/// Returns a sentence with the seconds next to one that the archive lacks.
+pub(crate) fn nearest(catalog: &Catalog, second: Second) -> String {
+    let ranges = || catalog.timelines.iter().map(Timeline::seconds);
+    let before = ranges().map(|range| *range.end()).filter(|end| *end < second).max();
+    let after = ranges().map(|range| *range.start()).filter(|start| *start > second).min();
+    match (before, after) {
+        (Some(before), Some(after)) => format!("The nearest points are {before} and {after}"),
+        (Some(before), None) => format!("Its newest point is {before}"),
+        (None, Some(after)) => format!("Its oldest point is {after}"),
+        (None, None) => "It has no point".to_owned(),
+    }
+}

@@ -1,0 +1,152 @@
+//! Splits a replication log into commands and entries.
+
+use std::ops::ControlFlow;
+
+use anyhow::{Result, anyhow};
+use tanist_replication::Timestamp;
+use tanist_resp::{Args, Batch, Limits};
+
+/// A log has everything that its primary has accepted.
+const LIMITS: Limits = Limits {
+    max_multibulk: i32::MAX as usize,
+    max_bulk: Limits::MAX_COMMAND,
+    max_inline: 0,
+    unauthenticated: false,
+};
+/// Number of commands that are parsed at a time.
+const BATCH: usize = 256;
+
+/// What a command of a log is for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    /// It changes keys or functions.
+    Write,
+    /// `SELECT`, with its database.
+    Select(u32),
+    /// `MULTI` or `EXEC`.
+    Bracket,
+    Time(Timestamp),
+    /// It concerns only the group or its subscribers.
+    Note,
+}
+
+pub(crate) struct Command<'a> {
+    pub(crate) kind: Kind,
+    pub(crate) args: Args<'a, 'a>,
+    /// Its encoding.
+    pub(crate) bytes: &'a [u8],
+    /// Whether no transaction is open after it, so that the log may be cut there.
+    pub(crate) ends_entry: bool,
+}
+
+/// Parses a log that arrives in pieces. It begins between two entries.
+#[derive(Default)]
+pub(crate) struct Scanner {
+    batch: Batch,
+    is_in_transaction: bool,
+}
+
+impl Scanner {
+    /// Passes on the complete commands at the beginning of `bytes`. Returns their length. The next call gets the rest again.
+    pub(crate) fn scan(
+        &mut self,
+        bytes: &[u8],
+        mut visit: impl FnMut(Command<'_>) -> Result<ControlFlow<()>>,
+    ) -> Result<ControlFlow<(), usize>> {
+        let mut at = 0;
+        loop {
+            let rest = &bytes[at..];
+            let invalid = || anyhow!("the log contains something that is no command");
+            let parsed = self.batch.parse_multibulk(rest, &LIMITS, BATCH).map_err(|_| invalid())?;
+            if parsed.consumed == 0 {
+                return if rest.first().is_none_or(|byte| *byte == b'*') {
+                    Ok(ControlFlow::Continue(at))
+                } else {
+                    Err(invalid())
+                };
+            }
+            for i in 0..self.batch.len() {
+                let args = self.batch.args(i, rest);
+                let kind = kind(args);
+                if kind == Kind::Bracket {
+                    self.is_in_transaction = args.at(0).eq_ignore_ascii_case(b"multi");
+                }
+                let (bytes, ends_entry) = (&rest[self.batch.byte_range(i)], !self.is_in_transaction);
+                if visit(Command { kind, args, bytes, ends_entry })?.is_break() {
+                    return Ok(ControlFlow::Break(()));
+                }
+            }
+            at += parsed.consumed;
+        }
+    }
+}
+
+fn kind(args: Args<'_, '_>) -> Kind {
+    let is = |name: &str| args.at(0).eq_ignore_ascii_case(name.as_bytes());
+    if is("ping") {
+        args.get(1).and_then(Timestamp::parse_entry).map_or(Kind::Note, Kind::Time)
+    } else if is("select") {
+        let number = args.get(1).and_then(|text| std::str::from_utf8(text).ok()?.parse().ok());
+        number.map_or(Kind::Write, Kind::Select)
+    } else if is("multi") || is("exec") {
+        Kind::Bracket
+    } else if is("replconf") || is("publish") || is("spublish") {
+        Kind::Note
+    } else {
+        Kind::Write
+    }
+}
+
+/// Encodes lines of words as a log.
+#[cfg(test)]
+pub(crate) fn of_lines(lines: &[&str]) -> Vec<u8> {
+    let mut log = Vec::new();
+    for line in lines {
+        tanist_resp::encode_command(&mut log, &Vec::from_iter(line.split(' ').map(str::as_bytes)));
+    }
+    log
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn commands_are_the_same_however_the_log_is_cut() {
+        let log = of_lines(&[
+            "SELECT 3",
+            "multi",
+            "SET a 1",
+            "PING x",
+            "EXEC",
+            "PING TANIST-TIME:7",
+            "PUBLISH c m",
+        ]);
+        let time = Kind::Time(Timestamp { second: 7, slots: None });
+        let kinds =
+            [Kind::Select(3), Kind::Bracket, Kind::Write, Kind::Note, Kind::Bracket, time, Kind::Note];
+        let expected = Vec::from_iter(kinds.into_iter().zip([true, false, false, false, true, true, true]));
+        for size in 1..=log.len() {
+            let (mut scanner, mut rest, mut found) = (Scanner::default(), Vec::new(), Vec::new());
+            for piece in log.chunks(size) {
+                rest.extend(piece);
+                let visit = |command: Command<'_>| {
+                    found.push((command.kind, command.ends_entry));
+                    Ok(ControlFlow::Continue(()))
+                };
+                let length = scanner.scan(&rest, visit).unwrap().continue_value().unwrap();
+                rest.drain(..length);
+            }
+            assert_eq!((&found, rest.len()), (&expected, 0), "pieces of {size}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn random_bytes_do_not_panic(text in "([*$][-0-9]{1,2}\r\n|[a-z]{0,4}\r\n|ping|.){0,12}") {
+            let _ = Scanner::default().scan(text.as_bytes(), |_| Ok(ControlFlow::Continue(())));
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! The keys and functions of a point, after its logs have been applied.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Result, ensure};
+use tanist_rdb::{Dumped, Dumps};
+use tanist_resp::encode_command;
+use tanist_text::glob;
+use tanist_types::HashSlot;
+
+use super::replay::{Part, create_files, select};
+
+/// A key with its value.
+pub(super) struct Key {
+    pub(super) database: u32,
+    pub(super) name: Vec<u8>,
+    /// As `DUMP` returns it.
+    pub(super) payload: Vec<u8>,
+    /// When it expires, in milliseconds since 1970, or `0`.
+    expiry: String,
+}
+
+impl Key {
+    /// Returns the command that creates it. A key that has expired by then is deleted instead.
+    pub(super) fn command(&self) -> [&[u8]; 6] {
+        [b"RESTORE", &self.name, self.expiry.as_bytes(), &self.payload, b"REPLACE", b"ABSTTL"]
+    }
+}
+
+pub(super) struct Data<'a> {
+    /// Each part with the snapshot of its result.
+    snapshots: Vec<(&'a Part, PathBuf)>,
+    /// The patterns of the keys that count; all count without one.
+    pub(super) patterns: &'a [String],
+    /// The bytes of memory that the data has taken, with all keys of the parts.
+    pub(super) memory: u64,
+}
+
+/// What a pass over the data has found besides the keys that count.
+#[derive(Default)]
+pub(super) struct Rest {
+    /// The code of the function libraries; none if patterns select keys.
+    pub(super) functions: BTreeSet<Vec<u8>>,
+    /// The size of all names and payloads in the snapshots.
+    pub(super) bytes: u64,
+}
+
+impl<'a> Data<'a> {
+    /// Applies the logs, one after the other, so that memory for the largest shard is enough.
+    pub(super) fn of(parts: &'a [Part], patterns: &'a [String]) -> Result<Data<'a>> {
+        let mut data = Data { snapshots: Vec::new(), patterns, memory: 0 };
+        for part in parts {
+            let (snapshot, memory) = part.replay()?;
+            data.snapshots.push((part, snapshot));
+            data.memory += memory;
+        }
+        Ok(data)
+    }
+
+    pub(super) fn for_each(&self, mut visit: impl FnMut(&Key) -> Result<()>) -> Result<Rest> {
+        let mut rest = Rest::default();
+        for (part, path) in &self.snapshots {
+            let (mut file, mut dumps, mut database) =
+                (BufReader::with_capacity(1 << 18, File::open(path)?), Dumps::default(), 0);
+            while dumps.rest().is_none() {
+                let piece = file.fill_buf()?;
+                ensure!(!piece.is_empty(), "{} is incomplete", path.display());
+                let length = piece.len();
+                dumps.feed(piece);
+                file.consume(length);
+                while let Some(item) = dumps.next_item()? {
+                    match item {
+                        Dumped::Function(code) => {
+                            rest.functions.extend(self.patterns.is_empty().then_some(code))
+                        }
+                        Dumped::SelectDb(db) => database = db.0.into(),
+                        Dumped::Key { name, payload, expiry } => {
+                            rest.bytes += (name.len() + payload.len()) as u64;
+                            if self.counts(part, &name) {
+                                visit(&Key {
+                                    database,
+                                    name,
+                                    payload,
+                                    expiry: expiry.map_or(0, |at| at.0.max(1)).to_string(),
+                                })?;
+                            }
+                        }
+                    }
+                }
+            }
+        }
+        Ok(rest)
+    }
+
+    fn counts(&self, part: &Part, key: &[u8]) -> bool {
+        part.slots.as_ref().is_none_or(|slots| slots.contains(HashSlot::of(key)))
+            && (self.patterns.is_empty()
+                || self.patterns.iter().any(|pattern| glob::matches(pattern.as_bytes(), key)))
+    }
+
+    /// Writes the data as the append-only file of a new node with this `dir`.
+    pub(super) fn write_commands(&self, dir: &Path) -> Result<()> {
+        let (mut log, mut selected, mut bytes) = (create_files(dir, false)?, 0, Vec::new());
+        let rest = self.for_each(|key| {
+            bytes.clear();
+            if std::mem::replace(&mut selected, key.database) != key.database {
+                bytes = select(selected);
+            }
+            encode_command(&mut bytes, &key.command());
+            Ok(log.write_all(&bytes)?)
+        })?;
+        bytes.clear();
+        rest.functions
+            .iter()
+            .for_each(|code| encode_command(&mut bytes, &[b"FUNCTION", b"LOAD", b"REPLACE", code]));
+        Ok(log.write_all(&bytes).and_then(|()| log.flush())?)
+    }
+}

@@ -1,0 +1,238 @@
+//! Writes the data of a point to a running deployment with ordinary commands.
+//!
+//! The commands take the usual way to the replicas, the files and a running backup, and a repeated restore has the same
+//! result. The price is that clients can see a mixture of both states meanwhile.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use tanist_admin::account::Account;
+use tanist_admin::client::{Client, items};
+use tanist_admin::output::print_stderr;
+use tanist_advice::units::{Bytes, count, counted};
+use tanist_types::HashSlot;
+use twox_hash::XxHash3_128;
+
+use super::data::Data;
+use crate::progress::{self, Unit};
+use crate::source::{Layout, Shard, Source};
+
+/// Limits of a pipeline: its commands, and their bytes.
+const BATCH: (usize, usize) = (512, 4 << 20);
+/// Time limit of each reply. A primary may hold writes for a slow replica.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(120);
+/// Time for the replicas to confirm the last write, in milliseconds.
+const WAIT_MS: &str = "30000";
+
+/// What a restore would change.
+pub(super) struct Load<'a> {
+    data: &'a Data<'a>,
+    layout: &'a Layout,
+    /// The sorted fingerprints of the keys that it writes.
+    keys: Vec<u128>,
+    functions: BTreeSet<Vec<u8>>,
+}
+
+fn fingerprint(database: u32, key: &[u8]) -> u128 {
+    XxHash3_128::oneshot_with_seed(database.into(), key)
+}
+
+/// Returns the index of the shard that gets a key.
+fn shard_of(layout: &Layout, key: &[u8]) -> Result<usize> {
+    let slot = HashSlot::of(key);
+    let owns = |shard: &Shard| shard.slots.as_ref().is_none_or(|slots| slots.own.contains(slot));
+    layout
+        .shards
+        .iter()
+        .position(owns)
+        .with_context(|| format!("no shard of the cluster has slot {}", slot.number()))
+}
+
+impl<'a> Load<'a> {
+    /// Fails if the deployment cannot take the data.
+    pub(super) fn plan(data: &'a Data<'a>, layout: &'a Layout, account: &Account) -> Result<Load<'a>> {
+        ensure!(!layout.is_moving, "slots of the cluster are moving");
+        let (mut keys, mut needs) = (Vec::new(), vec![Needs::default(); layout.shards.len()]);
+        let rest = data.for_each(|key| {
+            keys.push(fingerprint(key.database, &key.name));
+            let needs = &mut needs[shard_of(layout, &key.name)?];
+            needs.bytes += (key.name.len() + key.payload.len()) as u64;
+            (needs.database, needs.largest) =
+                (needs.database.max(key.database), needs.largest.max(key.payload.len() as u64));
+            Ok(())
+        })?;
+        keys.sort_unstable();
+        ensure!(data.patterns.is_empty() || !keys.is_empty(), "no key of that point matches --keys");
+        for (shard, needs) in layout.shards.iter().zip(needs) {
+            let memory = (data.memory as f64 * needs.bytes as f64 / rest.bytes.max(1) as f64) as u64;
+            needs
+                .require(shard, memory, account)
+                .with_context(|| format!("{} cannot take the data", shard.primary))?;
+        }
+        Ok(Load { data, layout, keys, functions: rest.functions })
+    }
+
+    pub(super) fn summary(&self) -> String {
+        let Layout { name, shards, .. } = self.layout;
+        let present = count(shards.iter().map(|shard| shard.info.keys()).sum());
+        let primaries = Vec::from_iter(shards.iter().take(3).map(|shard| shard.primary.as_str())).join(", ");
+        let place = match &shards[..] {
+            [shard] if name.ends_with(&shard.primary) => name.clone(),
+            [_] => format!("{name} with the primary {primaries}"),
+            _ => format!(
+                "{name} with {} ({primaries}{})",
+                counted(shards.len(), "shard"),
+                if shards.len() > 3 { ", ..." } else { "" }
+            ),
+        };
+        let (keys, rest) = (
+            count(self.keys.len() as u64),
+            if self.data.patterns.is_empty() { "are deleted" } else { "stay" },
+        );
+        format!(
+            "{keys} keys of that point have not expired since{}. They are written to {place}, which has {present} keys now. \
+             Its other keys {rest}.",
+            if self.data.patterns.is_empty() { "" } else { ", and match --keys" }
+        )
+    }
+
+    /// Deletes the keys of a shard that the point lacks. Returns their number.
+    fn delete_others(&self, shard: &Shard, node: &mut Pipeline) -> Result<u64> {
+        let mut deleted = 0;
+        for database in shard.info.databases.keys() {
+            let mut cursor = b"0".to_vec();
+            loop {
+                node.select(*database)?;
+                node.finish()?;
+                let reply = node.client.request(&[b"SCAN", &*cursor, b"COUNT", b"1000"])?;
+                let [next, keys] = items(&reply) else { anyhow::bail!("the reply to SCAN is invalid") };
+                for key in items(keys).iter().filter_map(|key| key.as_bytes()) {
+                    if self.keys.binary_search(&fingerprint(*database, key)).is_err() {
+                        node.send(&[b"UNLINK", key])?;
+                        deleted += 1;
+                    }
+                }
+                cursor = next.as_bytes().unwrap_or(b"0").to_vec();
+                if cursor == b"0" {
+                    break;
+                }
+            }
+        }
+        Ok(deleted)
+    }
+}
+
+/// What the keys of one shard need.
+#[derive(Clone, Default)]
+struct Needs {
+    bytes: u64,
+    /// The highest database.
+    database: u32,
+    /// The size of the largest payload.
+    largest: u64,
+}
+
+impl Needs {
+    fn require(&self, shard: &Shard, memory: u64, account: &Account) -> Result<()> {
+        let mut node = account.connect(&shard.primary)?;
+        if self.database > 0 {
+            let selected = node.request(&["SELECT", &self.database.to_string()]);
+            selected.with_context(|| format!("it has no database {}", self.database))?;
+        }
+        let (limit, largest) =
+            (node.setting("proto-max-bulk-len")?.parse().unwrap_or(u64::MAX), Bytes(self.largest));
+        ensure!(
+            self.largest <= limit,
+            "a value has {largest}; raise proto-max-bulk-len and client-query-buffer-limit"
+        );
+        let limit = shard.info.max_memory;
+        ensure!(
+            limit == 0 || memory <= limit,
+            "its keys need about {}, and maxmemory is {}",
+            Bytes(memory),
+            Bytes(limit)
+        );
+        Ok(())
+    }
+}
+
+/// Changes the deployment. Returns the numbers of written and of deleted keys.
+pub(super) fn run(data: &Data<'_>, source: &mut Source) -> Result<(u64, u64)> {
+    // The operator may have taken a while to confirm.
+    let layout = source.layout()?.whole()?;
+    let load = Load::plan(data, &layout, source.account())?;
+    let nodes = layout.shards.iter().map(|shard| Pipeline::open(source.account(), &shard.primary));
+    let (mut nodes, mut deleted): (Vec<Pipeline>, u64) = (nodes.collect::<Result<_>>()?, 0);
+    for (shard, node) in layout.shards.iter().zip(&mut nodes).filter(|_| data.patterns.is_empty()) {
+        // This comes first, because it frees memory.
+        deleted += load.delete_others(shard, node).with_context(|| shard.primary.clone())?;
+        if shard.info.libraries > Some(0) {
+            node.send(&[b"FUNCTION", b"FLUSH"])?;
+        }
+        load.functions.iter().try_for_each(|code| node.send(&[b"FUNCTION", b"LOAD", b"REPLACE", code]))?;
+    }
+    let bar = progress::bar("writing".to_owned(), Unit::Keys, Some(load.keys.len() as u64));
+    data.for_each(|key| {
+        let node = &mut nodes[shard_of(&layout, &key.name)?];
+        bar.inc(1);
+        node.select(key.database).and_then(|()| node.send(&key.command()))
+    })?;
+    for (shard, node) in layout.shards.iter().zip(&mut nodes) {
+        node.finish()?;
+        let replicas = shard.replicas.len();
+        let confirmed = node.client.request(&["WAIT", &replicas.to_string(), WAIT_MS])?.as_int().unwrap_or(0);
+        if confirmed < replicas as i64 {
+            print_stderr(format_args!(
+                "warning: {confirmed} of the {replicas} replicas of {} have the data yet",
+                shard.primary
+            ));
+        }
+    }
+    let later = source.layout()?.whole()?;
+    ensure!(later.has_primaries_of(&layout), "a primary was replaced, or slots have moved");
+    let evicted = |layout: &Layout| layout.shards.iter().map(|shard| shard.info.evicted_keys).sum::<u64>();
+    let evicted = evicted(&later).saturating_sub(evicted(&layout));
+    ensure!(evicted == 0, "{} keys were evicted meanwhile. Raise maxmemory", count(evicted));
+    Ok((load.keys.len() as u64, deleted))
+}
+
+/// A connection to a primary that sends commands in batches.
+struct Pipeline {
+    client: Client,
+    address: String,
+    database: u32,
+    /// The commands and the bytes that are queued.
+    queued: (usize, usize),
+}
+
+impl Pipeline {
+    fn open(account: &Account, address: &str) -> Result<Pipeline> {
+        let client = account.connect(address)?;
+        client.set_timeout(Some(REPLY_TIMEOUT))?;
+        Ok(Pipeline { client, address: address.to_owned(), database: 0, queued: (0, 0) })
+    }
+
+    fn select(&mut self, database: u32) -> Result<()> {
+        if std::mem::replace(&mut self.database, database) != database {
+            self.send(&[b"SELECT", database.to_string().as_bytes()])?;
+            // After a refusal, the next commands would change another database.
+            self.finish()?;
+        }
+        Ok(())
+    }
+
+    fn send(&mut self, command: &[&[u8]]) -> Result<()> {
+        self.client.queue(command);
+        self.queued =
+            (self.queued.0 + 1, self.queued.1 + command.iter().map(|word| word.len()).sum::<usize>());
+        if self.queued.0 >= BATCH.0 || self.queued.1 >= BATCH.1 { self.finish() } else { Ok(()) }
+    }
+
+    /// Sends the queued commands, and fails at the first error reply.
+    fn finish(&mut self) -> Result<()> {
+        self.client
+            .complete(std::mem::take(&mut self.queued).0)
+            .with_context(|| format!("{} has failed", self.address))
+    }
+}

@@ -1,0 +1,226 @@
+//! Finds the snapshots and logs that lead to a point, and the shard from which each slot comes.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+use clap::Args;
+use tanist_replication::HeldSlots;
+use tanist_types::SlotSet;
+
+use super::replay::{Part, Stop};
+use super::search::{Found, Place, Query, search};
+use crate::archive::{Archive, Catalog, Cover, Timeline};
+use crate::list;
+use crate::time::Second;
+
+/// The clocks of two shards may differ by this many seconds. A slot that moves is then in neither at one second.
+const MAX_SKEW: i64 = 5;
+/// One command for a whole cluster, such as `FLUSHALL`, reaches all shards within this many seconds.
+const MAX_SPREAD: i64 = 10;
+/// How far `--before` looks back for the name of a command.
+const SEARCHED: Duration = Duration::from_secs(24 * 3600);
+
+#[derive(Args, Clone, Debug, Default)]
+#[group(multiple = false)]
+pub(crate) struct PointOptions {
+    /// The data as it was when this second began, such as '2027-01-05 14:31:07'; local time unless it ends in Z or an offset
+    /// [default: the newest point]
+    #[arg(long, value_name = "TIME", value_parser = Second::parse)]
+    at: Option<Second>,
+    /// The data just before the last command with this name, or before a place that `tanist backup search` has printed
+    #[arg(long, value_name = "COMMAND")]
+    before: Option<String>,
+}
+
+/// The files of a point.
+pub(crate) struct Point {
+    pub(crate) description: String,
+    /// Never empty.
+    pub(crate) parts: Vec<Part>,
+}
+
+impl PointOptions {
+    /// Downloads and checks all files of the point, into this directory.
+    pub(crate) fn download(&self, archive: &Archive, dir: &Path) -> Result<Point> {
+        let catalog = archive.catalog()?;
+        let location = &archive.store.location;
+        if let Some(damage) = catalog.damage.first().filter(|_| self.at.is_none()) {
+            bail!(
+                "{damage}. So the newest data may be missing. Name a time with --at; `tanist backup list` shows which there are"
+            );
+        }
+        ensure!(!catalog.timelines.is_empty(), "{location} has no backup");
+        let finder = Finder { archive, catalog: &catalog, dir };
+        let point = match (&self.at, &self.before) {
+            (Some(second), _) => finder.at(*second),
+            (None, Some(command)) => finder.before(command),
+            (None, None) => finder.newest(),
+        }?;
+        point.parts.iter().try_for_each(|part| part.download_snapshot(archive))?;
+        Ok(point)
+    }
+}
+
+/// The error about a second at which the archive lacks some slots.
+#[derive(Debug)]
+struct Lacking(SlotSet, Second);
+
+impl std::fmt::Display for Lacking {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(
+            f,
+            "the archive lacks the slots {} at {}; `tanist backup list` shows what it has",
+            self.0, self.1
+        )
+    }
+}
+
+struct Finder<'a> {
+    archive: &'a Archive,
+    catalog: &'a Catalog,
+    dir: &'a Path,
+}
+
+impl Finder<'_> {
+    fn at(&self, second: Second) -> Result<Point> {
+        let mut lacking = None;
+        for cover in self.catalog.covers(second) {
+            match self.of_cover(&cover, Vec::new()) {
+                Err(error) if error.is::<Lacking>() => lacking = lacking.or(Some(error)),
+                parts => return Ok(Point { description: format!("the data of {second}"), parts: parts? }),
+            }
+        }
+        Err(lacking.unwrap_or_else(|| {
+            anyhow::anyhow!("the archive lacks {second}. {}", list::nearest(self.catalog, second))
+        }))
+    }
+
+    fn newest(&self) -> Result<Point> {
+        let cover =
+            self.catalog.newest().context("the archive has no point with all shards of its cluster")?;
+        let description = |second: Second| format!("the newest data, of {second}");
+        if cover.assigned().is_none() || !cover.timelines[0].has_log() {
+            let parts = match cover.timelines[..] {
+                // The log of a group may continue after its last timestamp.
+                [timeline] if timeline.has_log() => vec![self.part(timeline, Stop::End)?],
+                _ => self.of_cover(&cover, Vec::new())?,
+            };
+            return Ok(Point { description: description(cover.second), parts });
+        }
+        let mut attempts = (0..=MAX_SKEW)
+            .map(|back| cover.second.plus(-back))
+            .map(|second| self.at(second).map(|point| Point { description: description(second), ..point }));
+        match attempts.next().expect("the range is not empty") {
+            Err(error) if error.is::<Lacking>() => attempts.flatten().next().ok_or(error),
+            result => result,
+        }
+    }
+
+    fn before(&self, command: &str) -> Result<Point> {
+        let found = match Place::parse(command) {
+            Some(place) => vec![place.find(self.archive, self.catalog)?],
+            None => self.last_on_each_shard(command)?,
+        };
+        let first = found.iter().min_by_key(|one| one.second).context("there is no such command")?;
+        let description = format!("the data just before `{}` at {}", first.command, first.second);
+        let mut parts = Vec::new();
+        for one in &found {
+            parts.push(self.part(one.place.timeline(self.catalog)?, Stop::Offset(one.place.offset))?);
+        }
+        if parts[0].held.is_some() {
+            let covers = self.catalog.covers(first.second);
+            let cover = covers
+                .iter()
+                .find(|cover| cover.timelines[0].has_log())
+                .context("the archive lacks that second")?;
+            parts = self.of_cover(cover, parts)?;
+        }
+        Ok(Point { description, parts })
+    }
+
+    /// Returns the last command with this name, and those that other shards have got just before.
+    fn last_on_each_shard(&self, name: &str) -> Result<Vec<Found>> {
+        let is_name = !name.is_empty() && name.chars().all(|c| c.is_ascii_alphabetic());
+        ensure!(
+            is_name,
+            "--before needs the name of a command, or a place that `tanist backup search` has printed"
+        );
+        let until = self
+            .catalog
+            .timelines
+            .iter()
+            .map(|timeline| *timeline.seconds().end())
+            .max()
+            .unwrap_or(Second(0));
+        let query = Query { commands: &[name.to_owned()], keys: &[], seconds: until.minus(SEARCHED)..=until };
+        let last = search(self.archive, self.catalog, &query, 1)?.pop().with_context(|| {
+            format!("the last day of the archived log has no {name}. `tanist backup search --since TIME` looks further back")
+        })?;
+        let query = Query { seconds: last.second.plus(-MAX_SPREAD)..=last.second, ..query };
+        let mut found = vec![last];
+        for timeline in self.catalog.timelines.iter().filter(|timeline| timeline.first().slots.is_some()) {
+            let others = Catalog { timelines: vec![timeline.clone()], damage: Vec::new() };
+            if found.iter().all(|one| one.shard != timeline.first().shard) {
+                found.extend(search(self.archive, &others, &query, 1)?);
+            }
+        }
+        Ok(found)
+    }
+
+    /// Adds parts until each slot has one. A slot comes from the `given` part that serves it, or else from the shard that serves
+    /// it at the second of the cover, from one that is handing it over, or from the next one that serves it.
+    fn of_cover(&self, cover: &Cover<'_>, given: Vec<Part>) -> Result<Vec<Part>> {
+        let at = |second: Second| move |timeline: &&Timeline| self.part(timeline, Stop::Second(second));
+        let Some(assigned) = cover.assigned() else {
+            return cover.timelines.iter().map(at(cover.second)).collect();
+        };
+        let mut choice = Choice { parts: given, taken: SlotSet::new() };
+        choice.take(|held| &held.served);
+        for second in (0..=MAX_SKEW).map(|later| cover.second.plus(later)) {
+            if second > cover.second && assigned.is_subset(&choice.taken) {
+                break;
+            }
+            let owner = cover.timelines[0].first().owner;
+            let is_like =
+                |other: &Cover<'_>| other.timelines[0].has_log() && other.timelines[0].first().owner == owner;
+            let later = self
+                .catalog
+                .covers(second)
+                .into_iter()
+                .find(is_like)
+                .filter(|_| cover.timelines[0].has_log());
+            let timelines = if second == cover.second {
+                &cover.timelines[..]
+            } else {
+                later.as_ref().map_or(&[][..], |it| &it.timelines)
+            };
+            choice.parts.extend(timelines.iter().map(at(second)).collect::<Result<Vec<Part>>>()?);
+            choice.take(|held| &held.served);
+            choice.take(|held| &held.released);
+        }
+        ensure!(assigned.is_subset(&choice.taken), Lacking(assigned.without(&choice.taken), cover.second));
+        choice.parts.retain(|part| part.slots.as_ref().is_some_and(|slots| !slots.is_empty()));
+        Ok(choice.parts)
+    }
+
+    fn part(&self, timeline: &Timeline, stop: Stop) -> Result<Part> {
+        Part::download_log(self.archive, timeline, stop, self.dir)
+    }
+}
+
+/// Parts, of which each has got the slots that no earlier one has.
+struct Choice {
+    parts: Vec<Part>,
+    taken: SlotSet,
+}
+
+impl Choice {
+    fn take(&mut self, offered: impl Fn(&HeldSlots) -> &SlotSet) {
+        for part in &mut self.parts {
+            let new = part.held.as_ref().map(|held| offered(held).without(&self.taken)).unwrap_or_default();
+            self.taken = self.taken.union(&new);
+            part.slots = Some(part.slots.take().unwrap_or_default().union(&new));
+        }
+    }
+}

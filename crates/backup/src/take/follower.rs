@@ -1,0 +1,329 @@
+//! Follows the log of one shard as an observer, from one primary to the next, and adds a snapshot from time to time.
+
+use std::io::{BufRead as _, ErrorKind};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::{self, sleep};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail, ensure};
+use tanist_advice::units::{Bytes, count};
+use tanist_replication::{Ack, Observer, PsyncReply, PsyncRequest, put_ack};
+use tanist_types::LogPos;
+
+use super::cutter::{Cut, Cutter};
+use super::follow::Shared;
+use super::health::log;
+use super::snapshot::{Fetch, Position, donors};
+use super::wire::Link;
+use super::writer::Writer;
+use crate::archive::{Gap, LogStart, Manifest, Slots, Trailer, unique_name};
+use crate::source::Shard;
+use crate::time::Second;
+
+/// How often a follower checks whether it is to end or to change its primary.
+const POLL: Duration = Duration::from_millis(200);
+/// Time limit of the handshake.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
+/// A primary sends a timestamp in each second. After this time without a byte, the connection is opened again.
+const SILENCE: Duration = Duration::from_secs(5);
+const ACK_PERIOD: Duration = Duration::from_secs(1);
+/// The first and the longest pause after a snapshot has failed.
+const SNAPSHOT_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(300)];
+/// Compressed bytes of all shards that wait for the store. With more, the log is left in the backlogs of the nodes.
+const MAX_WAITING: u64 = 128 << 20;
+
+/// How a timeline begins or continues.
+struct Start {
+    /// Its next segment.
+    next: Trailer,
+    /// The snapshot at its beginning, if it is new.
+    fetch: Option<Fetch>,
+    /// The second of its newest snapshot, if it has one.
+    snapshot: Option<Second>,
+}
+
+/// Why a timeline is no longer followed.
+enum End {
+    Stopped,
+    /// Another process has written its next segment.
+    Overtaken,
+    /// The primary cannot continue it, for this reason.
+    Broken(String),
+}
+
+pub(super) struct Follower<'a> {
+    pub(super) shared: &'a Shared<'a>,
+    /// The id of the shard.
+    pub(super) id: String,
+}
+
+impl Follower<'_> {
+    /// Returns when the shard has left the cluster, or the process no longer follows.
+    pub(super) fn run(&self) {
+        let health = self.shared.health;
+        // Only the first snapshot after a gap records it.
+        let (mut gap, mut may_continue, mut asks_replica) = (None, true, true);
+        let mut pause = SNAPSHOT_PAUSES[0];
+        while let Some(shard) = self.shared.await_shard(&self.id) {
+            let start = if may_continue { self.resume(&mut gap) } else { Ok(None) };
+            let start = start.and_then(|start| start.map_or_else(|| self.begin(&shard, asks_replica), Ok));
+            let (end, newest) = match start {
+                Ok(start) => self.follow(start, gap.as_ref()),
+                Err(error) => {
+                    health.fail(&error);
+                    (End::Overtaken, None)
+                }
+            };
+            // A replica may lag beyond the backlog, or have another history.
+            asks_replica = newest.is_some() || !asks_replica;
+            gap = gap.filter(|_| newest.is_none());
+            match end {
+                End::Stopped => break,
+                End::Overtaken => may_continue |= newest.is_some(),
+                End::Broken(cause) => {
+                    if let Some(since) = newest {
+                        let name = shard.name();
+                        health.note_gap(format_args!(
+                            "{name} has a gap in its backup from {since} on, because {cause}"
+                        ));
+                        gap = Some(Gap { since, cause });
+                    } else {
+                        health.fail(&anyhow::anyhow!(
+                            "the backup of {} cannot begin, because {cause}",
+                            shard.name()
+                        ));
+                    }
+                    may_continue = false;
+                }
+            }
+            // Each attempt costs a node a snapshot.
+            if newest.is_none() {
+                self.shared.pause(&self.id, pause);
+            }
+            pause = if newest.is_some() { SNAPSHOT_PAUSES[0] } else { SNAPSHOT_PAUSES[1].min(2 * pause) };
+        }
+        health.set_newest(&self.id, None);
+    }
+
+    /// Returns the end of the shard's last timeline in the archive, if it can be continued.
+    fn resume(&self, gap: &mut Option<Gap>) -> Result<Option<Start>> {
+        let catalog = self.shared.archive.catalog()?;
+        let timeline = catalog.open_timeline(self.shared.owner, &self.id);
+        let since = timeline.map_or_else(Second::now, |timeline| *timeline.seconds().end());
+        self.shared.health.set_newest(&self.id, Some(since));
+        let Some(timeline) = timeline else { return Ok(None) };
+        let Some(tail) = timeline.tail.clone().filter(|_| !timeline.is_damaged) else {
+            let cause = "the end of the archived log is damaged".to_owned();
+            self.shared
+                .health
+                .note_gap(format_args!("the backup has a gap from {since} on, because {cause}"));
+            *gap = Some(Gap { since, cause });
+            return Ok(None);
+        };
+        let next = Trailer { number: tail.number + 1, start: tail.end, ..tail };
+        Ok(Some(Start { next, fetch: None, snapshot: Some(timeline.last().second) }))
+    }
+
+    fn begin(&self, shard: &Shard, asks_replica: bool) -> Result<Start> {
+        let fetch = self.fetch(shard, asks_replica)?;
+        let Position { replication_id, offset } = fetch.position.clone();
+        let next = Trailer {
+            timeline: unique_name()?,
+            number: 0,
+            start: offset,
+            end: offset,
+            replication_id,
+            timestamp: None,
+        };
+        Ok(Start { next, fetch: Some(fetch), snapshot: None })
+    }
+
+    fn fetch(&self, shard: &Shard, asks_replica: bool) -> Result<Fetch> {
+        let account = self.shared.account;
+        let donor = asks_replica.then(|| donors(shard, account).next()).flatten();
+        Fetch::begin(account, donor.as_ref().unwrap_or(&shard.primary))
+    }
+
+    /// Follows one timeline. Also returns the last second to which it leads, if it has a snapshot.
+    fn follow(&self, start: Start, gap: Option<&Gap>) -> (End, Option<Second>) {
+        let Start { next, fetch, snapshot } = start;
+        let Shared { archive, health, .. } = self.shared;
+        let (writer, has_snapshot) = (Writer::default(), AtomicBool::new(snapshot.is_some()));
+        let (timeline, mut cutter) = (next.timeline.clone(), Cutter::new(next));
+        let stored = |trailer: &Trailer| {
+            if has_snapshot.load(Ordering::Relaxed) {
+                health.set_newest(&self.id, trailer.second());
+            }
+        };
+        let snapshots =
+            Snapshots { follower: self, writer: &writer, timeline: &timeline, has_snapshot: &has_snapshot };
+        let end = thread::scope(|scope| {
+            scope.spawn(|| writer.run(archive, health, stored));
+            scope.spawn(|| snapshots.run(fetch, snapshot, gap));
+            let end = self.read_log(&mut cutter, &writer);
+            writer.close();
+            end
+        });
+        (end, cutter.end().second().filter(|_| has_snapshot.into_inner()))
+    }
+
+    fn read_log(&self, cutter: &mut Cutter, writer: &Writer) -> End {
+        let Shared { health, archive, .. } = self.shared;
+        let mut pause = Duration::ZERO;
+        loop {
+            let Some(shard) = self.shared.shard(&self.id) else { return End::Stopped };
+            if !writer.is_open() {
+                return End::Overtaken;
+            }
+            let before = cutter.end().end;
+            let result = match health.counts().waiting_bytes > MAX_WAITING / 2 {
+                true => Err(anyhow::anyhow!("{} takes the log too slowly", archive.store.location)),
+                false => self.read_connection(&shard, cutter, writer),
+            };
+            let flushed = cutter.interrupt(|cut| writer.push(cut, health));
+            match flushed.and(result) {
+                Ok(Some(refusal)) => return End::Broken(refusal),
+                Ok(None) => {}
+                Err(error) => health.fail(&error.context(format!("cannot read the log of {}", shard.name()))),
+            }
+            // The backlog is short, so the next primary must be found soon.
+            self.shared.request_layout();
+            pause = if cutter.end().end > before { POLL / 4 } else { (2 * pause).clamp(POLL / 4, POLL) };
+            sleep(pause);
+        }
+    }
+
+    /// Reads the log from the primary, until another connection is needed. Returns the reason if it cannot continue.
+    fn read_connection(&self, shard: &Shard, cutter: &mut Cutter, writer: &Writer) -> Result<Option<String>> {
+        let (Shared { health, account, .. }, primary) = (self.shared, &shard.primary);
+        let mut link = Link::connect(account, primary, REPLY_TIMEOUT)?;
+        observe(&mut link, primary)?;
+        let Trailer { replication_id, end, .. } = cutter.end();
+        let request = PsyncRequest::From {
+            id: replication_id.parse().ok().context("invalid replication id")?,
+            pos: LogPos(*end),
+        };
+        let mut new_id = match link.psync(request)? {
+            PsyncReply::Continue { id, .. } => id.map(|id| id.to_string()),
+            PsyncReply::Refused(why) | PsyncReply::NotNow(why) => match why.split_once(' ') {
+                Some((code, why)) if code[1..] == *Observer::NO_LOG => {
+                    return Ok(Some(why.replace("this node", primary)));
+                }
+                _ => bail!("{primary} replies {why}"),
+            },
+            other => bail!("{primary} replies {other:?}"),
+        };
+        link.client().set_timeout(Some(POLL))?;
+        let [mut received, mut acknowledged, mut checked] = [Instant::now(); 3];
+        let mut is_urgent = true;
+        loop {
+            match link.input.fill_buf() {
+                Ok([]) => bail!("{primary} has closed the connection"),
+                Ok(bytes) => {
+                    // With quorum commit, the first byte shows that the promotion of this primary is committed.
+                    if let Some(id) = new_id.take() {
+                        cutter.set_replication_id(id);
+                        log(format_args!("following the log of {} on {primary}", shard.name()));
+                    }
+                    let (length, emit) = (bytes.len(), |cut: Cut<'_>| writer.push(cut, health));
+                    if cutter.feed(bytes, is_urgent, emit)? {
+                        self.shared.note_write();
+                    }
+                    link.input.consume(length);
+                    received = Instant::now();
+                }
+                Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => {
+                    ensure!(received.elapsed() < SILENCE, "{primary} commits nothing");
+                }
+                Err(error) => {
+                    return Err(error).with_context(|| format!("the connection to {primary} has failed"));
+                }
+            }
+            if checked.elapsed() >= POLL {
+                (checked, is_urgent) =
+                    (Instant::now(), writer.is_awaited() || self.shared.has_recent_write());
+                let is_current = self.shared.shard(&self.id).is_some_and(|now| now.primary == *primary);
+                if !is_current || !writer.is_open() || health.counts().waiting_bytes > MAX_WAITING {
+                    return Ok(None);
+                }
+            }
+            if acknowledged.elapsed() >= ACK_PERIOD {
+                let mut ack = Vec::new();
+                put_ack(&mut ack, Ack { applied: LogPos(cutter.end().end), ..Ack::default() });
+                link.send(&ack)?;
+                acknowledged = Instant::now();
+            }
+        }
+    }
+}
+
+/// Announces a connection as that of an observer. Fails if the node has none.
+pub(super) fn observe(link: &mut Link, primary: &str) -> Result<()> {
+    let request = ["REPLCONF", "capa", "psync2", Observer::OPTION, Observer::Backup.word()];
+    match link.client().request(&request) {
+        Err(error) if error.to_string().contains("Unrecognized REPLCONF") => bail!(
+            "{primary} cannot send its log to a backup: Redis, Valkey and earlier releases of Tanist lack that. Leave out \
+             --follow, or upgrade it"
+        ),
+        reply => reply.map(drop).with_context(|| format!("{primary} refuses REPLCONF")),
+    }
+}
+
+/// Adds the snapshots of one timeline.
+struct Snapshots<'a> {
+    follower: &'a Follower<'a>,
+    writer: &'a Writer,
+    timeline: &'a str,
+    has_snapshot: &'a AtomicBool,
+}
+
+impl Snapshots<'_> {
+    fn run(&self, mut first: Option<Fetch>, newest: Option<Second>, mut gap: Option<&Gap>) {
+        let Follower { shared, id } = self.follower;
+        let wait = newest.map_or(Duration::ZERO, |newest| shared.interval.saturating_sub(newest.age()));
+        let (mut due, mut pause, mut asks_replica) = (Instant::now() + wait, SNAPSHOT_PAUSES[0], true);
+        while let Some(shard) = shared.shard(id).filter(|_| self.writer.is_open()) {
+            if Instant::now() < due {
+                sleep(POLL);
+                continue;
+            }
+            let fetch = first.take().map_or_else(|| self.follower.fetch(&shard, asks_replica), Ok);
+            match fetch.and_then(|fetch| self.add(fetch, &shard, gap)) {
+                Ok(()) => {
+                    (due, pause, asks_replica, gap) =
+                        (Instant::now() + shared.interval, SNAPSHOT_PAUSES[0], true, None)
+                }
+                Err(error) => {
+                    shared.health.fail(&error.context(format!("cannot add a snapshot of {}", shard.name())));
+                    (due, pause, asks_replica) =
+                        (Instant::now() + pause, SNAPSHOT_PAUSES[1].min(2 * pause), !asks_replica);
+                }
+            }
+        }
+    }
+
+    fn add(&self, fetch: Fetch, shard: &Shard, gap: Option<&Gap>) -> Result<()> {
+        let Follower { shared, id } = self.follower;
+        let snapshot = fetch.spool(shared.scratch)?;
+        let (start, time) = self.writer.place(&snapshot.position)?;
+        let slots =
+            time.slots.zip(shard.slots.clone()).map(|(held, slots)| Slots { own: held.served, ..slots });
+        let manifest = Manifest {
+            owner: shared.owner,
+            timeline: self.timeline.to_owned(),
+            shard: id.clone(),
+            second: Second(time.second),
+            file: snapshot.upload(shared.archive)?,
+            log: Some(LogStart { database: snapshot.contents.database, ..start }),
+            slots,
+            gap: gap.cloned(),
+        };
+        shared.archive.add(&manifest)?;
+        if !self.has_snapshot.swap(true, Ordering::Relaxed) {
+            shared.health.set_newest(id, Some(manifest.second));
+        }
+        let (name, keys, size) = (shard.name(), count(manifest.file.keys), Bytes(manifest.file.bytes));
+        log(format_args!("added a snapshot of {name} from {}: {keys} keys, {size}", snapshot.address));
+        Ok(())
+    }
+}

@@ -1,0 +1,88 @@
+//! What a following backup reports: its log lines and its metrics.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use tanist_admin::output::{print_progress, print_stderr};
+use tanist_metrics::BackupCounts;
+
+use crate::time::Second;
+
+/// A failure is logged at most once in this time.
+const REPEAT: Duration = Duration::from_secs(60);
+
+struct State {
+    counts: BackupCounts,
+    /// For each shard that is followed, the newest second to which the archive leads.
+    newest: BTreeMap<String, Second>,
+    /// That second while no shard is followed.
+    known: Second,
+    logged: BTreeMap<String, Instant>,
+}
+
+pub(super) struct Health(Mutex<State>);
+
+pub(super) fn log(text: impl Display) {
+    print_progress(format_args!("{} {text}", Second::now()));
+}
+
+impl Health {
+    pub(super) fn new() -> Health {
+        let (counts, newest, logged) = Default::default();
+        Health(Mutex::new(State { counts, newest, known: Second::now(), logged }))
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Counts and logs a failure of a step that will be repeated.
+    pub(super) fn fail(&self, error: &anyhow::Error) {
+        let (mut state, text) = (self.state(), format!("{error:#}"));
+        state.counts.failures += 1;
+        state.logged.retain(|_, at| at.elapsed() < REPEAT);
+        // Times and numbers of segments differ between repetitions.
+        let kind = text.replace(|c: char| c.is_ascii_digit(), "");
+        if !state.logged.contains_key(&kind) {
+            state.logged.insert(kind, Instant::now());
+            drop(state);
+            print_stderr(format_args!("{} warning: {text}", Second::now()));
+        }
+    }
+
+    pub(super) fn note_gap(&self, text: impl Display) {
+        self.state().counts.gaps += 1;
+        print_stderr(format_args!("{} warning: {text}", Second::now()));
+    }
+
+    /// Records the newest point of a shard; `None` if it is no longer followed.
+    pub(super) fn set_newest(&self, shard: &str, second: Option<Second>) {
+        let mut state = self.state();
+        state.known = state.newest.values().copied().min().unwrap_or(state.known);
+        match second {
+            Some(second) => state.newest.insert(shard.to_owned(), second),
+            None => state.newest.remove(shard),
+        };
+    }
+
+    /// Records whether this process follows the log, and the newest point in the archive.
+    pub(super) fn set_active(&self, is_active: bool, newest: Option<Second>) {
+        let mut state = self.state();
+        (state.counts.is_active, state.known) = (is_active, newest.unwrap_or(state.known));
+    }
+
+    pub(super) fn add_waiting(&self, bytes: i64) {
+        let counts = &mut self.state().counts;
+        counts.waiting_bytes = counts.waiting_bytes.saturating_add_signed(bytes);
+    }
+
+    pub(super) fn counts(&self) -> BackupCounts {
+        let state = self.state();
+        BackupCounts {
+            newest_point_age: state.newest.values().min().unwrap_or(&state.known).age(),
+            ..state.counts
+        }
+    }
+}

@@ -1,0 +1,189 @@
+//! Uploads the segments of one timeline in order, and finds the place of a snapshot in them.
+
+use std::collections::VecDeque;
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::thread::sleep;
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+use bytes::Bytes;
+use tanist_replication::Timestamp;
+
+use super::cutter::Cut;
+use super::health::Health;
+use super::snapshot::Position;
+use crate::archive::{Archive, LogStart, Trailer};
+
+/// Number of stored segments among which a snapshot can be placed. Under load, that is several hours.
+const MAX_REMEMBERED: usize = 20_000;
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+struct Described {
+    trailer: Trailer,
+    times: Vec<(u64, Timestamp)>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Stage {
+    #[default]
+    Open,
+    /// No further segment follows.
+    Closing,
+    Ended,
+}
+
+#[derive(Default)]
+struct State {
+    /// The first one stays until it is stored.
+    waiting: VecDeque<(Described, Bytes)>,
+    stored: VecDeque<Described>,
+    stage: Stage,
+    /// Whether a snapshot waits for the next timestamp.
+    is_awaited: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Writer {
+    state: Mutex<State>,
+    changed: Condvar,
+}
+
+impl Writer {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn change<R>(&self, change: impl FnOnce(&mut State) -> R) -> R {
+        let result = change(&mut self.state());
+        self.changed.notify_all();
+        result
+    }
+
+    pub(super) fn push(&self, cut: Cut<'_>, health: &Health) -> Result<()> {
+        let bytes = cut.trailer.encode(cut.entries)?;
+        self.change(|state| {
+            if state.stage != Stage::Ended {
+                health.add_waiting(bytes.len() as i64);
+                state
+                    .waiting
+                    .push_back((Described { trailer: cut.trailer.clone(), times: cut.times }, bytes));
+            }
+        });
+        Ok(())
+    }
+
+    /// Lets [`Writer::run`] return when all is stored.
+    pub(super) fn close(&self) {
+        self.change(|state| {
+            state.stage = if state.stage == Stage::Open { Stage::Closing } else { state.stage }
+        });
+    }
+
+    pub(super) fn is_open(&self) -> bool {
+        self.state().stage == Stage::Open
+    }
+
+    pub(super) fn is_awaited(&self) -> bool {
+        self.state().is_awaited
+    }
+
+    /// Stores the segments, and tries each until it succeeds. Also returns when another process has continued the timeline.
+    pub(super) fn run(&self, archive: &Archive, health: &Health, stored: impl Fn(&Trailer)) {
+        let is_idle = |state: &mut State| state.waiting.is_empty() && state.stage == Stage::Open;
+        let next = || {
+            let state =
+                self.changed.wait_while(self.state(), is_idle).unwrap_or_else(PoisonError::into_inner);
+            state.waiting.front().map(|(segment, bytes)| (segment.trailer.clone(), bytes.clone()))
+        };
+        while let Some((trailer, bytes)) = next() {
+            match archive.store.write_new(&trailer.name(), &bytes) {
+                Ok(true) => {
+                    health.add_waiting(-(bytes.len() as i64));
+                    stored(&trailer);
+                    self.change(|state| {
+                        let segment = state.waiting.pop_front().map(|(segment, _)| segment);
+                        state.stored.extend(segment);
+                        state.stored.drain(..state.stored.len().saturating_sub(MAX_REMEMBERED));
+                    });
+                }
+                Ok(false) => break,
+                Err(error) => {
+                    health.fail(&error);
+                    sleep(RETRY_PAUSE);
+                }
+            }
+        }
+        self.change(|state| {
+            state.stage = Stage::Ended;
+            state.waiting.drain(..).for_each(|(_, bytes)| health.add_waiting(-(bytes.len() as i64)));
+        });
+    }
+
+    /// Waits until the log is stored up to the first timestamp after a snapshot, and returns both. Since an observer gets
+    /// only committed entries, those in the snapshot are committed then. Fails if the snapshot is not of this log.
+    pub(super) fn place(&self, snapshot: &Position) -> Result<(LogStart, Timestamp)> {
+        let mut state = self.state();
+        state.is_awaited = true;
+        let result = loop {
+            match place(&state.stored, snapshot).transpose() {
+                Some(result) => break result,
+                None if state.stage == Stage::Ended => break Err(anyhow::anyhow!("its timeline has ended")),
+                None => state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner),
+            }
+        };
+        state.is_awaited = false;
+        result
+    }
+}
+
+/// Returns `None` until the segments reach far enough.
+fn place(stored: &VecDeque<Described>, snapshot: &Position) -> Result<Option<(LogStart, Timestamp)>> {
+    let offset = snapshot.offset;
+    let mut later = stored.iter().skip_while(|segment| segment.trailer.end <= offset).peekable();
+    let Some(Described { trailer, .. }) = later.peek() else { return Ok(None) };
+    // One replication id has one history, so a segment that was received under it proves all earlier bytes.
+    let proves = |segment: &Described| {
+        segment.trailer.end >= offset && segment.trailer.replication_id == snapshot.replication_id
+    };
+    if trailer.start > offset || !stored.iter().any(proves) {
+        bail!("it does not fit the archived log, as after a failover");
+    }
+    let start = LogStart { offset, segment: trailer.number, skip: offset - trailer.start, database: 0 };
+    Ok(later
+        .flat_map(|segment| &segment.times)
+        .find(|(at, _)| *at >= offset)
+        .map(|(_, time)| (start, time.clone())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn snapshot_is_placed_only_in_the_log_of_its_replication_id() {
+        let segment = |number: u64, id: &str, time: Option<u64>| Described {
+            trailer: Trailer {
+                number,
+                start: number * 100,
+                end: number * 100 + 100,
+                replication_id: id.into(),
+                ..Trailer::default()
+            },
+            times: time.map(|at| (at, Timestamp { second: at as i64, slots: None })).into_iter().collect(),
+        };
+        let stored =
+            VecDeque::from([segment(1, "a", Some(150)), segment(2, "b", Some(290)), segment(3, "b", None)]);
+        let placed = |id: &str, offset| match place(&stored, &Position { replication_id: id.into(), offset })
+        {
+            Ok(Some((start, time))) => format!("{}+{} at {time}", start.segment, start.skip),
+            Ok(None) => "later".to_owned(),
+            Err(_) => "never".to_owned(),
+        };
+        assert_eq!(
+            [placed("a", 150), placed("a", 160), placed("a", 200)],
+            ["1+50 at 150", "1+60 at 290", "2+0 at 290"]
+        );
+        assert_eq!([placed("b", 310), placed("b", 400), placed("b", 500)], ["later"; 3]);
+        assert_eq!([placed("a", 210), placed("c", 150), placed("a", 99)], ["never"; 3]);
+    }
+}

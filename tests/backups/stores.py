@@ -1,0 +1,223 @@
+#!/usr/bin/env python3
+"""Tests backups with a real S3 server, with Redis and Valkey, and with the changes of a deployment.
+
+Usage: stores.py PROGRAM SEAWEEDFS VALKEY [CASE]...
+
+Needs redis-server and zstd. It runs in a network of its own, with only loopback.
+"""
+
+import base64
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+import time
+import urllib.request
+
+from lab import ROOT
+from lab.processes import Machine, Member, isolate_network, wait
+from lab.resp import Link
+from places import KEY, S3, SECRET, Site, call, time_text
+
+ALONE = ["--nodes", 1, "--sentinels", 1]
+
+
+def fill(port, count, size=10):
+    link = Link(port)
+    with link.sock:
+        link.send_all([["SET", f"key:{i}", os.urandom(size)] for i in range(count)], 60)
+        assert {link.reply() for _ in range(count)} == {b"+OK"}
+
+
+def metric(name):
+    with urllib.request.urlopen("http://127.0.0.1:9124/metrics", timeout=20) as page:
+        return float(re.search(f"^tanist_backup_{name} (.*)$", page.read().decode(), re.MULTILINE)[1])
+
+
+def await_now(site, archive):
+    site.await_point(archive, int(time.time()) + 1)
+
+
+def large_snapshot_goes_to_s3_in_parts(site, seaweedfs, _):
+    S3(site, seaweedfs)
+    site.up("group", 7000, *ALONE)
+    fill(7000, 300, 100_000)
+    before = call(7000, "GET", "key:299")
+    wrong = site.tanist("backup", "--to", "s3://bucket/a", "--dir", "group", status=2, AWS_SECRET_ACCESS_KEY="mistyped")
+    assert "403" in wrong and "mistyped" not in wrong, wrong
+    assert "NoSuchBucket" in site.tanist("backup", "--to", "s3://absent/a", "--dir", "group", status=2)
+    encryption = {"AWS_SERVER_SIDE_ENCRYPTION": "sse-c", "AWS_SSE_CUSTOMER_KEY_BASE64": base64.b64encode(os.urandom(32)).decode()}
+    site.tanist("backup", "--to", "s3://bucket/secret", "--dir", "group", **encryption)
+    site.tanist("backup", "verify", "s3://bucket/secret", **encryption)
+    site.tanist("backup", "verify", "s3://bucket/secret", status=2)
+
+    (site.machine.directory / ".aws").mkdir()
+    profile = f"\ufeff[ops]\r\naws_access_key_id = {KEY}\r\naws_secret_access_key = {SECRET}\r\n"
+    (site.machine.directory / ".aws/credentials").write_text(profile)
+    site.environment |= {"AWS_PROFILE": "ops", "AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}
+    site.tanist("backup", "--to", "s3://bucket/a", "--dir", "group")
+    call(7000, "FLUSHALL")
+    site.tanist("restore", "s3://bucket/a", "--dir", "group", "--yes")
+    assert (call(7000, "DBSIZE"), call(7000, "GET", "key:299")) == (b"300", before)
+
+
+def listing_continues_after_a_thousand_objects(site, seaweedfs, _):
+    S3(site, seaweedfs)
+    site.up("group", 7000, *ALONE)
+    # They sort before the first snapshot.
+    others = site.machine.directory / "snapshots"
+    others.mkdir()
+    for i in range(1100):
+        (others / f"0-{i}").write_text("x")
+    copy = [seaweedfs, "filer.copy", others, "http://127.0.0.1:8888/buckets/bucket/a/"]
+    subprocess.run(copy, check=True, capture_output=True)
+    site.tanist("backup", "--to", "s3://bucket/a", "--dir", "group")
+    assert len(site.listing("s3://bucket/a")["ranges"]) == 1
+
+
+def frozen_store_delays_only_the_backup(site, seaweedfs, _):
+    store = S3(site, seaweedfs)
+    site.up("group", 7000, "--quorum-commit")
+    site.follow("s3://bucket/a", "group", "--listen", "127.0.0.1:9124")
+    await_now(site, "s3://bucket/a")
+    store.process.send_signal(signal.SIGSTOP)
+    fill(7000, 300, 100_000)
+    wait("an old point", lambda: metric("newest_point_age_seconds") > 5 and metric("waiting_bytes") > 25e6)
+    site.tanist("failover", "--dir", "group")
+    [primary] = site.primaries("group")
+    call(primary["port"], "SET", "last", 1)
+    store.process.send_signal(signal.SIGCONT)
+    await_now(site, "s3://bucket/a")
+    assert metric("gaps_total") == 0 and "301 keys" in site.tanist("backup", "verify", "s3://bucket/a")
+
+
+def peers_are_backed_up_once_and_load_an_archive(site, _, valkey):
+    archive = site.machine.directory / "archive"
+    site.up("group", 7000, *ALONE)
+    call(7000, "SET", "old", 1)
+    backup = site.follow(archive, "group", "--snapshot-every", "2s")
+    wait("two snapshots", lambda: call(7000, "INCR", "count") and len(list(archive.glob("snapshots/*.json"))) > 1)
+    count = call(7000, "INCR", "count")
+    await_now(site, archive)
+    backup.kill()
+    [script] = re.findall(r"```sh\n(.*?)```", (ROOT / "docs" / "reference/archive.md").read_text().split("Without Tanist")[-1], re.DOTALL)
+    subprocess.run(["bash", "-euc", script], cwd=archive, check=True)
+    for program in ("redis-server", valkey):
+        peer = Member(site.machine, [program], "appendonly yes", 'save ""')
+        peer.kill()
+        subprocess.run(["rm", "-rf", peer.directory / "appendonlydir"], check=True)
+        (peer.directory / "appendonly.aof").write_bytes((archive / "appendonly.aof").read_bytes())
+        peer.start()
+        peer.await_start()
+        assert call(peer.port, "MGET", "old", "count") == [b"1", count], peer.log()
+
+        target, own = ["--url", f"127.0.0.1:{peer.port}"], peer.directory / "archive"
+        assert "lack that" in site.tanist("backup", "--to", own, "--follow", *target, status=2)
+        call(peer.port, "HSET", "hash", "a", 1)
+        site.tanist("backup", "--to", own, *target)
+        call(peer.port, "FLUSHALL")
+        site.tanist("restore", own, "--yes", *target)
+        assert call(peer.port, "DBSIZE") == b"3"
+
+
+def old_points_are_removed_and_the_rest_stays(site, *_):
+    archive = site.machine.directory / "archive"
+    site.up("group", 7000, *ALONE)
+    backup = site.follow(archive, "group", "--snapshot-every", "2s", "--keep", "10s")
+    await_now(site, archive)
+    first = site.listing(archive)["ranges"][0]["from"]
+    wait("a removal", lambda: call(7000, "INCR", "count") and site.listing(archive)["ranges"][0]["from"] > first + 3)
+    backup.terminate()
+    backup.wait()
+    [kept] = site.listing(archive)["ranges"]
+    assert kept["to"] - kept["from"] >= 10 and not list(archive.glob("log/*/*/0000000000.aof.zst"))
+    site.tanist("backup", "verify", archive, "--at", time_text(kept["from"]))
+    site.tanist("backup", "verify", archive, "--at", time_text(first), status=2)
+
+
+def waiting_backup_takes_over(site, *_):
+    archive = site.machine.directory / "archive"
+    site.up("group", 7000, *ALONE)
+    site.follow(archive, "group", log="first")
+    await_now(site, archive)
+    second = site.follow(archive, "group", log="second")
+    wait("the first one to wait", lambda: "another process has taken" in site.log("first"))
+    second.kill()
+    call(7000, "SET", "meanwhile", 1)
+    await_now(site, archive)
+    assert len(site.listing(archive)["ranges"]) == 1 and "1 keys" in site.tanist("backup", "verify", archive)
+
+
+def new_group_at_the_same_address_is_refused(site, *_):
+    archive = site.machine.directory / "archive"
+    site.up("old", 7000)
+    call(7000, "SET", "kept", 1)
+    site.machine.start(site.machine.directory / "backup", [site.program, "backup", "--follow", "--to", archive, "--url", "127.0.0.1:27000"], site.environment)
+    await_now(site, archive)
+    site.tanist("down", "--dir", "old")
+    site.up("new", 7000)
+    wait("the refusal", lambda: "another deployment" in site.log())
+    assert "1 keys" in site.tanist("backup", "verify", archive)
+
+
+def flush_of_a_cluster_that_has_grown_and_shrunk_is_undone(site, *_):
+    archive = site.machine.directory / "archive"
+    site.up("cluster", 7000, "--shards", 2, "--nodes", 1)
+    for i in range(300):
+        assert b"OK" in (call(port, "SET", i, i) for port in (7000, 7001))
+    site.follow(archive, "cluster")
+    await_now(site, archive)
+    new = Member(site.machine, [site.program, "server"], "cluster-enabled yes", "appendonly yes", port=7002)
+    new.await_start()
+    site.tanist("cluster", "add", "127.0.0.1:7002", "--cluster", "127.0.0.1:7000", "--yes")
+    site.tanist("cluster", "remove", "127.0.0.1:7001", "--cluster", "127.0.0.1:7000", "--yes")
+    await_now(site, archive)
+    for port in (7000, 7002):
+        call(port, "FLUSHALL")
+        time.sleep(1)
+    await_now(site, archive)
+    assert len(json.loads(site.tanist("backup", "search", archive, "--command", "FLUSHALL", "--json"))["writes"]) >= 2
+    site.tanist("restore", archive, "--before", "FLUSHALL", "--cluster", "127.0.0.1:7000", "--yes")
+    assert sum(int(call(port, "DBSIZE")) for port in (7000, 7002)) == 300
+
+
+def tls_and_a_password_work(site, *_):
+    site.up("group", 7000, "--tls", "--directive", "requirepass secret", "--directive", "tls-auth-clients yes")
+    site.follow(site.machine.directory / "archive", "group")
+    await_now(site, "archive")
+    site.tanist("restore", "archive", "--dir", "group", "--yes")
+
+
+CASES = [
+    large_snapshot_goes_to_s3_in_parts,
+    listing_continues_after_a_thousand_objects,
+    frozen_store_delays_only_the_backup,
+    peers_are_backed_up_once_and_load_an_archive,
+    old_points_are_removed_and_the_rest_stays,
+    waiting_backup_takes_over,
+    new_group_at_the_same_address_is_refused,
+    flush_of_a_cluster_that_has_grown_and_shrunk_is_undone,
+    tls_and_a_password_work,
+]
+
+
+def main():
+    isolate_network()
+    program, seaweedfs, valkey, *names = sys.argv[1:]
+    for case in CASES:
+        if names and case.__name__ not in names:
+            continue
+        with Machine() as machine, Site(machine, program) as site:
+            try:
+                case(site, seaweedfs, valkey)
+            except Exception:
+                for log in machine.directory.glob("backup/log"):
+                    print(log.read_text()[-3000:])
+                raise
+        print("ok", case.__name__, flush=True)
+
+
+if __name__ == "__main__":
+    main()
