@@ -96,6 +96,8 @@ pub enum Fault {
     Spill,
     /// The replica acknowledged bytes that it was never sent.
     AckAhead,
+    /// OB1: it is an observer, and a replica waits for the end of its snapshot.
+    Displaced,
 }
 
 /// State of a link as shown by `ROLE` and `INFO`.
@@ -306,7 +308,7 @@ impl ReplicaLink {
         self.state = State::SnapshotBody { framing, cursor: next, progress };
         match framing {
             _ if transfer.len() != Some(next.0) => {}
-            // The snapshot can end meanwhile, so that a replica which the commit needs gets its own.
+            // The transfer ends before the commit, because that may need a replica that waits for a snapshot too.
             Framing::Mark if self.info.observer.is_some() => {
                 self.state = State::Commit { mark: transfer.mark }
             }

@@ -397,8 +397,19 @@ impl Replicas {
 
     /// Returns the replicas that wait for a snapshot.
     pub fn snapshot_readers(&self) -> impl Iterator<Item = &ReplicaInfo> {
-        let waiting = self.links.values().filter(|link| link.awaits_snapshot());
-        waiting.map(|link| &link.info)
+        let is_next = self.gets_next_snapshot();
+        self.links.values().filter(move |link| is_next(link)).map(|link| &link.info)
+    }
+
+    /// OB1: whether a replica of the group waits for a snapshot. An observer on a slow link must not delay that.
+    fn replica_awaits_snapshot(&self) -> bool {
+        self.links.values().any(|link| link.awaits_snapshot() && link.info.keeps_data())
+    }
+
+    /// Returns the test for the links that can share the next snapshot.
+    fn gets_next_snapshot(&self) -> impl Fn(&ReplicaLink) -> bool + use<> {
+        let is_reserved = self.replica_awaits_snapshot();
+        move |link| link.awaits_snapshot() && (link.takes_part() || !is_reserved)
     }
 
     /// Starts a snapshot at the log's end, for the waiting links that need the same parts, dialect and framing as the first
@@ -412,14 +423,15 @@ impl Replicas {
         let Served { epoch, sender, node, identity, lineage, backlog } = log;
         let at = backlog.end();
         let mut first_bytes = Vec::new();
-        let first = self.links.values().find(|link| link.awaits_snapshot());
+        let is_next = self.gets_next_snapshot();
+        let first = self.links.values().find(|link| is_next(link));
         let filter = first.map_or(SnapshotFilter::All, |link| link.info.filter);
         // Replicas that need the length first are sent nothing before the snapshot is complete, so they get a separate
         // one.
         let needs_length = first.is_some_and(|link| !link.info.eof);
         let dialect = self.snapshot_dialect(needs);
         for (&id, link) in &mut self.links {
-            if !link.awaits_snapshot() || link.info.filter != filter || link.info.eof == needs_length {
+            if !is_next(link) || link.info.filter != filter || link.info.eof == needs_length {
                 continue;
             }
             if link.info.dialect(needs) != dialect {
@@ -633,8 +645,11 @@ impl Replicas {
     pub fn tick(&mut self, now: Mono, pings: bool) -> Vec<ReplicaAction> {
         let mut due = Vec::new();
         let read_timeouts = self.read_timeouts();
+        let displaces = self.has_had_observer && self.replica_awaits_snapshot();
         for (&id, link) in &mut self.links {
-            if let Some((at, fault)) = link.expires(read_timeouts)
+            if displaces && !link.takes_part() && link.snapshot_cursor().is_some() {
+                due.push(ReplicaAction::Drop(id, Fault::Displaced));
+            } else if let Some((at, fault)) = link.expires(read_timeouts)
                 && at <= now
             {
                 due.push(ReplicaAction::Drop(id, fault));

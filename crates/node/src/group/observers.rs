@@ -13,7 +13,6 @@ impl Node {
 
     /// Sends the observers the entries that a reply could reveal now.
     #[cold]
-    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn serve_observers(&mut self, now: Now, outs: &mut Outputs) {
         let observers = self.repl.replicas.links.observers();
         let has_backup = observers.clone().any(|(_, link)| link.info.observer == Some(Observer::Backup));

@@ -435,6 +435,7 @@ impl Downstream {
             Fault::TooSlow => "its pending data exceeds client-output-buffer-limit",
             Fault::Spill => "the temporary file of its snapshot failed",
             Fault::AckAhead => "it acknowledged data that it was never sent",
+            Fault::Displaced => "it is an observer, and a replica needs a snapshot first",
         };
         outs.log(LogLevel::Warning, format!("Disconnecting replica {}: {why}", self.replica_name(link)));
         outs.push(Output::Close { session: SessionId(link.0), flush: false });

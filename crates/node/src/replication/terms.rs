@@ -118,8 +118,7 @@ impl Repl {
         if lacks_id && is_related && (stored.promised.leader.is_some() || self.claims_group()) {
             self.election.join_identity(theirs);
             // The other replicas get the id when they reconnect.
-            let attached = self.replicas.links.attached().map(|(id, _)| id).collect();
-            self.replicas.close(attached, outs);
+            self.replicas.close_all(outs);
         }
         if self.claims_group() {
             self.election.begin_generation(rng);
