@@ -38,6 +38,7 @@ link set lo up
 address add 10.0.0.1/32 dev lo
 address add 10.0.0.2/32 dev lo
 address add 10.0.0.3/32 dev lo
+address add 10.0.1.1/32 dev lo
 END
 for name in tanist tanist-server tanist-sentinel; do ln -sf "$1" /usr/bin/$name; done
 # An error reply must fail the command. As in a terminal, replies are quoted where the page shows them.

@@ -395,10 +395,11 @@ fn rewritten_with(config: &ServerConfig, old: &[u8], with_defaults: bool) -> Res
 }
 
 /// Directives that earlier versions refuse. With the default value, their lines are removed, so that those can start.
-const OMITTED: [&str; 5] = [
+const OMITTED: [&str; 6] = [
     "quorum-commit-forming",
     "quorum-commit-wait",
     "repl-throttling-enabled",
+    "replica-observer",
     "replicate-users",
     "reported-redis-version",
 ];

@@ -17,7 +17,7 @@ impl Node {
         let role_is_elected = match (&repl.role, repl.election.role()) {
             (Role::Primary(_), Elected::Primary(_)) => true,
             (Role::Replica(_), Elected::Replica) => {
-                matches!(&stored.role, DurableRole::Replica(primary) if repl.is_following(primary))
+                matches!(&stored.role, DurableRole::Replica(primary) if repl.is_following(primary) || repl.is_standby())
             }
             (Role::Recovering(own), Elected::Idle) => own.upstream.is_none() || own.search.is_some(),
             // It follows its stored primary when the start is complete.

@@ -32,6 +32,7 @@ mod replica_info;
 mod replica_link;
 mod replicas;
 mod roster;
+mod standby;
 mod state_file;
 mod terms;
 mod transfer;
@@ -66,6 +67,7 @@ pub use replicas::{
     WaitingLimit,
 };
 pub use roster::{LastKnown, Roster};
+pub use standby::{NodeList, StandbyRecord};
 pub use state_file::{StateFileError, decode_state, encode_state};
 pub use tanist_protocol::{Identity, Seal};
 pub use terms::{Offer, Terms};

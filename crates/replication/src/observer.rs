@@ -5,6 +5,7 @@
 //! - OB2: it receives only committed entries, and the end of a snapshot only when that is committed.
 
 use std::fmt;
+use tanist_protocol::Address;
 use tanist_resp::encode_command;
 use tanist_types::SlotSet;
 
@@ -22,6 +23,23 @@ impl Observer {
     pub const OPTION: &'static str = "tanist-observer";
     /// The code of the error that a backup gets instead of a full resync.
     pub const NO_LOG: &'static str = "NOLOG";
+
+    /// The error with which another node than a primary replies to `PSYNC`.
+    pub const NO_PRIMARY: &'static str = "NOPRIMARYLINK only a primary serves observers";
+
+    /// Returns that error for a standby, with the address that the node follows.
+    #[must_use]
+    pub fn referral(primary: &Address) -> String {
+        format!("{}; try {} {}", Observer::NO_PRIMARY, primary.host, primary.port)
+    }
+
+    /// Returns the address in such a reply.
+    #[must_use]
+    pub fn parse_referral(reply: &str) -> Option<Address> {
+        let rest = reply.strip_prefix('-')?.strip_prefix(Observer::NO_PRIMARY)?.strip_prefix("; try ")?;
+        let (host, port) = rest.split_once(' ')?;
+        Some(Address { host: host.to_owned(), port: port.parse().ok()? })
+    }
 
     /// Its name in `REPLCONF` and `INFO`.
     #[must_use]

@@ -119,6 +119,7 @@ pub(crate) fn replconf_commands(h: &Handshake) -> Vec<Vec<String>> {
     }
     let group_of: Vec<String> = h.terms.group_of.iter().map(NodeId::to_string).collect();
     let commands = [
+        h.observer.map(|kind| replconf![Observer::OPTION, kind.word()]),
         Some(replconf!["listening-port", h.port]),
         h.announce_ip.as_ref().map(|ip| replconf!["ip-address", ip]),
         Some(replconf![
@@ -140,6 +141,7 @@ pub(crate) fn replconf_commands(h: &Handshake) -> Vec<Vec<String>> {
         h.terms.kept_epoch.map(|epoch| replconf!["tanist-keeps", epoch]),
         h.terms.identity.map(|identity| replconf!["tanist-identity", identity]),
         h.terms.mark.map(|mark| replconf!["tanist-mark", mark]),
+        h.terms.is_of_standby.then(|| replconf!["tanist-standby-terms", 1]),
         h.restore.then(|| replconf!["tanist-restore", 1]),
     ];
     commands.into_iter().flatten().collect()
@@ -174,6 +176,7 @@ impl ReplicaInfo {
                 b"rdb-filter-only" => info.filter = filter(value)?,
                 b"tanist-restore" => info.restores = number::<u8>(value)? == 1,
                 b"tanist-observer" => info.observer = Some(Observer::parse(value).ok_or_else(syntax)?),
+                b"tanist-standby-terms" => info.terms.is_of_standby = number::<u8>(value)? == 1,
                 b"tanist-group-of" => info.terms.group_of = node_ids(value)?,
                 b"tanist-keeps" => info.terms.kept_epoch = Some(Epoch(number(value)?)),
                 b"tanist-identity" => {
@@ -217,6 +220,7 @@ impl ReplicaInfo {
     /// Returns whether it is a replica that keeps all data for the group. Backup tools, observers, clients that only read
     /// the log (`redis-cli --replica`) and a former primary that copies its data back are not.
     #[must_use]
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn keeps_data(&self) -> bool {
         !self.rdb_only && !self.restores && self.filter == SnapshotFilter::All && self.observer.is_none()
     }
@@ -366,6 +370,7 @@ mod tests {
         let (node, run) = ("a".repeat(40).parse().unwrap(), "b".repeat(40).parse().unwrap());
         let id = TanistId { group: None, node, run, boot: BootCount(3) };
         let sent = Handshake {
+            observer: None,
             user: String::new(),
             password: String::new(),
             port: 6380,

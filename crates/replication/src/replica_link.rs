@@ -295,6 +295,7 @@ impl ReplicaLink {
         Ok(())
     }
 
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn fill_snapshot_body(
         &mut self,
         transfer: &Transfer,

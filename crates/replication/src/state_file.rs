@@ -15,6 +15,7 @@ use crate::mark::Mark;
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::{KnownSentinel, Peers};
 use crate::roster::Roster;
+use crate::standby::StandbyRecord;
 use crc_fast::{CrcAlgorithm, checksum};
 use std::fmt::Write;
 use std::str::FromStr;
@@ -149,6 +150,10 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
     for replica in state.peers.departed() {
         let _ = writeln!(text, "departed {}", encode_address(replica));
     }
+    if let Some(StandbyRecord { nodes, is_promoted }) = &state.standby {
+        let name = if *is_promoted { "promoted-standby" } else { "standby" };
+        let _ = writeln!(text, "{name} {}", encode_list(nodes, encode_address));
+    }
     let crc = crc(text.as_bytes());
     let _ = writeln!(text, "checksum {crc}");
     text.into_bytes()
@@ -216,6 +221,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
         former_members: None,
         identity: None,
         mark: None,
+        standby: None,
     };
     if head == HEADER_V1 {
         return Ok(durable);
@@ -271,6 +277,10 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
                 durable.identity = Some(parse_with(("identity", value), Identity::parse)?)
             }
             Some(("mark", value)) => durable.mark = Some(parse_with(("mark", value), Mark::parse)?),
+            Some((name @ ("standby" | "promoted-standby"), value)) => {
+                let nodes = parse_with(("standby", value), |list| parse_list(list, parse_address))?;
+                durable.standby = Some(StandbyRecord { nodes, is_promoted: name != "standby" });
+            }
             Some(("flushed-end", value)) => durable.file_end = Some(LogPos(parse(("flushed-end", value))?)),
             _ => {}
         }

@@ -3,7 +3,7 @@
 //! The replica sends its [`Terms`] in the handshake, and the other node checks them in the step in which it handles `PSYNC`. So
 //! neither log changes in between, and a refused replica causes no snapshot. What an accepted log lacks is set aside (R10).
 //!
-//! Rules (`docs/internals/invariants.md`): ID3, ID5, R8, R9.
+//! Rules (`docs/internals/invariants.md`): ID3, ID5, OB3, R8, R9.
 
 use crate::lineage::{Lineage, Relation};
 use crate::mark::Mark;
@@ -23,6 +23,8 @@ pub struct Terms {
     pub group_of: Vec<NodeId>,
     /// R9: a primary of this or an earlier epoch must have its whole log.
     pub kept_epoch: Option<Epoch>,
+    /// OB3: they are those of a standby. Its identity counts without a seal, and `group_of` is the node that it has followed.
+    pub is_of_standby: bool,
 }
 
 /// The node that would send the log.
@@ -33,6 +35,8 @@ pub struct Offer<'a> {
     pub identity: Option<Identity>,
     /// The epoch in which it is the primary or follows one.
     pub epoch: Epoch,
+    /// An election has given it that epoch.
+    pub is_elected: bool,
     pub lineage: &'a Lineage,
     pub end: LogPos,
     /// The members before its restore.
@@ -46,12 +50,49 @@ impl Terms {
     /// If the replica must keep its data.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn check(&self, request: PsyncRequest, offer: &Offer<'_>) -> Result<(), Objection> {
+        if self.is_of_standby {
+            return self.check_for_standby(request, offer);
+        }
         let is_unknown = !self.group_of.is_empty() && !self.names_node_of(offer);
         let is_old_copy = self.kept_epoch >= Some(offer.epoch)
             && offer.relation(request).is_some_and(|to| to != Relation::Prefix);
         if self.is_of_other_group(offer) || is_unknown || is_old_copy {
             return Err(Objection::Foreign);
         }
+        self.check_mark(offer)
+    }
+
+    /// OB3: a standby chooses its primary itself, so it takes no log that only happens to be at a known address.
+    fn check_for_standby(&self, request: PsyncRequest, offer: &Offer<'_>) -> Result<(), Objection> {
+        let is_empty = matches!(request, PsyncRequest::From { pos: LogPos::ZERO, .. });
+        let relation = offer.relation(request).filter(|_| !is_empty);
+        let (is_continued, is_followed) =
+            (relation == Some(Relation::Prefix), self.group_of.contains(&offer.node));
+        let Some(own) = self.identity else {
+            return if relation.is_none() || is_continued { Ok(()) } else { Err(Objection::Foreign) };
+        };
+        let Some(other) = offer.identity.filter(|other| other.group == own.group) else {
+            // A primary without replicas has no state file, so a restart gives it other ids.
+            let is_unbound =
+                offer.identity.is_none_or(|other| !other.is_sealed() && other.generation.tag == 0);
+            return if is_continued && (is_unbound || is_followed) {
+                Ok(())
+            } else {
+                Err(Objection::Foreign)
+            };
+        };
+        // A replica that an operator has detached from the group has its id too.
+        let may_lack_entries = offer.is_elected
+            || other.generation.tag != 0 && other.replaces(own.generation)
+            || is_followed && relation == Some(Relation::Diverged);
+        if relation.is_some() && !is_continued && !may_lack_entries {
+            return Err(Objection::Conflict);
+        }
+        self.check_mark(offer)
+    }
+
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    fn check_mark(&self, offer: &Offer<'_>) -> Result<(), Objection> {
         let is_given_up = |mark: &Mark| offer.identity.is_some_and(|it| it.replaces(mark.generation));
         match self.mark.filter(|mark| !is_given_up(mark)) {
             Some(mark) if mark.is_in(offer.lineage, offer.end) == Some(false) => Err(Objection::Conflict),
@@ -114,6 +155,7 @@ mod tests {
         let mut lineage = Lineage::new(id(1), Epoch(1), LogPos(10));
         lineage.start_segment(id(2), Epoch(2), LogPos(100));
         let offer = Offer {
+            is_elected: false,
             node: id(9),
             identity,
             epoch: Epoch(2),

@@ -291,6 +291,7 @@ impl World {
 fn handshake(r: &Replica) -> Handshake {
     let mut rng = Rng::from_seed(1);
     Handshake {
+        observer: None,
         user: String::new(),
         password: String::new(),
         port: 1,

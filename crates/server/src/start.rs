@@ -234,8 +234,8 @@ fn serve(
         durable.as_ref().is_some_and(|state| matches!(state.restoration, Some(Restoration::Requested(_))));
     if let Some(durable) = durable {
         node.restore_state(durable);
-        node.check_before_loading()?;
     }
+    node.check_before_loading()?;
     let source = run_blocking(tanist_storage::find(&Os, node.config(), node.preferred_snapshots()))?;
     let unused = tanist_node::Location::of(node.config());
     if !node.config().appendonly && unused.manifest.exists() {

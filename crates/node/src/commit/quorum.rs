@@ -28,7 +28,7 @@ pub(crate) struct Quorum {
     found_at: Option<Mono>,
     /// The last configuration entry is committed, also if the majority was lost since.
     is_settled: bool,
-    /// The highest position that this primary has seen committed. Only reports use it.
+    /// The highest position that this primary has seen committed. Only reports and observers use it.
     highest_committed: LogPos,
     /// The group has witnesses, or should have some.
     seeks_witnesses: bool,
@@ -134,6 +134,11 @@ impl Quorum {
 
     pub(super) fn note_committed(&mut self, up_to: LogPos) {
         self.highest_committed = self.highest_committed.max(up_to);
+    }
+
+    /// The highest position up to which replies could leave in this epoch.
+    pub(crate) fn highest_committed(&self) -> LogPos {
+        self.highest_committed
     }
 
     /// The committed position for operators. [`Copies::committed`] counts only connected members, and so falls when one

@@ -13,7 +13,7 @@ use crate::output::{LogLevel, Outputs};
 use crate::table::CommandIndex;
 use std::ops::Range;
 use tanist_commands::parse_int;
-use tanist_replication::{Mark, Marker, MembersEntry, Roster, Timestamp};
+use tanist_replication::{Mark, Marker, MembersEntry, NodeList, Roster, Timestamp};
 use tanist_resp::{Args, Batch};
 use tanist_types::Now;
 
@@ -80,6 +80,10 @@ impl Node {
                     // The state file has a newer one than the beginning of the append-only file.
                     if !self.log.is_replaying {
                         self.repl.election.adopt_roster(roster);
+                    }
+                } else if let Some(nodes) = NodeList::parse_entry(note) {
+                    if !self.log.is_replaying {
+                        self.repl.election.adopt_nodes(nodes);
                     }
                 } else if note.starts_with(Timestamp::PREFIX.as_bytes()) {
                     self.log.keep_timestamps();

@@ -74,6 +74,9 @@ impl Node {
         self.repl.note_departures(&self.log);
         if self.repl.is_fresh_replica() {
             self.repl.election.enter_group();
+            if self.repl.is_standby() {
+                self.track_observed_primary(outs);
+            }
             self.repl.restrict_source();
             self.repl.drop_stored_members(&self.log);
         }
@@ -83,6 +86,9 @@ impl Node {
             self.rewrite_if_due(now, outs);
         }
         self.tend_members(now, outs);
+        if self.repl.replicas.links.has_observers() && self.pings_replicas() {
+            self.repl.log_nodes(&mut self.log);
+        }
         self.tend_waiting_clients(now, outs);
         self.end_forming();
         self.tend_users(outs);
@@ -234,7 +240,8 @@ impl Node {
     #[cold]
     pub(crate) fn handle_hello(&mut self, session: &Session, message: &[u8], now: Now, outs: &mut Outputs) {
         let Some(hello) = Hello::parse(message) else { return };
-        if !self.may_assign_roles(session) {
+        // OB4: a promoted standby must not ask the sentinels of its former group for its role.
+        if self.repl.is_standby() || !self.may_assign_roles(session) {
             return;
         }
         self.repl.note_hello(&hello, session.id, now);

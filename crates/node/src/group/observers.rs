@@ -24,7 +24,12 @@ impl Node {
             self.log.keep_timestamps();
         }
         let at = self.positions();
-        self.repl.replicas.links.set_committed(at.rule.map_or(at.end, |rule| rule.up_to));
+        let mut committed = at.rule.map_or(at.end, |rule| rule.up_to);
+        if self.repl.needs_confirmation(&self.log) {
+            // The rule counts only connected members. A primary that has lost them may soon be lost itself.
+            committed = committed.max(self.commit.quorum.highest_committed());
+        }
+        self.repl.replicas.links.set_committed(committed);
         for link in links {
             self.repl.replicas.send_to_link(link, &self.log, &mut self.stats, now, outs);
         }

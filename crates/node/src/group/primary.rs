@@ -34,7 +34,7 @@ impl Node {
     /// Performs due actions of the link to the primary.
     pub(crate) fn upstream_tick(&mut self, now: Now, outs: &mut Outputs) {
         if self.may_connect()
-            && let Some(fault) = self.repl.tick_upstream(&self.config, now, outs)
+            && let Some(fault) = self.repl.tick_upstream(&self.log, &self.config, now, outs)
         {
             self.upstream_failed(fault, now, outs);
         }

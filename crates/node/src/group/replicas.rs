@@ -6,7 +6,7 @@ use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::{Hold, SnapshotSource};
 use crate::snapshot::usage::StoredUse;
-use tanist_replication::{Ack, Address, LinkId, ReplicaLink, SyncDecision, SyncRequest};
+use tanist_replication::{Ack, Address, LinkId, Observer, ReplicaLink, SyncDecision, SyncRequest};
 use tanist_types::{LogPos, Mono, Now, ReplId};
 
 impl Node {
@@ -62,13 +62,17 @@ impl Node {
     pub(crate) fn handle_ack(&mut self, link: LinkId, ack: Ack, now: Now, outs: &mut Outputs) {
         let before = self.repl.replicas.links.get(link);
         let was_online = before.is_some_and(ReplicaLink::is_online);
-        let is_observer = before.is_some_and(|link| link.info.observer.is_some());
+        let observer = before.and_then(|link| link.info.observer);
+        let is_first = before.is_some_and(|link| link.acked().received == LogPos::ZERO);
         // A replica joins the roster, or can become a member, when its first acknowledgement counts.
         let is_new = before.is_some_and(|link| counted(link.acked(), false) == LogPos::ZERO);
         if !self.repl.replicas.note_ack(link, ack, &self.log, now, outs) {
             return;
         }
-        if is_observer {
+        if let Some(kind) = observer {
+            if kind == Observer::Standby && is_first {
+                self.repl.greet_standby(&self.log);
+            }
             return;
         }
         if !was_online {

@@ -9,7 +9,7 @@
 //!   `throttle`: writers that wait for them.
 //! - `local_copy`: how far the data can be trusted; `stall`: entries that cannot be applied; `backoff`: pauses between
 //!   full resyncs that fail; `durability`: what counts for a majority; `restore`: backups.
-//! - `start`: the role and the standing after a start.
+//! - `start`: the role and the standing after a start; `standby`: how an observer finds its primary.
 //! - `membership`: how far quorum commit binds this node; `terms`: whose log it accepts; `marks`: what it has
 //!   seen committed.
 //! - `state_file`: writes the persistent state; `disk`: whether the files can be written.
@@ -36,6 +36,7 @@ mod report;
 mod restore;
 mod role;
 mod stall;
+mod standby;
 mod start;
 mod state_file;
 mod sync;
@@ -117,6 +118,10 @@ pub(crate) struct Settings {
     pub(crate) skips_syncs: bool,
     /// The configuration has `replicaof no one`.
     pub(crate) is_declared_primary: bool,
+    /// The address in `replicaof` at the start, while this node is a standby.
+    pub(crate) standby_of: Option<Address>,
+    /// OB4: the configuration was still that of a standby, although the node is promoted.
+    pub(crate) has_outdated_directives: bool,
 }
 
 /// The last numbers that identify requests to the shell.
@@ -204,6 +209,8 @@ impl Repl {
                 syncs_always: config.appendfsync == AppendFsync::Always,
                 skips_syncs: skips_syncs(config),
                 is_declared_primary: false,
+                standby_of: standby::configured_address(config),
+                has_outdated_directives: false,
             },
             numbers: Numbers::default(),
             last_seen: peers::LastSeen::since(started),
@@ -218,7 +225,7 @@ impl Repl {
         log.backlog.configure(backlog_config(config));
         self.replicas.configure(config, now);
         if let Some(up) = self.role.upstream_mut() {
-            up.link.set_timeout(secs(config.repl_timeout));
+            up.configure(config);
         }
         if let Some(primary) = self.role.primary_mut() {
             primary.handover.configure(config);

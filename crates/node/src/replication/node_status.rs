@@ -82,6 +82,7 @@ impl Repl {
             accepted: durable.accepted,
             log_end,
             voting: self.election.voting(log_end)
+                && !self.is_standby()
                 && !self.awaits_group(log)
                 && !self.copy.stalls.has_partial_entry()
                 && !differs_from_members,
@@ -181,7 +182,7 @@ impl Repl {
 
     /// The priority as sent to sentinels. Those of Redis know no votes, but do not promote a node with priority 0.
     pub(super) fn priority(&self, config: &ServerConfig) -> u32 {
-        if self.copy.stalls.has_partial_entry() { 0 } else { config.replica_priority }
+        if self.copy.stalls.has_partial_entry() || self.is_standby() { 0 } else { config.replica_priority }
     }
 
     /// The priority in `INFO`, by which a node is chosen beside Redis or Valkey. It is 0 while the node has dropped its data,

@@ -209,6 +209,11 @@ impl Repl {
         line("slave_priority", &self.priority_in_info(config));
         line("slave_read_only", &u8::from(config.replica_read_only));
         line("replica_announced", &u8::from(config.replica_announced));
+        if self.is_standby() {
+            let nodes: Vec<String> =
+                self.observed_nodes(log).iter().map(|at| ListValue(at).to_string()).collect();
+            line("tanist_standby_nodes", &nodes.join(","));
+        }
     }
 
     /// Publishes to sentinels what has changed since the last report.

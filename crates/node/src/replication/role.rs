@@ -8,7 +8,7 @@ use super::marks::Marks;
 use super::recovery::Search;
 use super::upstream::Upstream;
 use super::wait::Waiters;
-use tanist_replication::Address;
+use tanist_replication::{Address, NodeList};
 use tanist_types::Mono;
 
 /// The role that is in effect.
@@ -51,6 +51,8 @@ pub(crate) struct Primary {
     pub(crate) failover: Option<CatchUp>,
     pub(crate) handover: Handover,
     pub(crate) marks: Marks,
+    /// The addresses that it has last logged for its standbys.
+    pub(crate) logged_nodes: Option<NodeList>,
     /// While commands wait for the majority: the time from which `quorum-commit-wait` counts.
     pub(crate) clients_wait_since: Option<Mono>,
 }

@@ -50,6 +50,8 @@ pub(crate) enum Configured {
     Nothing,
     NoOne,
     Primary(Address),
+    /// Together with `replica-observer yes`.
+    Observed(Address),
 }
 
 /// All that a start depends on.
@@ -86,6 +88,8 @@ pub(crate) enum StartRole {
     FollowStored(Address),
     /// It follows the primary in its configuration.
     FollowConfigured(Address),
+    /// It is a standby, and searches for its primary from this address on.
+    Observe(Address),
     /// It asks its sentinels and former replicas, and considers this configured primary.
     Search(Option<Address>),
 }
@@ -135,6 +139,10 @@ fn role(facts: &StartFacts<'_>) -> StartRole {
     let is_assigned = stored.group.is_some();
     match (&stored.role, facts.configured.clone()) {
         _ if facts.is_restore_requested => StartRole::Restore,
+        (Replica(last), Configured::Observed(_)) if stored.identity.is_some() => {
+            StartRole::Observe(last.clone())
+        }
+        (_, Configured::Observed(first)) => StartRole::Observe(first),
         _ if matches!(facts.shard, ShardAtStart::Shared { .. }) => StartRole::JoinShard,
         (Replica(primary), Configured::Nothing) => StartRole::FollowStored(primary.clone()),
         // The sentinels' last decision counts more than an older configuration file.
@@ -243,6 +251,7 @@ mod tests {
                 StartRole::FollowConfigured(_) => facts.is_standalone || facts.stored.group.is_none(),
                 StartRole::FollowStored(_) | StartRole::Search(_) => !facts.log.is_in_shard,
                 StartRole::Restore | StartRole::JoinShard => true,
+                StartRole::Observe(_) => matches!(facts.configured, Configured::Observed(_)),
             };
             assert!(is_allowed, "{start:?} {facts:?}");
         });

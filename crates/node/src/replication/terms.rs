@@ -10,7 +10,7 @@ use super::{Repl, Upstream};
 use crate::log::Log;
 use crate::output::Outputs;
 use tanist_protocol::{Identity, Objection, Seal};
-use tanist_replication::{LinkId, Members, Offer, PsyncRequest, Sender, Terms};
+use tanist_replication::{LinkId, Members, Observer, Offer, PsyncRequest, Sender, Terms};
 use tanist_types::{GroupId, LogPos, NodeId, Rng, ShardId};
 
 /// Whose log a replica accepts.
@@ -52,6 +52,7 @@ impl Repl {
     pub(super) fn terms(&self, log: &Log) -> Terms {
         let elected = match self.role.upstream().map(|up| up.source) {
             None | Some(Source::Any) => return Terms::default(),
+            Some(_) if self.is_standby() => return self.terms_of_standby(log),
             Some(Source::Group) => None,
             Some(Source::Elected(primary)) => Some(primary),
         };
@@ -76,6 +77,7 @@ impl Repl {
             mark: identity.and(self.mark(log)).filter(|_| !self.election.standing().is_blank()),
             group_of,
             kept_epoch: keeps_log.then(|| log.end_with_epoch().epoch),
+            is_of_standby: false,
         }
     }
 
@@ -98,13 +100,14 @@ impl Repl {
         let Some(info) = self.replicas.links.get(link).map(|link| &link.info) else { return Ok(()) };
         let (mut terms, leads_it) =
             (info.terms.clone(), !self.is_replica() && info.tanist && info.keeps_data());
+        let is_standby = info.observer == Some(Observer::Standby);
         if let Some(theirs) = terms.identity.filter(|_| leads_it) {
             self.meet_sealed_replica(theirs, terms.is_related(request, &self.offer(log)), rng, outs);
         }
         // In a cluster the map decides, and its shards have been compared.
         terms.identity.take_if(|_| self.settings.is_in_cluster);
         terms.check(request, &self.offer(log))?;
-        if leads_it {
+        if leads_it || is_standby {
             self.election.propose_identity(rng);
         }
         Ok(())
@@ -132,6 +135,7 @@ impl Repl {
             node: stored.node,
             identity: stored.identity,
             epoch: self.election.epoch(),
+            is_elected: stored.promised.leader.is_some(),
             lineage: &log.lineage,
             end: log.end(),
             former_members: &self.restore.former_members,

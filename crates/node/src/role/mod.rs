@@ -2,7 +2,7 @@
 //!
 //! - `start`: the role after a start; `recovery`: the search for one after a restart.
 //! - `failover`: `FAILOVER`; `restore`: `TANIST RESTORE`; `clients`: the clients of a former role.
-//! - `shard`: the role of a node in a cluster.
+//! - `shard`: the role of a node in a cluster; `standby`: that of an observer.
 //!
 //! Invariant: a demoted node closes its clients in the same step. In a cluster it redirects them instead.
 
@@ -11,6 +11,7 @@ mod failover;
 mod recovery;
 mod restore;
 mod shard;
+mod standby;
 mod start;
 
 use crate::clients::session::SessionId;

@@ -13,12 +13,17 @@ const UNCONFIRMED_RESTORE: &str = "This node has ended during a restore, before 
     accepted writes since, which a start would discard. To restore anyway, run `tanist restore` again. To keep the data of \
     the group, empty the directory of this node, and add it as a new one";
 
+const PROMOTED_STANDBY: &str = "This node was promoted from a standby, so it ignores 'replicaof' and 'replica-observer'. Remove \
+    them from its configuration. To make it a standby again, stop it and delete its state file";
+
 impl Node {
     /// Continues as the node that wrote this state file. Called once, before anything else.
     pub fn restore_state(&mut self, durable: PersistentState) {
         self.identity.node_id = durable.node;
+        let is_outdated = super::standby::drop_outdated_directives(&mut self.config, &durable);
         let run = self.identity.run_id;
         (self.repl, self.log) = Repl::restored(durable, run, &self.config, self.started.mono, &mut self.rng);
+        self.repl.settings.has_outdated_directives = is_outdated;
     }
 
     /// Records that the configuration has `replicaof no one`. Called before [`Node::start_replication`].
@@ -26,11 +31,12 @@ impl Node {
         self.repl.settings.is_declared_primary = true;
     }
 
-    /// Checks the state file before the data is loaded.
+    /// Checks the state file and the configuration before the data is loaded.
     ///
     /// # Errors
-    /// B12: if a restore has not reached the members, and no other one is requested.
+    /// B12: if a restore has not reached the members, and no other one is requested. OB1: if the node cannot be a standby.
     pub fn check_before_loading(&self) -> Result<(), &'static str> {
+        self.check_standby()?;
         self.check_earlier_restore(self.repl.has_restore_request())
     }
 
@@ -53,6 +59,10 @@ impl Node {
     pub fn start_replication(&mut self, now: Now, outs: &mut Outputs) {
         self.log.is_starting = false;
         self.start_users(outs);
+        self.repl.election.set_standby(self.repl.is_standby());
+        if self.repl.settings.has_outdated_directives {
+            outs.log(LogLevel::Warning, PROMOTED_STANDBY);
+        }
         self.repl.drop_outdated_request(outs);
         let is_requested = self.repl.is_restore_requested();
         let is_snapshot = matches!(self.repl.copy.loaded_file, LoadedFile::Snapshot(_));
@@ -80,6 +90,9 @@ impl Node {
             log,
             files: self.repl.restore.files,
             configured: match &self.config.replicaof {
+                Some(at) if self.repl.is_standby() => {
+                    Configured::Observed(Address { host: at.host.clone(), port: at.port })
+                }
                 Some(at) => Configured::Primary(Address { host: at.host.clone(), port: at.port }),
                 None if self.repl.settings.is_declared_primary => Configured::NoOne,
                 None => Configured::Nothing,
@@ -98,6 +111,7 @@ impl Node {
             StartRole::JoinShard => self.start_in_shard(now, outs),
             StartRole::FollowStored(primary) => self.change_role(NewRole::Replica(primary), None, now, outs),
             StartRole::FollowConfigured(primary) => self.follow_configured(primary, now, outs),
+            StartRole::Observe(first) => self.observe_group(first, None, now, outs),
             StartRole::Search(configured) => {
                 self.repl.election.forget_primary();
                 self.begin_search(configured, now, outs);

@@ -33,7 +33,7 @@ fn alone(directives: &[(&str, &str)]) -> (World, SessionId) {
 }
 
 /// Returns a node of two that have met.
-fn pair(directives: &[(&str, &str)]) -> (World, SessionId) {
+pub(super) fn pair(directives: &[(&str, &str)]) -> (World, SessionId) {
     let file = |own: &str, other: &str| {
         let first = format!("{} 10.0.0.1:7000@17000 {own} - 0 0 1 connected 0-9999\n", "a".repeat(40));
         first + &format!("{OTHER} 10.0.0.2:7001@17001 {other} - 0 0 2 connected 10000-16383\n")

@@ -13,7 +13,7 @@ pub(super) fn primary(limit: &[&str]) -> World {
 
 impl World {
     /// Returns what was sent to a session outside of its batches.
-    fn received_by(&mut self, id: SessionId) -> Vec<u8> {
+    pub(super) fn received_by(&mut self, id: SessionId) -> Vec<u8> {
         let mut bytes = Vec::new();
         for round in 0.. {
             assert!(round < 1000, "the node never becomes idle");

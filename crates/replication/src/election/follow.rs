@@ -46,6 +46,11 @@ impl ElectionState {
         Ok(())
     }
 
+    /// Lets the `OK` for an operator's command wait until the current state is durable.
+    pub fn confirm_when_stored(&mut self, id: RequestId) {
+        self.wait(Pending::Follow { id });
+    }
+
     /// Follows this primary on an operator's command. Leaves the group.
     pub fn follow_manually(&mut self, primary: &Address) {
         self.durable.group = None;

@@ -37,6 +37,7 @@ use crate::members::Members;
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::Peers;
 use crate::roster::Roster;
+use crate::standby::StandbyRecord;
 use durability::Durability;
 use prepare::Prepared;
 use tanist_protocol::Identity;
@@ -137,6 +138,8 @@ pub struct PersistentState {
     pub identity: Option<Identity>,
     /// ID5: the last write that it has seen committed.
     pub mark: Option<Mark>,
+    /// OB3, OB4: the group that it observes as a standby, or has observed.
+    pub standby: Option<StandbyRecord>,
 }
 
 /// The current role.

@@ -47,6 +47,7 @@ impl PersistentState {
             former_members: None,
             identity: None,
             mark: None,
+            standby: None,
         }
     }
 

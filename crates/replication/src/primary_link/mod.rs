@@ -16,6 +16,7 @@
 #[cfg(test)]
 mod tests;
 
+use crate::observer::Observer;
 use crate::terms::Terms;
 use crate::wire::{self, Ack, PrimaryState, PsyncReply, PsyncRequest};
 use std::borrow::Cow;
@@ -53,6 +54,8 @@ pub struct Handshake {
     pub request: PsyncRequest,
     /// The other node is a former replica that sends back what this node lost in a restart.
     pub restore: bool,
+    /// Its kind, if it only observes the group.
+    pub observer: Option<Observer>,
     /// What this node requires of the log.
     pub terms: Terms,
 }
@@ -85,6 +88,8 @@ enum Expect {
     Auth,
     /// Any reply is accepted: an older primary does not support this option.
     Any,
+    /// OB1: a primary that ignored this option would count the observer as a replica.
+    Observer,
     /// The reply to `PSYNC`.
     Psync,
 }
@@ -140,6 +145,9 @@ pub enum LinkFault {
     /// The primary refused the handshake or `PSYNC`.
     #[error("the primary refused this replica: {0}")]
     Refused(String),
+    /// The other server has refused the option of an observer, or is not Tanist.
+    #[error("it does not serve a standby, so this node copies nothing from it: {0}")]
+    NoObservers(String),
     /// The primary is not ready, for example because it is loading.
     #[error("the primary is not ready: {0}")]
     NotNow(String),
@@ -187,6 +195,9 @@ const FIRST_PAUSE: Duration = Duration::from_millis(20);
 /// Interval of the empty lines that a loading replica sends to stay connected.
 const LOAD_KEEPALIVE: Duration = Duration::from_secs(1);
 
+/// Maximum time for which a standby waits for a connection or a reply before it tries another address.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// The link to a primary, from the attempt to connect to the stream.
 #[derive(Debug)]
 pub struct PrimaryLink {
@@ -196,6 +207,8 @@ pub struct PrimaryLink {
     /// Log bytes received while the snapshot is being loaded.
     log_during_load: Vec<u8>,
     timeout: Duration,
+    /// Only for a standby: the interval in which its primary logs `PING`.
+    ping_period: Option<Duration>,
     last_seen: Mono,
     /// Reading is paused, so no timeout applies.
     paused: bool,
@@ -220,6 +233,7 @@ impl PrimaryLink {
             line: Vec::new(),
             log_during_load: Vec::new(),
             timeout,
+            ping_period: None,
             last_seen: now,
             paused: false,
             last_sent: now,
@@ -235,6 +249,21 @@ impl PrimaryLink {
     /// Changes `repl-timeout`.
     pub fn set_timeout(&mut self, timeout: Duration) {
         self.timeout = timeout;
+    }
+
+    /// Shortens the timeouts for a standby, to which no sentinel reports a failover. `ping_period` is
+    /// `repl-ping-replica-period`.
+    pub fn shorten_timeouts(&mut self, ping_period: Duration) {
+        self.ping_period = Some(ping_period);
+    }
+
+    /// Returns how long the primary may be silent in the current state.
+    fn timeout(&self) -> Duration {
+        match (self.ping_period, &self.state) {
+            (Some(_), State::Connect { .. } | State::Replies { .. }) => self.timeout.min(SEARCH_TIMEOUT),
+            (Some(period), State::Stream) => self.timeout.min(period + SEARCH_TIMEOUT),
+            _ => self.timeout,
+        }
     }
 
     /// Returns whether the connection is being opened.
@@ -296,7 +325,7 @@ impl PrimaryLink {
         let (bytes, expected) = handshake_commands(handshake);
         // `SYNC` has no position, which a take-over and copying back from a former replica need.
         let by_position = handshake.restore || matches!(handshake.request, PsyncRequest::TakeOver { .. });
-        self.may_sync = !by_position;
+        self.may_sync = !by_position && handshake.observer.is_none();
         self.takes_acks = true;
         self.state = State::Replies { expected, request: handshake.request };
         self.line.clear();
@@ -445,6 +474,11 @@ impl PrimaryLink {
                     Some(Expect::Pong) if line.starts_with(b"-") && !may_pass(line) => {
                         return incoming.push(refused(line));
                     }
+                    Some(Expect::Observer) if line.starts_with(b"-ERR") => {
+                        let text = String::from_utf8_lossy(line).into_owned();
+                        return incoming.push(Incoming::Failed(LinkFault::NoObservers(text)));
+                    }
+                    Some(Expect::Observer) if line != b"+OK" => return incoming.push(refused(line)),
                     Some(_) => {}
                     None => return incoming.push(fault("an unexpected reply")),
                 }
@@ -522,10 +556,10 @@ impl PrimaryLink {
     pub fn next_deadline(&self) -> Mono {
         match self.state {
             State::Retry { at } => at,
-            State::Connect { since } => since + self.timeout,
+            State::Connect { since } => since + self.timeout(),
             State::Load => self.last_sent + LOAD_KEEPALIVE,
             _ if self.paused => Mono::NEVER,
-            _ => self.last_seen + self.timeout,
+            _ => self.last_seen + self.timeout(),
         }
     }
 }
@@ -591,7 +625,8 @@ fn handshake_commands(i: &Handshake) -> (Vec<u8>, VecDeque<Expect>) {
         command(&[b"AUTH", &lossless::bytes(&i.user), &lossless::bytes(&i.password)], Expect::Auth);
     }
     for words in crate::replica_info::replconf_commands(i) {
-        command(&words.iter().map(String::as_bytes).collect::<Vec<_>>(), Expect::Any);
+        let reply = if words[1] == Observer::OPTION { Expect::Observer } else { Expect::Any };
+        command(&words.iter().map(String::as_bytes).collect::<Vec<_>>(), reply);
     }
     (out, expected)
 }

@@ -15,6 +15,7 @@ mod local_group;
 mod maintenance;
 mod proxy;
 mod shards;
+mod standby;
 #[path = "../support/mod.rs"]
 mod support;
 mod targets;

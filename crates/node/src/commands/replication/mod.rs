@@ -13,7 +13,7 @@ use crate::output::LogLevel;
 use crate::replication::{Founding, Membership};
 use tanist_protocol::Objection;
 use tanist_replication::{
-    Address, LinkId, PsyncReply, PsyncRequest, Replconf, Role, SyncRequest, parse_psync,
+    Address, LinkId, Observer, PsyncReply, PsyncRequest, Replconf, Role, SyncRequest, parse_psync,
 };
 
 pub(super) const COMMANDS: &[TableEntry] = &[
@@ -160,6 +160,7 @@ fn take_over(ctx: &mut Ctx<'_>, request: PsyncRequest) -> Outcome {
         _ if ctx.node.cluster.is_some() => {
             return Err(Error::new("ERR PSYNC FAILOVER not allowed in cluster mode."));
         }
+        Role::Replica if ctx.node.repl.is_standby() => return Err(STANDBY),
         Role::Replica if ctx.node.repl.membership(&ctx.node.log) != Membership::None => return Err(MEMBER),
         Role::Replica => {}
         Role::Primary(_) => return Err(Error::new("ERR PSYNC FAILOVER can't be sent to a master.")),
@@ -190,10 +191,7 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
     let streaming = ctx.node.repl.role.upstream().is_some_and(|up| up.link.is_streaming());
     // A node without a role has no log to serve, except to another one that lost more of it.
     let lacks_log = ctx.node.is_replica() && !restores && (!streaming || ctx.node.repl.is_resuming());
-    let observes = ctx.node.repl.replicas.links.get(link).is_some_and(|l| l.info.observer.is_some());
-    if observes && !ctx.node.admits_observers() {
-        return Err(Error::fixed("NOPRIMARYLINK only a primary serves observers"));
-    }
+    check_observers(ctx, link)?;
     if lacks_log || ctx.node.repl.copy.stalls.has_partial_entry() {
         return Err(Error::fixed(PsyncReply::NO_LINK));
     }
@@ -221,6 +219,22 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
     Ok(())
 }
 
+/// Refuses an observer unless this node is a primary, and a replica if this node is a standby.
+fn check_observers(ctx: &Ctx<'_>, link: LinkId) -> Outcome {
+    let (repl, info) = (&ctx.node.repl, ctx.node.repl.replicas.links.get(link).map(|link| &link.info));
+    let followed = repl.role.upstream().filter(|_| repl.is_fresh_replica() && !repl.is_without_role());
+    match (info.and_then(|info| info.observer), followed) {
+        (Some(_), _) if ctx.node.admits_observers() => Ok(()),
+        (Some(Observer::Standby), Some(up)) => Err(Error::new(Observer::referral(&up.address))),
+        (Some(_), _) => Err(Error::fixed(Observer::NO_PRIMARY)),
+        // Sentinels could elect such a replica, which has the id of the observed group.
+        (None, _) if repl.is_standby() && !info.is_some_and(|info| info.rdb_only) => {
+            Err(Error::fixed("NOPRIMARYLINK a standby has no replicas until it is promoted"))
+        }
+        (None, _) => Ok(()),
+    }
+}
+
 /// Whether a replica belongs to a shard that is not this node's: their addresses may have changed.
 fn is_of_other_shard(ctx: &Ctx<'_>, link: LinkId) -> bool {
     let group =
@@ -240,6 +254,9 @@ fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let ip = crate::replication::ip_of(&ctx.session.peer.addr);
     let info = &mut ctx.node.repl.replicas.links.link(link, ip, ctx.now.mono).info;
     match info.replconf(args).map_err(|bad| Error::new(bad.0))? {
+        Replconf::Stored if info.observer == Some(Observer::Standby) && ctx.node.config.cluster_enabled => {
+            return Err(Error::fixed("ERR a cluster cannot have a standby"));
+        }
         Replconf::Stored => {
             if info.terms.group_of.len() > 1 && ctx.node.repl.election.standing().is_blank() {
                 ctx.node.repl.copy.founding = Founding::Sought;
@@ -256,6 +273,12 @@ fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 const MEMBER: Error = Error::fixed(
     "ERR This node is a member of a group with quorum commit. Use SENTINEL FAILOVER to move the primary, or \
      TANIST RESTORE to replace the data of the group by that of this node.",
+);
+
+/// OB1: the reply to commands that would give a standby a part in its group.
+const STANDBY: Error = Error::fixed(
+    "ERR This node is a standby, which takes no part in its group. An operator can make it the primary of a new group with \
+     REPLICAOF NO ONE.",
 );
 
 /// `ROLE`

@@ -3,11 +3,12 @@
 //! Operators, scripts and the sentinels of Redis and Valkey send `REPLICAOF`, so it must not lose what quorum commit has
 //! acknowledged (rule T6). `TANIST RESTORE` is the command that may.
 
-use super::MEMBER;
+use super::{MEMBER, STANDBY};
+use crate::clients::session::Waiting;
 use crate::commands::prelude::*;
 use crate::replication::{Files, Membership, Source};
 use crate::role::NewRole;
-use tanist_replication::Address;
+use tanist_replication::{Address, RequestId};
 
 /// The reply to a sentinel that would undo a restore.
 pub(super) const RESTORED: Error =
@@ -16,6 +17,9 @@ pub(super) const RESTORED: Error =
 /// `REPLICAOF host port`, `REPLICAOF NO ONE`. Ends a failover.
 #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 pub(super) fn replicaof(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    if ctx.node.repl.is_standby() {
+        return of_standby(ctx, args);
+    }
     let membership = ctx.node.repl.membership(&ctx.node.log);
     // A sentinel that sends this command does not know which node has all committed writes.
     if membership != Membership::None && ctx.session.has_name_of_sentinel() {
@@ -28,6 +32,27 @@ pub(super) fn replicaof(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         return Err(Error::new("ERR Command is not valid when client is a replica."));
     }
     follow(ctx, Address::from_arguments(args.at(1), args.at(2))?, membership)
+}
+
+/// `REPLICAOF` on a standby: names another address in its group, or promotes it.
+fn of_standby(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    if ctx.session.has_name_of_sentinel() || ctx.session.is_primary() {
+        return Err(STANDBY);
+    } else if ctx.in_transaction {
+        return Err(Error::fixed("ERR REPLICAOF is not allowed in a transaction on a standby"));
+    } else if ctx.node.is_ending() {
+        return Err(Error::fixed("ERR this node is shutting down"));
+    }
+    if args.at(1).eq_ignore_ascii_case(b"no") && args.at(2).eq_ignore_ascii_case(b"one") {
+        ctx.node.promote_standby(ctx.now, ctx.outs)?;
+    } else {
+        let first = Address::from_arguments(args.at(1), args.at(2))?;
+        ctx.node.observe_group(first, Some(ctx.session.id), ctx.now, ctx.outs);
+    }
+    // OB4: until the state file has the promotion, a restart would undo it.
+    ctx.node.repl.election.confirm_when_stored(RequestId(ctx.session.id.0));
+    ctx.session.waiting = Some(Waiting::Busy);
+    Ok(())
 }
 
 fn no_one(ctx: &mut Ctx<'_>, membership: Membership) -> Outcome {

@@ -91,7 +91,16 @@ pub(super) fn from_sentinel(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// Parses and executes a request.
 pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    match Request::parse(&args.iter().skip(1).collect::<Vec<_>>())? {
+    let request = Request::parse(&args.iter().skip(1).collect::<Vec<_>>())?;
+    // OB1: a standby only reports its state, whatever sentinels have been configured with its address.
+    let is_open_to_standby = matches!(
+        request,
+        Request::Status | Request::Heartbeat | Request::Probe(_) | Request::Restore(Some(_))
+    );
+    if ctx.node.repl.is_standby() && !is_open_to_standby {
+        return Err(super::STANDBY);
+    }
+    match request {
         Request::Status => ctx
             .node
             .repl

@@ -8,7 +8,7 @@ use crate::replication::recovery::peer_password;
 use crate::replication::{Author, Repl, Source};
 use tanist_config::ServerConfig;
 use tanist_protocol::Objection;
-use tanist_replication::{AttachKind, Handshake, LinkFault, PrimaryState, PsyncRequest, Sender};
+use tanist_replication::{AttachKind, Handshake, LinkFault, Observer, PrimaryState, PsyncRequest, Sender};
 use tanist_types::{LogPos, Now};
 
 /// Returns the port that a replica reports to its primary.
@@ -103,6 +103,7 @@ impl Repl {
             epochs: (durable.promised.epoch, durable.accepted),
             request,
             restore: false,
+            observer: self.is_standby().then_some(Observer::Standby),
             terms: self.terms(log),
         }
     }
@@ -116,6 +117,10 @@ impl Repl {
         primary: Option<PrimaryState>,
         kind: AttachKind,
     ) -> Result<(), LinkFault> {
+        // OB1: some servers accept any option of `REPLCONF`.
+        if primary.is_none() && self.is_standby() {
+            return Err(LinkFault::NoObservers("it is not a Tanist node".into()));
+        }
         // R8: Redis ignores the nodes in the handshake. It is no member, no node of a shard, and not the node that was followed.
         let needs_tanist = self.fellow_members(log).is_some()
             || self.stored_shard().is_some()
@@ -140,6 +145,7 @@ impl Repl {
         let id = attach_request(connection.attempt);
         self.election.attach(state, kind, log_end, id).map_err(|_| LinkFault::Fenced(promised))?;
         connection.grants += 1;
+        up.rotation.note_accepted();
         Ok(())
     }
 }

@@ -10,10 +10,12 @@ mod retry;
 mod stream;
 
 use super::located::Located;
+use super::standby::Rotation;
 use super::sync::FullSync;
 use super::terms::Source;
 use super::{Repl, ShardRecord};
 use crate::clients::session::Session;
+use crate::log::Log;
 use crate::log::apply::Applier;
 use crate::output::{Output, Outputs};
 use acks::Acks;
@@ -55,6 +57,8 @@ pub(crate) struct Upstream {
     applier: Applier,
     acks: Acks,
     pub(super) retry: Retry,
+    /// A standby changes `address` between its attempts.
+    pub(super) rotation: Rotation,
 }
 
 /// Why this node connects to the other one.
@@ -108,7 +112,7 @@ pub(crate) enum HeldBy {
 
 impl Upstream {
     pub(crate) fn new(address: Address, config: &ServerConfig, now: Now) -> Upstream {
-        Upstream {
+        let mut up = Upstream {
             address,
             link: PrimaryLink::new(super::secs(config.repl_timeout), now.mono),
             purpose: Purpose::Follow,
@@ -118,6 +122,17 @@ impl Upstream {
             applier: Applier::new(true, now),
             acks: Acks::default(),
             retry: Retry::default(),
+            rotation: Rotation::default(),
+        };
+        up.configure(config);
+        up
+    }
+
+    /// Applies the timeouts.
+    pub(super) fn configure(&mut self, config: &ServerConfig) {
+        self.link.set_timeout(super::secs(config.repl_timeout));
+        if config.replica_observer {
+            self.link.shorten_timeouts(super::secs(config.repl_ping_replica_period));
         }
     }
 
@@ -266,6 +281,7 @@ impl Repl {
     /// Performs due actions of the link to the primary. Returns why it has failed, if it has.
     pub(crate) fn tick_upstream(
         &mut self,
+        log: &Log,
         config: &ServerConfig,
         now: Now,
         outs: &mut Outputs,
@@ -278,6 +294,10 @@ impl Repl {
         }
         match up.link.tick(now.mono)? {
             LinkAction::Connect => {
+                if self.is_standby() {
+                    self.rotate_address(log);
+                }
+                let up = self.role.upstream_mut()?;
                 self.numbers.attempts += 1;
                 let fallback = self
                     .last_seen

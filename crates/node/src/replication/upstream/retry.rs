@@ -70,6 +70,7 @@ impl Repl {
             _ => String::new(),
         };
         outs.log(LogLevel::Warning, format!("Link to primary {}: {fault}{remedy}", up.address));
+        up.rotation.note_fault(&fault);
         match fault {
             LinkFault::Unfit(why) => {
                 up.objection = Some(why);

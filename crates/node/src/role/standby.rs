@@ -1,0 +1,109 @@
+//! The start of a standby, and its promotion (rule OB4). `docs/operate/standby.md` describes both for operators.
+
+use super::NewRole;
+use crate::clients::session::SessionId;
+use crate::error::Error;
+use crate::node::Node;
+use crate::output::{LogLevel, Outputs};
+use crate::replication::Author;
+use tanist_config::{PrimaryAddr, ServerConfig};
+use tanist_replication::{Address, DurableRole, PersistentState};
+use tanist_types::Now;
+
+const IN_CLUSTER: &str =
+    "'replica-observer yes' does not work with 'cluster-enabled yes': a cluster cannot have a standby";
+const NO_PRIMARY: &str = "'replica-observer yes' needs 'replicaof' with the address of a node of the group";
+const HAS_TAKEN_PART: &str = "'replica-observer yes' is set, but the state file is that of a primary or an ordinary replica, \
+    on which a group may rely. To make this node a standby, remove it from its group, and delete its state file";
+const RESTORE: &str =
+    "A standby cannot restore a backup. Remove 'replica-observer' and 'replicaof' from its configuration";
+
+/// OB4: removes the directives with which a promoted standby would follow its former group. Returns whether there were any.
+pub(super) fn drop_outdated_directives(config: &mut ServerConfig, stored: &PersistentState) -> bool {
+    let Some(record) = stored.standby.as_ref().filter(|record| record.is_promoted) else { return false };
+    let is_former =
+        |at: &PrimaryAddr| record.nodes.iter().any(|node| node.host == at.host && node.port == at.port);
+    let is_outdated = config.replica_observer || config.replicaof.as_ref().is_some_and(is_former);
+    if is_outdated {
+        (config.replica_observer, config.replicaof) = (false, None);
+    }
+    is_outdated
+}
+
+impl Node {
+    /// Checks that a node with `replica-observer yes` can be a standby.
+    pub(super) fn check_standby(&self) -> Result<(), &'static str> {
+        let stored = self.repl.election.durable();
+        match &self.config {
+            config if !config.replica_observer => Ok(()),
+            config if config.cluster_enabled => Err(IN_CLUSTER),
+            config if config.replicaof.is_none() => Err(NO_PRIMARY),
+            _ if self.repl.has_restore_request() => Err(RESTORE),
+            _ if self.repl.keeps_state() && stored.standby.is_none() && !stored.is_blank() => {
+                Err(HAS_TAKEN_PART)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Lets a standby search for its primary, beginning at this address. Unlike another replica, it keeps its terms.
+    pub(crate) fn observe_group(
+        &mut self,
+        first: Address,
+        by: Option<SessionId>,
+        now: Now,
+        outs: &mut Outputs,
+    ) {
+        // A starting node has served no client as the primary.
+        if !self.is_replica() {
+            self.take_role(outs);
+        }
+        let stored = self.repl.election.durable();
+        match stored.role.clone() {
+            // The operator may have named a wrong address.
+            DurableRole::Replica(last) if last != first && stored.identity.is_some() => {
+                self.repl.election.replace_observed_primary(last, &first)
+            }
+            _ => self.repl.election.set_primary(&first),
+        }
+        self.change_role(NewRole::Replica(first), by, now, outs);
+    }
+
+    /// Records the primary of a standby whose link is up.
+    pub(crate) fn track_observed_primary(&mut self, outs: &mut Outputs) {
+        if let Some(found) = self.repl.note_observed_primary() {
+            outs.log(LogLevel::Notice, format!("This standby has found the primary of its group at {found}"));
+            self.config.replicaof = Some(PrimaryAddr { host: found.host, port: found.port });
+        }
+    }
+
+    /// OB4: makes a standby the primary of a new group, and its only member if the observed one uses quorum commit.
+    ///
+    /// # Errors
+    /// If it has no complete copy of the data.
+    pub(crate) fn promote_standby(&mut self, now: Now, outs: &mut Outputs) -> Result<(), Error> {
+        self.check_whole_entries()?;
+        if self.repl.copy.erased.is_some() {
+            return Err(Error::fixed(
+                "ERR this standby has deleted its data for a full resync. Restart it to load its files, and try again",
+            ));
+        }
+        let is_new = self.repl.copy.author == Author::ThisProcess || self.repl.election.durable().is_blank();
+        if is_new && self.data.total_keys() == 0 && !self.repl.is_fresh_replica() {
+            return Err(Error::fixed("ERR this standby has no copy of the data of its group"));
+        }
+        let nodes = self.repl.observed_nodes(&self.log);
+        self.repl.election.leave_observed_group(nodes, &mut self.rng);
+        (self.config.replica_observer, self.repl.settings.standby_of) = (false, None);
+        self.promote_manually(now, outs);
+        self.found_again(outs);
+        self.save_new_data(now);
+        let text = format!(
+            "This standby is now the primary of a new group, with {} keys. Run CONFIG REWRITE, and keep clients away from \
+             the former group",
+            self.data.total_keys()
+        );
+        outs.log(LogLevel::Warning, text);
+        Ok(())
+    }
+}

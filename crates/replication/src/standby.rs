@@ -1,0 +1,130 @@
+//! What a standby stores about the group that it observes, and how it ends that (rules OB3 and OB4).
+//!
+//! No sentinel knows a standby, so it finds a new primary itself, among the addresses that the former one has logged.
+
+use crate::election::{Address, ElectionState};
+use crate::peers::Peers;
+use crate::roster::Roster;
+use crate::state_file::{encode_address, parse_address};
+use tanist_protocol::{Identity, Seal};
+use tanist_resp::encode_command;
+use tanist_types::{GroupId, Rng};
+
+/// Begins the argument of the `PING` with a [`NodeList`]. Other replicas ignore it.
+const PREFIX: &str = "TANIST-NODES:";
+/// Maximum number of addresses in a [`NodeList`].
+const MAX_LISTED: usize = 64;
+/// Maximum number of addresses that a standby keeps although the last list lacks them. A former primary is listed only when
+/// it has returned, and each dead address delays a search.
+const MAX_UNLISTED: usize = 3;
+
+/// The log entry with the addresses of a primary's replicas.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct NodeList(pub Vec<Address>);
+
+impl NodeList {
+    /// Appends it as a log entry.
+    pub fn put(&self, out: &mut Vec<u8>) {
+        let words: Vec<String> = self.0.iter().map(encode_address).collect();
+        encode_command(out, &[b"PING", format!("{PREFIX}{}", words.join(" ")).as_bytes()]);
+    }
+
+    /// Parses the argument of a `PING`; `None` if it is not such a list.
+    #[must_use]
+    pub fn parse_entry(argument: &[u8]) -> Option<NodeList> {
+        let text = std::str::from_utf8(argument.strip_prefix(PREFIX.as_bytes())?).ok()?;
+        text.split_ascii_whitespace().take(MAX_LISTED).map(parse_address).collect::<Option<_>>().map(NodeList)
+    }
+}
+
+/// The part of the state file that only a present or former standby has.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct StandbyRecord {
+    /// Addresses in the observed group, apart from that of the last primary.
+    pub nodes: Vec<Address>,
+    /// OB4: it has begun a group of its own. A configuration that names one of these addresses is outdated.
+    pub is_promoted: bool,
+}
+
+impl ElectionState {
+    /// Records whether this node starts as a standby. The record of a promotion stays.
+    pub fn set_standby(&mut self, is_standby: bool) {
+        if is_standby != self.durable.standby.as_ref().is_some_and(|record| !record.is_promoted) {
+            self.durable.standby = is_standby.then(StandbyRecord::default);
+            self.changed();
+        }
+    }
+
+    /// Stores the addresses that the primary of a standby has logged.
+    pub fn adopt_nodes(&mut self, NodeList(mut nodes): NodeList) {
+        let Some(record) = self.durable.standby.as_mut().filter(|record| !record.is_promoted) else { return };
+        let unlisted = record.nodes.iter().filter(|known| !nodes.contains(known));
+        let unlisted: Vec<Address> = unlisted.take(MAX_UNLISTED).cloned().collect();
+        nodes.extend(unlisted);
+        if nodes != record.nodes {
+            record.nodes = nodes;
+            self.changed();
+        }
+    }
+
+    /// Records that a standby has found another primary than `former`, which may be elected again.
+    pub fn replace_observed_primary(&mut self, former: Address, found: &Address) {
+        if let Some(record) = &mut self.durable.standby {
+            record.nodes.retain(|known| *known != former && known != found);
+            record.nodes.insert(0, former);
+        }
+        self.set_primary(found);
+    }
+
+    /// OB4: makes the data of a standby that of a new group. `nodes` are all known addresses of the observed one.
+    ///
+    /// The new id is sealed at once, so that the nodes and sentinels of each group refuse those of the other.
+    pub fn leave_observed_group(&mut self, nodes: Vec<Address>, rng: &mut Rng) {
+        self.stop_relying_on_disk();
+        self.enter_group();
+        let state = &mut self.durable;
+        state.standby = Some(StandbyRecord { nodes, is_promoted: true });
+        state.identity = Some(Identity::new(GroupId::random(rng), Seal::Sealed));
+        (state.peers, state.roster, state.majority) = (Peers::default(), Roster::default(), false);
+        (state.followed, state.mark) = (None, None);
+        self.changed();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::election::PersistentState;
+    use crate::state_file::{decode_state, encode_state};
+    use tanist_types::RunId;
+
+    fn at(port: u16) -> Address {
+        Address { host: "a b,::1".into(), port }
+    }
+
+    #[test]
+    fn list_is_parsed_as_it_is_written() {
+        for list in [NodeList(Vec::new()), NodeList(vec![at(1), at(2)])] {
+            let mut entry = Vec::new();
+            list.put(&mut entry);
+            let argument = entry.trim_ascii_end().rsplit(|byte| *byte == b'\n').next().unwrap();
+            assert_eq!(NodeList::parse_entry(argument), Some(list));
+        }
+        assert_eq!(NodeList::parse_entry(b"TANIST-NODES:h"), None);
+    }
+
+    #[test]
+    fn standby_stores_the_listed_addresses_and_few_others() {
+        let rng = &mut Rng::from_seed(1);
+        let mut state = ElectionState::start(PersistentState::fresh(rng), RunId::random(rng));
+        state.set_standby(true);
+        state.adopt_nodes(NodeList((1..=6).map(at).collect()));
+        state.replace_observed_primary(at(9), &at(1));
+        state.adopt_nodes(NodeList(vec![at(6)]));
+        assert_eq!(state.durable.standby.as_ref().unwrap().nodes, [6, 9, 2, 3].map(at));
+        assert_eq!(decode_state(&encode_state(&state.durable)).unwrap(), state.durable);
+        state.leave_observed_group(vec![at(1)], rng);
+        state.set_standby(false);
+        assert!(decode_state(&encode_state(&state.durable)).unwrap().standby.unwrap().is_promoted);
+    }
+}
