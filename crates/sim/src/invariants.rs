@@ -118,6 +118,8 @@ pub(crate) struct InvariantChecker {
     claims: Claims,
     /// Set while no committed entry may be lost.
     pub(crate) commits: Option<Commits>,
+    /// Set if the group has a standby.
+    pub(crate) standby: Option<crate::standby::StandbyCheck>,
     /// The data of a node without replicas that writes an append-only file.
     pub(crate) data: Option<DataHistory>,
     /// Set if the files are checked after each step.

@@ -11,7 +11,7 @@
 //! - `threads`, `calls`: run the server's file code on the simulated disk; `operators`: commands that concern files.
 //! - `faults`: injected faults; `leaders`: elections without sentinels; `starts`: operators who disturb starts;
 //!   `witnesses`: situations of a group with two data nodes; `shards`: the phases of a cluster's run;
-//!   `moves`: its operator moves slots; `mixups`: two groups whose operators make mistakes.
+//!   `moves`: its operator moves slots; `mixups`: two groups whose operators make mistakes; `standby`: an observer.
 //! - `invariants`, `oracle`: invariants and client guarantees.
 //! - `run`: the phases of a run; `batch`: many runs; `stage`: plans for one kind of fault.
 
@@ -43,6 +43,7 @@ mod run;
 mod sentinel;
 mod shards;
 mod stage;
+mod standby;
 mod starts;
 mod threads;
 mod trace;

@@ -51,6 +51,8 @@ pub struct Plan {
     pub tests_witnesses: bool,
     /// The nodes have host names, and the run begins with failures of the name server.
     pub has_names: bool,
+    /// Whether the group has a standby besides its nodes.
+    pub has_standby: bool,
     /// Whether the clients are applications behind proxies.
     pub has_proxies: bool,
     /// An operator moves slots between the shards while the faults are injected.
@@ -386,6 +388,7 @@ impl Plan {
             copies_snapshot: false,
             tests_witnesses: false,
             has_names: false,
+            has_standby: false,
             has_proxies: false,
             moves_slots: false,
             fails_over_early: false,

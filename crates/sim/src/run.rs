@@ -88,10 +88,14 @@ impl World {
         if self.plan.tests_witnesses {
             self.test_witnesses()?;
         }
+        if self.plan.has_standby {
+            self.start_standby()?;
+        }
         self.run_with_faults()?;
         self.recover()?;
         self.check_moves();
-        self.finish()
+        self.finish()?;
+        if self.plan.has_standby { self.check_standby() } else { Ok(()) }
     }
 
     /// Injects faults for the time of the plan, and then repairs everything.

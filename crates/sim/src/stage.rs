@@ -80,6 +80,8 @@ pub enum Stage {
     Mixups,
     /// Applications use proxies, and check each reply, while nodes fail and connections break.
     Proxies,
+    /// A group with quorum commit has a standby, and all of them crash, hang and are isolated.
+    Standby,
 }
 
 impl Stage {
@@ -117,6 +119,7 @@ impl Stage {
             | Stage::Recoveries
             | Stage::Names
             | Stage::Mixups
+            | Stage::Standby
             | Stage::Proxies => {
                 vec![Kill, Pause, Isolate, Split, Pair, OneWay, Reset, Switchover, Force]
             }
@@ -267,6 +270,7 @@ impl Stage {
             }
             Stage::Mixups => crate::mixups::plan(&mut plan),
             Stage::Proxies => crate::proxied::plan(&mut plan),
+            Stage::Standby => crate::standby::plan(&mut plan),
             Stage::QuorumShort => shorten(&mut plan),
             Stage::Files => {
                 shorten(&mut plan);

@@ -19,6 +19,7 @@ use crate::proxied::ProxyProcess;
 use crate::queue::Queue;
 use crate::sentinel::{SentinelProcess, vote_in_file, witness_in};
 use crate::shards::Shards;
+use crate::standby::{STANDBY, StandbyCheck};
 use crate::trace::{Text, Trace, Tracing};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -120,8 +121,8 @@ impl World {
         let nodes = (0..plan.nodes).map(HostId::node);
         let sentinels = (0..plan.sentinels).map(HostId::sentinel);
         let clients = (0..plan.clients).map(HostId::client);
-        let hosts =
-            nodes.chain(sentinels).chain(clients).map(|id| (id, host(id, &plan, &mut hosts_rng))).collect();
+        let ids = nodes.chain(sentinels).chain(clients).chain(plan.has_standby.then_some(STANDBY));
+        let hosts = ids.map(|id| (id, host(id, &plan, &mut hosts_rng))).collect();
         // A node that lost its disk gets a new identity and may vote, without the writes that it had
         // confirmed.
         let confirmed_are_safe = plan.settings.majority && !plan.faults.kinds.contains(&FaultKind::Wipe);
@@ -308,6 +309,8 @@ impl World {
                 self.watch.counts_synced(id, &status);
             }
             self.watch.commits(id, &status);
+            let result = self.watch.standby.as_mut().map_or(Ok(()), |standby| standby.check(id, &status));
+            self.watch.fail_on_error(result);
         }
         if let Process::Node(node) = &process
             && self.plan.moves_slots
@@ -613,6 +616,7 @@ pub(crate) fn checker(plan: &Plan) -> InvariantChecker {
         watch.allow_loss();
     }
     watch.is_shard = plan.shards > 0;
+    watch.standby = plan.has_standby.then(StandbyCheck::default);
     watch.scope = if plan.groups > 1 { Scope::Processes } else { Scope::Group };
     watch.may_resume = plan.settings.resumes;
     // Without sentinels no node receives the policy, and leaders discard its replies instead (F5).

@@ -39,6 +39,7 @@ fn seeds_pass_on_every_stage() {
         Stage::Names,
         Stage::Mixups,
         Stage::Proxies,
+        Stage::Standby,
     ] {
         // Runs end early when too many nodes have lost their files.
         let seeds = match stage {

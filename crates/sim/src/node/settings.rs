@@ -60,6 +60,9 @@ pub(super) fn config(index: usize, plan: &Plan) -> ServerConfig {
     } else if index >= plan.groups {
         lines.push(("replicaof", vec![&primary, &port]));
     }
+    if HostId::node(index) == crate::standby::STANDBY && plan.has_standby {
+        lines.push(("replica-observer", vec!["yes"]));
+    }
     for (name, args) in lines {
         config.set(name, &args).unwrap_or_else(|e| panic!("{name}: {e}"));
     }
