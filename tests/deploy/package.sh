@@ -14,6 +14,8 @@ tanist-server --version
 is "owner of the configuration" "$(stat -c %U:%a /etc/tanist/tanist.conf)" tanist:640
 is "the server" "$(systemctl is-enabled tanist-server)" enabled
 is "the sentinel" "$(systemctl is-enabled tanist-sentinel || true)" disabled
+is "the backup" "$(systemctl is-enabled tanist-backup || true)" disabled
+is "owner of the backup's settings" "$(stat -c %U:%a /etc/default/tanist-backup)" root:600
 tanist check /etc/tanist/tanist.conf || fail "the default configuration is refused"
 for file in man/man1/tanist.1.gz man/man1/tanist-server.1.gz bash-completion/completions/tanist doc/tanist/docs/start/install.md \
     tanist/prometheus/alerts.yml tanist/grafana/tanist.json; do
@@ -21,9 +23,11 @@ for file in man/man1/tanist.1.gz man/man1/tanist-server.1.gz bash-completion/com
 done
 
 echo "maxmemory 1gb" >>/etc/tanist/tanist.conf
+echo ARCHIVE=/srv/archive >>/etc/default/tanist-backup
 echo data >/var/lib/tanist/dump.rdb
 kept() {
     is "configuration after $1" "$(tail -n 1 /etc/tanist/tanist.conf)" "maxmemory 1gb"
+    is "settings of the backup after $1" "$(tail -n 1 /etc/default/tanist-backup)" ARCHIVE=/srv/archive
     is "data after $1" "$(cat /var/lib/tanist/dump.rdb)" data
 }
 dpkg --install /tanist_*.deb

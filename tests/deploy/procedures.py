@@ -346,6 +346,8 @@ def maintenance(group, old):
     assert bool(group.status()["quorum"]) == group.kind.quorum
     keep_two_nodes(group)
     group.page.require_complete()
+    # units.py runs that section.
+    group.tutorial.blocks("6. Back up", 1)
     group.tutorial.require_complete()
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Upgrades the systemd units of a released version, beside units of the administrator, and runs the proxy's unit.
+"""Upgrades the systemd units of a released version, beside units of the administrator, and runs the proxy's and the backup's.
 
 Usage: units.py PACKAGE COMMIT
 
@@ -29,7 +29,7 @@ replies() {
     exit 1
 }
 """
-# A job that has nothing to do with the units of nodes, apart from its name.
+# A job that has nothing to do with the units of nodes, apart from its name. It replaces the package's unit of that name.
 BACKUP = r"""
 printf '[Service]\nType=oneshot\nExecStart=/usr/bin/redis-cli SET backup done\n' >/etc/systemd/system/tanist-backup.service
 printf '[Install]\nWantedBy=multi-user.target\n' >>/etc/systemd/system/tanist-backup.service
@@ -124,6 +124,19 @@ def other(host, tree, archive):
     host.copy(archive)
     host.run(Page("start/install.md").blocks("Other Linux systems", 1)[0] + BACKUP)
     host.run(CHECKS + BACKUP_WORKS)
+    [start_backup] = Page("start/three-hosts.md").blocks("6. Back up", 1)
+    host.run(CHECKS + f"""
+        rm /etc/systemd/system/tanist-backup.service
+        systemctl daemon-reload
+        {start_backup}
+        for _ in $(seq 600); do tanist backup list /var/backups/tanist >/dev/null 2>&1 && break; sleep 0.1; done
+        is "user of the backup" "$(user tanist-backup)" tanist
+        systemctl stop tanist-backup
+        is "end of the backup" "$(show tanist-backup Result) $(show tanist-backup NRestarts)" "success 0"
+        redis-cli DEL backup
+        tanist restore /var/backups/tanist --yes
+        is "restored key" "$(redis-cli GET backup)" done
+    """)
     # This architecture needs /lib64, so the units get the name of a directory that is missing instead.
     host.run(CHECKS + f"""
         sed -i s/lib64/lib99/g /{UNITS}/tanist-*.service /{UNITS}/tanist-*.d/*.conf

@@ -14,7 +14,7 @@ use xtask::shell::{output, root, shipped_binary, step, target_dir};
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// Files of the repository and their place on a host.
-const FILES: [(&str, &str); 20] = [
+const FILES: [(&str, &str); 21] = [
     ("deploy/tanist.conf", "usr/share/tanist/tanist.conf"),
     ("deploy/sentinel.conf", "usr/share/tanist/sentinel.conf"),
     ("deploy/prometheus/alerts.yml", "usr/share/tanist/prometheus/alerts.yml"),
@@ -22,6 +22,7 @@ const FILES: [(&str, &str); 20] = [
     ("deploy/logrotate.conf", "etc/logrotate.d/tanist"),
     ("deploy/systemd/sysusers.conf", "usr/lib/sysusers.d/tanist.conf"),
     ("deploy/systemd/tmpfiles.conf", "usr/lib/tmpfiles.d/tanist.conf"),
+    ("deploy/systemd/backup.env", "usr/share/tanist/backup.env"),
     ("deploy/systemd/proxy.env", "usr/share/tanist/proxy.env"),
     ("deploy/systemd/common.conf", "usr/lib/systemd/system/tanist-server.service.d/common.conf"),
     ("deploy/systemd/common.conf", "usr/lib/systemd/system/tanist-server@.service.d/common.conf"),
@@ -170,7 +171,7 @@ fn debian_package(tree: &Path, out: &Path) -> Result<String> {
         "Package: tanist\nVersion: {VERSION}\nArchitecture: {architecture}\nSection: database\nPriority: optional\n\
          Maintainer: The Tanist developers <tanist@localhost>\n\
          Depends: libc6 (>= 2.{glibc}), libgcc-s1, systemd | systemd-standalone-sysusers, \
-         systemd | systemd-standalone-tmpfiles\nSuggests: redis-tools | valkey-tools\n\
+         systemd | systemd-standalone-tmpfiles\nSuggests: ca-certificates, redis-tools | valkey-tools\n\
          Description: Redis-compatible in-memory store for high availability\n \
          A data node and a sentinel. If the primary of a group fails, a replica\n \
          takes over within milliseconds.\n"
