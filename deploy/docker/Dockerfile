@@ -1,10 +1,10 @@
-# The image has no shell and no package manager: the server, redis-cli and the libraries they need.
+# The image has no shell and no package manager: the server, redis-cli, their libraries, and the CA certificates for S3.
 #
 #     cargo xtask package
 #     docker build -t tanist -f deploy/docker/Dockerfile target/dist
 
 FROM debian:bookworm-slim AS files
-RUN apt-get update && apt-get install -y --no-install-recommends redis-tools
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates redis-tools
 ADD tanist-*.tar.gz /archive/
 RUN set -eu; \
     mkdir -p /image/usr/bin /image/etc /image/data; \
@@ -14,6 +14,7 @@ RUN set -eu; \
     ln -s redis-cli /image/usr/bin/valkey-cli; \
     ldd /image/usr/bin/tanist /image/usr/bin/redis-cli | grep -o '/[^ ]*[.]so[^ ]*' | sort -u | \
         while read -r library; do cp --parents -L "$library" /image; done; \
+    cp --parents /etc/ssl/certs/ca-certificates.crt /image; \
     cp /archive/*/usr/share/doc/tanist/copyright /image/LICENSE; \
     echo 'tanist:x:999:999::/data:/nonexistent' >/image/etc/passwd; \
     echo 'tanist:x:999:' >/image/etc/group; \

@@ -11,7 +11,7 @@ x-node: &node
   image: tanist
   restart: unless-stopped
   read_only: true
-  environment:
+  environment: &variables
     TANIST_TOPOLOGY: /etc/tanist/topology.conf
     TANIST_PASSWORD: ${TANIST_PASSWORD:-}
     TANIST_QUORUM_COMMIT: ${TANIST_QUORUM_COMMIT:-}
@@ -51,6 +51,27 @@ services:
     <<: *node
     hostname: node-6
     volumes: ["node-6:/data"]
+  # Runs only with COMPOSE_PROFILES=backup. By default, the archive is in its volume.
+  backup:
+    <<: *node
+    profiles: [backup]
+    command: [tanist, backup, --follow, "--to=${TANIST_BACKUP_TO:-/data/archive}", "--keep=${TANIST_BACKUP_KEEP:-14d}",
+      "--snapshot-every=${TANIST_BACKUP_SNAPSHOT_EVERY:-6h}", "--listen=0.0.0.0:9124"]
+    environment:
+      <<: *variables
+      TMPDIR: /data
+      AWS_ACCESS_KEY_ID: ${AWS_ACCESS_KEY_ID:-}
+      AWS_SECRET_ACCESS_KEY: ${AWS_SECRET_ACCESS_KEY:-}
+      AWS_SESSION_TOKEN: ${AWS_SESSION_TOKEN:-}
+      AWS_REGION: ${AWS_REGION:-}
+      AWS_ENDPOINT_URL: ${AWS_ENDPOINT_URL:-}
+    volumes: ["backup:/data"]
+    depends_on:
+      node-1: {condition: service_healthy}
+    healthcheck:
+      disable: true
+    # Time to store the last writes.
+    stop_grace_period: 15s
 
 configs:
   # The nodes, the number of shards, and the directives.
@@ -64,3 +85,4 @@ volumes:
   node-4:
   node-5:
   node-6:
+  backup:

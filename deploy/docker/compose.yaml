@@ -8,7 +8,7 @@ x-member: &member
   image: tanist
   restart: unless-stopped
   read_only: true
-  environment:
+  environment: &variables
     TANIST_TOPOLOGY: /etc/tanist/topology.conf
     TANIST_PASSWORD: ${TANIST_PASSWORD:-}
     TANIST_QUORUM_COMMIT: ${TANIST_QUORUM_COMMIT:-}
@@ -60,6 +60,28 @@ services:
     <<: *member
     command: [tanist, proxy, --port, "6379"]
     ports: ["127.0.0.1:${TANIST_PORT:-6379}:6379"]
+  # Runs only with COMPOSE_PROFILES=backup. By default, the archive is in its volume.
+  backup:
+    <<: *member
+    profiles: [backup]
+    command: [tanist, backup, --follow, "--to=${TANIST_BACKUP_TO:-/data/archive}", "--keep=${TANIST_BACKUP_KEEP:-14d}",
+      "--snapshot-every=${TANIST_BACKUP_SNAPSHOT_EVERY:-6h}", "--listen=0.0.0.0:9124"]
+    environment:
+      <<: *variables
+      TMPDIR: /data
+      AWS_ACCESS_KEY_ID: ${AWS_ACCESS_KEY_ID:-}
+      AWS_SECRET_ACCESS_KEY: ${AWS_SECRET_ACCESS_KEY:-}
+      AWS_SESSION_TOKEN: ${AWS_SESSION_TOKEN:-}
+      AWS_REGION: ${AWS_REGION:-}
+      AWS_ENDPOINT_URL: ${AWS_ENDPOINT_URL:-}
+    volumes: ["backup:/data"]
+    depends_on:
+      node-1: {condition: service_healthy}
+      sentinel-1: {condition: service_healthy}
+    healthcheck:
+      disable: true
+    # Time to store the last writes.
+    stop_grace_period: 15s
 
 configs:
   # The members and their directives.
@@ -73,3 +95,4 @@ volumes:
   sentinel-1:
   sentinel-2:
   sentinel-3:
+  backup:

@@ -46,7 +46,7 @@ def engine(directory):
         yield
     finally:
         for compose in (COMPOSE, CLUSTER):
-            run(f"{compose} down --timeout 0", check=False)
+            run(f"{compose} --profile backup down --timeout 0", check=False)
         daemon.terminate()
         daemon.wait()
 
@@ -62,6 +62,17 @@ def operate(up):
     run(f"{COMPOSE} down")
     run(up)
     wait("the data", lambda: run("redis-cli MGET first second", check=False).split() == ["1", "2"], timeout=30)
+
+
+def undo_flush(up, restore):
+    """Adds the backup to the running group, and restores the data before a FLUSHALL."""
+    backup = f"{COMPOSE} exec -T backup tanist backup"
+    run(up)
+    wait("the first snapshot", lambda: "added a snapshot" in run(f"{COMPOSE} logs backup"), timeout=60)
+    assert run("printf 'SET third 3\\nFLUSHALL\\n' | redis-cli").split() == ["OK", "OK"]
+    wait("the log", lambda: "FLUSHALL" in run(f"{backup} search /data/archive", check=False), timeout=60)
+    run(f"{restore.strip()} --yes".replace(" exec ", " exec -T "))
+    assert run("redis-cli MGET first third").split() == ["1", "3"]
 
 
 def operate_cluster(up):
@@ -92,7 +103,8 @@ def main():
         size = int(run("docker image inspect --format '{{.Size}}' tanist"))
         print(f"the image has {size / 1e6:.1f} MB")
         operate(up)
-        run(f"{COMPOSE} down")
+        undo_flush(*Page("start/containers.md").blocks("Backups", 2))
+        run(f"{COMPOSE} --profile backup down")
         operate_cluster(Page("start/cluster.md").blocks("With Docker Compose", 1)[0])
     print("2 passed, 0 failed")
 

@@ -21,7 +21,7 @@ from lab.cache import cached
 from lab.processes import UNSHARE, skip, start, wait
 
 # What the documented commands need in addition to a minimal system, and what the test needs.
-PACKAGES = "systemd,redis-tools,python3"
+PACKAGES = "systemd,redis-tools,python3,ca-certificates"
 # Packages that a host can install later, without a network.
 LATER = "valkey-server valkey-sentinel"
 INSIDE = "TANIST_TEST_NAMESPACES"
