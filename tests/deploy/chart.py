@@ -85,6 +85,34 @@ CASES = [
         },
         ['storageClassName: "fast"', 'r-tanist-client: "true"', 'team: "7"', '- "--hz 20"', "runAsUser: 1000680000", "User: 1001"],
     ),
+    (
+        {
+            "backup": {
+                "archive": "s3://bucket/orders",
+                "existingSecret": "s3",
+                "extraEnvVars": [{"name": "A", "value": True}, {"name": "B", "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}}],
+                "serviceAccountName": "role",
+                "scratchVolume": {"emptyDir": {"sizeLimit": "9Gi"}},
+                "extraVolumes": [{"name": "ca", "configMap": {"name": "ca"}}],
+                "extraVolumeMounts": [{"name": "ca", "mountPath": "/ca"}],
+                "podLabels": {"a": 1},
+                "podAnnotations": {"a": 1},
+            },
+            "tls": {"enabled": True, "existingSecret": "own"},
+            "metrics": {"enabled": True},
+            "networkPolicy": {"enabled": True},
+        },
+        ['"--to=s3://bucket/orders"', '"--keep=14d"', '"value":"true"', "workingDir: /\n", "reshard, tanist-backup]", "{port: 9124}"],
+    ),
+    (
+        {
+            # As in `helm upgrade --reuse-values` after an installation without these values.
+            "backup": {"archive": "volume", "adopt": True, "snapshotEvery": None, "persistence": None, "resources": None},
+            "cluster": {"enabled": True},
+            "global": {"storageClass": "fast"},
+        },
+        ['"--to=/backup/archive"', '"--snapshot-every=6h"', "- --adopt", "type: Recreate", "policy: keep", 'storage: "50Gi"'],
+    ),
     # Values that YAML reads as numbers or booleans where Kubernetes needs text, and forms of other charts.
     (
         {
@@ -128,6 +156,10 @@ OPTIONS = [
     ("replica.persistence.storageClass=-", 'storageClassName: ""'),
     ("quorumCommit=true", "\n    quorum-commit yes\n"),
     ("sentinel.silentAfterMilliseconds=0", "silent-after-milliseconds 0\n"),
+    ("backup.archive=volume,backup.keep=", '- --follow\n            - "--snapshot-every=6h"'),
+    ("backup.archive=volume,backup.persistence.existingClaim=own", 'claimName: "own"'),
+    ("backup.archive=volume,metrics.enabled=true,metrics.podMonitor.enabled=true", "tanist-proxy, tanist-backup]"),
+    ("backup.archive=volume,metrics.enabled=true,metrics.serviceMonitor.enabled=true", "name: on-tanist-backup-stats"),
     ("pdb.minAvailable=2", "spec:\n  minAvailable: 2\n  selector"),
     ("metrics.enabled=true,metrics.podMonitor.enabled=true,metrics.podMonitor.additionalLabels.a=1", 'a: "1"'),
 ]
@@ -143,6 +175,8 @@ REFUSED = [
     ({"tls": {"enabled": "later"}}, "tls.enabled must be true or false"),
     ({"replica": {"persistence": None}}, "replica.persistence is missing"),
     ({"cluster": {"enabled": True, "shards": 0}}, "cluster.shards must be at least 1"),
+    ({"backup": {"archive": "/data"}}, "backup.archive must be s3://BUCKET/PREFIX"),
+    ({"backup": {"archive": "volume", "keep": 14}}, "backup.keep must be a time with a unit"),
     ({"quorumCommit": "maybe"}, "quorumCommit must be true or false"),
     ({"proxy": {"enabled": True}, "cluster": {"enabled": True}}, "proxy.enabled needs a group"),
     ({"sentinel": {"masterSet": "my master"}}, "sentinel.masterSet must be a name"),

@@ -211,7 +211,9 @@ class Changes:
     def new_password(self):
         """Follows the manual. The primary, or the first pod of a cluster, is replaced while both passwords are in use."""
         self.cluster.volumes(4)
-        self.helm("install", *["--set=proxy.enabled=true"] * (not self.is_sharded))
+        self.cluster.volumes(1, "archive")
+        backup = "--set=backup.archive=volume,backup.persistence.size=8Gi,backup.persistence.storageClass=archive"
+        self.helm("install", backup, *["--set=proxy.enabled=true"] * (not self.is_sharded))
         self.settle()
         application, new = self.application(), "new-secret"
         old = application.password
@@ -231,6 +233,9 @@ class Changes:
             self.cluster.command(*end)
             self.settle()
         assert (self.accept(old), self.accept(new)) == ({False}, {True})
+        wait("a write with the new password", lambda: application.attempt("SET", "archived", "1") == b"OK")
+        search = ["exec", "deployment/tanist-backup", "--", "tanist", "backup", "search", "/backup/archive", "--key=archived"]
+        wait("its backup", lambda: "SET" in self.cluster.kubectl(*search, check=False), interval=2)
 
     def fewer_and_larger(self):
         """One upgrade removes two pods and changes the others. In a group, the last pod has the primary."""

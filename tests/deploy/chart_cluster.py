@@ -148,6 +148,28 @@ def use_proxies(release, sidecar):
     cluster.kubectl("delete", "pod", "app")
 
 
+def undo_flush(release, enable, restore):
+    """Adds the backup, and restores the data before a FLUSHALL. No pod of a node is replaced."""
+    cluster, backup = release.cluster, "deployment/tanist-backup"
+
+    def nodes():
+        return cluster.kubectl("get", "pods", "--selector=app.kubernetes.io/name=tanist", "-o", "jsonpath={.items[*].metadata.uid}")
+
+    before = nodes()
+    # The other volumes are too small for the default size, and this one must not become that of a node.
+    cluster.volumes(1, "archive")
+    volume = "backup.archive=volume,backup.persistence.size=8Gi,backup.persistence.storageClass=archive"
+    cluster.command("bash", "-eu", "-c", f"cd {ROOT}\n{enable.replace('backup.archive=volume', volume)}")
+    wait("the first snapshot", lambda: "added a snapshot" in cluster.kubectl("logs", backup, check=False))
+    release.check()
+    release.redis("FLUSHALL")
+    search = ["exec", backup, "--", "tanist", "backup", "search", "/backup/archive"]
+    wait("the log", lambda: "FLUSHALL" in cluster.kubectl(*search, check=False))
+    cluster.command("bash", "-eu", "-c", f"{restore.strip()} --yes".replace(" -it ", " "))
+    release.check()
+    assert nodes() == before
+
+
 def operate(release, install, scale):
     """Changes the release in all ways."""
     cluster = release.cluster
@@ -213,6 +235,7 @@ def main():
     isolate()
     page = Page("start/kubernetes.md")
     [install], [sidecar], [change_to_tls], [scale] = (page.blocks(title, 1) for title in ("Install", "The proxy", "TLS", "Scale"))
+    backup_steps = page.blocks("Back up and restore", 2)
     password_steps = page.blocks("Change the password", 3)
     page.require_complete()
     is_sharded = "--shards" in sys.argv
@@ -238,6 +261,7 @@ def main():
                     use_proxies(release, sidecar)
                     operate(release, install, scale)
                     encrypt(release, directory, change_to_tls)
+                    undo_flush(release, *backup_steps)
 
             for name in names:
                 try:

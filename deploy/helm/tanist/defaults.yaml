@@ -86,6 +86,28 @@ proxy:
     requests:
       cpu: 50m
       memory: 64Mi
+backup:
+  archive: ""
+  keep: 14d
+  snapshotEvery: 6h
+  adopt: false
+  existingSecret: ""
+  extraEnvVars: []
+  serviceAccountName: ""
+  persistence:
+    existingClaim: ""
+    storageClass: ""
+    accessModes: [ReadWriteOnce]
+    size: 50Gi
+  scratchVolume: {}
+  extraVolumes: []
+  extraVolumeMounts: []
+  podAnnotations: {}
+  podLabels: {}
+  resources:
+    requests:
+      cpu: 50m
+      memory: 128Mi
 masterService:
   enabled: true
   resources:

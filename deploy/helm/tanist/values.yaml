@@ -145,6 +145,42 @@ proxy:
       cpu: 50m
       memory: 64Mi
 
+# A continuous backup in a pod of its own; see docs/reference/chart.md
+backup:
+  # s3://BUCKET/PREFIX, or `volume` for a directory on a volume. Empty: no backup
+  archive: ""
+  # How far back you can restore. "" keeps everything
+  keep: 14d
+  snapshotEvery: 6h
+  # Continues the archive of a release that this one has replaced. Turn it off afterwards
+  adopt: false
+  # A secret whose keys become variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, AWS_ENDPOINT_URL
+  existingSecret: ""
+  # More variables, each with `name` and `value` or `valueFrom`
+  extraEnvVars: []
+  # An existing service account, for credentials through workload identity
+  serviceAccountName: ""
+  # The volume of `archive: volume`. `helm uninstall` keeps it
+  persistence:
+    # A claim of yours instead
+    existingClaim: ""
+    # Empty: the class of the nodes; "-": no class
+    storageClass: ""
+    accessModes: [ReadWriteOnce]
+    size: 50Gi
+  # The source of the volume for temporary files, such as `ephemeral`. Default: `emptyDir`
+  scratchVolume: {}
+  # For files such as the one that AWS_CA_BUNDLE names
+  extraVolumes: []
+  extraVolumeMounts: []
+  podAnnotations: {}
+  podLabels: {}
+  # A restore in this pod needs the memory of the largest shard, so a limit must allow that
+  resources:
+    requests:
+      cpu: 50m
+      memory: 128Mi
+
 # A proxy in each pod, behind the service NAME-master, for clients without support for sentinels
 masterService:
   enabled: true
@@ -177,7 +213,7 @@ pdb:
   # Replaces maxUnavailable
   minAvailable: ""
 
-# Pages for Prometheus and browsers, without a password: nodes on port 9121, sentinels on 9122
+# Pages for Prometheus and browsers, without a password: nodes on port 9121, sentinels on 9122, the backup on 9124
 metrics:
   enabled: false
   # For the Prometheus operator; use one of the two

@@ -91,6 +91,15 @@ Not empty if a switch is on. Takes a list of the chart's context and the name of
 {{ include "tanist.on" (list $ "cluster.enabled") }}
 {{- end }}
 
+{{/* The archive as the pod of the backup names it; empty without a backup. */}}
+{{- define "tanist.archive" -}}
+{{- $archive := include "tanist.text" (include "tanist.at" (list $ "backup.archive") | fromJson).value }}
+{{- if eq $archive "volume" }}/backup/archive
+{{- else if regexMatch "^(s3://.+)?$" $archive }}{{ $archive }}
+{{- else }}{{ fail "backup.archive must be s3://BUCKET/PREFIX, or the word volume" }}
+{{- end }}
+{{- end }}
+
 {{/* A number below `cluster`. Takes a list of the chart's context, its name and its default, which --reuse-values leaves unset. */}}
 {{- define "tanist.ofCluster" -}}
 {{- $name := index . 1 }}

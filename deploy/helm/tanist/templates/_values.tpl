@@ -92,6 +92,13 @@ or the pods themselves, or evict keys, so they stay without effect until they ar
 {{- $_ := set $reasons "sentinel.resources" "" }}
 {{- $_ = set $reasons "replica.replicaCount" "a cluster has cluster.shards and cluster.replicas" }}
 {{- end }}
+{{- if not (include "tanist.archive" .) }}
+{{- $_ := set $reasons "backup" "backup.archive is not set" }}
+{{- else if ne .Values.backup.archive "volume" }}
+{{- $_ := set $reasons "backup.persistence" "backup.archive is not the word volume" }}
+{{- else if (.Values.backup.persistence | default dict).existingClaim }}
+{{- range list "storageClass" "accessModes" "size" }}{{ $_ := set $reasons (print "backup.persistence." .) "backup.persistence.existingClaim replaces it" }}{{ end }}
+{{- end }}
 {{- if (.Values.auth | default dict).existingSecret }}
 {{- range list "auth.password" "auth.extraPassword" }}{{ $_ := set $reasons . "auth.existingSecret replaces it" }}{{ end }}
 {{- end }}

@@ -1,6 +1,7 @@
 {{- if and (include "tanist.on" (list $ "networkPolicy.enabled")) (not (contains "networkPolicy" (include "tanist.held" .))) }}
 {{- $name := include "tanist.name" . }}
 {{- $policy := .Values.networkPolicy }}
+{{- $hasBackup := include "tanist.archive" . }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -11,7 +12,7 @@ spec:
     matchLabels:
       app.kubernetes.io/instance: {{ .Release.Name | quote }}
     matchExpressions:
-      - {key: app.kubernetes.io/name, operator: In, values: [tanist, tanist-proxy]}
+      - {key: app.kubernetes.io/name, operator: In, values: [tanist, tanist-proxy{{ if $hasBackup }}, tanist-backup{{ end }}]}
   policyTypes: [Ingress]
   ingress:
     # Only the pods of the release reach all ports, such as the bus of a cluster.
@@ -20,7 +21,7 @@ spec:
             matchLabels:
               app.kubernetes.io/instance: {{ .Release.Name | quote }}
             matchExpressions:
-              - {key: app.kubernetes.io/name, operator: In, values: [tanist, tanist-proxy, tanist-reshard]}
+              - {key: app.kubernetes.io/name, operator: In, values: [tanist, tanist-proxy, tanist-reshard{{ if $hasBackup }}, tanist-backup{{ end }}]}
     - ports:
         - port: 6379
         {{- if not (include "tanist.isCluster" .) }}
@@ -42,7 +43,7 @@ spec:
         {{- end }}
       {{- end }}
     {{- if include "tanist.on" (list $ "metrics.enabled") }}
-    - ports: [{port: 9121}, {port: 9122}, {port: 9123}]
+    - ports: [{port: 9121}, {port: 9122}, {port: 9123}{{ if $hasBackup }}, {port: 9124}{{ end }}]
     {{- end }}
     {{- with $policy.extraIngress }}
     {{- toYaml . | nindent 4 }}

@@ -15,7 +15,7 @@ spec:
     matchExpressions:
       - key: app.kubernetes.io/name
         operator: In
-        values: [{{ get $labels "app.kubernetes.io/name" | quote }}, tanist-proxy]
+        values: [{{ get $labels "app.kubernetes.io/name" | quote }}, tanist-proxy{{ if include "tanist.archive" . }}, tanist-backup{{ end }}]
   podMetricsEndpoints:
     - port: metrics
     {{- if not (include "tanist.isCluster" .) }}

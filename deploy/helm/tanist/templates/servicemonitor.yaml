@@ -4,6 +4,7 @@
 {{- $ports := ternary (dict "metrics" 9121 "sentinel-metric" 9122) (dict "metrics" 9121) (not (include "tanist.isCluster" .)) }}
 {{- $services := dict "metrics" (list "tanist" $ports) }}
 {{- if include "tanist.on" (list $ "proxy.enabled") }}{{ $_ := set $services "proxy-stats" (list "tanist-proxy" (dict "metrics" 9123)) }}{{ end }}
+{{- if include "tanist.archive" . }}{{ $_ := set $services "backup-stats" (list "tanist-backup" (dict "metrics" 9124)) }}{{ end }}
 {{- range $suffix, $pods := $services }}
 # The metrics of a pod that is not ready matter most.
 apiVersion: v1
