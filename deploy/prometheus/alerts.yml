@@ -184,3 +184,33 @@ groups:
         annotations:
           summary: "A TLS certificate of {{ $labels.instance }} ({{ $labels.certificate }}) expires in {{ $value | humanizeDuration }}"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#certificateexpires
+
+  - name: tanist-backup
+    rules:
+      - alert: BackupBehind
+        # Without writes, a backup stores a point every ten seconds.
+        expr: tanist_backup_newest_point_age_seconds > 30
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "The newest point that the backup {{ $labels.instance }} can restore is {{ $value | humanizeDuration }} old"
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#backupbehind
+      - alert: BackupDown
+        # A process that has ended reports no age. Its successor may be another instance.
+        expr: >-
+          count by (job, namespace) (count_over_time(tanist_backup_active[1d]))
+          unless count by (job, namespace) (tanist_backup_active)
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "No backup of the job {{ $labels.job }} runs any more"
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#backupdown
+      - alert: BackupGap
+        # A new process can find a gap before its first scrape.
+        expr: >-
+          increase(tanist_backup_gaps_total[1h]) > 0
+          or (tanist_backup_gaps_total > 0 unless count_over_time(tanist_backup_gaps_total[1h] offset 1h))
+        labels: { severity: warning }
+        annotations:
+          summary: "The backup {{ $labels.instance }} has missed writes, so some times cannot be restored"
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#backupgap

@@ -315,6 +315,62 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 3m
         exp_samples: []
+  - name: BackupBehind
+    interval: 1m
+    input_series:
+      - { series: 'tanist_backup_newest_point_age_seconds{instance="b1"}', values: '1+60x10' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 4m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 7m
+        exp_samples: [{ labels: '{alertname="BackupBehind"}', value: 1 }]
+  - name: BackupDown
+    interval: 1m
+    input_series:
+      - { series: 'tanist_backup_active{job="j",instance="b1"}', values: '1x4 stale' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 8m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 11m
+        exp_samples: [{ labels: '{alertname="BackupDown"}', value: 1 }]
+  - name: BackupDown, replaced by another pod
+    interval: 1m
+    input_series:
+      - { series: 'tanist_backup_active{job="j",instance="b1"}', values: '1x4 stale' }
+      - { series: 'tanist_backup_active{job="j",instance="b2"}', values: '_x7 1x10' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples: []
+  - name: BackupGap
+    interval: 1m
+    input_series:
+      - { series: 'tanist_backup_gaps_total{instance="b1"}', values: '0x130 1x80' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 130m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 132m
+        exp_samples: [{ labels: '{alertname="BackupGap"}', value: 1 }]
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 200m
+        exp_samples: []
+  - name: BackupGap, before the first scrape
+    interval: 1m
+    input_series:
+      - { series: 'tanist_backup_gaps_total{instance="b1"}', values: '1x80' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 1m
+        exp_samples: [{ labels: '{alertname="BackupGap"}', value: 1 }]
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 70m
+        exp_samples: []
   - name: healthy
     interval: 1m
     input_series:
@@ -332,6 +388,9 @@ tests:
       - { series: 'redis_config_maxclients{instance="n1"}', values: '100x20' }
       - { series: 'redis_rejected_connections_total{instance="n1"}', values: '5x20' }
       - { series: 'tanist_certificate_expires_seconds{instance="n1",certificate="server"}', values: '7776000x20' }
+      - { series: 'tanist_backup_newest_point_age_seconds{instance="b1"}', values: '11x20' }
+      - { series: 'tanist_backup_gaps_total{instance="b1"}', values: '0x20' }
+      - { series: 'tanist_backup_active{job="j",instance="b1"}', values: '1x20' }
     promql_expr_test:
       - expr: 'ALERTS'
         eval_time: 18m

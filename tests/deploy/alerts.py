@@ -77,7 +77,8 @@ class Case(Group):
         self.wait(missing, have_fired)
 
     def run(self):
-        self.wait("the first scrape", lambda: len(self.series("redis_up")) == len(self.members))
+        of_each = '__name__=~"redis_up|tanist_backup_active"'
+        self.wait("the first scrape", lambda: len(self.series("", of_each)) == len(self.members))
         self.wait("silence before the fault", lambda: not self.active() & set(self.alerts))
         # A case that yields an action needs it repeated, like the writes of an application.
         self.await_alerts(next(self.steps, None) or (lambda: None))
@@ -89,8 +90,9 @@ def healthy(case):
     nodes, sentinels = case.start(3, 3, "appendonly yes", "maxmemory 1gb", quorum_commit=True)
     nodes[0].call("SET", "key", "value", "EX", "1000")
     nodes[0].call("NO-SUCH-COMMAND")
+    backup = case.backup(sentinels[0])
     yield
-    for member in (nodes[0], nodes[1], sentinels[0]):
+    for member in (nodes[0], nodes[1], sentinels[0], backup):
         lint = subprocess.run(["promtool", "check", "metrics"], input=metrics(member), capture_output=True, text=True, check=False)
         # The names and types of redis_exporter do not all follow the conventions.
         inherited = re.compile(r'redis_\w+ (.*"_total" suffix|.*abbreviated units|use base unit)')
@@ -334,6 +336,34 @@ def issuer_in_the_certificate_file_has_ten_days_left(case):
     yield
     chain.write_bytes(own + issuer)
     assert node.call("CONFIG", "SET", "tls-cert-file", chain) == "OK"
+
+
+@fires("BackupBehind")
+def archive_cannot_be_written(case):
+    backup = case.backup(case.node())
+    yield
+    backup.process.send_signal(signal.SIGSTOP)
+    backup.archive.rename(backup.directory / "moved")
+    backup.archive.touch()
+    backup.process.send_signal(signal.SIGCONT)
+
+
+@fires("BackupDown")
+def backup_dies(case):
+    backup = case.backup(case.node())
+    yield
+    backup.kill()
+
+
+@fires("BackupGap")
+def backup_is_down_for_longer_than_the_backlog_lasts(case):
+    node = case.node("repl-backlog-size 16kb")
+    backup = case.backup(node)
+    yield
+    backup.kill()
+    for _ in range(40):
+        node.call("SET", "key", "x" * 100_000)
+    backup.start()
 
 
 def main():

@@ -33,8 +33,9 @@ def main():
     panels = json.loads(DASHBOARD.read_text())["panels"]
     expressions = [(panel["title"], target["expr"]) for panel in panels for target in panel.get("targets", [])]
     with Machine() as machine:
-        nodes, [sentinel] = Group(machine, sys.argv[1]).start(2, 1)
-        prometheus = Prometheus(machine, {"tanist": [*nodes, sentinel]})
+        group = Group(machine, sys.argv[1])
+        nodes, [sentinel] = group.start(2, 1)
+        prometheus = Prometheus(machine, {"tanist": [*nodes, sentinel, group.backup(sentinel)]})
         empty, deadline, switched = expressions, time.monotonic() + TIMEOUT, False
         while empty and time.monotonic() < deadline:
             for node in nodes:

@@ -3,6 +3,25 @@
 from .processes import Member, wait
 
 
+class Backup:
+    """`tanist backup --follow` for the group of a member. Its archive is a directory."""
+
+    def __init__(self, machine, program, member):
+        self.machine, self.metrics_port = machine, machine.free_port()
+        self.directory = machine.directory / f"backup-{self.metrics_port}"
+        self.archive = self.directory / "archive"
+        options = [f"--url=127.0.0.1:{member.port}", f"--listen=127.0.0.1:{self.metrics_port}"]
+        self.command = [program, "backup", "--to", self.archive, "--follow", *options]
+        self.start()
+
+    def start(self):
+        self.process = self.machine.start(self.directory, self.command)
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
+
+
 class Group:
     """The members that were started with `program`, which is `tanist`. Each wait may take `timeout` seconds."""
 
@@ -35,6 +54,13 @@ class Group:
         """All groups have the same name, as the releases of a chart do."""
         monitor = f"sentinel monitor mymaster 127.0.0.1 {primary.port} {quorum}"
         return self.add("sentinel", monitor, "sentinel down-after-milliseconds mymaster 3000")
+
+    def backup(self, member):
+        """Starts a backup, which counts as a member, and waits for its first snapshot."""
+        backup = Backup(self.machine, self.program, member)
+        self.members.append(backup)
+        self.wait("the first snapshot", lambda: "added a snapshot" in (backup.directory / "log").read_text())
+        return backup
 
     def add(self, kind, *lines, **options):
         member = Member(self.machine, [self.program, kind], *lines, metrics_port=self.machine.free_port(), **options)
