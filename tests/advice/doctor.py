@@ -89,7 +89,7 @@ class Site:
     def __init__(self, machine, number, options, is_tanist):
         self.machine, self.number, self.tanist, self.is_tanist = machine, number, options.program, is_tanist
         self.server, self.arguments, self.prefix, self.kept = options.server, [], [], []
-        self.nodes, self.sentinels = [], []
+        self.nodes, self.sentinels, self.backups = [], [], []
 
     def host(self, index):
         return f"127.0.{self.number}.{index + 1}"
@@ -140,8 +140,10 @@ class Site:
         return report
 
     def is_flawless(self):
+        """Ignores the note `no-backup`, because only the cases of that rule run a backup."""
         report = self.report()
-        return not report["findings"] and not any(replica["obstacles"] for replica in report["replicas"])
+        findings = [finding for finding in report["findings"] if finding["rule"] != "no-backup"]
+        return not findings and not any(replica["obstacles"] for replica in report["replicas"])
 
     def findings(self, rule):
         return [finding for finding in self.report()["findings"] if finding["rule"] == rule]
@@ -151,6 +153,9 @@ class Site:
         if "`CLIENT KILL ID NUMBER`" in finding["fix"]:
             for client in re.findall(r"^id=(\d+) .* flags=\w*O", self.nodes[0].call("CLIENT", "LIST"), re.MULTILINE):
                 self.nodes[0].order(f"CLIENT KILL ID {client}")
+            return True
+        if backup := re.search(r"`tanist (backup --to ARCHIVE --follow[^`]*)`", finding["fix"]):
+            self.backups.append(self.machine.start(self.nodes[0].directory / "backup", [self.tanist, *shlex.split(backup[1])]))
             return True
         commands = re.findall(r"`((?:CONFIG SET|CONFIG REWRITE|SENTINEL (?:CONFIG )?SET|SENTINEL RESET)[^`]*)`", finding["fix"])
         for command in commands:
@@ -163,6 +168,12 @@ class Site:
     def stop(self):
         for member in self.nodes + self.sentinels:
             member.stop()
+        self.stop_backups()
+
+    def stop_backups(self):
+        for process in self.backups:
+            process.kill()
+            process.wait()
 
 
 def in_own_mounts(script):
@@ -209,6 +220,15 @@ case("blocking-habits")(lambda site: [site.nodes[0].call("KEYS", "*") for _ in r
 
 OVERCOMMIT = "/proc/sys/vm/overcommit_memory"
 case("kernel-settings", before=lambda site: site.pretend(OVERCOMMIT, "1"))(lambda site: site.pretend(OVERCOMMIT, "0"))
+
+
+def start_backup(site):
+    assert site.apply(*site.findings("no-backup"))
+    wait("the backup", lambda: not site.findings("no-backup"), TIMEOUT)
+
+
+case("no-backup", tanist=True, classic=False, before=start_backup)(Site.stop_backups)
+case("no-backup", cluster=True, tanist=True, classic=False, before=start_backup)(Site.stop_backups)
 
 
 @case("detection-time", tanist=True, before=lambda site: site.arguments.extend(["--max-downtime", "8s"]))

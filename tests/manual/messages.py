@@ -540,6 +540,7 @@ ELSEWHERE = [
     ("tanist set-aside list", "crates/tanist/tests/commands/group/set_aside.rs", '"set-aside", "list"'),
     ("tanist design", "tests/advice/designs.py", '"design", *requirements'),
     ("tanist doctor", "tests/advice/doctor.py", '"doctor", *self.entry'),
+    ("tanist backup --to ARCHIVE --follow", "tests/advice/doctor.py", "def start_backup"),
     ("tanist up --topology", "tests/advice/designs.py", '"--topology", file'),
     ("tanist cluster add", "crates/tanist/tests/commands/shards.rs", "cluster add {names}"),
     ("tanist cluster remove", "crates/tanist/tests/commands/shards.rs", "cluster remove {} --cluster NODE --yes"),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tanist_advice::deployment::{NodeState, Program};
-use tanist_advice::rules::Finding;
+use tanist_advice::rules::{Finding, Severity};
 use tanist_advice::units::Bytes;
 use tanist_advice::{Capacity, Deployment, Input, Requirements, examine};
 use tanist_observation::{Database, Info};
@@ -180,4 +180,26 @@ fn proposed_limit_divides_a_host_and_fits_the_smallest_one() {
             [format!("Send `CONFIG SET maxmemory {limit}` and `CONFIG REWRITE`.")]
         );
     }
+}
+
+#[test]
+fn primary_of_a_tanist_store_without_a_backup_gets_a_note() {
+    let noted = |deployment: &Deployment, usage: Option<&str>| {
+        let mut needs = Requirements::default();
+        usage.into_iter().for_each(|usage| needs.set(Input::Use, usage).unwrap());
+        let all = findings(deployment, &needs).into_iter().filter(|finding| finding.rule == "no-backup");
+        all.inspect(|finding| assert_eq!(finding.severity, Severity::Note))
+            .flat_map(|one| one.members)
+            .count()
+    };
+    let mut cluster = running(LAYOUTS[4], 0);
+    assert_eq!([None, Some("store"), Some("cache")].map(|usage| noted(&cluster, usage)), [3, 3, 0]);
+
+    let mut primaries = cluster.nodes.iter_mut().filter(|node| node.is_primary);
+    primaries.next().unwrap().state.as_mut().unwrap().info.has_backup = true;
+    primaries.next().unwrap().member.program = Program::Redis;
+    let evicting = Arc::make_mut(&mut primaries.next().unwrap().config);
+    evicting.set("maxmemory", &["1gb"]).unwrap();
+    evicting.set("maxmemory-policy", &["allkeys-lru"]).unwrap();
+    assert_eq!([None, Some("store")].map(|usage| noted(&cluster, usage)), [0, 1]);
 }

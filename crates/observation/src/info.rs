@@ -119,6 +119,8 @@ record! {
         members: Vec<QuorumMember> = |fields| Ok(members(fields)),
         /// The connections that receive its log or a snapshot.
         replicas: Vec<Replica> = |fields| Ok(replicas(fields)),
+        /// Whether `tanist backup --follow` reads its log.
+        has_backup: bool = |fields| Ok(has_backup(fields)),
         /// The databases that have keys, by their numbers.
         databases: BTreeMap<u32, Database> = databases,
         /// The number of calls of each command.
@@ -192,6 +194,11 @@ fn replicas(fields: &Fields) -> Vec<Replica> {
         })
     };
     fields.iter().filter(|(name, _)| info::is_replica(name)).filter_map(replica).collect()
+}
+
+fn has_backup(fields: &Fields) -> bool {
+    let mut observers = fields.iter().filter(|(name, _)| name.starts_with("tanist_observer"));
+    observers.any(|(_, line)| part(line, "kind") == Some("backup"))
 }
 
 fn databases(fields: &Fields) -> Result<BTreeMap<u32, Database>, Missing> {

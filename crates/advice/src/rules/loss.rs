@@ -6,13 +6,13 @@ use std::path::Path;
 use tanist_config::choice::AppendFsync;
 use tanist_protocol::DiskCondition;
 
-use super::Severity::{Critical, Warning};
+use super::Severity::{Critical, Note, Warning};
 use super::{Effect, Fix, Found, Rule, Source, unsaved};
 use crate::case::Case;
 use crate::deployment::{Node, NodeState, host_name, is_loopback};
 use crate::faults::{conflict_with_files, obstacle_to_replay, renamed_logged_command, snapshot_loss};
 use crate::outcome::{Downtime, Fault, Loss};
-use crate::requirements::Input;
+use crate::requirements::{Input, Usage};
 
 pub(super) const RULES: &[Rule] = &[
     Rule::new(
@@ -145,6 +145,16 @@ pub(super) const RULES: &[Rule] = &[
     .seen_in(Source::Members)
     .spoiling_replicas()
     .casting_doubt(),
+    Rule::new(
+        "no-backup",
+        no_backup,
+        [
+            "A wrong command such as `FLUSHALL` reaches every replica, and only a backup can undo it.",
+            "Keep a backup running that follows the log. If you take single backups on a schedule, ignore this note.",
+            "operate/backups.md",
+        ],
+    )
+    .seen_in(Source::Members),
 ];
 
 fn no_persistence(case: &Case<'_>, found: &mut Found) {
@@ -200,6 +210,29 @@ fn isolated_primary(case: &Case<'_>, found: &mut Found) {
             ),
         };
         found.at(&node.member, severity, "it has neither quorum commit nor min-replicas-to-write", fix);
+    }
+}
+
+fn no_backup(case: &Case<'_>, found: &mut Found) {
+    if case.needs.usage == Usage::Cache {
+        return;
+    }
+    for (node, state) in case.running().filter(|(node, _)| node.is_primary && node.member.is_tanist()) {
+        // Without requirements, a primary that evicts keys is a cache, unless it has a job queue.
+        let is_store = case.needs.is_store() || !node.evicts() || state.queue.is_some();
+        if is_store && !state.info.has_backup {
+            let fix = Fix::Text(format!(
+                "If you take single backups on a schedule, or this is a cache, ignore this note. Otherwise keep `{}` \
+                 running. The package, the chart and the Compose files have a service for that.",
+                case.deployment.invocation.suggest("backup --to ARCHIVE --follow")
+            ));
+            found.at(
+                &node.member,
+                Note,
+                "no backup follows its log; single backups cannot be seen from here",
+                fix,
+            );
+        }
     }
 }
 
