@@ -230,3 +230,19 @@ fn cache_without_files_restarts_empty_whatever_its_size() {
     );
     assert_eq!((cache.report.consequences.len(), designed("").report.consequences.len()), (1, 0));
 }
+
+#[test]
+fn store_has_a_backup_in_its_text_and_files_and_cache_has_none() {
+    for (options, is_store) in [("", true), ("data=60gb", true), ("use=cache", false)] {
+        let design = designed(options);
+        let files = design.files("secret");
+        let has = |name: &str, part: &str| files.iter().any(|file| file.0 == name && file.1.contains(part));
+        let seen = [
+            design.text(Width::Fixed).contains("\n  backup "),
+            has("README.md", "\n## Back it up\n"),
+            has("values.yaml", "\nbackup:\n"),
+            has("backup.env", "\nTANIST_PASSWORD=secret\n"),
+        ];
+        assert_eq!(seen, [is_store; 4], "{options}");
+    }
+}

@@ -7,10 +7,26 @@ use tanist_text::words::quote_if_needed;
 use tanist_topology::{Configuration, Endpoint, Kind, RELATIVE_PATHS, Topology, majority};
 
 use super::choices::BUSY_TIMEOUT;
-use super::{Design, Persistence, Replication};
-use crate::requirements::Input;
+use super::{BACKUP_DAYS, Design, Persistence, Replication};
+use crate::requirements::{Input, Usage};
 use crate::rules::MAX_HOST_SHARE;
 use crate::units::Bytes;
+
+/// The settings of a backup list at most this many members, through which it finds the others.
+const MAX_LISTED: usize = 5;
+
+/// The section of the README for a store.
+const BACKUP: &str = "
+## Back it up
+
+Replicas do not undo a wrong `FLUSHALL`, so start a backup as soon as the deployment runs. Its archive is a bucket of S3, or a \
+directory on another host. `operate/backups.md` in the manual explains how to restore from it.
+
+- With the package, enter the archive and its credentials in `backup.env`, and copy that file over `/etc/default/tanist-backup`. \
+Then enable and start the service `tanist-backup`. With S3, do that on two hosts, so that one takes over if the other fails.
+- In Kubernetes, set `backup.archive` and `backup.existingSecret` in `values.yaml`.
+- Elsewhere, let a supervisor run `tanist backup --to ARCHIVE --follow` with the variables and options in `backup.env`.
+";
 
 impl Design {
     /// Returns the path and the text of each file. All members get this password; the chart makes its own.
@@ -39,7 +55,14 @@ impl Design {
                 self.header() + &self.install_script(host),
             ));
         }
+        if self.has_backup() {
+            files.push(("backup.env".to_owned(), self.header() + &backup_settings(&topology, password)));
+        }
         files
+    }
+
+    fn has_backup(&self) -> bool {
+        self.needs.usage == Usage::Store
     }
 
     /// Returns a comment with the requirements.
@@ -138,6 +161,14 @@ impl Design {
                  app.kubernetes.io/name: tanist"
             );
         }
+        if self.has_backup() {
+            _ = writeln!(
+                text,
+                "backup:\n  # There is no backup until you set this to s3://BUCKET/PREFIX, or to `volume`.\n  archive: \"\"\n  \
+                 # A secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION.\n  existingSecret: \"\"\n  \
+                 keep: {BACKUP_DAYS}d"
+            );
+        }
         text
     }
 
@@ -158,6 +189,7 @@ impl Design {
             format!("{founding}tanist status --wait 60{goal} --sentinel {}", address(&topology.sentinels[0]))
         };
         let package = self.package_instructions(&last_step);
+        let backup = if self.has_backup() { BACKUP } else { "" };
         format!(
             "# How to run this design\n\n\
              It is {}. All members have the password in the `requirepass` line of `topology.conf`.\n\n\
@@ -179,10 +211,22 @@ impl Design {
              To replace a host by one with the same address, wait until the others have a primary, copy its directory again, and \
              start its members. Never repeat the step above, which can found a \
              second, empty deployment. In a cluster, first remove the former nodes with `tanist cluster remove`. Then add the new \
-             ones with `tanist cluster add --replicas {}`; without that option they could form new shards.\n",
+             ones with `tanist cluster add --replicas {}`; without that option they could form new shards.\n{backup}",
             self.report.summary, self.choices.replicas
         )
     }
+}
+
+/// Returns the environment file of the service `tanist-backup`.
+fn backup_settings(topology: &Topology, password: &str) -> String {
+    let members = if topology.shards > 0 { &topology.nodes } else { &topology.sentinels };
+    let members = Vec::from_iter(members.iter().take(MAX_LISTED).map(address)).join(",");
+    format!(
+        "\n# s3://BUCKET/PREFIX, or a directory of the user tanist below /mnt, /srv or /var/backups.\nARCHIVE=\n\
+         #AWS_ACCESS_KEY_ID=\n#AWS_SECRET_ACCESS_KEY=\n#AWS_REGION=\n\n\
+         OPTIONS=\"--keep {BACKUP_DAYS}d\"\nTANIST_URL={members}\nTANIST_PASSWORD={}\n",
+        quote_if_needed(password.as_bytes())
+    )
 }
 
 fn address(member: &Endpoint) -> String {

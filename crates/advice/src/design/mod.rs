@@ -20,6 +20,8 @@ pub use search::Pins;
 
 /// A test has at most this many shards.
 const MAX_TESTED_SHARDS: usize = 3;
+/// The backup of a store can return to any second of this many days.
+const BACKUP_DAYS: u32 = 14;
 
 /// A deployment, with its reasons and what it achieves.
 #[derive(Clone, Debug, Serialize)]

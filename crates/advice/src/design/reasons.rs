@@ -2,9 +2,9 @@
 
 use serde::Serialize;
 
-use super::Brief;
 use super::choices::{BUSY_TIMEOUT, Choices, DEFAULT_BACKLOG, Persistence, Replication};
-use crate::requirements::Input;
+use super::{BACKUP_DAYS, Brief};
+use crate::requirements::{Input, Usage};
 use crate::rules::Finding;
 use crate::units::{Bytes, counted, time};
 
@@ -88,7 +88,18 @@ impl Brief<'_> {
             }
         };
         let topics = [self.size(chosen), protection(chosen), voting(chosen), self.memory(chosen)];
-        topics.into_iter().flatten().map(decide).collect()
+        topics.into_iter().flatten().map(decide).chain(self.backup()).collect()
+    }
+
+    /// No fault of the predictions needs a backup, so no requirement forces it.
+    fn backup(&self) -> Option<Decision> {
+        (self.needs.usage == Usage::Store).then(|| Decision {
+            topic: "backup",
+            choice: format!("snapshots and the log of the last {BACKUP_DAYS} days, in S3 or on another host"),
+            forced_by: None,
+            alternative: Some("no backup".to_owned()),
+            gives_up: Some("a wrong FLUSHALL or the loss of all hosts cannot be undone".to_owned()),
+        })
     }
 
     fn size(&self, chosen: &Choices) -> Vec<(&'static str, String, Option<Cheaper>)> {
