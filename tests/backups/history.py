@@ -173,6 +173,7 @@ def make_history(site, options, lanes, choices):
     rounds = itertools.chain.from_iterable(choices.sample(kinds, len(kinds)) for _ in itertools.count())
     for fault in itertools.islice(rounds, options.faults):
         time.sleep(2)
+        assert not failures, failures
         print(time_text(time.time()), fault.__name__, flush=True)
         fault()
         if faults.backup.poll() is not None:

@@ -147,7 +147,7 @@ def waiting_backup_takes_over(site, *_):
     second.kill()
     call(7000, "SET", "meanwhile", 1)
     await_now(site, archive)
-    assert len(site.listing(archive)["ranges"]) == 1 and "1 keys" in site.tanist("backup", "verify", archive)
+    assert len(site.listing(archive)["ranges"]) == 1 and ": 1 key." in site.tanist("backup", "verify", archive)
 
 
 def new_group_at_the_same_address_is_refused(site, *_):
@@ -159,7 +159,7 @@ def new_group_at_the_same_address_is_refused(site, *_):
     site.tanist("down", "--dir", "old")
     site.up("new", 7000)
     wait("the refusal", lambda: "another deployment" in site.log())
-    assert "1 keys" in site.tanist("backup", "verify", archive)
+    assert ": 1 key." in site.tanist("backup", "verify", archive)
 
 
 def flush_of_a_cluster_that_has_grown_and_shrunk_is_undone(site, *_):

@@ -8,10 +8,11 @@ use tanist_admin::duration;
 use tanist_admin::output::{print_report, print_result};
 use tanist_admin::target::{Directories, Fallback, TargetOptions};
 use tanist_advice::text::table;
-use tanist_advice::units::{Bytes, count, counted, parse_time};
+use tanist_advice::units::{Bytes, counted, parse_time};
 
 use crate::archive::Archive;
 use crate::list::Report;
+use crate::progress::keys;
 use crate::restore::point::PointOptions;
 use crate::restore::search::{Found, Query, search};
 use crate::scratch::Scratch;
@@ -148,9 +149,9 @@ impl Backup {
             );
         }
         let manifests = once::take(&mut source, &archive, *adopt, scratch)?;
-        let keys = count(manifests.iter().map(|manifest| manifest.file.keys).sum());
+        let keys = keys(manifests.iter().map(|manifest| manifest.file.keys).sum());
         let size = Bytes(manifests.iter().map(|manifest| manifest.file.bytes).sum());
-        print_result(format_args!("Backed up {keys} keys of {} to {to} ({size}).", manifests[0].second))?;
+        print_result(format_args!("Backed up {keys} of {} to {to} ({size}).", manifests[0].second))?;
         match keep.map(|keep| archive.remove_old(keep)).transpose()? {
             None | Some(0) => Ok(()),
             Some(removed) => Ok(print_result(format_args!("Removed {}.", counted(removed, "old snapshot")))?),
@@ -192,11 +193,9 @@ fn verify(location: &Location, point: &PointOptions, scratch: &Scratch) -> Resul
     let workspace = scratch.workspace()?;
     let point = point.download(&Archive::open(location)?, workspace.path())?;
     for part in &point.parts {
-        let (keys, writes) = (count(part.load()?.1.keys()), count(part.writes));
+        let (keys, writes) = (keys(part.load()?.1.keys()), counted(part.writes as usize, "write"));
         let (of_shard, second) = (part.manifest.of_shard(), part.manifest.second);
-        print_result(format_args!(
-            "Loaded the snapshot{of_shard} of {second} and {writes} writes: {keys} keys."
-        ))?;
+        print_result(format_args!("Loaded the snapshot{of_shard} of {second} and {writes}: {keys}."))?;
     }
     Ok(print_result(format_args!("{location} can restore {}.", point.description))?)
 }

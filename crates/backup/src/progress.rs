@@ -1,4 +1,4 @@
-//! Shows how far a long step is, in a terminal.
+//! Shows how far a long step is, in a terminal, and what it has done.
 
 use std::time::Duration;
 
@@ -27,4 +27,9 @@ pub(crate) fn bar(step: String, unit: Unit, total: Option<u64>) -> ProgressBar {
         bar.enable_steady_tick(Duration::from_millis(200));
     }
     bar
+}
+
+/// Returns a number of keys in words.
+pub(crate) fn keys(number: u64) -> String {
+    tanist_advice::units::counted(number as usize, "key")
 }

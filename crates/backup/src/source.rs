@@ -1,12 +1,12 @@
 //! The shards of a running group, cluster or single node. A group and a node count as one shard.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use tanist_admin::account::Account;
 use tanist_admin::client::{Client, resolve};
 use tanist_admin::observe::cluster_map;
-use tanist_admin::target::{Group, Reached, Target};
+use tanist_admin::target::{Group, Reached, Shape, Target};
 use tanist_observation::{Info, Listed, Map};
 use tanist_topology::Kind;
 use tanist_types::SlotSet;
@@ -90,15 +90,16 @@ impl Source {
         Ok(Source { target, way, connections: BTreeMap::new() })
     }
 
-    /// Also adds the sentinels to the target, so that the group is found again when the given member is gone.
+    /// Also makes the sentinels of a group the members of the target, so that it is found when the given member is gone.
     fn way(target: &mut Target) -> Result<Way> {
         Ok(match target.connect()? {
             Reached::Group(mut group) => {
-                for sentinel in group.sentinel_addresses()? {
-                    let member = (Kind::Sentinel, sentinel.to_string());
+                target.members.retain(|(kind, _)| *kind == Kind::Sentinel);
+                for member in group.sentinels()?.into_iter().map(|sentinel| (Kind::Sentinel, sentinel)) {
                     target.members.extend((!target.members.contains(&member)).then_some(member));
                 }
-                target.name = Some(group.name.clone());
+                (target.shape, target.name) = (Shape::Group, Some(group.name.clone()));
+                target.sentinel_account = group.sentinel_account.clone();
                 Way::Sentinel(group)
             }
             Reached::Cluster(_) => Way::Map(target.addresses(Kind::Node).cloned().collect()),
@@ -229,12 +230,15 @@ impl Source {
 
     fn marks(&self, shards: &[Shard]) -> Marks {
         let nodes = shards.iter().flat_map(|shard| [&shard.primary].into_iter().chain(&shard.replicas));
-        // One sentinel can have several groups.
-        let given = self.target.addresses(Kind::Node);
+        // The name of a service stays when the addresses of all nodes change. One sentinel can have several groups.
+        let given = self.target.members.first().map(|(_, address)| match &self.target.name {
+            Some(name) => format!("{name} at {}", global_address(address)),
+            None => global_address(address),
+        });
         Marks {
             groups: shards.iter().filter_map(|shard| Some(shard.info.identity?.group.to_string())).collect(),
             replication_ids: shards.iter().map(|shard| shard.info.replication_id.clone()).collect(),
-            addresses: BTreeSet::from_iter(nodes.chain(given).map(|address| global_address(address))),
+            addresses: nodes.map(|address| global_address(address)).chain(given).collect(),
         }
     }
 }

@@ -84,7 +84,7 @@ impl Group {
     }
 
     /// Returns the addresses of all sentinels, beginning with the one that is asked.
-    pub(crate) fn sentinels(&mut self) -> Result<Vec<String>> {
+    pub fn sentinels(&mut self) -> Result<Vec<String>> {
         let others = self.listed("SENTINELS")?.into_iter().map(|sentinel| sentinel.to_string());
         Ok([self.access.sentinel.clone()].into_iter().chain(others).collect())
     }

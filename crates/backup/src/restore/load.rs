@@ -75,7 +75,7 @@ impl<'a> Load<'a> {
 
     pub(super) fn summary(&self) -> String {
         let Layout { name, shards, .. } = self.layout;
-        let present = count(shards.iter().map(|shard| shard.info.keys()).sum());
+        let present = progress::keys(shards.iter().map(|shard| shard.info.keys()).sum());
         let primaries = Vec::from_iter(shards.iter().take(3).map(|shard| shard.primary.as_str())).join(", ");
         let place = match &shards[..] {
             [shard] if name.ends_with(&shard.primary) => name.clone(),
@@ -86,14 +86,11 @@ impl<'a> Load<'a> {
                 if shards.len() > 3 { ", ..." } else { "" }
             ),
         };
-        let (keys, rest) = (
-            count(self.keys.len() as u64),
-            if self.data.patterns.is_empty() { "are deleted" } else { "stay" },
-        );
+        let keys = progress::keys(self.keys.len() as u64);
+        let (selected, rest) =
+            if self.data.patterns.is_empty() { ("", "are deleted") } else { (" that match --keys", "stay") };
         format!(
-            "{keys} keys of that point have not expired since{}. They are written to {place}, which has {present} keys now. \
-             Its other keys {rest}.",
-            if self.data.patterns.is_empty() { "" } else { ", and match --keys" }
+            "Without expired ones, that point has {keys}{selected}. The target is {place}, which has {present} now. Its other keys {rest}."
         )
     }
 

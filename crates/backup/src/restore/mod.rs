@@ -118,6 +118,11 @@ impl Recovery<'_> {
             Location::Directory(format!("before-restore-{}", Second::now().compact()).into())
         });
         let prepare = || -> Result<Option<(Source, Data<'_>, Option<Second>)>> {
+            // The present data would become the newest point, which a repeated restore would take.
+            ensure!(
+                aside != self.location,
+                "--set-aside needs another archive than the one that is restored"
+            );
             let mut source = Source::open(target)?;
             // A replay can take minutes, so a target that fails is reported before it.
             source.layout()?.whole()?;
@@ -145,11 +150,17 @@ impl Recovery<'_> {
         if let Some(second) = kept {
             let (aside, second) = (aside.to_string(), second.to_string());
             let [aside, second] = [aside, second].map(|word| shell_word(&word));
-            print_progress(format_args!("To undo this, restore with: {aside} --at {second}"));
+            print_progress(format_args!(
+                "To undo this restore, repeat it with the archive {aside} and only the point --at {second}"
+            ));
         }
         let (written, deleted) =
             load::run(&data, &mut source).context("the restore is incomplete; repeat this command")?;
-        Ok(print_result(format_args!("Restored {} keys, and deleted {}.", count(written), count(deleted)))?)
+        Ok(print_result(format_args!(
+            "Restored {}, and deleted {}.",
+            crate::progress::keys(written),
+            count(deleted)
+        ))?)
     }
 }
 

@@ -18,7 +18,8 @@ const IDLE_SECONDS: i64 = 10;
 pub(super) struct Cut<'a> {
     pub(super) trailer: &'a Trailer,
     pub(super) entries: &'a [u8],
-    /// Its timestamps, each with the offset at which it begins.
+    /// The timestamps that begin a second, each with its offset. The first one of a primary can be in the middle of a
+    /// second, so one counts only after an earlier one.
     pub(super) times: Vec<(u64, Timestamp)>,
 }
 
@@ -98,8 +99,11 @@ impl Cutter {
                         !(0..IDLE_SECONDS).contains(&time.second.saturating_sub(since.0))
                     });
                     is_due = open.has_writes || is_urgent || is_old;
+                    let previous = open.trailer.second();
                     open.trailer.timestamp = Some(time.to_string());
-                    open.times.push((offset, time));
+                    open.times.extend(
+                        previous.is_some_and(|previous| previous.0 < time.second).then_some((offset, time)),
+                    );
                 }
                 Kind::Select(_) | Kind::Bracket | Kind::Note => {}
             }
@@ -140,13 +144,13 @@ mod tests {
         let segments: [&[&str]; 4] = [
             &["PING TANIST-TIME:1"],
             &["PING TANIST-TIME:2", "PUBLISH c m", "PING TANIST-TIME:3", "SET a 1", "PING TANIST-TIME:4"],
-            &["PING TANIST-TIME:13", "PING TANIST-TIME:14"],
+            &["PING TANIST-TIME:4", "PING TANIST-TIME:13", "PING TANIST-TIME:14"],
             &["MULTI", "SET a 2", "EXEC"],
         ];
         let log = of_lines(&[&segments.concat()[..], &["MULTI", "SET a 3"]].concat());
         for size in 1..=log.len() {
             let mut cutter = Cutter::new(Trailer { start: 100, end: 100, ..Trailer::default() });
-            let (mut found, mut end) = (Vec::new(), 100);
+            let (mut found, mut seconds, mut end) = (Vec::new(), Vec::new(), 100);
             let mut emit = |cut: Cut<'_>| {
                 assert_eq!((cut.trailer.number, cut.trailer.start), (found.len() as u64, end));
                 for (offset, time) in &cut.times {
@@ -155,6 +159,7 @@ mod tests {
                             .starts_with(&of_lines(&[&format!("PING TANIST-TIME:{time}")]))
                     );
                 }
+                seconds.extend(cut.times.iter().map(|(_, time)| time.second));
                 end = cut.trailer.end;
                 found.push(cut.entries.to_vec());
                 Ok(())
@@ -162,6 +167,7 @@ mod tests {
             log.chunks(size).for_each(|piece| _ = cutter.feed(piece, false, &mut emit).unwrap());
             cutter.interrupt(&mut emit).unwrap();
             assert_eq!(found, segments.map(of_lines), "pieces of {size}");
+            assert_eq!(seconds, [2, 3, 4, 13, 14]);
             assert_eq!(
                 (cutter.end().end, cutter.end().second()),
                 (100 + found.concat().len() as u64, Some(Second(14)))

@@ -144,8 +144,8 @@ pub(crate) fn run(source: &mut Source, archive: &Archive, options: &Options<'_>)
     signals::on_stop(move || {
         raised.store(true, Ordering::Relaxed);
         sleep(STOP_TIMEOUT);
-        log("stopped before all of the log was stored");
-        std::process::exit(1);
+        log("stopped without waiting for the store; the next start continues from what it has");
+        std::process::exit(0);
     })?;
     log(format_args!("backing up {} to {}", layout.name, archive.store.location));
     loop {

@@ -6,7 +6,7 @@ use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use tanist_advice::units::{Bytes, count};
+use tanist_advice::units::Bytes;
 use tanist_replication::{Ack, Observer, PsyncReply, PsyncRequest, put_ack};
 use tanist_types::LogPos;
 
@@ -17,6 +17,7 @@ use super::snapshot::{Fetch, Position, donors};
 use super::wire::Link;
 use super::writer::Writer;
 use crate::archive::{Gap, LogStart, Manifest, Slots, Trailer, unique_name};
+use crate::progress::keys;
 use crate::source::Shard;
 use crate::time::Second;
 
@@ -71,7 +72,9 @@ impl Follower<'_> {
                 Ok(start) => self.follow(start, gap.as_ref()),
                 Err(error) => {
                     health.fail(&error);
-                    (End::Overtaken, None)
+                    asks_replica = !asks_replica;
+                    self.shared.pause(&self.id, SNAPSHOT_PAUSES[0]);
+                    continue;
                 }
             };
             // A replica may lag beyond the backlog, or have another history.
@@ -79,7 +82,7 @@ impl Follower<'_> {
             gap = gap.filter(|_| newest.is_none());
             match end {
                 End::Stopped => break,
-                End::Overtaken => may_continue |= newest.is_some(),
+                End::Overtaken => may_continue = true,
                 End::Broken(cause) => {
                     if let Some(since) = newest {
                         let name = shard.name();
@@ -322,8 +325,8 @@ impl Snapshots<'_> {
         if !self.has_snapshot.swap(true, Ordering::Relaxed) {
             shared.health.set_newest(id, Some(manifest.second));
         }
-        let (name, keys, size) = (shard.name(), count(manifest.file.keys), Bytes(manifest.file.bytes));
-        log(format_args!("added a snapshot of {name} from {}: {keys} keys, {size}", snapshot.address));
+        let (name, keys, size) = (shard.name(), keys(manifest.file.keys), Bytes(manifest.file.bytes));
+        log(format_args!("added a snapshot of {name} from {}: {keys}, {size}", snapshot.address));
         Ok(())
     }
 }

@@ -56,7 +56,7 @@ fn flush_is_undone_and_a_transaction_stays_whole() {
     await_success(&dir, "backup search archive --key later --command set");
 
     fails(run(&dir, "restore archive --before FLUSHALL"), "nothing was changed: add --yes");
-    succeeds(run(&dir, "restore archive --before FLUSHALL --dry-run"), "4 keys of that point");
+    succeeds(run(&dir, "restore archive --before FLUSHALL --dry-run"), "that point has 4 keys");
     succeeds(
         run(&dir, "restore archive --before flushall --keys k* --yes --set-aside first"),
         "Restored 1 key",
