@@ -3,8 +3,10 @@
 //! The arguments are those of the images of Redis and Valkey: options or a `.conf` file start a data node, everything
 //! else is a program and its arguments. If a file or environment variables describe a group (see [`Group`]), nodes and
 //! sentinels join it: `start` has their options, and `steward` does later what an operator would. `cluster` does both for the
-//! nodes of a cluster. `memory`, `passwords` and `shutdown` adapt a member to an orchestrator such as Kubernetes.
+//! nodes of a cluster. `memory`, `passwords` and `shutdown` adapt a member to an orchestrator such as Kubernetes, and `backup`
+//! adapts a backup.
 
+mod backup;
 mod cluster;
 mod former_data;
 mod memory;
@@ -62,6 +64,7 @@ fn run(args: &[OsString]) -> Result<ExitCode> {
             let (args, companions) = start::sentinel(&group()?, texts(args))?;
             Ok(tanist_sentinel::main_with(args, || companions.into_iter().for_each(Companion::spawn)))
         }
+        _ if backup::is_follower(&args) => backup::follow(args),
         _ => {
             // Returns only if the program cannot be started.
             let error = Command::new(&args[0]).args(&args[1..]).exec();

@@ -191,18 +191,24 @@ impl Follower {
         Ok(())
     }
 
-    /// Fails if a member refuses the password. One that is down reads its files when it starts.
+    /// Fails if a member of this kind refuses the password.
     fn require_acceptance(&self, kind: Kind, password: &str) -> Result<()> {
         let mut group = self.group.clone();
         group.topology = group.current_topology()?;
-        for node in group.all_nodes()? {
-            let member = if kind == Kind::Node { node } else { Endpoint::new(&node.host, self.port) };
-            if let Ok(client) = member.login(None) {
-                client.authenticated(Some(password)).with_context(|| member.to_string())?;
-            }
-        }
-        Ok(())
+        let member =
+            |node: Endpoint| if kind == Kind::Node { node } else { Endpoint::new(&node.host, self.port) };
+        require_accepted(group.all_nodes()?.into_iter().map(member), password)
     }
+}
+
+/// Fails if one of these members refuses the password. One that is down reads its files when it starts.
+pub(super) fn require_accepted(members: impl IntoIterator<Item = Endpoint>, password: &str) -> Result<()> {
+    for member in members {
+        if let Ok(client) = member.login(None) {
+            client.authenticated(Some(password)).with_context(|| member.to_string())?;
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]
