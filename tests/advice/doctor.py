@@ -154,7 +154,7 @@ class Site:
             for client in re.findall(r"^id=(\d+) .* flags=\w*O", self.nodes[0].call("CLIENT", "LIST"), re.MULTILINE):
                 self.nodes[0].order(f"CLIENT KILL ID {client}")
             return True
-        if backup := re.search(r"`tanist (backup --to ARCHIVE --follow[^`]*)`", finding["fix"]):
+        if backup := re.search(r"tanist (backup --to ARCHIVE --follow[^`]*)`", finding["fix"]):
             self.backups.append(self.machine.start(self.nodes[0].directory / "backup", [self.tanist, *shlex.split(backup[1])]))
             return True
         commands = re.findall(r"`((?:CONFIG SET|CONFIG REWRITE|SENTINEL (?:CONFIG )?SET|SENTINEL RESET)[^`]*)`", finding["fix"])

@@ -11,6 +11,7 @@ use super::{Effect, Fix, Found, Rule, Source, unsaved};
 use crate::case::Case;
 use crate::deployment::{Node, NodeState, host_name, is_loopback};
 use crate::faults::{conflict_with_files, obstacle_to_replay, renamed_logged_command, snapshot_loss};
+use crate::for_shell;
 use crate::outcome::{Downtime, Fault, Loss};
 use crate::requirements::{Input, Usage};
 
@@ -217,14 +218,23 @@ fn no_backup(case: &Case<'_>, found: &mut Found) {
     if case.needs.usage == Usage::Cache {
         return;
     }
+    let Some((first, _)) = case.running().next() else { return };
+    let invocation = &case.deployment.invocation;
+    // The member of an invocation is a sentinel, which a cluster or a single node lacks.
+    let command = match case.sentinels().next() {
+        Some(_) => invocation.suggest("backup --to ARCHIVE --follow"),
+        None => {
+            let node = for_shell(first.member.name.as_ref());
+            invocation.suggest_local(&format!("backup --to ARCHIVE --follow --node {node}"))
+        }
+    };
     for (node, state) in case.running().filter(|(node, _)| node.is_primary && node.member.is_tanist()) {
         // Without requirements, a primary that evicts keys is a cache, unless it has a job queue.
         let is_store = case.needs.is_store() || !node.evicts() || state.queue.is_some();
         if is_store && !state.info.has_backup {
             let fix = Fix::Text(format!(
-                "If you take single backups on a schedule, or this is a cache, ignore this note. Otherwise keep `{}` \
-                 running. The package, the chart and the Compose files have a service for that.",
-                case.deployment.invocation.suggest("backup --to ARCHIVE --follow")
+                "If you take single backups on a schedule, or this is a cache, ignore this note. Otherwise keep \
+                 `{command}` running. The package, the chart and the Compose files have a service for that."
             ));
             found.at(
                 &node.member,
