@@ -78,6 +78,14 @@ impl Sentinel {
         self.fail(g, Abort::NodeFailed);
     }
 
+    /// Handles that another sentinel names a node as the primary of an epoch. If that is the promotion for whose reply this
+    /// leader waits, it has succeeded. In a cluster, the new primary often announces itself before it replies.
+    pub(crate) fn promotion_announced(&mut self, g: &mut Group, ix: NodeIx, epoch: Epoch) {
+        if self.is_promoting(g, ix, epoch) {
+            self.next_step(g);
+        }
+    }
+
     /// Handles a classic node's reply to the transaction that promotes it.
     pub(crate) fn classic_promote_answered(
         &mut self,

@@ -145,6 +145,9 @@ impl Sentinel {
             p.config_epoch = hello.config_epoch;
         }
         self.forget_former_ids(g, hello.run_id, &hello.addr);
+        if let Some(node) = g.node_at(&hello.primary) {
+            self.promotion_announced(g, node, Epoch(hello.config_epoch.0));
+        }
         let plausible = Epoch(g.config_epoch.0).may_jump_to(Epoch(hello.config_epoch.0));
         if hello.config_epoch > g.config_epoch && plausible {
             g.config_epoch = hello.config_epoch;
