@@ -36,7 +36,12 @@ pub(super) fn open(bucket: &str) -> Result<AmazonS3> {
     let retry = RetryConfig { max_retries: RETRIES, ..RetryConfig::default() };
     let builder = AmazonS3Builder::new().with_client_options(options).with_retry(retry);
     let builder = configure(builder, &variables, &profile)?.with_bucket_name(bucket);
-    builder.build().map_err(|error| anyhow!("cannot use S3: {error}"))
+    builder.build().map_err(|error| match tanist_runtime::tls::client(&Default::default()) {
+        Ok(_) => anyhow!("cannot use S3: {error}"),
+        Err(_) => anyhow!(
+            "cannot use S3 without the certificates of this system; install ca-certificates ({error})"
+        ),
+    })
 }
 
 /// Applies the variables, and the settings of the profile that they lack.

@@ -1,6 +1,7 @@
 //! What a following backup reports: its log lines and its metrics.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::fmt::Display;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -45,8 +46,8 @@ impl Health {
         state.logged.retain(|_, at| at.elapsed() < REPEAT);
         // Times and numbers of segments differ between repetitions.
         let kind = text.replace(|c: char| c.is_ascii_digit(), "");
-        if !state.logged.contains_key(&kind) {
-            state.logged.insert(kind, Instant::now());
+        if let Entry::Vacant(entry) = state.logged.entry(kind) {
+            entry.insert(Instant::now());
             drop(state);
             print_stderr(format_args!("{} warning: {text}", Second::now()));
         }

@@ -49,6 +49,8 @@ pub(crate) struct Node {
     pub(crate) prepare: String,
     /// Its reply to `FENCE` waits for its disk, and whether it does so now.
     pub(crate) has_slow_disk: bool,
+    /// Whether its reply to `PROMOTE` waits in the same way.
+    pub(crate) has_slow_promotion: bool,
     pub(crate) is_syncing: bool,
     /// A command that it does not know.
     pub(crate) lacks: String,
@@ -113,6 +115,7 @@ impl Node {
             script: "SCRIPT".into(),
             refuses: String::new(),
             has_slow_disk: false,
+            has_slow_promotion: false,
             is_syncing: false,
             is_newcomer: false,
             is_isolated: false,
@@ -245,6 +248,7 @@ impl Node {
             "PROMOTE" if number(3) != self.promised => Value::Error(b"NOPROMISE".to_vec()),
             "PROMOTE" if words[6] != self.run => Value::Error(b"WRONGRUN it restarted".to_vec()),
             "PROMOTE" => {
+                self.is_syncing |= self.has_slow_promotion;
                 self.role = "master".into();
                 self.restored = false;
                 self.follows.clear();

@@ -125,6 +125,7 @@ impl World {
                 "handover" => n.handover = value == "yes",
                 "disk" => n.disk = value.into(),
                 "slow-disk" => n.has_slow_disk = value == "yes",
+                "slow-promotion" => n.has_slow_promotion = value == "yes",
                 "isolated" => n.is_isolated = value == "yes",
                 "newcomer" => n.is_newcomer = value == "yes",
                 "lacks" => n.lacks = value.into(),
