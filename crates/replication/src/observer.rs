@@ -82,6 +82,9 @@ impl Timestamp {
     /// Begins the argument of the `PING`.
     pub const PREFIX: &'static str = "TANIST-TIME:";
 
+    /// The argument of the `PING` before and after entries whose times are not known.
+    pub const NONE: &'static [u8] = b"TANIST-UNTIMED";
+
     /// Appends it as a log entry.
     pub fn put(&self, out: &mut Vec<u8>) {
         encode_command(out, &[b"PING", format!("{}{self}", Timestamp::PREFIX).as_bytes()]);

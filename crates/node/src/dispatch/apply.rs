@@ -13,7 +13,7 @@ use crate::output::{LogLevel, Outputs};
 use crate::table::CommandIndex;
 use std::ops::Range;
 use tanist_commands::parse_int;
-use tanist_replication::{Mark, Marker, MembersEntry, NodeList, Roster, Timestamp};
+use tanist_replication::{Mark, Marker, MembersEntry, NodeList, Roster};
 use tanist_resp::{Args, Batch};
 use tanist_types::Now;
 
@@ -85,8 +85,8 @@ impl Node {
                     if !self.log.is_replaying {
                         self.repl.election.adopt_nodes(nodes);
                     }
-                } else if note.starts_with(Timestamp::PREFIX.as_bytes()) {
-                    self.log.keep_timestamps();
+                } else if self.log.apply_time_note(note) {
+                    continue;
                 } else if let Some(mark) = Mark::parse_entry(note) {
                     self.repl.election.set_mark(mark);
                 } else if let Some(marker) = Marker::parse(note) {

@@ -1,35 +1,59 @@
 //! Decides when the log gets a timestamp, by which a backup finds the data of a given second.
 //!
 //! A backup that is interrupted catches up later, perhaps from another node. So the timestamps continue for as long as
-//! the backlog can have its position, also on a node that has only received them before its promotion.
+//! the backlog can have its position, also on a node that has only received them before its promotion. Where they begin
+//! or end, the log says so, because a backup would take the entries there for those of the last second that it has seen.
 
+use tanist_replication::Timestamp;
+use tanist_resp::encode_command;
 use tanist_types::{LogPos, Now};
 
 /// The state of the timestamps of a log.
 #[derive(Debug, Default)]
 pub(crate) struct Timestamps {
     /// They are appended while the log ends before this position.
-    until: LogPos,
+    until: Option<LogPos>,
     /// The second of the last one that this node has appended.
     last: i64,
+    /// Whether the entries at the end of the log are of the second of its last timestamp.
+    is_timed: bool,
 }
 
 impl super::Log {
-    /// Records that a backup reads the log at its end, from this node or from its primary.
+    /// Records that a backup reads the log at its end.
     pub(crate) fn keep_timestamps(&mut self) {
-        self.timestamps.until = LogPos(self.end().0.saturating_add(self.backlog.config().size.0));
+        self.timestamps.until = Some(LogPos(self.end().0.saturating_add(self.backlog.config().size.0)));
+    }
+
+    /// Applies the argument of a `PING` from another log, if it is about times. Returns whether it is.
+    pub(crate) fn apply_time_note(&mut self, note: &[u8]) -> bool {
+        if note.starts_with(Timestamp::PREFIX.as_bytes()) {
+            self.keep_timestamps();
+            self.timestamps.is_timed = true;
+        } else if note == Timestamp::NONE {
+            self.timestamps = Timestamps::default();
+        } else {
+            return false;
+        }
+        true
     }
 
     /// Whether the present second needs a timestamp.
     #[inline]
     pub(crate) fn lacks_timestamp(&self, now: Now) -> bool {
-        self.end() < self.timestamps.until && now.wall().secs() != self.timestamps.last
+        self.timestamps.until.is_some() && now.wall().secs() != self.timestamps.last
     }
 
-    pub(crate) fn append_timestamp(&mut self, timestamp: &tanist_replication::Timestamp) {
-        let mut entry = Vec::new();
-        timestamp.put(&mut entry);
-        self.append(&entry);
-        self.timestamps.last = timestamp.second;
+    /// Appends the timestamp, or the note that none follows.
+    pub(crate) fn append_timestamp(&mut self, timestamp: &Timestamp) {
+        let (until, mut entries) = (self.timestamps.until.filter(|until| self.end() < *until), Vec::new());
+        if until.is_none() || !self.timestamps.is_timed {
+            encode_command(&mut entries, &[b"PING", Timestamp::NONE]);
+        }
+        if until.is_some() {
+            timestamp.put(&mut entries);
+        }
+        self.append(&entries);
+        self.timestamps = Timestamps { until, last: timestamp.second, is_timed: until.is_some() };
     }
 }

@@ -197,6 +197,6 @@ fn timestamp_of_a_shard_has_its_slots() {
     attach(&mut w, "backup");
     w.record();
     assert_eq!(w.ask("SET b 1"), "OK");
-    assert_eq!(w.recorded()[0], "PING TANIST-TIME:1700000000/0-9999/-");
+    assert_eq!(w.recorded()[..2], ["PING TANIST-UNTIMED", "PING TANIST-TIME:1700000000/0-9999/-"]);
     assert_eq!(w.ask("REPLCONF tanist-observer standby"), "-ERR a cluster cannot have a standby");
 }
