@@ -40,7 +40,8 @@ complete -c tanist -n "__fish_tanist_needs_command" -f -a "durability" -d 'Show 
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "design" -d 'Design a deployment from requirements, or check one against them'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "doctor" -d 'Find the mistakes in a running group or cluster'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "check" -d 'Check files or a whole group before a start'
-complete -c tanist -n "__fish_tanist_needs_command" -f -a "restore" -d 'Replace the data of a group by a backup'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "backup" -d 'Back up a group or a cluster to a directory or to S3, once or continuously'
+complete -c tanist -n "__fish_tanist_needs_command" -f -a "restore" -d 'Return to the data of a backup'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "set-aside" -d 'List, print and delete the data that nodes have set aside'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "health" -d 'Check whether the node or sentinel on this host answers'
 complete -c tanist -n "__fish_tanist_needs_command" -f -a "step-down" -d 'Move the primary to another host, if it is the node on this host'
@@ -388,13 +389,64 @@ complete -c tanist -n "__fish_tanist_using_subcommand check" -l fix -d 'Remove t
 complete -c tanist -n "__fish_tanist_using_subcommand check" -s y -l yes -d 'With --fix: do not ask'
 complete -c tanist -n "__fish_tanist_using_subcommand check" -l accept-edit -d 'Accept the commands of an append-only file as they are, after you have edited it by hand'
 complete -c tanist -n "__fish_tanist_using_subcommand check" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c tanist -n "__fish_tanist_using_subcommand restore" -l config -d 'The node\'s configuration file' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l to -d 'The archive: a directory, or s3://BUCKET/PREFIX' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l keep -d 'Remove what is only needed for points that are this much older than the newest one, such as 14d [default: keep all]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l snapshot-every -d 'The time between two snapshots; a restore replays the log since the last one [default: 6h]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l listen -d 'Serve /metrics over HTTP at this address, such as 0.0.0.0:9124' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l scratch -d 'Directory for temporary files, which can be as large as the data [default: TMPDIR, or /var/tmp]' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -s u -l node -l url -d 'Any node or sentinel, as HOST:PORT or as a URL such as rediss://USER:PASSWORD@HOST:PORT' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l sentinel -d 'Sentinels of a group, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l cluster -d 'Nodes of a cluster, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l dir -d 'Directory of a group or cluster that `tanist up` has started' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l name -d 'Name of the group, if its sentinels have several' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l follow -d 'Keep running, and store the log and further snapshots'
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l adopt -d 'Continue the archive of a deployment that this one has replaced'
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l any-host -d 'Accept certificates of the authorities for any host'
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -f -a "list" -d 'Show the times that an archive has, and its gaps'
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -f -a "search" -d 'Find writes in the archived log, to restore the data before one'
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -f -a "verify" -d 'Load a point of an archive on a private node, and replay its log'
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from list" -l json -d 'Print JSON'
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from search" -l command -d 'Only commands with this name; can be repeated. The log has effects, so a script appears as its commands' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from search" -l key -d 'Only commands with a key that matches this pattern of SCAN, and flushes; can be repeated' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from search" -l since -d 'The first second to search [default: a day before the last one]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from search" -l until -d 'The last second to search [default: the end of the archive]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from search" -l limit -d 'Show this many commands, the newest last' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from search" -l json -d 'Print JSON'
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from search" -s h -l help -d 'Print help'
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from verify" -l at -d 'The data as it was when this second began, such as \'2027-01-05 14:31:07\'; local time unless it ends in Z or an offset [default: the newest point]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from verify" -l before -d 'The data just before the last command with this name, or before a place that `tanist backup search` has printed' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from verify" -l scratch -d 'Directory for temporary files, which can be as large as the data [default: TMPDIR, or /var/tmp]' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from verify" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l config -d 'The configuration file of a stopped node' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l at -d 'The data as it was when this second began, such as \'2027-01-05 14:31:07\'; local time unless it ends in Z or an offset [default: the newest point]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l before -d 'The data just before the last command with this name, or before a place that `tanist backup search` has printed' -r
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l keys -d 'Bring back only the keys that match this pattern of SCAN, and delete none; can be repeated' -r
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l set-aside -d 'The archive that gets the present data first [default: a new directory before-restore-TIME]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l scratch -d 'Directory for temporary files, which can be as large as the data [default: TMPDIR, or /var/tmp]' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l into -d 'Start a new local group with the data in this directory, and change nothing else' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -s u -l node -l url -d 'Any node or sentinel, as HOST:PORT or as a URL such as rediss://USER:PASSWORD@HOST:PORT' -r
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l sentinel -d 'Sentinels of a group, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l cluster -d 'Nodes of a cluster, as HOST:PORT or as URLs, with commas between them' -r
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l dir -d 'Directory of a group or cluster that `tanist up` has started' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l name -d 'Name of the group, if its sentinels have several' -r
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l user -d 'Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l sentinel-user -d 'Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l cacert -d 'Certificates of the authorities that issued those of the servers [default: the authorities of this system]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l cert -d 'Certificate to show to the servers (tls-auth-clients)' -r
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l key -d 'Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted' -r
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l ignore-slots -d 'In a cluster, also restore a backup that lacks slots of the shard. That deletes their keys'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l new-group -d 'Take the node out of its group and begin a new one, as for the test of a backup or with a clone of a host'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l replace-group -d 'Replace the data of the node\'s group without a question'
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l yes -d 'Do not ask before the data is replaced'
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l dry-run -d 'Check the archive and show the plan, and change nothing'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l any-host -d 'Accept certificates of the authorities for any host'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'

@@ -510,20 +510,107 @@ _arguments "${_arguments_options[@]}" : \
 '*:files -- Files such as redis.conf, sentinel.conf, users.acl, dump.rdb, appendonly.aof.manifest or a state file, or the directory of an append-only file or a group:_files' \
 && ret=0
 ;;
+(backup)
+_arguments "${_arguments_options[@]}" : \
+'--to=[The archive\: a directory, or s3\://BUCKET/PREFIX]:ARCHIVE:_default' \
+'--keep=[Remove what is only needed for points that are this much older than the newest one, such as 14d \[default\: keep all\]]:TIME:_default' \
+'--snapshot-every=[The time between two snapshots; a restore replays the log since the last one \[default\: 6h\]]:TIME:_default' \
+'--listen=[Serve /metrics over HTTP at this address, such as 0.0.0.0\:9124]:ADDRESS:_default' \
+'--scratch=[Directory for temporary files, which can be as large as the data \[default\: TMPDIR, or /var/tmp\]]:DIR:_files' \
+'-u+[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--node=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--url=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--sentinel=[Sentinels of a group, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--cluster=[Nodes of a cluster, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--dir=[Directory of a group or cluster that \`tanist up\` has started]:DIR:_files' \
+'--name=[Name of the group, if its sentinels have several]:NAME:_default' \
+'--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
+'--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
+'--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
+'--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
+'--follow[Keep running, and store the log and further snapshots]' \
+'--adopt[Continue the archive of a deployment that this one has replaced]' \
+'--tls[Connect with TLS, as rediss\:// and the following options also do]' \
+'--any-host[Accept certificates of the authorities for any host]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+":: :_tanist__subcmd__backup_commands" \
+"*::: :->backup" \
+&& ret=0
+
+    case $state in
+    (backup)
+        words=($line[1] "${words[@]}")
+        (( CURRENT += 1 ))
+        curcontext="${curcontext%:*:*}:tanist-backup-command-$line[1]:"
+        case $line[1] in
+            (list)
+_arguments "${_arguments_options[@]}" : \
+'--json[Print JSON]' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+':archive -- A directory, or s3\://BUCKET/PREFIX:_default' \
+&& ret=0
+;;
+(search)
+_arguments "${_arguments_options[@]}" : \
+'*--command=[Only commands with this name; can be repeated. The log has effects, so a script appears as its commands]:NAME:_default' \
+'*--key=[Only commands with a key that matches this pattern of SCAN, and flushes; can be repeated]:PATTERN:_default' \
+'--since=[The first second to search \[default\: a day before the last one\]]:TIME:_default' \
+'--until=[The last second to search \[default\: the end of the archive\]]:TIME:_default' \
+'--limit=[Show this many commands, the newest last]:N:_default' \
+'--json[Print JSON]' \
+'-h[Print help]' \
+'--help[Print help]' \
+':archive -- A directory, or s3\://BUCKET/PREFIX:_default' \
+&& ret=0
+;;
+(verify)
+_arguments "${_arguments_options[@]}" : \
+'--at=[The data as it was when this second began, such as '\''2027-01-05 14\:31\:07'\''; local time unless it ends in Z or an offset \[default\: the newest point\]]:TIME:_default' \
+'--before=[The data just before the last command with this name, or before a place that \`tanist backup search\` has printed]:COMMAND:_default' \
+'--scratch=[Directory for temporary files, which can be as large as the data \[default\: TMPDIR, or /var/tmp\]]:DIR:_files' \
+'-h[Print help (see more with '\''--help'\'')]' \
+'--help[Print help (see more with '\''--help'\'')]' \
+':archive -- A directory, or s3\://BUCKET/PREFIX:_default' \
+&& ret=0
+;;
+        esac
+    ;;
+esac
+;;
 (restore)
 _arguments "${_arguments_options[@]}" : \
-'--config=[The node'\''s configuration file]:FILE:_files' \
+'--config=[The configuration file of a stopped node]:FILE:_files' \
+'--at=[The data as it was when this second began, such as '\''2027-01-05 14\:31\:07'\''; local time unless it ends in Z or an offset \[default\: the newest point\]]:TIME:_default' \
+'--before=[The data just before the last command with this name, or before a place that \`tanist backup search\` has printed]:COMMAND:_default' \
+'*--keys=[Bring back only the keys that match this pattern of SCAN, and delete none; can be repeated]:PATTERN:_default' \
+'--set-aside=[The archive that gets the present data first \[default\: a new directory before-restore-TIME\]]:ARCHIVE:_default' \
+'--scratch=[Directory for temporary files, which can be as large as the data \[default\: TMPDIR, or /var/tmp\]]:DIR:_files' \
+'(-u --node --sentinel --cluster --dir --set-aside)--into=[Start a new local group with the data in this directory, and change nothing else]:DIR:_files' \
+'-u+[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--node=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--url=[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
+'--sentinel=[Sentinels of a group, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--cluster=[Nodes of a cluster, as HOST\:PORT or as URLs, with commas between them]:ADDRESSES:_default' \
+'--dir=[Directory of a group or cluster that \`tanist up\` has started]:DIR:_files' \
+'--name=[Name of the group, if its sentinels have several]:NAME:_default' \
+'--user=[Log in to the nodes as this user, which needs all permissions \[default\: TANIST_USER, or default\]]:USER:_default' \
+'--sentinel-user=[Log in to the sentinels as this user, which needs all permissions \[default\: TANIST_SENTINEL_USER, or default\]]:USER:_default' \
 '--cacert=[Certificates of the authorities that issued those of the servers \[default\: the authorities of this system\]]:FILE:_default' \
 '--cert=[Certificate to show to the servers (tls-auth-clients)]:FILE:_default' \
 '--key=[Key of that certificate; TANIST_TLS_KEY_FILE_PASS has its password if it is encrypted]:FILE:_default' \
 '--ignore-slots[In a cluster, also restore a backup that lacks slots of the shard. That deletes their keys]' \
 '--new-group[Take the node out of its group and begin a new one, as for the test of a backup or with a clone of a host]' \
 '--replace-group[Replace the data of the node'\''s group without a question]' \
+'--yes[Do not ask before the data is replaced]' \
+'--dry-run[Check the archive and show the plan, and change nothing]' \
 '--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
-'::backup -- A snapshot file, or a copy of the directory of the append-only file \[default\: the node'\''s own files, such as an append-only file that was cut or put back\]:_files' \
+'::backup -- An archive\: a directory, or s3\://BUCKET/PREFIX. With --config\: a snapshot file, or a copy of the directory of the append-only file \[default\: the node'\''s own files\]:_files' \
 '*:directives -- The options that the node is started with, such as --dir and --port:_default' \
 && ret=0
 ;;
@@ -672,7 +759,8 @@ _tanist_commands() {
 'design:Design a deployment from requirements, or check one against them' \
 'doctor:Find the mistakes in a running group or cluster' \
 'check:Check files or a whole group before a start' \
-'restore:Replace the data of a group by a backup' \
+'backup:Back up a group or a cluster to a directory or to S3, once or continuously' \
+'restore:Return to the data of a backup' \
 'set-aside:List, print and delete the data that nodes have set aside' \
 'health:Check whether the node or sentinel on this host answers' \
 'step-down:Move the primary to another host, if it is the node on this host' \
@@ -682,6 +770,30 @@ _tanist_commands() {
 'container:Run a program as the entry point of a container' \
     )
     _describe -t commands 'tanist commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__backup_commands] )) ||
+_tanist__subcmd__backup_commands() {
+    local commands; commands=(
+'list:Show the times that an archive has, and its gaps' \
+'search:Find writes in the archived log, to restore the data before one' \
+'verify:Load a point of an archive on a private node, and replay its log' \
+    )
+    _describe -t commands 'tanist backup commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__backup__subcmd__list_commands] )) ||
+_tanist__subcmd__backup__subcmd__list_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist backup list commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__backup__subcmd__search_commands] )) ||
+_tanist__subcmd__backup__subcmd__search_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist backup search commands' commands "$@"
+}
+(( $+functions[_tanist__subcmd__backup__subcmd__verify_commands] )) ||
+_tanist__subcmd__backup__subcmd__verify_commands() {
+    local commands; commands=()
+    _describe -t commands 'tanist backup verify commands' commands "$@"
 }
 (( $+functions[_tanist__subcmd__check_commands] )) ||
 _tanist__subcmd__check_commands() {

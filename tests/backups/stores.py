@@ -116,6 +116,8 @@ def peers_are_backed_up_once_and_load_an_archive(site, _, valkey):
         target, own = ["--url", f"127.0.0.1:{peer.port}"], peer.directory / "archive"
         assert "lack that" in site.tanist("backup", "--to", own, "--follow", *target, status=2)
         call(peer.port, "HSET", "hash", "a", 1)
+        if program == valkey:
+            call(peer.port, "HEXPIRE", "hash", 9999, "FIELDS", 1, "a")
         site.tanist("backup", "--to", own, *target)
         call(peer.port, "FLUSHALL")
         site.tanist("restore", own, "--yes", *target)
@@ -178,9 +180,19 @@ def flush_of_a_cluster_that_has_grown_and_shrunk_is_undone(site, *_):
         call(port, "FLUSHALL")
         time.sleep(1)
     await_now(site, archive)
-    assert len(json.loads(site.tanist("backup", "search", archive, "--command", "FLUSHALL", "--json"))["writes"]) >= 2
+    place = json.loads(site.tanist("backup", "search", archive, "--command", "FLUSHALL", "--json"))["writes"][-1]["place"]
+    assert "has 300 keys" in site.tanist("restore", archive, "--before", place, "--cluster", "127.0.0.1:7000", "--dry-run")
     site.tanist("restore", archive, "--before", "FLUSHALL", "--cluster", "127.0.0.1:7000", "--yes")
     assert sum(int(call(port, "DBSIZE")) for port in (7000, 7002)) == 300
+
+
+def stalled_replica_gives_no_snapshot(site, *_):
+    site.up("group", 7000, "--nodes", 2, "--down-after", "60s")
+    wait("the replica", lambda: call(7000, "WAIT", 1, 100) == b"1")
+    # It applies nothing, but still replies.
+    call(7001, "CLIENT", "PAUSE", 20000, "WRITE")
+    fill(7000, 5)
+    assert "Backed up 5 keys" in site.tanist("backup", "--to", "archive", "--dir", "group")
 
 
 def tls_and_a_password_work(site, *_):
@@ -199,6 +211,7 @@ CASES = [
     waiting_backup_takes_over,
     new_group_at_the_same_address_is_refused,
     flush_of_a_cluster_that_has_grown_and_shrunk_is_undone,
+    stalled_replica_gives_no_snapshot,
     tls_and_a_password_work,
 ]
 

@@ -5,6 +5,7 @@ use tanist_advice::text::table;
 use tanist_advice::units::{Bytes, count, time};
 
 use crate::archive::{Catalog, Gap, Timeline};
+use crate::restore::search::Place;
 use crate::time::Second;
 
 /// The result of `tanist backup list`.
@@ -29,6 +30,8 @@ struct Range {
     bytes: u64,
     /// The time between the shard's previous log and this one.
     gap: Option<Gap>,
+    /// The end of that previous log.
+    last_before_gap: Option<Place>,
 }
 
 impl Report {
@@ -37,18 +40,17 @@ impl Report {
             let (first, file) = (timeline.first(), &timeline.last().file);
             let is_same_log = |other: &&Timeline| other.has_log() && other.first().shard == first.shard;
             let previous =
-                catalog.timelines[..i].iter().filter(is_same_log).map(|other| *other.seconds().end()).max();
-            // The times decide, because a process that has crashed could not record the cause.
-            let gap =
-                previous.filter(|since| timeline.has_log() && since.plus(1) < first.second).map(|since| {
-                    Gap {
-                        since,
-                        cause: first
-                            .gap
-                            .as_ref()
-                            .map_or("the backup has begun again".to_owned(), |gap| gap.cause.clone()),
-                    }
-                });
+                catalog.timelines[..i].iter().filter(is_same_log).max_by_key(|other| *other.seconds().end());
+            let previous = previous.filter(|_| timeline.has_log());
+            // A process that has crashed could not record the cause.
+            let gap = previous.map(|previous| Gap {
+                since: *previous.seconds().end(),
+                cause: first
+                    .gap
+                    .as_ref()
+                    .map_or("the backup has begun again".to_owned(), |gap| gap.cause.clone()),
+            });
+            let last_before_gap = previous.and_then(Place::end_of);
             let (from, to) = timeline.seconds().into_inner();
             let (has_log, snapshots) = (timeline.has_log(), timeline.snapshots.len());
             Range {
@@ -60,6 +62,7 @@ impl Report {
                 keys: file.keys,
                 bytes: file.bytes,
                 gap,
+                last_before_gap,
             }
         };
         Report {
@@ -101,10 +104,17 @@ impl Report {
         {
             let of_shard =
                 if range.shard.is_empty() { String::new() } else { format!(" of shard {}", shard(range)) };
-            lines.push(format!(
+            let mut line = format!(
                 "warning: the log{of_shard} has a gap between {since} and {}, because {cause}",
                 range.from
-            ));
+            );
+            line.extend(
+                range
+                    .last_before_gap
+                    .iter()
+                    .map(|place| format!(". --before {place} has the last data before it")),
+            );
+            lines.push(line);
         }
         lines.extend(self.damage.iter().map(|damage| format!("warning: {damage}")));
         lines.push(match self.newest {

@@ -10,7 +10,7 @@ use tanist_resp::{Args, Batch, Limits};
 const LIMITS: Limits = Limits {
     max_multibulk: i32::MAX as usize,
     max_bulk: Limits::MAX_COMMAND,
-    max_inline: 0,
+    max_inline: 64 << 10,
     unauthenticated: false,
 };
 /// Number of commands that are parsed at a time.
@@ -26,6 +26,8 @@ pub(crate) enum Kind {
     /// `MULTI` or `EXEC`.
     Bracket,
     Time(Timestamp),
+    /// The times of the entries before or after it are not known.
+    Untimed,
     /// It concerns only the group or its subscribers.
     Note,
 }
@@ -83,7 +85,9 @@ impl Scanner {
 
 fn kind(args: Args<'_, '_>) -> Kind {
     let is = |name: &str| args.at(0).eq_ignore_ascii_case(name.as_bytes());
-    if is("ping") {
+    if is("ping") && args.get(1) == Some(Timestamp::NONE) {
+        Kind::Untimed
+    } else if is("ping") {
         args.get(1).and_then(Timestamp::parse_entry).map_or(Kind::Note, Kind::Time)
     } else if is("select") {
         let number = args.get(1).and_then(|text| std::str::from_utf8(text).ok()?.parse().ok());

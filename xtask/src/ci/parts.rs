@@ -150,10 +150,11 @@ pub(super) const PARTS: &[Part] = &[
     full("losses", &[
         isolated("mistakes of operators", "tests/losses/run.py $TESTED/tanist"),
     ]),
+    // SeaweedFS has sockets in /tmp, so only one can run at a time.
     full("backups", &[
-        isolated("group", "tests/backups/history.py $TESTED/tanist $SEAWEEDFS"),
-        isolated("cluster", "tests/backups/history.py $TESTED/tanist $SEAWEEDFS --cluster"),
-        isolated("stores and peers", "tests/backups/stores.py $TESTED/tanist $SEAWEEDFS $VALKEY"),
+        listens("group", "tests/backups/history.py $TESTED/tanist $SEAWEEDFS"),
+        listens("cluster", "tests/backups/history.py $TESTED/tanist $SEAWEEDFS --cluster"),
+        listens("stores and peers", "tests/backups/stores.py $TESTED/tanist $SEAWEEDFS $VALKEY"),
     ]),
     full("cluster", &[OPERATORS, HANGING_DISKS]),
     full("redis", &[

@@ -151,8 +151,8 @@ impl Archive {
     }
 
     fn manifests(&self, damage: &mut Vec<String>) -> Result<Vec<Manifest>> {
-        let mut names =
-            Vec::from_iter(self.store.list(manifest::DIRECTORY)?.into_iter().map(|object| object.name));
+        let all = Vec::from_iter(self.store.list(manifest::DIRECTORY)?.into_iter().map(|object| object.name));
+        let mut names = all.clone();
         names.retain(|name| name.ends_with(Manifest::EXTENSION));
         let mut known = self.manifests.lock().unwrap_or_else(PoisonError::into_inner);
         known.retain(|name, _| names.binary_search(name).is_ok());
@@ -167,7 +167,15 @@ impl Archive {
                     .map(|manifest| (name.clone(), manifest)),
             );
         }
-        Ok(known.values().cloned().collect())
+        let mut whole = Vec::new();
+        for (name, manifest) in known.iter() {
+            if all.binary_search(&manifest.file.name).is_ok() {
+                whole.push(manifest.clone());
+            } else if self.store.read(name)?.is_some() {
+                damage.push(format!("{} is damaged: its snapshot is missing", self.path(name)));
+            }
+        }
+        Ok(whole)
     }
 
     /// Returns the description of the last segment of a timeline that can be read.

@@ -149,7 +149,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn damage_never_yields_other_entries(at in 0..400_usize, bit in 0..8, is_cut: bool) {
+        fn damage_never_yields_other_entries(at in 0..400_usize, bit in 0..8_u8, is_cut: bool) {
             let entries = of_lines(&["SET a 1", "DEL b"]);
             let trailer = trailer(7, 100, &entries);
             let mut object = trailer.encode(&entries).unwrap().to_vec();

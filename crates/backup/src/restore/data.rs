@@ -9,9 +9,11 @@ use anyhow::{Result, ensure};
 use tanist_rdb::{Dumped, Dumps};
 use tanist_resp::encode_command;
 use tanist_text::glob;
-use tanist_types::HashSlot;
+use tanist_types::{HashSlot, UnixMs};
 
 use super::replay::{Part, create_files, select};
+
+pub(super) const NO_MATCH: &str = "no key of that point matches --keys";
 
 /// A key with its value.
 pub(super) struct Key {
@@ -37,6 +39,8 @@ pub(super) struct Data<'a> {
     pub(super) patterns: &'a [String],
     /// The bytes of memory that the data has taken, with all keys of the parts.
     pub(super) memory: u64,
+    /// Keys that have expired by then do not count. It is fixed, so that all passes have the same keys.
+    now: UnixMs,
 }
 
 /// What a pass over the data has found besides the keys that count.
@@ -51,13 +55,13 @@ pub(super) struct Rest {
 impl<'a> Data<'a> {
     /// Applies the logs, one after the other, so that memory for the largest shard is enough.
     pub(super) fn of(parts: &'a [Part], patterns: &'a [String]) -> Result<Data<'a>> {
-        let mut data = Data { snapshots: Vec::new(), patterns, memory: 0 };
+        let mut data = Data { snapshots: Vec::new(), patterns, memory: 0, now: UnixMs(0) };
         for part in parts {
             let (snapshot, memory) = part.replay()?;
             data.snapshots.push((part, snapshot));
             data.memory += memory;
         }
-        Ok(data)
+        Ok(Data { now: UnixMs(jiff::Timestamp::now().as_millisecond()), ..data })
     }
 
     pub(super) fn for_each(&self, mut visit: impl FnMut(&Key) -> Result<()>) -> Result<Rest> {
@@ -79,12 +83,12 @@ impl<'a> Data<'a> {
                         Dumped::SelectDb(db) => database = db.0.into(),
                         Dumped::Key { name, payload, expiry } => {
                             rest.bytes += (name.len() + payload.len()) as u64;
-                            if self.counts(part, &name) {
+                            if expiry.is_none_or(|at| at > self.now) && self.counts(part, &name) {
                                 visit(&Key {
                                     database,
                                     name,
                                     payload,
-                                    expiry: expiry.map_or(0, |at| at.0.max(1)).to_string(),
+                                    expiry: expiry.map_or(0, |at| at.0).to_string(),
                                 })?;
                             }
                         }
@@ -112,6 +116,7 @@ impl<'a> Data<'a> {
             encode_command(&mut bytes, &key.command());
             Ok(log.write_all(&bytes)?)
         })?;
+        ensure!(self.patterns.is_empty() || !bytes.is_empty(), NO_MATCH);
         bytes.clear();
         rest.functions
             .iter()

@@ -3,7 +3,7 @@
 //! The commands take the usual way to the replicas, the files and a running backup, and a repeated restore has the same
 //! result. The price is that clients can see a mixture of both states meanwhile.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -14,7 +14,7 @@ use tanist_advice::units::{Bytes, count, counted};
 use tanist_types::HashSlot;
 use twox_hash::XxHash3_128;
 
-use super::data::Data;
+use super::data::{Data, NO_MATCH};
 use crate::progress::{self, Unit};
 use crate::source::{Layout, Shard, Source};
 
@@ -24,6 +24,9 @@ const BATCH: (usize, usize) = (512, 4 << 20);
 const REPLY_TIMEOUT: Duration = Duration::from_secs(120);
 /// Time for the replicas to confirm the last write, in milliseconds.
 const WAIT_MS: &str = "30000";
+
+/// Number of names that are tried to find one in the slots of a shard.
+const MAX_TRIAL_NAMES: u32 = 100_000;
 
 /// What a restore would change.
 pub(super) struct Load<'a> {
@@ -60,14 +63,19 @@ impl<'a> Load<'a> {
             needs.bytes += (key.name.len() + key.payload.len()) as u64;
             (needs.database, needs.largest) =
                 (needs.database.max(key.database), needs.largest.max(key.payload.len() as u64));
+            if needs.samples.get(&key.payload[0]).is_none_or(|(_, other)| key.payload.len() < other.len()) {
+                needs.samples.insert(key.payload[0], (key.name.clone(), key.payload.clone()));
+            }
             Ok(())
         })?;
         keys.sort_unstable();
-        ensure!(data.patterns.is_empty() || !keys.is_empty(), "no key of that point matches --keys");
+        ensure!(data.patterns.is_empty() || !keys.is_empty(), NO_MATCH);
         for (shard, needs) in layout.shards.iter().zip(needs) {
             let memory = (data.memory as f64 * needs.bytes as f64 / rest.bytes.max(1) as f64) as u64;
+            // The keys that --keys replaces are not known, so all present ones count.
+            let stays = shard.info.counted_memory() * u64::from(!data.patterns.is_empty());
             needs
-                .require(shard, memory, account)
+                .require(shard, memory + stays, account)
                 .with_context(|| format!("{} cannot take the data", shard.primary))?;
         }
         Ok(Load { data, layout, keys, functions: rest.functions })
@@ -128,6 +136,8 @@ struct Needs {
     database: u32,
     /// The size of the largest payload.
     largest: u64,
+    /// For each encoding, the name and the payload of its smallest key.
+    samples: BTreeMap<u8, (Vec<u8>, Vec<u8>)>,
 }
 
 impl Needs {
@@ -150,6 +160,22 @@ impl Needs {
             Bytes(memory),
             Bytes(limit)
         );
+        for (name, payload) in self.samples.values() {
+            let is_own = |name: &Vec<u8>| {
+                shard.slots.as_ref().is_none_or(|slots| slots.own.contains(HashSlot::of(name)))
+            };
+            let mut names =
+                (0..MAX_TRIAL_NAMES).map(|i| [name, format!(":tanist-trial-{i}").as_bytes()].concat());
+            let Some(name) = names.find(is_own) else { continue };
+            // A key that has expired is checked, but not created. The restore frees memory before it writes.
+            let reply = node.call(&[b"RESTORE", &*name, b"1", payload, b"ABSTTL"])?;
+            if let Some(error) = reply.as_error().filter(|error| !error.starts_with(b"OOM")) {
+                anyhow::bail!(
+                    "it refuses a value, or the command RESTORE: {}",
+                    String::from_utf8_lossy(error)
+                );
+            }
+        }
         Ok(())
     }
 }

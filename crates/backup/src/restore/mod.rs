@@ -120,7 +120,7 @@ impl Recovery<'_> {
         let prepare = || -> Result<Option<(Source, Data<'_>, Option<Second>)>> {
             // The present data would become the newest point, which a repeated restore would take.
             ensure!(
-                aside != self.location,
+                !aside.is_same(&self.location),
                 "--set-aside needs another archive than the one that is restored"
             );
             let mut source = Source::open(target)?;

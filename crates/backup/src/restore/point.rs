@@ -18,6 +18,8 @@ use crate::time::Second;
 const MAX_SKEW: i64 = 5;
 /// One command for a whole cluster, such as `FLUSHALL`, reaches all shards within this many seconds.
 const MAX_SPREAD: i64 = 10;
+/// The commands that a restore adds to a log, so that a repeated one would stop before them.
+const OF_RESTORES: [&str; 4] = ["del", "unlink", "restore", "function"];
 /// How far `--before` looks back for the name of a command.
 const SEARCHED: Duration = Duration::from_secs(24 * 3600);
 
@@ -119,11 +121,18 @@ impl Finder<'_> {
 
     fn before(&self, command: &str) -> Result<Point> {
         let found = match Place::parse(command) {
-            Some(place) => vec![place.find(self.archive, self.catalog)?],
-            None => self.last_on_each_shard(command)?,
+            Some(place) => {
+                let found = place.find(self.archive, self.catalog)?;
+                let name = found.command.split(' ').next().unwrap_or_default().to_ascii_lowercase();
+                if name.starts_with("flush") { self.with_other_shards(found, name)? } else { vec![found] }
+            }
+            None => self.with_other_shards(self.last_command(command)?, command.to_owned())?,
         };
         let first = found.iter().min_by_key(|one| one.second).context("there is no such command")?;
-        let description = format!("the data just before `{}` at {}", first.command, first.second);
+        let description = match &*first.command {
+            "" => format!("the data at the end of the log of {}", first.second),
+            command => format!("the data just before `{command}` at {}", first.second),
+        };
         let mut parts = Vec::new();
         for one in &found {
             parts.push(self.part(one.place.timeline(self.catalog)?, Stop::Offset(one.place.offset))?);
@@ -139,12 +148,17 @@ impl Finder<'_> {
         Ok(Point { description, parts })
     }
 
-    /// Returns the last command with this name, and those that other shards have got just before.
-    fn last_on_each_shard(&self, name: &str) -> Result<Vec<Found>> {
+    /// Returns the last command with this name.
+    fn last_command(&self, name: &str) -> Result<Found> {
         let is_name = !name.is_empty() && name.chars().all(|c| c.is_ascii_alphabetic());
         ensure!(
             is_name,
             "--before needs the name of a command, or a place that `tanist backup search` has printed"
+        );
+        ensure!(
+            !OF_RESTORES.iter().any(|other| name.eq_ignore_ascii_case(other)),
+            "the last {name} may be that of an expiry or of a restore. Find yours with `tanist backup search`, and give its place \
+             to --before"
         );
         let until = self
             .catalog
@@ -154,10 +168,15 @@ impl Finder<'_> {
             .max()
             .unwrap_or(Second(0));
         let query = Query { commands: &[name.to_owned()], keys: &[], seconds: until.minus(SEARCHED)..=until };
-        let last = search(self.archive, self.catalog, &query, 1)?.pop().with_context(|| {
+        search(self.archive, self.catalog, &query, 1)?.pop().with_context(|| {
             format!("the last day of the archived log has no {name}. `tanist backup search --since TIME` looks further back")
-        })?;
-        let query = Query { seconds: last.second.plus(-MAX_SPREAD)..=last.second, ..query };
+        })
+    }
+
+    /// Adds the commands of this name that the other shards of a cluster have got just before.
+    fn with_other_shards(&self, last: Found, name: String) -> Result<Vec<Found>> {
+        let query =
+            Query { commands: &[name], keys: &[], seconds: last.second.plus(-MAX_SPREAD)..=last.second };
         let mut found = vec![last];
         for timeline in self.catalog.timelines.iter().filter(|timeline| timeline.first().slots.is_some()) {
             let others = Catalog { timelines: vec![timeline.clone()], damage: Vec::new() };

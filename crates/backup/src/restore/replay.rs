@@ -105,7 +105,7 @@ impl Part {
                     return Ok(ControlFlow::Break(()));
                 }
                 Kind::Time(time) => before = time.slots,
-                Kind::Note => {}
+                Kind::Untimed | Kind::Note => {}
                 _ if is_past && manifest.slots.is_none() => return Ok(ControlFlow::Break(())),
                 _ if is_past => {}
                 kind => {

@@ -50,14 +50,23 @@ impl Place {
         Some(Place { timeline: timeline.to_owned(), offset: offset.parse().ok()? })
     }
 
+    /// Returns the place after the last entry of a timeline.
+    pub(crate) fn end_of(timeline: &Timeline) -> Option<Place> {
+        Some(Place { timeline: short_name(timeline).to_owned(), offset: timeline.tail.as_ref()?.end })
+    }
+
     pub(crate) fn timeline<'a>(&self, catalog: &'a Catalog) -> Result<&'a Timeline> {
         let found = catalog.timelines.iter().find(|timeline| short_name(timeline) == self.timeline);
         found.with_context(|| format!("the archive has no place {self}"))
     }
 
-    /// Returns the first write of the entry that begins here.
+    /// Returns the first write of the entry that begins here. At the end of a timeline, its command is empty.
     pub(crate) fn find(&self, archive: &Archive, catalog: &Catalog) -> Result<Found> {
         let (timeline, mut found) = (self.timeline(catalog)?, None);
+        if Place::end_of(timeline).as_ref() == Some(self) {
+            let (second, shard) = (*timeline.seconds().end(), timeline.first().shard.clone());
+            return Ok(Found { place: self.clone(), second, shard, database: 0, command: String::new() });
+        }
         if let Some(base) =
             timeline.snapshots.iter().rfind(|one| one.log.is_some_and(|log| log.offset <= self.offset))
         {
@@ -106,7 +115,7 @@ pub(crate) fn walk(
             match &command.kind {
                 Kind::Select(database) => at.database = *database,
                 Kind::Time(time) => at.second = Some(Second(time.second)),
-                Kind::Write | Kind::Bracket | Kind::Note => {}
+                Kind::Write | Kind::Bracket | Kind::Untimed | Kind::Note => {}
             }
             visit(command, before)
         };

@@ -74,6 +74,16 @@ impl Location {
             }
         }
     }
+
+    /// Whether both are the same place, however their paths are written.
+    pub(crate) fn is_same(&self, other: &Location) -> bool {
+        match (self, other) {
+            (Location::Directory(a), Location::Directory(b)) => {
+                a.canonicalize().ok() == b.canonicalize().ok()
+            }
+            _ => self == other,
+        }
+    }
 }
 
 impl fmt::Display for Location {

@@ -23,6 +23,15 @@ pub(super) struct Cut<'a> {
     pub(super) times: Vec<(u64, Timestamp)>,
 }
 
+/// What some bytes of the log contain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fed {
+    Nothing,
+    Writes,
+    /// The end of the timestamps. The timeline ends before it, because it would claim seconds whose data it cannot find.
+    Untimed,
+}
+
 pub(super) struct Cutter {
     scanner: Scanner,
     /// The bytes from the beginning of the open segment on.
@@ -77,14 +86,13 @@ impl Cutter {
         self.open.trailer.replication_id = id;
     }
 
-    /// Adds bytes of the log, and passes on the segments that end in them. With `is_urgent`, each second ends one. Returns
-    /// whether the bytes have a write.
+    /// Adds bytes of the log, and passes on the segments that end in them. With `is_urgent`, each second ends one.
     pub(super) fn feed(
         &mut self,
         bytes: &[u8],
         is_urgent: bool,
         mut emit: impl FnMut(Cut<'_>) -> Result<()>,
-    ) -> Result<bool> {
+    ) -> Result<Fed> {
         self.buffer.extend_from_slice(bytes);
         let (mut at, Cutter { scanner, buffer, open, .. }) = (self.parsed, &mut *self);
         let (rest, mut begin, mut has_writes) = (&buffer[at..], 0, false);
@@ -105,7 +113,8 @@ impl Cutter {
                         previous.is_some_and(|previous| previous.0 < time.second).then_some((offset, time)),
                     );
                 }
-                Kind::Select(_) | Kind::Bracket | Kind::Note => {}
+                Kind::Untimed if open.trailer.timestamp.is_some() => return Ok(ControlFlow::Break(())),
+                Kind::Select(_) | Kind::Bracket | Kind::Untimed | Kind::Note => {}
             }
             if command.ends_entry {
                 open.trailer.end = offset + command.bytes.len() as u64;
@@ -121,7 +130,11 @@ impl Cutter {
         if begin > 0 {
             self.buffer.shrink_to(2 * MAX_SIZE);
         }
-        result.map(|_| has_writes)
+        Ok(match result? {
+            ControlFlow::Break(()) => Fed::Untimed,
+            ControlFlow::Continue(_) if has_writes => Fed::Writes,
+            ControlFlow::Continue(_) => Fed::Nothing,
+        })
     }
 
     /// Handles the end of a connection: passes on the whole entries, and drops the rest, which the next one sends again.
@@ -138,6 +151,15 @@ impl Cutter {
 mod tests {
     use super::*;
     use crate::log::of_lines;
+
+    #[test]
+    fn timeline_ends_where_its_timestamps_were_interrupted() {
+        let mut cutter = Cutter::new(Trailer::default());
+        let mut feed = |lines: &[&str]| cutter.feed(&of_lines(lines), false, |_| Ok(())).unwrap();
+        assert_eq!(feed(&["SET a 1", "PING TANIST-UNTIMED", "PING TANIST-TIME:1"]), Fed::Writes);
+        assert_eq!(feed(&["SET a 2", "PING TANIST-UNTIMED", "PING TANIST-TIME:9"]), Fed::Untimed);
+        assert_eq!(cutter.end().second(), Some(Second(1)));
+    }
 
     #[test]
     fn segments_end_after_a_second_with_writes_and_never_within_a_transaction() {

@@ -34,6 +34,9 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest time between two removals of old backups.
 const RETENTION_PERIOD: Duration = Duration::from_secs(3600);
 
+/// Stands for the shards whose ids are not known, because their primaries do not reply.
+const MISSING: &str = "missing";
+
 pub(crate) struct Options<'a> {
     pub(crate) adopts: bool,
     pub(crate) keep: Option<Duration>,
@@ -182,7 +185,8 @@ impl Process<'_> {
             Ok(())
         };
         let remove_old = || options.keep.map_or(Ok(()), |keep| archive.remove_old(keep).map(drop));
-        health.set_active(true, None);
+        let newest = archive.catalog().ok().and_then(|catalog| Some(catalog.newest()?.second));
+        health.set_active(true, newest);
         thread::scope(|scope| {
             // These wait for the store, which must not delay the search for a new primary.
             scope.spawn(|| self.repeat(CLAIM_PERIOD, continues, renew_claim));
@@ -197,6 +201,12 @@ impl Process<'_> {
                     Ok(layout) => {
                         layout.missing.iter().for_each(|why| health.fail(why));
                         let ids = Vec::from_iter(layout.shards.iter().map(|shard| shard.id.clone()));
+                        ids.iter().for_each(|id| health.hold_newest(id));
+                        match layout.missing.is_empty() {
+                            true => health.set_newest(MISSING, None),
+                            false => health.hold_newest(MISSING),
+                        }
+
                         shared.publish(layout, began);
                         followers.retain(|_, thread| !thread.is_finished());
                         for id in ids {
@@ -217,6 +227,7 @@ impl Process<'_> {
             shared.state().shards.clear();
             shared.changed.notify_all();
         });
+        health.set_newest(MISSING, None);
     }
 
     /// Waits while another process follows the log. Returns the claim with which this one takes over; `None` after a signal.

@@ -10,7 +10,7 @@ use tanist_advice::units::Bytes;
 use tanist_replication::{Ack, Observer, PsyncReply, PsyncRequest, put_ack};
 use tanist_types::LogPos;
 
-use super::cutter::{Cut, Cutter};
+use super::cutter::{Cut, Cutter, Fed};
 use super::follow::Shared;
 use super::health::log;
 use super::snapshot::{Fetch, Position, donors};
@@ -112,9 +112,9 @@ impl Follower<'_> {
     fn resume(&self, gap: &mut Option<Gap>) -> Result<Option<Start>> {
         let catalog = self.shared.archive.catalog()?;
         let timeline = catalog.open_timeline(self.shared.owner, &self.id);
-        let since = timeline.map_or_else(Second::now, |timeline| *timeline.seconds().end());
-        self.shared.health.set_newest(&self.id, Some(since));
         let Some(timeline) = timeline else { return Ok(None) };
+        let since = *timeline.seconds().end();
+        self.shared.health.set_newest(&self.id, Some(since));
         let Some(tail) = timeline.tail.clone().filter(|_| !timeline.is_damaged) else {
             let cause = "the end of the archived log is damaged".to_owned();
             self.shared
@@ -229,8 +229,14 @@ impl Follower<'_> {
                         log(format_args!("following the log of {} on {primary}", shard.name()));
                     }
                     let (length, emit) = (bytes.len(), |cut: Cut<'_>| writer.push(cut, health));
-                    if cutter.feed(bytes, is_urgent, emit)? {
-                        self.shared.note_write();
+                    match cutter.feed(bytes, is_urgent, emit)? {
+                        Fed::Nothing => {}
+                        Fed::Writes => self.shared.note_write(),
+                        Fed::Untimed => {
+                            return Ok(Some(format!(
+                                "{primary} has not recorded the times, as after a restart"
+                            )));
+                        }
                     }
                     link.input.consume(length);
                     received = Instant::now();

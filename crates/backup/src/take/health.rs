@@ -68,6 +68,13 @@ impl Health {
         };
     }
 
+    /// Keeps the newest point from advancing, until [`Health::set_newest`] is called for this shard.
+    pub(super) fn hold_newest(&self, shard: &str) {
+        let mut state = self.state();
+        let newest = state.newest.values().copied().min().unwrap_or(state.known);
+        state.newest.entry(shard.to_owned()).or_insert(newest);
+    }
+
     /// Records whether this process follows the log, and the newest point in the archive.
     pub(super) fn set_active(&self, is_active: bool, newest: Option<Second>) {
         let mut state = self.state();
@@ -85,5 +92,24 @@ impl Health {
             newest_point_age: state.newest.values().min().unwrap_or(&state.known).age(),
             ..state.counts
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shard_without_a_point_keeps_the_newest_one_old() {
+        let (health, now) = (Health::new(), Second::now());
+        let is_old = || health.counts().newest_point_age > Duration::from_secs(900);
+        health.set_active(true, Some(now.plus(-1000)));
+        for _ in 0..2 {
+            health.hold_newest("failing");
+            health.set_newest("working", Some(now));
+            assert!(is_old());
+        }
+        health.set_newest("failing", Some(now));
+        assert!(!is_old());
     }
 }

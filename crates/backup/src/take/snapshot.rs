@@ -64,8 +64,8 @@ pub(super) struct Spooled {
     sha256: String,
 }
 
-/// Returns the nodes from which to fetch a snapshot of a shard, the best first: replicas with the primary's data, and then the
-/// primary.
+/// Returns the nodes from which to fetch a snapshot of a shard, the best first: a replica with all data that the primary has
+/// reported, and then the primary.
 pub(super) fn donors(shard: &Shard, account: &Account) -> impl Iterator<Item = String> {
     let is_faithful = |address: &&String| {
         let info = account.connect(address).ok().and_then(|mut node| node.describe().ok());
@@ -73,7 +73,7 @@ pub(super) fn donors(shard: &Shard, account: &Account) -> impl Iterator<Item = S
             let is_altered = info.has_own_changes || !info.is_read_only || info.skipped_commands > Some(0);
             // Redis and Valkey lack data types of Tanist, and of each other.
             let is_alike = info.process.program() == shard.info.process.program();
-            info.is_linked() && info.replication_id == shard.info.replication_id && is_alike && !is_altered
+            info.is_linked() && info.log.contains(&shard.info.log) && is_alike && !is_altered
         })
     };
     shard.replicas.iter().filter(is_faithful).take(1).chain([&shard.primary]).cloned()
@@ -89,6 +89,8 @@ impl Fetch {
             // Redis before 6.2 lacks an option. It then sends the log too, which is not read.
             link.client().call(&["REPLCONF", "capa", "eof", "capa", "psync2"])?;
             link.client().call(&["REPLCONF", "rdb-only", "1"])?;
+            // Valkey writes its own format only for a replica that can read it, and needs that for fields that expire.
+            link.client().call(&["REPLCONF", "version", "9.0.0"])?;
             match link.psync(PsyncRequest::Full)? {
                 PsyncReply::FullSync { id, pos, .. } => {
                     let position = Position { replication_id: id.to_string(), offset: pos.0 };

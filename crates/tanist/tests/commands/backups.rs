@@ -89,6 +89,11 @@ fn damage_and_missing_times_are_refused_before_any_change() {
     fails(run(&dir, "restore archive --yes --at 2001-01-01T00:00:00Z"), "Its oldest point is");
     fails(run(&dir, "restore archive --yes --at 2999-01-01T00:00:00Z"), "Its newest point is");
     fails(run(&dir, "restore archive --yes --before FLUSHALL"), "has no FLUSHALL");
+    fails(run(&dir, "restore archive --yes --before UNLINK"), "give its place");
+    fails(run(&dir, "restore archive --yes --set-aside ./archive"), "another archive");
+    send(dir.port, &["ACL SETUSER limited on nopass ~* &* +@all -restore"]);
+    let limited = format!("restore archive --yes --url redis://limited:x@127.0.0.1:{}", dir.port);
+    fails(run(&dir, &limited), "or the command RESTORE");
     fails(run(&dir, "restore cluster --yes"), "has no backup");
     let archive = dir.parent.join("archive");
     for file in [files(&archive.join("snapshots")), files(&archive.join("log"))].concat() {
@@ -116,14 +121,33 @@ fn backup_continues_after_its_crash_and_reports_what_it_has_missed() {
     backup.kill();
     assert_eq!(ranges().len(), 1);
 
-    send(dir.port, &[&*format!("SET large {}", "x".repeat(100_000)); 20]);
+    send(dir.port, &[&*format!("SET large {}", "x".repeat(1_000_000)); 20]);
     let last = ranges()[0]["to"].as_u64().unwrap();
     let second = || call(dir.port, "TIME").split(' ').next().unwrap().parse::<u64>();
     within(TIMEOUT, "two seconds", || Ok(second()? > last + 1)).unwrap();
     let _backup = follow(&dir);
     within(TIMEOUT, "a second timeline", || Ok(ranges().len() == 2)).unwrap();
     assert_ne!(ranges()[1]["gap"], Value::Null);
-    succeeds(run(&dir, "backup list archive"), "repl-backlog-size");
+    succeeds(run(&dir, "backup list archive"), "has a gap");
+}
+
+#[test]
+fn writes_without_timestamps_end_a_timeline_and_stay_reachable() {
+    let dir =
+        GroupDir::started("cluster", &[&SINGLE[..], &["--directive", "repl-backlog-size 16kb"]].concat());
+    follow(&dir).kill();
+    // The timestamps end, and the backlog keeps the position of the backup nevertheless.
+    send(dir.port, &["CONFIG SET repl-backlog-size 10mb", &format!("SET large {}", "x".repeat(20_000))]);
+    let second = || call(dir.port, "TIME").split(' ').next().unwrap().to_owned();
+    let first = second();
+    within(TIMEOUT, "the next second", || Ok(second() != first)).unwrap();
+    send(dir.port, &["SET untimed 1"]);
+    let _backup = follow(&dir);
+    let range = || json_of(run(&dir, "backup list archive --json"))["ranges"][1].clone();
+    within(TIMEOUT, "a second timeline", || Ok(!range().is_null())).unwrap();
+    assert!(range()["gap"]["cause"].as_str().unwrap().contains("has not recorded the times"));
+    let place = range()["last_before_gap"].as_str().unwrap().to_owned();
+    succeeds(run(&dir, &format!("backup verify archive --before {place}")), ": 1 key.");
 }
 
 #[test]
