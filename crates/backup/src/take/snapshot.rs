@@ -10,6 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use sha2::{Digest as _, Sha256};
 use tanist_admin::account::Account;
+use tanist_observation::Program;
 use tanist_rdb::{Item, Limits, Reader};
 use tanist_replication::{PsyncReply, PsyncRequest};
 use tanist_types::SlotSet;
@@ -90,7 +91,9 @@ impl Fetch {
             link.client().call(&["REPLCONF", "capa", "eof", "capa", "psync2"])?;
             link.client().call(&["REPLCONF", "rdb-only", "1"])?;
             // Valkey writes its own format only for a replica that can read it, and needs that for fields that expire.
-            link.client().call(&["REPLCONF", "version", "9.0.0"])?;
+            if link.client().process()?.program() == Program::Valkey {
+                link.client().call(&["REPLCONF", "version", "9.0.0"])?;
+            }
             match link.psync(PsyncRequest::Full)? {
                 PsyncReply::FullSync { id, pos, .. } => {
                     let position = Position { replication_id: id.to_string(), offset: pos.0 };

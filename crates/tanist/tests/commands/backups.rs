@@ -70,7 +70,10 @@ fn flush_is_undone_and_a_transaction_stays_whole() {
     assert!(call(port, "TTL lasting").parse::<i64>().unwrap() > 9000);
     assert!(call(port, "INFO keyspace").contains("db3:keys=1"));
 
-    let found = json_of(run(&dir, "backup search archive --key second --command SET --json"));
+    let found = json_of(run(
+        &dir,
+        "backup search archive --key second --command SET --since 2001-01-01T00:00:00Z --json",
+    ));
     let place = found["writes"][0]["place"].as_str().unwrap();
     succeeds(run(&dir, &format!("restore archive --before {place} --yes --set-aside third")), "INCR kept");
     assert_eq!([call(port, "GET kept"), call(port, "EXISTS second")], ["1", "0"]);

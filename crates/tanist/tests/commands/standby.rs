@@ -151,7 +151,7 @@ fn lose_the_first_site_and_return(commits: bool) {
     // A node of the first site becomes the standby, and keeps the writes that the second site lacks.
     first.kill();
     let Server { dir, addr, .. } = first.nodes.swap_remove(former_primary);
-    fs::remove_file(dir.join(&format!("tanist-{}.state", addr.port()))).unwrap();
+    fs::remove_file(dir.join(format!("tanist-{}.state", addr.port()))).unwrap();
     let back = standby_in(dir, addr.port(), &second.nodes[primary]);
     wait_until("it keeps its data", || field(&back, "tanist_refusal") == "foreign");
     back.request(&format!("TANIST RESTORE FROM 127.0.0.1 {}", second.nodes[primary].addr.port())).unwrap();
