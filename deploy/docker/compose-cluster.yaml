@@ -69,7 +69,10 @@ services:
     depends_on:
       node-1: {condition: service_healthy}
     healthcheck:
-      disable: true
+      test: [CMD, tanist, backup, list, "${TANIST_BACKUP_TO:-/data/archive}"]
+      interval: 1m
+      timeout: 1m
+      start_period: 1h
     # Time to store the last writes.
     stop_grace_period: 15s
 
