@@ -206,7 +206,6 @@ impl Process<'_> {
                             true => health.set_newest(MISSING, None),
                             false => health.hold_newest(MISSING),
                         }
-
                         shared.publish(layout, began);
                         followers.retain(|_, thread| !thread.is_finished());
                         for id in ids {
