@@ -343,7 +343,8 @@ fn names() -> impl Strategy<Value = String> {
 }
 
 fn addresses() -> impl Strategy<Value = Address> {
-    (names(), 1..=u16::MAX).prop_map(|(host, port)| Address { host, port })
+    // The arguments of a request must not look like a URL.
+    (names(), 1..=u16::MAX).prop_map(|(host, port)| Address { host: host.replace(['@', '/'], "-"), port })
 }
 
 proptest! {

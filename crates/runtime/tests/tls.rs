@@ -129,7 +129,10 @@ async fn others_are_rejected_with_the_reason() {
     for (client, reason) in [
         (files.config("old"), "has expired on 2020-05-17 00:00:00 UTC (notAfter)"),
         (files.config("new"), "is not valid before 2090-01-02 00:00:00 UTC (notBefore)"),
-        (stranger, "is not issued by an authority of tls-ca-cert-file or tls-ca-cert-dir"),
+        (
+            stranger,
+            "is not issued by an authority of tls-ca-cert-file or tls-ca-cert-dir, or of --cacert in a command",
+        ),
     ] {
         let (server_says, _) = connect(&own, &client).await.unwrap_err();
         assert!(server_says.ends_with(reason), "{server_says}");

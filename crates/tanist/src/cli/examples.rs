@@ -157,7 +157,7 @@ tanist backup verify s3://bucket/orders",
     (
         "restore",
         "# Undo a FLUSHALL
-tanist restore s3://bucket/orders --before FLUSHALL --url redis://10.0.0.1:6379
+tanist restore s3://bucket/orders --before FLUSHALL --url redis://10.0.0.1
 # Look at the data of a second, in a new local group
 tanist restore s3://bucket/orders --at 2027-01-05T14:31:07 --into old
 # Give a snapshot to a stopped node

@@ -79,7 +79,8 @@ fn announced_address_that_leads_to_another_group_is_not_used() {
     let failover = || run(&dir, &[], &format!("failover --url {}", ports::local(port)));
     fails(failover(), "Name one with --sentinel");
 
-    let hello = format!("PUBLISH __sentinel__:hello 127.0.0.1,{},id,0,tanist", near.sentinel_port);
+    let (sentinel, id) = (near.sentinel_port, "a".repeat(40));
+    let hello = format!("PUBLISH __sentinel__:hello 127.0.0.1,{sentinel},{id},0,tanist,127.0.0.1,{port},0");
     std::thread::scope(|scope| {
         let failover = scope.spawn(failover);
         while !failover.is_finished() {
