@@ -64,9 +64,14 @@ pub enum WriteRefusal {
 impl WriteRefusal {
     /// Whether the primary holds writes, or has reached `maxmemory` or the limit of `min-replicas-to-write`.
     pub(crate) fn is_pause_or_limit(&self) -> bool {
+        matches!(self.code(), None | Some("OOM" | "NOREPLICAS"))
+    }
+
+    /// Returns the code of the error, if the primary has replied.
+    pub(crate) fn code(&self) -> Option<&str> {
         match self {
-            WriteRefusal::Held => true,
-            WriteRefusal::Error(error) => matches!(error.split(' ').next(), Some("OOM" | "NOREPLICAS")),
+            WriteRefusal::Held => None,
+            WriteRefusal::Error(error) => error.split(' ').next(),
         }
     }
 }

@@ -196,9 +196,9 @@ fn refusal(
         Some(WriteRefusal::Held) => {
             ("no reply in time", "If writes are paused, `CLIENT UNPAUSE` resumes them.")
         }
-        Some(WriteRefusal::Error(error)) => (
+        Some(reply @ WriteRefusal::Error(error)) => (
             error.trim_end_matches('.'),
-            match error.split(' ').next() {
+            match reply.code() {
                 Some("OOM") => "Delete keys, or raise the limit with `CONFIG SET maxmemory`.",
                 Some("MISCONF") => &format!("Repair its disk, or {move_primary}"),
                 Some("NOQUORUM") if node.config.quorum_commit_forming => {
