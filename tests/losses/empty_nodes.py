@@ -1,6 +1,6 @@
 """A node without the data of its group looks like the founder of that group."""
 
-from checks import agree, has, offer, prevented, recoverable, until, write
+from checks import accept_loss, agree, has, offer, prevented, recoverable, until, write
 from servers import (
     SNAPSHOTS,
     await_discovery,
@@ -66,7 +66,7 @@ def quorum_commit_is_founded_again_on_two_wiped_nodes(site):
     later = _reinstall([a, b], [], quorum_commit=True)
     start(c, *sentinels)
     assert not offer(sentinels, "third"), "the sentinels have sent a client to the second group"
-    until("ACCEPT-LOSS", lambda: sentinels[0].call("SENTINEL", "FAILOVER", "mymaster", "ACCEPT-LOSS") == "OK")
+    accept_loss(sentinels[0], c)
     prevented([c], sentinels, early)
     prevented([a, b], [], later)
 
