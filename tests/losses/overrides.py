@@ -188,6 +188,33 @@ def forgotten_hosts_elect_among_themselves(site):
     recoverable([a, b, c], sentinels[1:], early, later, third)
 
 
+def _remove_hosts_that_are_cut_off(site, quorum_commit):
+    (a, b, c), sentinels, early = site.group(quorum_commit=quorum_commit)
+    *removed, last = sentinels
+    cut([a, b, *removed], [c, last])
+    until("the sentinel to miss the primary", lambda: "status=ok" not in last.info()["master0"])
+    accept_loss(last, c)
+    until("the sentinel to name that node", lambda: f"address={c}" in last.info()["master0"])
+    later = write(a, "later")
+    # The command would refuse members that it reaches.
+    cut([a, b, *removed], ["127.0.0.1"])
+    run(site.program, "leave", "--sentinel", last, a, b, *removed, input="")
+    third = write(c, "third")
+    heal()
+    until("the removed sentinels to leave", lambda: all(one.info()["sentinel_masters"] == "0" for one in removed))
+    assert not offer([a, b], "fourth"), "the removed hosts still accept writes"
+    prevented([a, c], [last], early, third)
+    recoverable([a, c], [last], later)
+
+
+def removed_hosts_were_only_cut_off(site):
+    _remove_hosts_that_are_cut_off(site, quorum_commit=False)
+
+
+def removed_members_were_only_cut_off(site):
+    _remove_hosts_that_are_cut_off(site, quorum_commit=True)
+
+
 def other_server_overwrites_the_snapshot_of_the_primary(site):
     (a, b, c), sentinels, early = site.group(*SNAPSHOTS)
     stranger = site.node()

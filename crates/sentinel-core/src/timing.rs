@@ -147,6 +147,9 @@ pub(crate) const DISK_TIMEOUT: Duration = ms(1_000);
 pub(crate) const ABSTENTION: Duration = ms(11_000);
 /// Time to reach a primary that another sentinel has promoted beyond a partition, unless `down-after-milliseconds` is less.
 pub(crate) const ADOPTION_TIMEOUT: Duration = ms(2_000);
+/// Maximum time for which an excluded sentinel stays to demote the primary of the removed hosts. After a partition, that takes
+/// new connections, a hello, and up to [`REPAIR_DELAY`].
+pub(crate) const LEAVE_TIMEOUT: Duration = ms(30_000);
 /// Time without a majority of the sentinels after which a primary without its own majority is no longer named. It is longer
 /// than the period of `PING`, and shorter than the time after which that primary disconnects its clients.
 pub(crate) const CUT_OFF_TIMEOUT: Duration = ms(1_250);

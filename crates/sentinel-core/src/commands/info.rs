@@ -268,7 +268,7 @@ impl Sentinel {
         section(out, "Sentinel", &lines);
         let names = self.globals.announce_hostnames;
         for (i, g) in self.groups.values().enumerate() {
-            let status = if !g.is_odown() && self.is_cut_off_with_primary(g) { "sdown" } else { g.status() };
+            let status = if !g.is_odown() && self.doubts_primary(g) { "sdown" } else { g.status() };
             let addr = &g.primary().addr;
             let user =
                 g.settings.auth_pass.as_ref().map(|_| g.settings.auth_user.as_deref().unwrap_or("default"));

@@ -6,7 +6,7 @@ use crate::election::distant_epoch;
 use crate::failover::{Abort, Failover, Kind, Order, Phase};
 use crate::group::{DataNode, Group, NodeIx, PeerIx};
 use crate::links::Addr;
-use crate::peers::usable;
+use crate::peers::{EXCLUDED, Membership, usable};
 use crate::{Level, Sentinel, Subject};
 use tanist_resp::Reply;
 use tanist_types::RunId;
@@ -74,6 +74,7 @@ impl Sentinel {
         let kind = match named {
             _ if is_busy || self.is_failed_over_elsewhere(g) => return Err(IN_PROGRESS.into()),
             _ if self.abstains() => return Err(ABSTAINS.into()),
+            _ if g.membership() != Membership::Member => return Err(EXCLUDED.into()),
             Some(addr) => Kind::Planned(Order::To(named_target(g, self.me, &addr)?)),
             None if !is_possible() => return Err("NOGOODSLAVE No suitable replica to promote".into()),
             None if !matches!(kind, Kind::Planned(_)) || !g.primary().detector.down() => kind,

@@ -50,9 +50,7 @@ impl Sentinel {
     pub(crate) fn cmd_get_addr(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         match self.group_named(&call.text(2)) {
             Some(g)
-                if !self.is_view_stale(g)
-                    && !self.is_cut_off_with_primary(g)
-                    && !self.has_stranger_as_primary(g) =>
+                if !self.is_view_stale(g) && !self.doubts_primary(g) && !self.has_stranger_as_primary(g) =>
             {
                 let addr = &g.primary().addr;
                 r.array(2);

@@ -72,7 +72,7 @@ impl Sentinel {
         let n = g.primary();
         let flags = [
             // Some libraries find the primary by these flags.
-            (n.detector.down() || self.is_cut_off_with_primary(g), "s_down"),
+            (n.detector.down() || self.doubts_primary(g), "s_down"),
             (g.is_odown(), "o_down"),
             (true, "master"),
             (!n.cmd.is_usable(), "disconnected"),

@@ -7,6 +7,7 @@
 
 use crate::failover::{Abort, Kind};
 use crate::group::{DataNode, Group};
+use crate::peers::Membership;
 use crate::{Sentinel, timing};
 use std::time::Duration;
 use tanist_protocol::{Promise, Vote};
@@ -46,7 +47,9 @@ impl Candidacy {
 impl Sentinel {
     /// Returns the reason for a failover, if there is one.
     fn reason_for_failover(&self, g: &Group) -> Option<Kind> {
-        if g.is_odown() {
+        if g.membership() != Membership::Member {
+            None
+        } else if g.is_odown() {
             Some(Kind::Crash)
         } else if g.outage.unfinished || g.is_tanist() && self.needs_new_epoch(g) {
             // Without a fence, a new epoch would cost the primary its role, and its last writes.

@@ -1,6 +1,7 @@
 //! This sentinel as a voter: one vote per group and epoch (S-VO1), durable before it is sent (S-VO2).
 
 use crate::group::Group;
+use crate::peers::Membership;
 use crate::{Level, PersistId, Sentinel, SessionId};
 use std::time::Duration;
 use tanist_protocol::Vote;
@@ -44,7 +45,7 @@ impl Sentinel {
         }
         self.adopt_epoch(g, epoch);
         g.ballot.floor = g.ballot.floor.max(Epoch(g.config_epoch.0));
-        if self.abstains() {
+        if self.abstains() || g.membership() != Membership::Member {
             return self.reply_vote(session, g, down);
         }
         if g.ballot.vote.epoch < epoch && g.ballot.floor <= epoch {

@@ -26,6 +26,8 @@ pub(crate) struct Peer {
     pub(crate) vote: Vote,
     /// Its former address, if another sentinel has announced the same one.
     pub(crate) lost_addr: Option<Addr>,
+    /// Since when it has rejected our hellos, because an operator has removed us from the group.
+    pub(crate) rejects_since: Option<Mono>,
 }
 
 impl Peer {
@@ -42,6 +44,7 @@ impl Peer {
             down_reported_at: None,
             vote: Vote::default(),
             lost_addr: None,
+            rejects_since: None,
         }
     }
 

@@ -280,9 +280,6 @@ impl Sentinel {
     /// Passes a reply to the handler of its command.
     pub(crate) fn link_reply(&mut self, id: LinkId, value: Value) {
         let Some(&(group, role)) = self.links.get(&id) else { return };
-        if matches!(role, LinkRole::Peer(_)) && crate::peers::is_exclusion(&value) {
-            return self.leave_excluded(group);
-        }
         self.with_group(group, |s, g| match (role, link_of_mut(g, role)) {
             (LinkRole::Channel(ix), _) => s.channel_message(g, ix, &value),
             (_, link) => match (role, link.and_then(Link::pop)) {
@@ -303,5 +300,6 @@ impl Sentinel {
                 _ => s.drop_link(g, role),
             },
         });
+        self.leave_if_excluded(group);
     }
 }

@@ -8,6 +8,7 @@ use super::claims::{Claim, claim_of};
 use super::is_left_out;
 use crate::group::{DataNode, Group, NodeIx, Role};
 use crate::guesses::{is_foreign_member, is_foreign_primary};
+use crate::peers::Membership;
 use crate::{Level, Sentinel, Subject, timing};
 use std::time::Duration;
 use tanist_protocol::NodeStatus;
@@ -78,6 +79,12 @@ impl Sentinel {
         }
         let Some(n) = g.nodes.get(&ix) else { return };
         let Some(what) = misplaced(g, n) else { return };
+        if !matches!(
+            (g.membership(), what),
+            (Membership::Member, _) | (Membership::Leaving, Misplaced::Primary)
+        ) {
+            return;
+        }
         let wait = self.repair_delay(g, n, what);
         let settled = now.since(n.placement.changed_at) >= wait && now.since(n.placement.role_since) >= wait;
         let again = n.placement.fixed_at.is_none_or(|at| now.since(at) >= timing::HELLO_FRESH);

@@ -1,6 +1,7 @@
 //! Tracks whether majorities of the sentinels and of the nodes are reachable. Without enough sentinels no failover is
 //! possible; the log and `INFO sentinel` show that in advance.
 
+use super::Membership;
 use crate::group::Group;
 use crate::{Level, Sentinel, timing};
 use tanist_protocol::NodeStatus;
@@ -100,9 +101,13 @@ impl Sentinel {
         !limit.is_zero() && self.now.mono.since(g.majorities.sentinels_seen) > limit && !is_confirmed
     }
 
-    /// Returns whether neither this sentinel nor its primary reaches a majority. That node can serve no client, and the other
-    /// sentinels have probably replaced it.
-    pub(crate) fn is_cut_off_with_primary(&self, g: &Group) -> bool {
+    /// Returns whether the other sentinels have probably replaced our primary, so that clients should ask them.
+    pub(crate) fn doubts_primary(&self, g: &Group) -> bool {
+        g.membership() == Membership::Rejected || self.is_cut_off_with_primary(g)
+    }
+
+    /// Returns whether neither this sentinel nor its primary reaches a majority. That node can serve no client.
+    fn is_cut_off_with_primary(&self, g: &Group) -> bool {
         let now = self.now.mono;
         let silence = now.since(g.majorities.sentinels_seen);
         let responding =

@@ -7,7 +7,7 @@ mod majority;
 mod missed_quorum;
 mod odown;
 
-pub(crate) use exclusion::{EXCLUDED, Exclusions, is_exclusion};
+pub(crate) use exclusion::{EXCLUDED, Exclusions, Membership};
 pub(crate) use hello::{Hello, parse_hello, usable};
 pub(crate) use majority::Majorities;
 
@@ -53,7 +53,10 @@ impl Sentinel {
                 self.replicas_listed(g, value);
             }
             Awaiting::MayVote => self.check_vote_access(g, ix, value),
-            Awaiting::Published => self.test_vote_access(g, ix, value),
+            Awaiting::Published => {
+                self.hello_answered(g, ix, value);
+                self.test_vote_access(g, ix, value);
+            }
             Awaiting::Auth => self.refused_by(g, LinkRole::Peer(ix), value),
             _ => {}
         }
