@@ -5,6 +5,7 @@ import contextlib
 import json
 import os
 import pathlib
+import shutil
 import signal
 import subprocess
 import threading
@@ -12,6 +13,7 @@ import time
 
 import kubernetes
 from chart_tools import CHART
+from hosts import Page
 from lab import ROOT
 from lab.processes import wait
 from lab.resp import Link
@@ -248,9 +250,51 @@ class Changes:
             failover = ["tanist", "failover", "--to=tanist-4.tanist-headless.default.svc.cluster.local:6379"]
             self.cluster.kubectl("exec", "tanist-0", "--container=redis", "--", *failover, "--sentinel=127.0.0.1")
         with application.writing("fewer and larger pods"):
-            self.helm("upgrade", f"--set={fewer},replica.resources.limits.memory=1Gi")
+            # An operator has forgotten skipWait after a repair.
+            self.helm("upgrade", f"--set={fewer},replica.resources.limits.memory=1Gi", *["--set=cluster.skipWait=true"] * self.is_sharded)
             self.settle()
         self.require_setting("maxmemory", str(768 << 20))
+
+    def runbooks(self):
+        """Follows the manual for an upgrade, a lost pod and, in a group, a lost majority."""
+
+        def follow(block):
+            self.cluster.command("bash", "-eu", "-c", f"cd {ROOT}\nexport REDISCLI_AUTH={self.password()}\n{block}")
+
+        def volumes():
+            return {claim["spec"].get("volumeName") for claim in self.get("persistentvolumeclaim")["items"]} - {None}
+
+        [upgrade] = Page("operate/upgrades.md").blocks("Upgrade containers", 1)
+        [replace] = Page("operate/lost-host.md").blocks("In Kubernetes", 1)
+        [accept_loss] = Page("operate/lost-majority.md").blocks("In Kubernetes", 1)
+        self.cluster.volumes(6)
+        # Another version of the chart changes all pods.
+        former = shutil.copytree(CHART, self.cluster.directory / "former")
+        (former / "values.yaml").write_text((CHART / "values.yaml").read_text().replace("  appendonly yes\n", "  appendonly yes\n  hz 20\n"))
+        self.helm("install", chart=former)
+        self.settle()
+        self.require_setting("hz", "20")
+        application, first = self.application(), volumes()
+        with application.writing("upgrade the chart"):
+            follow(upgrade)
+        self.require_setting("hz", "10")
+        with application.writing("replace a pod and its volume"):
+            follow(replace)
+            wait("a new volume", lambda: volumes() - first, interval=1)
+            self.settle()
+        if self.is_sharded:
+            return
+
+        def has_all_keys():
+            return all(b"-" not in reply and int(reply) >= len(application.acknowledged) for reply in self.ask_all(self.password(), "DBSIZE"))
+
+        wait("all copies", has_all_keys, interval=1)
+        follow(replace.replace("pod/tanist-2", "pod/tanist-2 pvc/data-tanist-1 pod/tanist-1"))
+        wait("new pods", lambda: [pod["status"]["phase"] for pod in self.pods()] == ["Running"] * 3, interval=1)
+        wait("a write after ACCEPT-LOSS", lambda: follow(accept_loss) or time.sleep(5) or application.write() == b"OK")
+        self.settle()
+        application.require_data()
+        print("the group has continued with the data of its last volume", flush=True)
 
     def from_earlier_chart(self):
         """A release has lost `appendonly yes`, and has values that were ignored. It has one pod, which cannot copy its data."""

@@ -240,7 +240,7 @@ def main():
     page.require_complete()
     is_sharded = "--shards" in sys.argv
     names = [word for word in sys.argv[2:] if word != "--shards"]
-    names = names or ["rendered", "new_password", "fewer_and_larger", *["from_earlier_chart"] * (not is_sharded), "operation"]
+    names = names or ["rendered", "new_password", "fewer_and_larger", "runbooks", *["from_earlier_chart"] * (not is_sharded), "operation"]
     with tempfile.TemporaryDirectory(dir=TARGET) as directory:
         directory = pathlib.Path(directory)
         with tarfile.open(archive) as file:

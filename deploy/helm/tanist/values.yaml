@@ -67,7 +67,8 @@ cluster:
   # Refuses a Kubernetes that does not copy that label, on which the nodes of a shard could share a zone
   requireZones: false
   # Leaves out the hook that holds an upgrade until the surplus pods have no data. It waits for ever if no pod runs, so turn
-  # this on for the first run of tools that take an installation for an upgrade
+  # this on for the first run of tools that take an installation for an upgrade. Helm keeps the hook if the upgrade removes
+  # pods while all are ready
   skipWait: false
 
 # Directives for all data nodes. They have `appendonly yes` unless you set `appendonly no`

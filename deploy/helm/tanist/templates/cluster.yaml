@@ -24,7 +24,12 @@ data:
     {{- if include "tanist.on" (list $ "quorumCommit") }}
     quorum-commit yes
     {{- end }}
-{{- if not (include "tanist.on" (list $ "cluster.skipWait")) }}
+{{- include "tanist.findRunning" . }}
+{{- $pods := dig "spec" "replicas" 0 .running | int }}
+{{- $isWorking := eq $pods (dig "status" "readyReplicas" 0 .running | int) }}
+{{- $isShrinking := gt $pods (include "tanist.count" . | int) }}
+{{- /* `--reuse-values` keeps skipWait after a repair, and a later upgrade must not remove pods that still have slots. */}}
+{{- if or (and $isWorking $isShrinking) (not (include "tanist.on" (list $ "cluster.skipWait"))) }}
 ---
 {{- $hook := set (omit . "") "isHook" true }}
 # Holds an upgrade until those pods have left the cluster.
