@@ -120,6 +120,8 @@ def change_version(group):
     page = Page("operate/upgrades.md")
     [downgrade] = page.blocks("Go back from 0.2.0 to 0.1.0", 1)
     [upgrade] = page.blocks("Upgrade a group", 1)
+    # chart_changes.py runs that section.
+    page.blocks("Upgrade containers", 1)
     page.require_complete()
     primary, replicas = group.primary()
     with group.writing("to the earlier version"):
