@@ -143,7 +143,7 @@ impl<'a> Load<'a> {
             loop {
                 node.select(*database)?;
                 node.finish()?;
-                let reply = node.client.request(&[b"SCAN", &*cursor, b"COUNT", b"1000"])?;
+                let reply = node.client.request(&[b"SCAN".as_slice(), &cursor, b"COUNT", b"1000"])?;
                 let [next, keys] = items(&reply) else { anyhow::bail!("the reply to SCAN is invalid") };
                 for key in items(keys).iter().filter_map(|key| key.as_bytes()) {
                     let is_other = self.keys.binary_search(&fingerprint(*database, key)).is_err();
@@ -218,7 +218,7 @@ impl Needs {
                 (0..MAX_TRIAL_NAMES).map(|i| [name, format!(":tanist-trial-{i}").as_bytes()].concat());
             let Some(name) = names.find(is_own) else { continue };
             // A key that has expired is checked, but not created. The restore frees memory before it writes.
-            let reply = node.call(&[b"RESTORE", &*name, b"1", payload, b"ABSTTL"])?;
+            let reply = node.call(&[b"RESTORE".as_slice(), &name, b"1", payload, b"ABSTTL"])?;
             if let Some(error) = reply.as_error().filter(|error| !error.starts_with(b"OOM")) {
                 anyhow::bail!(
                     "it refuses a value, or the command RESTORE: {}",
