@@ -9,16 +9,16 @@ Needs root, Docker with its Compose plugin, and iptables, without which the cont
 import contextlib
 import os
 import pathlib
-import re
 import shutil
 import subprocess
 import sys
 import tempfile
 
 import image
+from docker_engine import Engine
 from hosts import Page, isolate
 from lab import ROOT, TARGET
-from lab.processes import skip, start, wait
+from lab.processes import skip, wait
 
 COMPOSE = "docker compose -f deploy/docker/compose.yaml"
 CLUSTER = "docker compose -f deploy/docker/compose-cluster.yaml"
@@ -32,23 +32,15 @@ def run(command, check=True):
 
 @contextlib.contextmanager
 def engine(directory):
-    """Runs a Docker engine whose socket and files are in the directory."""
-    os.environ["DOCKER_HOST"] = f"unix://{directory}/socket"
-    options = ["--host", os.environ["DOCKER_HOST"], "--data-root", directory / "docker", "--iptables=false"]
-    daemon = start(["dockerd", *options], directory / "log")
+    """Runs a Docker engine, which all later commands use."""
+    daemon = Engine(directory)
+    os.environ["DOCKER_HOST"] = daemon.url
     try:
-        wait("the engine", lambda: daemon.poll() is not None or run("docker ps", check=False))
-        if daemon.poll() is not None:
-            log = (directory / "log").read_text().strip()
-            reason = log.rpartition("\n")[2]
-            assert re.search("not permitted|permission denied|not supported", reason, re.IGNORECASE), log
-            skip(f"this machine refuses a Docker engine: {reason}")
         yield
     finally:
         for compose in (COMPOSE, CLUSTER):
             run(f"{compose} --profile backup down --timeout 0", check=False)
-        daemon.terminate()
-        daemon.wait()
+        daemon.stop()
 
 
 def operate(up):

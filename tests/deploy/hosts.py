@@ -80,6 +80,13 @@ def ip(*commands):
     subprocess.run(["ip", "-batch", "-"], input="\n".join(commands) + "\n", text=True, check=True)
 
 
+def add_network(name, address):
+    """Creates the network namespace of a host, and connects it to the other hosts."""
+    ip(f"netns add {name}", f"link add {name} type veth peer name eth0 netns {name}", f"link set {name} master hosts up")
+    for command in ("link set lo up", f"address add {address}/24 dev eth0", "link set eth0 up"):
+        subprocess.run(["ip", "-n", name, *command.split()], check=True)
+
+
 def base():
     """Returns the directory of a minimal Debian system, which is created once."""
     download = f'chroot "$1" apt-get --quiet --yes --no-install-recommends --download-only install {LATER}'
@@ -110,13 +117,7 @@ class Host:
         self.address = f"10.0.0.{number}"
         self.name = f"host-{number}"
         self.root = overlay(directory, self.name)
-        ip(
-            f"netns add {self.name}",
-            f"link add {self.name} type veth peer name eth0 netns {self.name}",
-            f"link set {self.name} master hosts up",
-        )
-        for command in ("link set lo up", f"address add {self.address}/24 dev eth0", "link set eth0 up"):
-            subprocess.run(["ip", "-n", self.name, *command.split()], check=True)
+        add_network(self.name, self.address)
         self.group = CGROUPS / f"{directory.name}-{self.name}"
         self.group.mkdir()
         enter = ["ip", "netns", "exec", self.name, "bash", "-eu", "-c", BOOT, "-"]

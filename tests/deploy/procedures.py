@@ -120,8 +120,9 @@ def change_version(group):
     page = Page("operate/upgrades.md")
     [downgrade] = page.blocks("Go back from 0.2.0 to 0.1.0", 1)
     [upgrade] = page.blocks("Upgrade a group", 1)
-    # chart_changes.py runs that section.
+    # chart_changes.py and docker_hosts.py run these sections.
     page.blocks("Upgrade containers", 1)
+    page.blocks("With Docker", 1)
     page.require_complete()
     primary, replicas = group.primary()
     with group.writing("to the earlier version"):

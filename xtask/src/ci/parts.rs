@@ -213,6 +213,7 @@ pub(super) const PARTS: &[Part] = &[
     ]),
     full("compose", &[
         isolated("group and cluster", "tests/deploy/compose.py $BUILT/packages/*.tar.gz"),
+        isolated("three hosts", "tests/deploy/docker_hosts.py $BUILT/packages/*.tar.gz $TESTED/tanist $BUILT/d5c4a2f/tanist"),
     ]),
     // Only a debug build checks its invariants after each step, arithmetic overflows, and the stack of Lua.
     with_assertions(full("assertions", &[
