@@ -1,13 +1,15 @@
 """The directory `data`, which has the files that each release has stored. They never change once they are recorded.
 
-A release has up to three parts: `group` and `cluster` are directories of `tanist up`, and `names.txt` lists its public
-names. `SHA256SUMS` lists all files, because a node that lacks one could copy its data from another node unnoticed.
+A release has up to four parts: `group` and `cluster` are directories of `tanist up`, `archive` is a backup of the group by
+`tanist backup`, and `names.txt` lists its public names. `SHA256SUMS` lists all files, because a node that lacks one could
+copy its data from another node unnoticed.
 
-The releases before the numbered versions are named after their commits:
+These releases are named after their commits:
 
     70330c4    a group of three with snapshots
     3cfcae8    a group of three with append-only files and quorum commit, after a failover
     d5c4a2f    a group of two with witnesses and replicated users, and a resharded cluster
+    e783a17    version 0.2.0: a group of three with an id, its archive across a failover, and a cluster
 """
 
 import hashlib
@@ -41,14 +43,19 @@ def require_intact():
 
 
 def unpack(part, directory):
-    """Copies a recorded group or cluster to a new directory, where it can run."""
+    """Copies a recorded group, cluster or archive to a new directory, where it can be used."""
     shutil.copytree(part, directory, copy_function=shutil.copyfile)
     replace_in_configuration(directory, PLACEHOLDER, bytes(directory))
 
 
 def add(release, directory):
     """Adds the parts in `directory` as a new release."""
-    transient = shutil.ignore_patterns("log", "*.log", "*lock", "*.pid")
+    patterns = shutil.ignore_patterns("log", "*.log", "*lock", "*.pid", "process.json")
+
+    def transient(parent, names):
+        # The directory `log` of an archive has its writes.
+        return [name for name in patterns(parent, names) if not pathlib.Path(parent, name).is_dir()]
+
     shutil.copytree(directory, DATA / release, ignore=transient, copy_function=shutil.copyfile)
     # A temporary directory is private, and the copy has its mode.
     shutil.copymode(DATA, DATA / release)
@@ -58,5 +65,5 @@ def add(release, directory):
 
 
 def replace_in_configuration(directory, old, new):
-    for file in [directory / "cluster.json", *directory.glob("*/*.conf")]:
+    for file in [*directory.glob("cluster.json"), *directory.glob("*/*.conf")]:
         file.write_bytes(file.read_bytes().replace(old, new))

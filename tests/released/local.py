@@ -46,12 +46,22 @@ def await_health(program, directory):
     run(program, "status", "--dir", directory, "--wait", TIMEOUT)
 
 
-@contextlib.contextmanager
 def running(program, directory, ports, *options):
-    """Runs `tanist up` with these options during the block, and requires a clean shutdown. `ports` must be free."""
+    """Runs `tanist up` with these options during a `with` block. `ports` must be free."""
     require_free(ports)
+    return started(program, directory, "up", "--detach", "--dir", directory, *options)
+
+
+def restored(program, backup, directory):
+    """Runs a new group with the newest data of the archive `backup` during a `with` block. It chooses free ports."""
+    return started(program, directory, "restore", backup, "--into", directory)
+
+
+@contextlib.contextmanager
+def started(program, directory, *words):
+    """Runs a subcommand that starts members in `directory`. Requires their clean shutdown after the block."""
     try:
-        run(program, "up", "--detach", "--dir", directory, *options)
+        run(program, *words)
         yield
         run(program, "down", "--dir", directory)
     except BaseException:
