@@ -70,6 +70,11 @@ class GroupDeployment:
         host = self.hosts[self.nodes.index(node)]
         self.run_on(host, "failover", "--sentinel", self.address(host[0]), "--to", self.address(node), "--timeout", TIMEOUT)
 
+    def prefer(self, successor):
+        """Gives one node the best priority. Another one is still elected if only it has every acknowledged write."""
+        for node in self.nodes:
+            assert node.call("CONFIG", "SET", "replica-priority", 1 if node is successor else 100) == "OK"
+
     def await_health(self, host):
         self.run_on(host, "status", "--sentinel", self.address(host[0]), "--wait", TIMEOUT)
 

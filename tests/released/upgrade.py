@@ -1,14 +1,20 @@
 #!/usr/bin/env python3
 """Upgrades one host at a time as in docs/operate/upgrades.md, with quorum commit and while clients write.
 
-Usage: upgrade.py OLD NEW [CASE...]    # OLD and NEW are `tanist`; the cases are three, two and cluster
+Usage: upgrade.py OLD NEW [CASE...]    # OLD and NEW are `tanist`; the cases are three, two, cluster and proxies
 
-After the first host, a primary of each version crashes. No acknowledged write, value or user may be lost. Needs root.
+OLD is the previous release. After the first host, a primary of each version crashes. No acknowledged write, value or user
+may be lost, and each group keeps its id. Needs root.
+
+The case `proxies` upgrades a group of three behind a proxy of each version, with a switchover and a crash from each version
+to each version. The clients of the proxies never reconnect, and must get every reply exactly once.
 """
 
 import functools
+import itertools
 import pathlib
 import sys
+import time
 
 from cases import run_cases
 from contents import require
@@ -22,13 +28,20 @@ from deployments import (
 )
 from lab.cluster import TIMEOUT, isolate
 from lab.processes import Machine, wait
+from sessions import Proxy
 from writers import Writers
 
 CASES = {
     "three": functools.partial(GroupDeployment, size=3),
     "two": functools.partial(GroupDeployment, size=2),
     "cluster": ClusterDeployment,
+    "proxies": functools.partial(GroupDeployment, size=3),
 }
+# Seconds between a healthy group and its next fault. A node that has just restarted lacks the messages before its start, so
+# it cannot resume a subscriber until that subscriber has a later checkpoint.
+BACKLOG_DELAY = 1
+# Crashes after which a node of the intended version must have been elected.
+MAX_ATTEMPTS = 20
 
 
 class Upgrade:
@@ -42,18 +55,14 @@ class Upgrade:
         self.users = None
 
     def run(self):
-        first, *others = self.deployment.hosts
         self.check_members(self.old)
+        ids = self.sealed_ids()
         self.deployment.fill()
         before = self.agreed_digests()
         with self.writers:
-            self.settle(first)
-            self.upgrade_host(first)
-            self.crash_both_versions(first)
-            for host in others:
-                self.upgrade_host(host)
+            self.upgrade_hosts()
         self.check_members(self.new)
-        self.check_ids()
+        require("ids of the shards", self.sealed_ids(), ids)
         count = self.writers.check()
         # The replicas must have these writes too.
         self.agreed_digests()
@@ -61,6 +70,14 @@ class Upgrade:
         require("digests of the data", self.agreed_digests(), before)
         self.deployment.check_contents()
         print(f"{count} acknowledged writes, none lost")
+
+    def upgrade_hosts(self):
+        first, *others = self.deployment.hosts
+        self.settle(first)
+        self.upgrade_host(first)
+        self.crash_both_versions(first)
+        for host in others:
+            self.upgrade_host(host)
 
     def upgrade_host(self, host):
         self.deployment.step_down(host)
@@ -112,8 +129,8 @@ class Upgrade:
 
         wait("all members and witnesses of quorum commit", lambda: all(map(has_all_voters, self.shards)), TIMEOUT)
 
-    def check_ids(self):
-        """Checks that the nodes of each shard get one sealed id, and that no two shards have the same."""
+    def sealed_ids(self):
+        """Checks that the nodes of each shard get one sealed id, and that no two shards have the same. Returns the ids."""
 
         def ids(shard):
             return {info["tanist_group_id"] if info.get("tanist_group_sealed") == "1" else None for info in map(replication, shard)}
@@ -122,6 +139,7 @@ class Upgrade:
         found = [ids(shard) for shard in self.shards]
         require("number of ids in each shard", [len(of_shard) for of_shard in found], [1] * len(found))
         require("number of different ids", len(set.union(*found)), len(found))
+        return found
 
     def agreed_digests(self):
         return self.agreed("DEBUG", "DIGEST")
@@ -139,10 +157,75 @@ class Upgrade:
         return list(replies.values())
 
 
+class ProxiedUpgrade(Upgrade):
+    """The upgrade of a group of three while a proxy of each version has clients."""
+
+    def __init__(self, machine, deployment, old, new):
+        super().__init__(deployment, old, new)
+        self.versions = {old: "old", new: "new"}
+        self.proxies = [Proxy(machine, program, deployment.sentinels, name) for program, name in self.versions.items()]
+        # The kind of each failover so far, with the programs of the primary before and after it.
+        self.failovers = set()
+
+    def upgrade_hosts(self):
+        first, second, third = self.deployment.hosts
+        kinds = (self.switch_over, self.crash)
+        with self.proxies[0], self.proxies[1]:
+            self.settle(first)
+            # Two nodes have the program `majority`, so a failover can stay within that version.
+            for host, majority, minority in [(first, self.old, self.new), (second, self.new, self.old)]:
+                self.upgrade_host(host)
+                for kind, route in itertools.product(kinds, [(majority, majority), (majority, minority), (minority, majority)]):
+                    self.fail_over_between(kind, *route)
+            self.upgrade_host(third)
+        require("failovers", self.failovers, set(itertools.product(kinds, self.versions, self.versions)))
+
+    def fail_over_between(self, kind, origin, target):
+        """Repeats a failover from a primary with the program `origin` until a node with the program `target` is elected."""
+        for _ in range(MAX_ATTEMPTS):
+            if installed(primary_of(self.deployment.nodes)) != origin:
+                self.fail_over(self.switch_over, origin)
+            if self.fail_over(kind, target) == target:
+                return
+        raise AssertionError(f"no node of the {self.versions[target]} version was elected in {MAX_ATTEMPTS} failovers")
+
+    def fail_over(self, kind, program):
+        """Causes a failover with the method `kind`, preferably to a node with `program`. Returns the new primary's program."""
+        nodes = self.deployment.nodes
+        primary, resumed = primary_of(nodes), [proxy.resumed() for proxy in self.proxies]
+        successor = next(node for node in nodes if node is not primary and installed(node) == program)
+        print(f"{kind.__name__}: {self.versions[installed(primary)]} to", end=" ", flush=True)
+        kind(primary, successor)
+        for proxy, before in zip(self.proxies, resumed):
+            proxy.await_resumption(before)
+        self.settle(self.deployment.hosts[0])
+        elected = primary_of(nodes)
+        assert elected is not primary, "the primary has not changed"
+        print(self.versions[installed(elected)], flush=True)
+        self.failovers.add((kind, installed(primary), installed(elected)))
+        return installed(elected)
+
+    def switch_over(self, _, successor):
+        self.deployment.promote(successor)
+
+    def crash(self, primary, successor):
+        self.deployment.prefer(successor)
+        primary.kill()
+        self.writers.await_progress()
+        self.deployment.start(primary)
+
+    def settle(self, host):
+        super().settle(host)
+        time.sleep(BACKLOG_DELAY)
+        for proxy in self.proxies:
+            proxy.await_progress()
+
+
 def run_case(name, old, new):
     with Machine() as machine:
         try:
-            Upgrade(CASES[name](machine, old), old, new).run()
+            upgrade = functools.partial(ProxiedUpgrade, machine) if name == "proxies" else Upgrade
+            upgrade(CASES[name](machine, old), old, new).run()
         except Exception:
             for log in sorted(machine.directory.glob("*/log")):
                 print(f"--- {log.parent.name}", *log.read_text(errors="replace").splitlines()[-25:], sep="\n", flush=True)
