@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """Installs groups on Debian systems and runs the manual's procedures on them, while clients write.
 
-Usage: operations.py PACKAGE [--old PROGRAM] [--all | --case NAME]
+Usage: operations.py PACKAGE [--old PROGRAM] [--early PROGRAM] [--all | --case NAME]
 
 No acknowledged write may be lost. The longest time without one is printed. PACKAGE is the Debian package, and the release
-archive is beside it. PROGRAM is an earlier `tanist`, to and from which the group is changed; by default, it is that of the
-package. See hosts.py for what the test needs.
+archive is beside it. The group goes back to the `tanist` of --old, which is the previous release, and then to that of --early,
+which is a build of 0.1.0. It is then upgraded through both. By default, each is the program of the package. See hosts.py for
+what the test needs.
 
 A case is a scenario and the kind of its group, such as `maintenance+quorum+tls+named`. By default, each procedure runs with
 and without quorum commit, TLS and a name of its own; with --all, in every combination of the first two.
@@ -24,24 +25,24 @@ from group import Group, Kind
 from hosts import INSIDE, Hosts, Page, isolate
 from procedures import late_hosts, maintenance, replace_valkey
 
-OLD_VERSION = "0.1.0"
+OLD_VERSION, EARLY_VERSION = "0.2.0", "0.1.0"
 # The longest ones come first.
 COVERING = ["maintenance+quorum+tls+named", "maintenance", "valkey+quorum+named", "late+quorum", "cluster", "single"]
 OTHERS = ["maintenance+quorum+named", "maintenance+tls+named", "maintenance+named", "valkey+quorum+tls+named", "valkey+tls",
           "valkey+named", "late", "cluster+tls"]
 
 
-def old_package(package, program, directory):
+def old_package(package, version, program, directory):
     """Returns the package with an earlier version number, and with this program if there is one."""
-    tree = directory / "tree"
+    tree = directory / f"tree-{version}"
     subprocess.run(["dpkg-deb", "--raw-extract", package, tree], check=True)
     if program:
         subprocess.run(["strip", "-o", tree / "usr/bin/tanist", program], check=True)
     control = tree / "DEBIAN/control"
     lines = control.read_text().splitlines()
-    lines = [f"Version: {OLD_VERSION}" if line.startswith("Version:") else line for line in lines]
+    lines = [f"Version: {version}" if line.startswith("Version:") else line for line in lines]
     control.write_text("\n".join(lines) + "\n")
-    old = directory / package.name.replace(package.name.split("_")[1], OLD_VERSION)
+    old = directory / package.name.replace(package.name.split("_")[1], version)
     build = ["dpkg-deb", "-Znone", "--root-owner-group", "--build", tree, old]
     subprocess.run(build, check=True, stdout=subprocess.DEVNULL)
     return old
@@ -76,6 +77,7 @@ def single_nodes(hosts, package, archive):
 
 
 def run_case(case, package, earlier):
+    """`earlier` has the program of each earlier version, or `None` for that of the package."""
     scenario, *features = case.split("+")
     kind = Kind(**dict.fromkeys(features, True))
     with tempfile.TemporaryDirectory() as name:
@@ -94,7 +96,7 @@ def run_case(case, package, earlier):
             elif scenario == "late":
                 late_hosts(group)
             else:
-                maintenance(group, old_package(package, earlier, directory))
+                maintenance(group, [old_package(package, *release, directory) for release in earlier.items()])
 
 
 def run_side_by_side(cases):
@@ -117,13 +119,14 @@ def main():
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("package", type=pathlib.Path)
     parser.add_argument("--old", type=pathlib.Path)
+    parser.add_argument("--early", type=pathlib.Path)
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--all", action="store_true")
     choice.add_argument("--case")
     options = parser.parse_args()
     isolate()
     if options.case:
-        run_case(options.case, options.package, options.old)
+        run_case(options.case, options.package, {OLD_VERSION: options.old, EARLY_VERSION: options.early})
         return
     cases = COVERING + OTHERS * options.all
     failed = run_side_by_side(cases)
