@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Runs Redis' own Tcl test suite with a Tanist server. The suite is not part of this repository.
 
-    redis_suite.py SERVER [UNIT...] [--cluster] [--jobs N] [--port N] [--only TEST] [--patience SECONDS] [--accurate]
-                   [--verbose] [--retry]
+    redis_suite.py SERVER [UNIT...] [--cluster | --proxy] [--jobs N] [--port N] [--only TEST] [--patience SECONDS]
+                   [--accurate] [--verbose] [--retry]
 
 SERVER is a program that acts as a server if it is called redis-server, and checks files as redis-check-aof.
 The suite comes from Debian's source package of redis. It is fetched with apt, verified by its signatures and
@@ -10,6 +10,9 @@ stored in the cache (see lab/cache.py) for later runs. apt's own state and lists
 only needed to install a missing package (tcl, dpkg-dev, redis-tools). UNIT is a name like unit/type/string,
 or the end of one; by default all UNITS run, each in a temporary directory, which is kept after a failure.
 With --cluster, the CLUSTER_UNITS of Redis' runtest-cluster run instead, which take several minutes.
+With --proxy, the units for data types, transactions, scripts, pub/sub and tracking run through `tanist proxy`,
+without the tests in redis_suite_proxy_disabled.txt. SERVER must then be `tanist`, and the run also fails if too
+few tests had sessions (see redis_suite_proxy.py).
 Some tests point a server at other hosts, so the suite runs in a network namespace that has only loopback.
 
 redis_suite_disabled.txt lists disabled tests with reasons. redis_suite_changes.txt lists replacements for
@@ -32,6 +35,7 @@ import tempfile
 import threading
 import time
 
+import redis_suite_proxy as proxy
 from lab.cache import cached
 from lab.processes import isolate_network, start
 
@@ -131,6 +135,8 @@ class Result:
         self.unit = unit
         self.passed, self.skipped, self.ignored, self.failed = [], [], [], []
         self.ended = False
+        # With --proxy, the result of `proxy.read_counts`.
+        self.sessions = []
 
     def read(self, text, disabled):
         details = None
@@ -173,17 +179,22 @@ def main():
     if not os.access(server, os.X_OK):
         sys.exit(f"{server} is not an executable file")
     named = [u for u in ALL_UNITS if any(part == u or u.endswith("/" + part) for part in args.units)]
-    units = named if args.units else CLUSTER_UNITS if args.cluster else UNITS
+    units = named if args.units else CLUSTER_UNITS if args.cluster else proxy.units(UNITS) if args.proxy else UNITS
     if not units:
         sys.exit("no such unit; available: " + ", ".join(ALL_UNITS))
     if args.only and set(units) & set(CLUSTER_UNITS):
         sys.exit("--only does not work with the units of cluster/tests, whose tests build on each other")
+    if args.proxy and set(units) - set(proxy.units(UNITS)):
+        sys.exit("--proxy works only with these units: " + ", ".join(proxy.units(UNITS)))
     install_missing()
     source = fetch()
     isolate_network()
     # Some tests stop a replica and expect its primary to buffer. Newer kernels would take up to 32 MB into the socket.
     pathlib.Path("/proc/sys/net/ipv4/tcp_rmem").write_text(f"4096 131072 {6 << 20}")
     disabled, changes = listed(DISABLED), listed(CHANGES)
+    if args.proxy:
+        for unit, tests in listed(proxy.DISABLED).items():
+            disabled.setdefault(unit, {}).update(tests)
     # The servers have Unix sockets there, whose paths are limited to 107 bytes.
     directory = pathlib.Path(tempfile.mkdtemp(prefix="tcl-"))
 
@@ -192,7 +203,10 @@ def main():
         folder = directory / unit.replace("/", "-")
         prepare(source, folder, server)
         change(folder / "tests" / f"{unit}.tcl", changes.get(unit, {}))
+        if args.proxy:
+            proxy.prepare(folder, unit, server)
         result = run(unit, folder, port, disabled.get(unit, {}), args)
+        result.sessions = proxy.read_counts(folder)
         show(result)
         return result
 
@@ -208,7 +222,10 @@ def main():
         results = [r for part in pool.map(work, range(args.jobs)) for r in part]
     if args.retry and not stopped.is_set():
         results = [r if r.good() else again(r.unit, one) for r in results]
-    if not summary(results, whole=units == UNITS and not args.only):
+    results.sort(key=lambda r: ALL_UNITS.index(r.unit))
+    has_passed = summary(results, whole=units == UNITS and not args.only)
+    had_sessions = not args.proxy or proxy.summary(results, whole=not args.units and not args.only)
+    if not (has_passed and had_sessions):
         sys.exit(f"the files of all units are in {directory}")
     shutil.rmtree(directory)
 
@@ -222,7 +239,9 @@ def arguments():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("server", metavar="SERVER")
     parser.add_argument("units", metavar="UNIT", nargs="*")
-    parser.add_argument("--cluster", action="store_true", help="run the units of runtest-cluster instead of the others")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--cluster", action="store_true", help="run the units of runtest-cluster instead of the others")
+    mode.add_argument("--proxy", action="store_true", help="connect the clients through `tanist proxy`")
     parser.add_argument("--jobs", type=int, default=1, help="number of units that run in parallel")
     parser.add_argument("--port", type=int, default=22000, help="first port for the servers")
     parser.add_argument("--only", action="append", default=[], metavar="TEST", help="run only this test, by name or /PATTERN")
@@ -370,7 +389,7 @@ def show(result):
 
 
 def summary(results, whole):
-    rows = [r.row() for r in sorted(results, key=lambda r: ALL_UNITS.index(r.unit))]
+    rows = [r.row() for r in results]
     rows.append(("all", *(sum(column) for column in list(zip(*rows))[1:])))
     print(f"\n{'unit':44}{'passed':>8}{'failed':>8}{'disabled':>9}{'percent':>9}")
     for unit, passed, failed, disabled in rows:
