@@ -5,7 +5,10 @@ import json
 import socket
 import subprocess
 
+from contents import call
 from lab.cluster import TIMEOUT, run
+from lab.processes import wait
+from lab.resp import Link, info_fields
 
 # The bus of a cluster node listens at the node's port plus this number.
 BUS_OFFSET = 10000
@@ -44,6 +47,18 @@ def report(program, *words):
 
 def await_health(program, directory):
     run(program, "status", "--dir", directory, "--wait", TIMEOUT)
+
+
+def rewrite_append_only_file(port):
+    """Moves the data of this node into the base of its append-only file."""
+    node = Link(port)
+    call(node, "BGREWRITEAOF")
+
+    def is_done():
+        info = info_fields(call(node, "INFO", "persistence"))
+        return info["aof_rewrite_in_progress"] == info["aof_rewrite_scheduled"] == "0"
+
+    wait("the rewrite of the append-only file", is_done, TIMEOUT)
 
 
 def running(program, directory, ports, *options):

@@ -14,27 +14,22 @@ import tempfile
 
 import archive
 import contents
-from contents import call, require
+from contents import require
 from lab.cluster import TIMEOUT, run
 from lab.processes import Machine, start, wait
-from lab.resp import Link, info_fields
-from local import await_health, member_ports, restored, running, with_bus
+from lab.resp import Link
+from local import (
+    await_health,
+    member_ports,
+    restored,
+    rewrite_append_only_file,
+    running,
+    with_bus,
+)
 from names import public_names
 
 GROUP_PORTS, SENTINEL_PORTS, CLUSTER_PORTS = range(16430, 16432), range(26430, 26433), range(16440, 16446)
 SETTINGS = ["--quorum-commit", "--directive", "appendonly yes", "--directive", "list-compress-depth 1"]
-
-
-def rewrite_append_only_file(port):
-    """Moves the data of this node into the base of its append-only file. The other nodes keep it as commands."""
-    node = Link(port)
-    call(node, "BGREWRITEAOF")
-
-    def is_done():
-        info = info_fields(call(node, "INFO", "persistence"))
-        return info["aof_rewrite_in_progress"] == info["aof_rewrite_scheduled"] == "0"
-
-    wait("the rewrite of the append-only file", is_done, TIMEOUT)
 
 
 @contextlib.contextmanager
@@ -67,6 +62,7 @@ def record_group(program, directory, backup):
         contents.fill_group(Link(first))
         run(program, "failover", "--sentinel", f"127.0.0.1:{SENTINEL_PORTS[0]}")
         await_health(program, directory)
+        # The other node keeps the data as commands.
         rewrite_append_only_file(second)
         contents.check_group(Link(second))
     check_archive(program, backup)

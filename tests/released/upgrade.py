@@ -7,7 +7,8 @@ OLD is the previous release. After the first host, a primary of each version cra
 may be lost, and each group keeps its id. Needs root.
 
 The case `proxies` upgrades a group of three behind a proxy of each version, with a switchover and a crash from each version
-to each version. The clients of the proxies never reconnect, and must get every reply exactly once.
+to each version. One host then goes back, and is upgraded again. The clients of the proxies never reconnect, and must get
+every reply exactly once.
 """
 
 import functools
@@ -28,6 +29,7 @@ from deployments import (
 )
 from lab.cluster import TIMEOUT, isolate
 from lab.processes import Machine, wait
+from local import rewrite_append_only_file
 from sessions import Proxy
 from writers import Writers
 
@@ -80,11 +82,14 @@ class Upgrade:
             self.upgrade_host(host)
 
     def upgrade_host(self, host):
+        self.install(host, self.new)
+
+    def install(self, host, program):
         self.deployment.step_down(host)
         for member in host:
             member.process.terminate()
             require("exit status after SIGTERM", member.process.wait(TIMEOUT), 0)
-            member.command = [self.new, *member.command[1:]]
+            member.command = [program, *member.command[1:]]
             self.deployment.start(member)
         self.settle(host)
 
@@ -178,7 +183,16 @@ class ProxiedUpgrade(Upgrade):
                 for kind, route in itertools.product(kinds, [(majority, majority), (majority, minority), (minority, majority)]):
                     self.fail_over_between(kind, *route)
             self.upgrade_host(third)
+            self.go_back(third)
+            self.upgrade_host(third)
         require("failovers", self.failovers, set(itertools.product(kinds, self.versions, self.versions)))
+
+    def go_back(self, host):
+        """Starts the old version with a snapshot and a log that the new one has written, and makes its node the primary."""
+        rewrite_append_only_file(host[-1].port)
+        self.settle(host)
+        self.install(host, self.old)
+        self.fail_over_between(self.switch_over, self.new, self.old)
 
     def fail_over_between(self, kind, origin, target):
         """Repeats a failover from a primary with the program `origin` until a node with the program `target` is elected."""
