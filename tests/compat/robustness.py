@@ -1,15 +1,17 @@
 #!/usr/bin/env python3
-"""Sends random calls, generated from the server's COMMAND DOCS, from many clients: no crash, no lost reply,
-no memory leak, and a replica with the same data.
+"""Sends random calls, generated from the server's COMMAND DOCS, from many clients: no crash, no lost or
+foreign reply, no memory leak, and a replica with the same data.
 
     robustness.py SERVER [--seconds N] [--seed N] [--clients N] [--port PORT]
 
 Starts SERVER twice, as a primary and its replica, each in a new directory. In each round, the clients send
 batches in RESP2 and RESP3, with and without transactions, most of them valid; each batch must get all its
-replies in valid RESP. Between rounds all clients stop: each connection must answer a PING, both servers must
-have the same DEBUG DIGEST, and no log may contain a panic. Then all data, functions, scripts and users are
-deleted, and the memory in use must be close to that after the first round. Exits with 1 and prints the cause
-at the first failure. random_calls.py explains which calls are left out.
+replies in valid RESP, and neither the last reply nor a private message of another client. Between rounds these
+clients stop, and those of own_replies.py compare each reply and push while scripts are suspended. Afterwards
+each connection must have received nothing more, both servers must have the same DEBUG DIGEST, and no log may
+contain a panic. Then all data, functions, scripts and users are deleted, and the memory in use must be close
+to that after the first round. Exits with 1 and prints the cause at the first failure. random_calls.py explains
+which calls are left out.
 """
 import argparse
 import collections
@@ -18,6 +20,7 @@ import sys
 import threading
 import time
 
+import own_replies
 from lab.processes import Machine, Member
 from lab.resp import Link, info_fields, readable, value
 from random_calls import SETTINGS, Calls
@@ -30,6 +33,8 @@ LOOK = 0.25
 # The end of DUMP payloads before the checksum: the written RDB versions.
 DUMPED = (b"\x0b\x00", b"\x50\x00")
 ROUNDS = 4
+# The time for own_replies.py after each round, relative to that of the round.
+OWN_REPLIES_SHARE = 0.25
 
 
 class Trouble(Exception):
@@ -77,6 +82,7 @@ class Worker:
     def __init__(self, number, server, calls, seed, payloads):
         self.server, self.calls, self.payloads = server, calls, payloads
         self.rng = random.Random(seed * 1000 + number)
+        self.channel = f"private {number}"
         self.client = self.connect()
         self.sent = collections.deque(maxlen=200000)
         self.count, self.lost, self.trouble, self.batch_now = 0, 0, None, []
@@ -96,6 +102,8 @@ class Worker:
         calls = self.calls.batch(rng, self.payloads)
         mark = f"mark {rng.random()}"
         head = [["HELLO", "3"]] if rng.random() < 0.5 else []
+        if head and rng.random() < 0.1:
+            head += [["SUBSCRIBE", self.channel], own_replies.script_call(rng, "done", ["PUBLISH", self.channel, "text"])]
         # The connection must recover from any state that the calls have caused.
         tail = [["CLIENT", "REPLY", "ON"], ["RESET"], ["ECHO", mark]]
         now = time.monotonic()
@@ -112,19 +120,29 @@ class Worker:
             self.client = self.connect()
 
     def answers(self):
-        """Checks that PING is answered, on a new connection if another client has killed this one."""
+        """Checks that the next input is the reply to a PING, on a new connection if another client has killed this one."""
+        mark = f"mark {self.rng.random()}".encode()
         try:
-            reply = self.client.call("PING")
+            reply = self.client.call("PING", mark)
         except (EOFError, ConnectionError):
             self.client = self.connect()
-            reply = self.client.call("PING")
-        if reply != b"PONG":
+            reply = self.client.call("PING", mark)
+        if reply != mark:
             raise Trouble(f"unexpected reply to PING: {reply!r}")
 
     def read(self, mark):
         while (reply := value(self.client.reply())) != mark:
+            if self.is_foreign(reply):
+                raise Trouble(f"the client with the channel {self.channel!r} got {reply!r}, which belongs to another one")
             if isinstance(reply, bytes) and reply[-10:-8] in DUMPED and self.rng.random() < 0.3:
                 self.payloads.append(reply)
+
+    def is_foreign(self, reply):
+        """Returns whether a reply is a mark, or a message of another client's channel. A pattern may match that channel."""
+        match reply:
+            case [b"message", bytes(channel), _]:
+                return channel.startswith(b"private ") and channel != self.channel.encode()
+        return isinstance(reply, bytes) and reply.startswith(b"mark ")
 
     def silent(self, seconds):
         """Handles a missing reply. A client that is blocked without a timeout is unblocked; otherwise the
@@ -214,10 +232,12 @@ def run(o, machine):
         for w in workers:
             if w.trouble:
                 raise w.trouble
-            w.answers()
         for name in SETTINGS:
             if name in settings:
                 primary.ask("CONFIG", "SET", name, settings[name])
+        replies, pushes = own_replies.check(primary, max(1, o.clients // 2), o.seconds / ROUNDS * OWN_REPLIES_SHARE, f"{o.seed} {number}")
+        for w in workers:
+            w.answers()
         same_data(primary, replica, workers)
         for w in workers:
             w.sent.clear()
@@ -226,7 +246,7 @@ def run(o, machine):
         if used > first + SPARE:
             raise Trouble(f"{used} bytes in use without data after round {number + 1}, but {first} after the first")
         print(f"round {number + 1}: {sum(w.count for w in workers)} calls, {sum(w.lost for w in workers)} connections closed, "
-              f"digests agree, {used} bytes in use when empty", flush=True)
+              f"{replies} replies and {pushes} pushes as expected, digests agree, {used} bytes in use when empty", flush=True)
 
 
 def main():
