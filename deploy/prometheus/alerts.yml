@@ -79,7 +79,7 @@ groups:
     rules:
       - alert: NodeDown
         expr: up{job=~".*(tanist|redis|valkey).*"} == 0 or redis_up == 0 or
-          (up == 0 and on (job, instance) count_over_time(redis_up[1d]))
+          (up == 0 and on (job, instance) (count_over_time(redis_up[1d]) or count_over_time(tanist_proxy_clients[1d])))
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -184,6 +184,29 @@ groups:
         annotations:
           summary: "A TLS certificate of {{ $labels.instance }} ({{ $labels.certificate }}) expires in {{ $value | humanizeDuration }}"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#certificateexpires
+
+  - name: tanist-proxy
+    rules:
+      - alert: ProxyWithoutPrimary
+        expr: tanist_proxy_primary_known == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "No sentinel names a primary to the proxy {{ $labels.instance }}"
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#proxywithoutprimary
+      - alert: ProxyClosesConnections
+        # A node closes connections on purpose, for example idle ones, and would do so without a proxy too.
+        expr: increase(tanist_proxy_closed_total{reason!="closed_by_node"}[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "The proxy {{ $labels.instance }} has closed connections of clients ({{ $labels.reason }})"
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#proxyclosesconnections
+      - alert: ProxyRepliesAbandoned
+        expr: increase(tanist_proxy_abandoned_replies_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Clients of the proxy {{ $labels.instance }} have left during a pause, without the replies to commands that may have run"
+          runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#proxyrepliesabandoned
 
   - name: tanist-backup
     rules:

@@ -383,6 +383,62 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 200m
         exp_samples: []
+  - name: NodeDown, for a proxy in a job of any name
+    interval: 1m
+    input_series:
+      - { series: 'up{job="shop",instance="p1"}', values: '1x4 0x10' }
+      - { series: 'tanist_proxy_clients{job="shop",instance="p1"}', values: '3x4' }
+      - { series: 'up{job="shop",instance="web"}', values: '0x15' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 3m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples: [{ labels: '{alertname="NodeDown"}', value: 1 }]
+  - name: ProxyWithoutPrimary, but not for a single scrape
+    interval: 1m
+    input_series:
+      - { series: 'tanist_proxy_primary_known{instance="p1"}', values: '0 1x4 0x5' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 0m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 1m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 8m
+        exp_samples: [{ labels: '{alertname="ProxyWithoutPrimary"}', value: 1 }]
+  - name: ProxyClosesConnections, but not for those that a node closes
+    interval: 1m
+    input_series:
+      - { series: 'tanist_proxy_closed_total{instance="p1",reason="closed_by_node"}', values: '0+5x20' }
+      - { series: 'tanist_proxy_closed_total{instance="p1",reason="fatal_request"}', values: '0x4 1x15' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 4m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 5m
+        exp_samples: [{ labels: '{alertname="ProxyClosesConnections"}', value: 1 }]
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 16m
+        exp_samples: []
+  - name: ProxyRepliesAbandoned, but not after a restart
+    interval: 1m
+    input_series:
+      - { series: 'tanist_proxy_abandoned_replies_total{instance="p1"}', values: '0x4 1x12 0x5' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 4m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 5m
+        exp_samples: [{ labels: '{alertname="ProxyRepliesAbandoned"}', value: 1 }]
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 19m
+        exp_samples: []
   - name: healthy
     interval: 1m
     input_series:
@@ -400,6 +456,9 @@ tests:
       - { series: 'redis_config_maxclients{instance="n1"}', values: '100x20' }
       - { series: 'redis_rejected_connections_total{instance="n1"}', values: '5x20' }
       - { series: 'tanist_certificate_expires_seconds{instance="n1",certificate="server"}', values: '7776000x20' }
+      - { series: 'tanist_proxy_primary_known{instance="p1"}', values: '1x20' }
+      - { series: 'tanist_proxy_closed_total{instance="p1",reason="lost_writes"}', values: '2x20' }
+      - { series: 'tanist_proxy_abandoned_replies_total{instance="p1"}', values: '2x20' }
       - { series: 'tanist_backup_newest_point_age_seconds{instance="b1"}', values: '11x20' }
       - { series: 'tanist_backup_gaps_total{instance="b1"}', values: '0x20' }
       - { series: 'tanist_backup_active{job="j",instance="b1"}', values: '1x20' }

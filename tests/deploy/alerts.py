@@ -25,6 +25,7 @@ from lab import ROOT
 from lab.group import Group
 from lab.processes import Machine
 from lab.prometheus import Prometheus, metrics
+from lab.resp import Link
 
 # Makes each sync take four seconds while the file "slow" exists in the working directory.
 SLOW_DISK = """
@@ -48,6 +49,22 @@ def fires(*alerts):
     return register
 
 
+class Proxy:
+    """`tanist proxy` with one sentinel, as the packages configure it."""
+
+    def __init__(self, machine, program, sentinel):
+        self.port, self.metrics_port = machine.free_port(), machine.free_port()
+        self.directory = machine.directory / f"proxy-{self.port}"
+        options = [f"--port={self.port}", f"--metrics-port={self.metrics_port}", f"--sentinel=127.0.0.1:{sentinel.port}"]
+        self.process = machine.start(self.directory, [program, "proxy", "--bind=127.0.0.1", *options])
+
+    def connect(self):
+        """Returns a connection that has a session."""
+        link = Link(self.port, timeout=60)
+        assert b"tanist_proxied_clients:0" not in link.call("INFO", "clients"), "the connection has no session"
+        return link
+
+
 class Case(Group):
     """The members of one case, and its view of Prometheus."""
 
@@ -58,6 +75,13 @@ class Case(Group):
         self.job = f"{self.name}/shop-tanist"
         self.prometheus = None
         self.steps = function(self)
+
+    def proxy(self, sentinel):
+        """Starts a proxy, which counts as a member, and waits until it has found the primary."""
+        proxy = Proxy(self.machine, self.program, sentinel)
+        self.members.append(proxy)
+        self.wait("the proxy", lambda: "the primary is" in (proxy.directory / "log").read_text())
+        return proxy
 
     def series(self, metric, labels="", condition=""):
         return self.prometheus.query(f'{metric}{{job="{self.job}",{labels}}} {condition}')
@@ -77,7 +101,7 @@ class Case(Group):
         self.wait(missing, have_fired)
 
     def run(self):
-        of_each = '__name__=~"redis_up|tanist_backup_active"'
+        of_each = '__name__=~"redis_up|tanist_backup_active|tanist_proxy_clients"'
         self.wait("the first scrape", lambda: len(self.series("", of_each)) == len(self.members))
         self.wait("silence before the fault", lambda: not self.active() & set(self.alerts))
         # A case that yields an action needs it repeated, like the writes of an application.
@@ -90,14 +114,29 @@ def healthy(case):
     nodes, sentinels = case.start(3, 3, "appendonly yes", "maxmemory 1gb", quorum_commit=True)
     nodes[0].call("SET", "key", "value", "EX", "1000")
     nodes[0].call("NO-SUCH-COMMAND")
-    backup = case.backup(sentinels[0])
+    backup, proxy = case.backup(sentinels[0]), case.proxy(sentinels[0])
     yield
-    for member in (nodes[0], nodes[1], sentinels[0], backup):
+    for member in (nodes[0], nodes[1], sentinels[0], backup, proxy):
         lint = subprocess.run(["promtool", "check", "metrics"], input=metrics(member), capture_output=True, text=True, check=False)
         # The names and types of redis_exporter do not all follow the conventions.
         inherited = re.compile(r'redis_\w+ (.*"_total" suffix|.*abbreviated units|use base unit)')
         problems = [line for line in lint.stderr.splitlines() if not inherited.match(line)]
         assert not problems, problems
+
+
+@fires()
+def proxy_serves_through_a_switchover(case):
+    _, [sentinel] = case.start(3, 1, quorum_commit=True)
+    proxy = case.proxy(sentinel)
+    yield
+    staying, killed, leaving = (proxy.connect() for _ in range(3))
+    staying.call("CLIENT", "KILL", "ID", killed.call("CLIENT", "ID"))
+    leaving.send("BLPOP", "jobs", 0)
+    leaving.sock.close()
+    case.wait("its scrape", lambda: case.series("tanist_proxy_closed_total", condition="> 0"))
+    case.wait("a switchover", lambda: sentinel.call("SENTINEL", "FAILOVER", "mymaster") == "OK")
+    case.wait("its scrape", lambda: case.series("tanist_proxy_resumed_total", condition="> 0"))
+    assert staying.call("INCR", "counter") == b"1"
 
 
 @fires("NodeDown", "NoReplica", "NoMajority", "WritesRefused", "MemberMissing")
@@ -336,6 +375,52 @@ def issuer_in_the_certificate_file_has_ten_days_left(case):
     yield
     chain.write_bytes(own + issuer)
     assert node.call("CONFIG", "SET", "tls-cert-file", chain) == "OK"
+
+
+@fires("NodeDown")
+def proxy_dies_in_a_job_of_any_name(case):
+    case.job = "shop"
+    _, [sentinel] = case.start(1, 1)
+    proxy = case.proxy(sentinel)
+    yield
+    proxy.process.kill()
+
+
+@fires("ProxyWithoutPrimary")
+def only_sentinel_of_a_proxy_dies(case):
+    _, [sentinel] = case.start(1, 1)
+    case.proxy(sentinel)
+    yield
+    sentinel.kill()
+
+
+@fires("ProxyClosesConnections")
+def primary_hangs_before_an_administrative_command(case):
+    (primary, _), [sentinel] = case.start(2, 1)
+    proxy = case.proxy(sentinel)
+    yield
+    link = proxy.connect()
+    primary.process.send_signal(signal.SIGSTOP)
+    link.send("CONFIG", "SET", "maxmemory", "1gb")
+    yield
+
+
+@fires("ProxyRepliesAbandoned")
+def client_times_out_in_a_failover(case):
+    (primary, _), [sentinel] = case.start(2, 1)
+    proxy = case.proxy(sentinel)
+    yield
+    link = proxy.connect()
+    link.call("RPUSH", "jobs", "job")
+    # The failover must outlast the client, also on a busy machine.
+    for member in (sentinel, primary):
+        member.process.send_signal(signal.SIGSTOP)
+    link.send("LPOP", "jobs")
+    case.wait("the request", lambda: case.series("tanist_proxy_buffered_bytes", condition="> 0"))
+    primary.kill()
+    case.wait("the pause", lambda: case.series("tanist_proxy_held_clients", condition="> 0"))
+    link.sock.close()
+    sentinel.process.send_signal(signal.SIGCONT)
 
 
 @fires("BackupBehind")
