@@ -117,7 +117,7 @@ pub(super) const BUILDS: Part = full("build", &[
     isolated("packages", "$XTASK package --binary $BUILT/shipped/tanist --out $BUILT/packages"),
     computes("sanitized", ".ci/sanitize --no-run"),
     computes("3cfcae8", ".ci/build 3cfcae8"),
-    computes("d5c4a2f", ".ci/build d5c4a2f"),
+    computes("e783a17", ".ci/build e783a17"),
 ]);
 
 #[rustfmt::skip]
@@ -140,12 +140,13 @@ pub(super) const PARTS: &[Part] = &[
     full("jepsen", &[DRILLS, REGISTERS, ALL_PLANS, QUORUM_PLANS, POWER_LOSS, FAILING_DISKS, RANDOM_CALLS]),
     full("tcl", &[
         TCL,
+        isolated("proxy", "tests/compat/redis_suite.py $TESTED/tanist --proxy --jobs 3 --retry"),
         isolated("cluster", "tests/compat/redis_suite.py $TESTED/tanist --cluster --jobs 2 --retry"),
         isolated("damaged payloads", "tests/compat/corrupt_payloads.py $TESTED/tanist-server"),
     ]),
     full("upgrade", &[
         STORED_DATA,
-        isolated("from d5c4a2f", "tests/released/upgrade.py $BUILT/d5c4a2f/tanist $TESTED/tanist"),
+        isolated("from e783a17", "tests/released/upgrade.py $BUILT/e783a17/tanist $TESTED/tanist"),
     ]),
     full("losses", &[
         isolated("mistakes of operators", "tests/losses/run.py $TESTED/tanist"),
@@ -200,7 +201,7 @@ pub(super) const PARTS: &[Part] = &[
     ]),
     full("systemd", &[
         isolated("units", "tests/deploy/units.py $BUILT/packages/*.deb 3cfcae8").after("3cfcae8"),
-        isolated("maintenance", "tests/deploy/operations.py $BUILT/packages/*.deb --old $BUILT/3cfcae8/tanist"),
+        isolated("maintenance", "tests/deploy/operations.py $BUILT/packages/*.deb --old $BUILT/e783a17/tanist --early $BUILT/3cfcae8/tanist"),
         isolated("designed hosts", "tests/deploy/designed_hosts.py $BUILT/packages/*.deb $TESTED/tanist"),
     ]),
     full("chart", &[
@@ -213,7 +214,7 @@ pub(super) const PARTS: &[Part] = &[
     ]),
     full("compose", &[
         isolated("group and cluster", "tests/deploy/compose.py $BUILT/packages/*.tar.gz"),
-        isolated("three hosts", "tests/deploy/docker_hosts.py $BUILT/packages/*.tar.gz $TESTED/tanist $BUILT/d5c4a2f/tanist"),
+        isolated("three hosts", "tests/deploy/docker_hosts.py $BUILT/packages/*.tar.gz $TESTED/tanist $BUILT/e783a17/tanist"),
     ]),
     // Only a debug build checks its invariants after each step, arithmetic overflows, and the stack of Lua.
     with_assertions(full("assertions", &[
@@ -242,6 +243,7 @@ pub(super) const PARTS: &[Part] = &[
         computes("rejoins", "$BUILT/debug/tanist-sim --seeds 200 --stage rejoins"),
         computes("mixups", "$BUILT/debug/tanist-sim --seeds 100 --stage mixups"),
         computes("proxies", "$BUILT/debug/tanist-sim --seeds 400 --stage proxies"),
+        computes("sessions", "$BUILT/debug/tanist-sim --seeds 200 --stage sessions"),
         computes("slow disks", "$BUILT/debug/tanist-sim --seeds 100 --stage slow-disks"),
         computes("one node", "$BUILT/debug/tanist-sim --seeds 200 --stage lone-node"),
         computes("witnesses", "$BUILT/debug/tanist-sim --seeds 200 --stage witnesses"),
