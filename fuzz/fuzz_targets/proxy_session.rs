@@ -2,7 +2,7 @@
 #![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
-use tanist_proxy_core::{Interruption, Session};
+use tanist_proxy_core::{Interruption, Session, Suspects};
 use tanist_types::{Id, Mono};
 
 fuzz_target!(|data: &[u8]| {
@@ -13,8 +13,10 @@ fuzz_target!(|data: &[u8]| {
         match kind {
             b'C' => session.client_sent(bytes),
             b'S' => session.shed(),
+            b'E' if session.client_ended(Mono::ZERO).is_err() => return,
+            b'E' => {}
             b'L' => result = Err(Interruption::Lost),
-            _ => result = session.node_sent(bytes, Mono::ZERO),
+            _ => result = session.node_sent(bytes, &Suspects::default(), Mono::ZERO),
         }
         session.wrote_to_client(session.for_client().len() / 2);
         session.wrote_to_node(session.for_node().len());

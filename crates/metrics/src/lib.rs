@@ -55,6 +55,7 @@ mod tests {
         let all = replica + &node(&info, config, SlowLog::default()) + &sentinel(&info, &[group]);
         let all =
             all + &backup(&BackupCounts { last_gap_age: Some(Duration::ZERO), ..BackupCounts::default() });
+        let all = all + &proxy(&ProxyCounts { closed: [("a", 0)].into(), ..ProxyCounts::default() });
         let known = names(&all);
         for (file, text) in [
             ("alerts.yml", include_str!("../../../deploy/prometheus/alerts.yml")),

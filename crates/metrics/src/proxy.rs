@@ -16,10 +16,14 @@ pub struct ProxyCounts {
     pub buffered: usize,
     /// How often a session has continued on a new connection.
     pub resumed: usize,
+    /// Replies that have arrived after their client had stopped waiting.
+    pub abandoned: usize,
     /// Sessions that could not continue, by reason.
     pub closed: BTreeMap<&'static str, usize>,
     /// Whether the sentinels name a primary.
     pub has_primary: bool,
+    /// Sentinels of the group that reply.
+    pub sentinels: usize,
 }
 
 /// Returns the page of a proxy.
@@ -31,6 +35,10 @@ pub fn proxy(counts: &ProxyCounts) -> String {
             gauge("tanist_proxy_primary_known", "Whether the sentinels name a primary"),
             counts.has_primary.into(),
         ),
+        (
+            gauge("tanist_proxy_sentinels", "Sentinels of the group that have recently replied"),
+            counts.sentinels,
+        ),
         (gauge("tanist_proxy_clients", "Open connections of clients"), counts.clients),
         (
             gauge("tanist_proxy_plain_clients", "Connections without a session, which a failover closes"),
@@ -41,6 +49,13 @@ pub fn proxy(counts: &ProxyCounts) -> String {
         (
             counter("tanist_proxy_resumed_total", "Sessions that have continued on a new connection"),
             counts.resumed,
+        ),
+        (
+            counter(
+                "tanist_proxy_abandoned_replies_total",
+                "Commands that have run although their client had stopped waiting",
+            ),
+            counts.abandoned,
         ),
     ] {
         text.put(metric, &[], value);

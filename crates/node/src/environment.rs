@@ -80,7 +80,7 @@ impl Environment for NodeEnvironment<'_> {
 
     fn reply_limit(&self) -> usize {
         // Results returned to a script are not limited.
-        if self.session.in_script { usize::MAX } else { self.clients.batch_reply_limit }
+        if self.session.in_script() { usize::MAX } else { self.clients.batch_reply_limit }
     }
 
     fn reads_every_key(&self, command: &'static Command, args: Args<'_, '_>, databases: u16) -> bool {
@@ -142,10 +142,11 @@ impl Environment for NodeEnvironment<'_> {
     }
 
     fn block(&mut self, again: Args<'_, '_>, keys: &mut dyn Iterator<Item = &[u8]>, wait: Wait) {
-        let elapsed =
-            self.session.attachment.as_ref().map(|attachment| attachment.blocked).unwrap_or_default();
-        let wait = Wait { until: wait.until.map(|until| until - elapsed), ..wait };
-        let until = self.clients.blocking.wait((self.session.id, self.session.db), again, keys, wait);
+        let repeated =
+            self.session.attachment.as_ref().map(|attachment| attachment.repeated).unwrap_or_default();
+        let wait = Wait { until: wait.until.map(|until| until - repeated.blocked), ..wait };
+        let place = repeated.place.unwrap_or_else(|| self.clients.blocking.next_place(self.log.end()));
+        let until = self.clients.blocking.wait((self.session.id, self.session.db, place), again, keys, wait);
         self.session.waiting = Some(Waiting::Blocked { until });
     }
 }

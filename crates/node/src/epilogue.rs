@@ -26,7 +26,13 @@ impl Node {
         }
         self.end_orphaned_set_aside(outs);
         self.save_emptied(now, outs);
-        self.clients.broadcast_changes(outs);
+        // The invalidations of a suspended script must follow its own reply.
+        if !self.scripting.is_suspended() {
+            self.clients.broadcast_changes(outs);
+        }
+        if self.proxied.subscribers.has_unlogged() {
+            self.log_proxied_notes();
+        }
         self.note_logged_changes();
         self.note_stranded();
         let is_frozen = self.is_log_frozen();
@@ -41,7 +47,7 @@ impl Node {
             self.throttle_writers(now, outs);
         }
         self.output_removed_values(outs);
-        self.send_relayed(before, outs);
+        self.send_relayed(before, now.mono, outs);
         self.clients.count_sent(outs, before, now.mono, &mut self.stats);
         self.follow_up(outs);
         let at = self.positions();

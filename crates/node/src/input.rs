@@ -250,6 +250,13 @@ pub trait Stopwatch {
     /// Announces that only `TANIST HEARTBEAT` follows on the connection whose batch is running. A shell may then answer it
     /// without the node.
     fn expect_heartbeats(&self) {}
+
+    /// Announces that the connection whose batch is running only receives the notices of `TANIST WATCH` from now on.
+    fn expect_watcher(&self) {}
+
+    /// Announces that the rest of this step, and the script that it may suspend, is the work of this client of a proxy. If the
+    /// node stalls or crashes meanwhile, the shell sends the id to all watchers.
+    fn note_running(&self, _client: tanist_protocol::session::ClientId) {}
 }
 
 /// Connection to the client that debugs a script (`SCRIPT DEBUG`). It is used in the middle of a batch, while

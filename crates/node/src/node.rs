@@ -267,6 +267,7 @@ impl Node {
         next = next.min(self.replication_deadline()).min(self.clients.slow_readers_deadline(&self.config));
         next = next.min(self.migration_deadline()).min(self.saving.next_slice());
         next = next.min(self.clients.blocking.deadline().unwrap_or(Mono::NEVER));
+        next = next.min(self.proxied.arrivals.deadline());
         next = next.min(self.config_changes.drains_until().unwrap_or(Mono::NEVER));
         if let Some(cluster) = &self.cluster {
             next = next.min(cluster.core.next_deadline());
@@ -305,9 +306,12 @@ impl Node {
                 self.stats.sample(now.mono);
                 self.stats.key_sizes.slice(&self.data, now.mono);
                 self.close_idle(due, now, outs);
-                self.tend_proxied(now.mono);
+                self.tend_proxied(now.mono, outs);
                 self.clients.enforce_client_memory(now.mono, &mut self.stats, outs);
-                self.clients.trim_table(0, self.config.tracking_table_max_keys, outs);
+                // An invalidation must not interrupt the reply to a suspended transaction.
+                if !self.scripting.is_suspended() {
+                    self.clients.trim_table(0, self.config.tracking_table_max_keys, outs);
+                }
                 self.save_if_due(now, outs);
                 self.rewrite_if_due(now, outs);
                 self.log.file_tick(&self.config, &self.saving, now, outs);
@@ -329,7 +333,10 @@ impl Node {
         }
         self.replication_tick(now, outs);
         self.blocking_tick(now, outs);
-        self.clients.sweep_tracked_keys(outs);
+        self.proxied.arrivals.admit_due(&mut self.clients, now.mono, outs);
+        if !self.scripting.is_suspended() {
+            self.clients.sweep_tracked_keys(outs);
+        }
         self.advance_moves(Work::Slice, now, outs);
     }
 
@@ -357,7 +364,8 @@ impl Node {
             self.commit.forget(&session, &self.clients.sessions);
             self.clients.memory.uncount(&session);
             self.clients.stop_tracking(id, session.tracking.take());
-            self.proxied.note_closed(&session, self.log.end());
+            self.clients.tracking.pending.remove(&id);
+            self.proxied.note_closed(&session, &mut self.clients.pubsub, self.log.end());
             self.scripting.keep_session(session);
         }
     }

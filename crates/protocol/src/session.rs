@@ -14,6 +14,23 @@ pub enum TokenKind {}
 /// The random and secret name of a session.
 pub type Token = Id<TokenKind>;
 
+/// The number by which clients name a connection, as in `CLIENT ID`.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct ClientId(pub u64);
+
+/// The place of a blocked command among all others, also those that earlier primaries have blocked.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub struct Place {
+    /// The end of the log when it blocked.
+    pub position: LogPos,
+    /// Orders the commands that have blocked at one position.
+    pub number: u64,
+}
+
+/// `TANIST WATCH`: the node then sends a line with an integer whenever the session changes whose request stalls or crashes it.
+/// That is its [`ClientId`], or 0 for none.
+pub const WATCH: &[u8] = b"*2\r\n$6\r\nTANIST\r\n$5\r\nWATCH\r\n";
+
 /// Length of the header of a frame: its kind, and 40 bits for the length of its content.
 pub const HEADER: usize = 6;
 /// Length of the frame of a [`Checkpoint`].
@@ -71,7 +88,7 @@ impl Attach {
     }
 }
 
-/// `TANIST CONTINUE position modes repeated blocked-ms`: follows the commands that restore the state of a resumed session.
+/// `TANIST CONTINUE position modes repeated blocked-ms [position number]`: follows the commands that restore the state of a resumed session.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Continue {
     /// That of the last checkpoint.
@@ -82,26 +99,66 @@ pub struct Continue {
     pub repeated: u64,
     /// For how long the first of them has been blocked.
     pub blocked: Duration,
+    /// Its place, if a node has sent one.
+    pub place: Option<Place>,
 }
 
 impl Continue {
     /// Appends the command.
     pub fn put(&self, out: &mut Vec<u8>) {
         let numbers = [self.position.0, self.modes.into(), self.repeated, self.blocked.as_millis() as u64];
-        put_request(out, "CONTINUE", &numbers.map(|number| number.to_string()));
+        let place = self.place.iter().flat_map(|place| [place.position.0, place.number]);
+        let words = numbers.into_iter().chain(place).map(|number| number.to_string());
+        put_request(out, "CONTINUE", &Vec::from_iter(words));
     }
 
     /// Parses the command. Returns `None` for any other.
     #[must_use]
     pub fn parse(args: Args<'_, '_>) -> Option<Continue> {
-        args.get(1).filter(|name| args.at(0) == b"TANIST" && *name == b"CONTINUE")?;
+        require_name(args, b"CONTINUE")?;
+        let place = || Some(Place { position: LogPos(argument(args, 6)?), number: argument(args, 7)? });
         Some(Continue {
             position: LogPos(argument(args, 2)?),
             modes: argument(args, 3)?,
             repeated: argument(args, 4)?,
             blocked: Duration::from_millis(argument(args, 5)?),
+            place: place(),
         })
     }
+}
+
+/// `TANIST CONFIRM token received ended`: the proxy has a part of a stream.
+///
+/// It goes on a connection of its own, so that it overtakes commands that wait. On that of the session it has no reply, and
+/// announces that the proxy understands [`Frame::Ask`] and [`Frame::Place`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Confirm {
+    /// The session.
+    pub token: Token,
+    /// Number of bytes of the stream that the proxy has.
+    pub received: u64,
+    /// The session will not be resumed.
+    pub has_ended: bool,
+}
+
+impl Confirm {
+    /// Appends the command.
+    pub fn put(&self, out: &mut Vec<u8>) {
+        let words = [self.token.to_string(), self.received.to_string(), u8::from(self.has_ended).to_string()];
+        put_request(out, "CONFIRM", &words);
+    }
+
+    /// Parses the command. Returns `None` for any other.
+    #[must_use]
+    pub fn parse(args: Args<'_, '_>) -> Option<Confirm> {
+        require_name(args, b"CONFIRM")?;
+        let has_ended = argument::<u8>(args, 4)? != 0;
+        Some(Confirm { token: argument(args, 2)?, received: argument(args, 3)?, has_ended })
+    }
+}
+
+fn require_name(args: Args<'_, '_>, name: &[u8]) -> Option<()> {
+    (args.at(0) == b"TANIST" && args.get(1) == Some(name)).then_some(())
 }
 
 fn put_request(out: &mut Vec<u8>, name: &str, arguments: &[String]) {
@@ -185,10 +242,21 @@ pub enum Frame<'a> {
     },
     /// The first unanswered command is blocked. This command replaces it if it is sent again.
     Blocked(&'a [u8]),
+    /// Its place among the blocked commands.
+    Place(Place),
+    /// A write waits until the proxy has confirmed this unit.
+    Ask,
     /// Ends a unit.
     Checkpoint(Checkpoint),
-    /// The reply to [`Attach`], after the stored units: the replication id, and the end of the log. It is not part of the stream.
-    Attached(ReplId, LogPos),
+    /// The reply to [`Attach`], after the stored units. It is not part of the stream.
+    Attached {
+        /// The replication id.
+        history: ReplId,
+        /// The end of the log.
+        end: LogPos,
+        /// The id of the session on all nodes. A node without it knows neither [`Confirm`] nor [`WATCH`].
+        client: Option<ClientId>,
+    },
     /// The connection ends.
     Rejected(Rejection),
     /// The session ends. The unit so far counts, and the connection continues without frames.
@@ -212,7 +280,18 @@ impl<'a> Frame<'a> {
             Frame::Checkpoint(Checkpoint { progress, modes, position }) => {
                 put_frame(out, b'c', [&[progress as u8, modes], &position.0.to_le_bytes()]);
             }
-            Frame::Attached(history, end) => put_frame(out, b'a', [history.as_bytes(), &end.0.to_le_bytes()]),
+            Frame::Place(Place { position, number }) => {
+                put_frame(out, b'p', [&position.0.to_le_bytes(), &number.to_le_bytes()]);
+            }
+            Frame::Ask => put_frame(out, b'q', []),
+            Frame::Attached { history, end, client } => {
+                let client = client.map(|id| id.0.to_le_bytes());
+                put_frame(
+                    out,
+                    b'a',
+                    [history.as_bytes(), &end.0.to_le_bytes(), client.as_slice().as_flattened()],
+                );
+            }
             Frame::Rejected(why) => put_frame(out, b'r', [why.word().as_bytes()]),
             Frame::Detached => put_frame(out, b'x', []),
         }
@@ -232,7 +311,8 @@ impl<'a> Frame<'a> {
     pub fn parse(kind: u8, content: &'a [u8]) -> Option<Frame<'a>> {
         const PROGRESS: [Progress; 4] =
             [Progress::None, Progress::Answered, Progress::Queued, Progress::LoggedIn];
-        let position = |bytes: &[u8]| Some(LogPos(u64::from_le_bytes(*bytes.first_chunk()?)));
+        let number = |bytes: &[u8], index: usize| Some(u64::from_le_bytes(*bytes.as_chunks().0.get(index)?));
+        let position = |bytes: &[u8]| number(bytes, 0).map(LogPos);
         Some(match kind {
             Frame::DATA => Frame::Data(content),
             b's' => {
@@ -248,8 +328,11 @@ impl<'a> Frame<'a> {
             }
             b'a' => {
                 let (history, rest) = content.split_first_chunk()?;
-                Frame::Attached(ReplId::from_bytes(*history), position(rest)?)
+                let (history, client) = (ReplId::from_bytes(*history), number(rest, 1).map(ClientId));
+                Frame::Attached { history, end: position(rest)?, client }
             }
+            b'p' => Frame::Place(Place { position: position(content)?, number: number(content, 1)? }),
+            b'q' => Frame::Ask,
             b'r' => Frame::Rejected(Rejection::parse(std::str::from_utf8(content).ok()?)?),
             b'x' => Frame::Detached,
             _ => return None,
@@ -271,15 +354,23 @@ mod tests {
     #[test]
     fn frames_keep_their_released_bytes() {
         let checkpoint = Checkpoint { progress: Progress::Queued, modes: 5, position: LogPos(258) };
-        let frames: [(Frame<'_>, &[u8]); 7] = [
+        let attached =
+            |client| Frame::Attached { history: ReplId::from_bytes([b'i'; 20]), end: LogPos(1), client };
+        let frames: [(Frame<'_>, &[u8]); 10] = [
+            (Frame::Ask, b"q\0\0\0\0\0"),
+            (
+                Frame::Place(Place { position: LogPos(1), number: 2 }),
+                b"p\x10\0\0\0\0\x01\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0",
+            ),
+            (
+                attached(Some(ClientId(2))),
+                b"a\x24\0\0\0\0iiiiiiiiiiiiiiiiiiii\x01\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0",
+            ),
             (Frame::Data(b":1\r\n"), b"d\x04\0\0\0\0:1\r\n"),
             (Frame::State { key: b"k", command: b"c" }, b"s\x06\0\0\0\0\x01\0\0\0kc"),
             (Frame::Blocked(b"c"), b"b\x01\0\0\0\0c"),
             (Frame::Checkpoint(checkpoint), b"c\x0a\0\0\0\0\x02\x05\x02\x01\0\0\0\0\0\0"),
-            (
-                Frame::Attached(ReplId::from_bytes([b'i'; 20]), LogPos(1)),
-                b"a\x1c\0\0\0\0iiiiiiiiiiiiiiiiiiii\x01\0\0\0\0\0\0\0",
-            ),
+            (attached(None), b"a\x1c\0\0\0\0iiiiiiiiiiiiiiiiiiii\x01\0\0\0\0\0\0\0"),
             (Frame::Rejected(Rejection::LostState), b"r\x0a\0\0\0\0lost_state"),
             (Frame::Detached, b"x\0\0\0\0\0"),
         ];

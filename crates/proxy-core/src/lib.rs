@@ -1,18 +1,22 @@
 //! The decisions of `tanist proxy`, without I/O or clocks, so that the simulator runs them.
 //!
 //! [`Route`] finds the primary. A [`Session`] carries one client from each primary to the next; it knows no command, because the
-//! node reports what each one means (`docs/internals/sessions.md`). [`Discovery`] replies to clients that ask for a sentinel.
+//! node reports what each one means (`docs/internals/sessions.md`). [`Suspects`] names the clients whose requests have
+//! stalled or crashed a primary. [`Discovery`] replies to clients that ask for a sentinel.
 
 #![forbid(unsafe_code)]
 
 mod buffer;
+mod confirmations;
 mod discovery;
 mod replies;
 mod requests;
 mod route;
 mod scanner;
 mod session;
+mod suspicion;
 
 pub use discovery::Discovery;
-pub use route::{CHECK_TIMEOUT, Route, View};
+pub use route::{CHECK_TIMEOUT, Route, SentinelId, View};
 pub use session::{End, HOLD, Interruption, Session};
+pub use suspicion::Suspects;

@@ -3,7 +3,7 @@
 use crate::buffer::Buffer;
 use crate::scanner::Scanner;
 use std::collections::{BTreeMap, VecDeque};
-use tanist_protocol::session::{Checkpoint, Continue, Progress};
+use tanist_protocol::session::{Checkpoint, Continue, Place, Progress};
 use tanist_types::Mono;
 
 /// The commands of one client. Offsets count all bytes that it has sent.
@@ -23,11 +23,18 @@ pub(crate) struct Requests {
     unanswered: VecDeque<u64>,
     /// Number of unanswered commands that may have reached a node on an earlier connection.
     repeated: u64,
-    /// If the first one is blocked: its replacement, and since when.
-    blocked: Option<(Vec<u8>, Mono)>,
+    /// Set if the first one is blocked.
+    blocked: Option<Blocked>,
     /// The command that has logged in; `None` if its bytes were dropped before that was known.
     login: Option<Vec<u8>>,
     state: BTreeMap<Vec<u8>, Vec<u8>>,
+}
+
+#[derive(Debug)]
+struct Blocked {
+    replacement: Vec<u8>,
+    since: Mono,
+    place: Option<Place>,
 }
 
 impl Requests {
@@ -81,7 +88,21 @@ impl Requests {
     }
 
     pub(crate) fn note_blocked(&mut self, replacement: Vec<u8>, now: Mono) {
-        self.blocked = Some((replacement, self.blocked.take().map_or(now, |(_, since)| since)));
+        let (since, place) =
+            self.blocked.take().map_or((now, None), |blocked| (blocked.since, blocked.place));
+        self.blocked = Some(Blocked { replacement, since, place });
+    }
+
+    pub(crate) fn note_place(&mut self, place: Place) {
+        self.blocked.iter_mut().for_each(|blocked| blocked.place = Some(place));
+    }
+
+    pub(crate) fn is_blocked(&self) -> bool {
+        self.blocked.is_some()
+    }
+
+    pub(crate) fn has_unanswered(&self) -> bool {
+        !self.unanswered.is_empty()
     }
 
     /// Records that a node may have received all commands so far.
@@ -125,11 +146,12 @@ impl Requests {
         self.state.values().for_each(|command| out.extend_from_slice(command));
         out.extend_from_slice(self.between(self.needed, self.answered)?);
         let (replacement, since, rest) = match self.blocked.as_ref().zip(self.unanswered.front()) {
-            Some(((replacement, since), end)) => (&replacement[..], *since, *end),
+            Some((blocked, end)) => (&blocked.replacement[..], blocked.since, *end),
             None => (&[][..], now, self.answered),
         };
         let Checkpoint { position, modes, .. } = last;
-        Continue { position, modes, repeated: self.repeated, blocked: now.since(since) }.put(&mut out);
+        let place = self.blocked.as_ref().and_then(|blocked| blocked.place);
+        Continue { position, modes, repeated: self.repeated, blocked: now.since(since), place }.put(&mut out);
         out.extend_from_slice(replacement);
         out.extend_from_slice(self.between(rest, self.end)?);
         Some(out)

@@ -59,7 +59,7 @@ pub struct Backlog {
     config: BacklogConfig,
     /// `None` while the log is not recorded.
     blocks: Option<Blocks>,
-    /// End of the log while `blocks` is `None`.
+    /// End of the log while `blocks` is `None`; otherwise the position at which they began.
     idle_end: LogPos,
     demand: Demand,
     /// Log end at which the next trim is due, so that most appends need none.
@@ -199,6 +199,13 @@ impl Backlog {
     pub fn checkpoint_near(&self, position: LogPos) -> Option<Checkpoint> {
         let after = self.checkpoints.partition_point(|checkpoint| checkpoint.position <= position);
         self.checkpoints.get(after.saturating_sub(1)).copied()
+    }
+
+    /// Returns a position up to `position` at which an entry in the backlog begins, if one is known.
+    #[must_use]
+    pub fn entry_up_to(&self, position: LogPos) -> Option<LogPos> {
+        let checkpoint = self.checkpoint_near(position).map(|checkpoint| checkpoint.position);
+        checkpoint.into_iter().chain([self.idle_end]).find(|start| *start <= position && self.holds(*start))
     }
 
     /// Returns whether [`trim`](Backlog::trim) is due.

@@ -9,6 +9,7 @@ pub mod affinity;
 pub mod clock;
 pub mod config_dir;
 pub mod cpu;
+pub mod crash;
 pub mod daemon;
 pub mod fork;
 pub mod free_space;

@@ -5,6 +5,7 @@ use crate::shared_node::SharedNode;
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
 use tanist_node::{DebugLink, Forked, Stopwatch};
+use tanist_protocol::session::ClientId;
 use tanist_runtime::fork::{self, Side};
 use tanist_runtime::stream::{Stream, debugger};
 use tanist_types::Mono;
@@ -41,6 +42,14 @@ impl Stopwatch for Link<'_> {
 
     fn expect_heartbeats(&self) {
         self.successor.set(self.successor.get().or(Some(Successor::Heartbeats)));
+    }
+
+    fn expect_watcher(&self) {
+        self.successor.set(self.successor.get().or(Some(Successor::Watchers)));
+    }
+
+    fn note_running(&self, client: ClientId) {
+        self.shared.note_running(client);
     }
 }
 

@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tanist_protocol::Request;
+use tanist_protocol::session::ClientId;
 use tanist_resp::{Batch, Limits, Proto, Reply};
 use tanist_runtime::Clock;
 use tanist_runtime::stream::Stream;
@@ -29,6 +30,8 @@ const ONLY_HEARTBEATS: &[u8] = b"-ERR this connection serves only TANIST HEARTBE
 pub(crate) struct Busy {
     /// In nanoseconds; 0 between two steps.
     since: AtomicU64,
+    /// The client of a proxy whose request that is, or 0.
+    client: AtomicU64,
 }
 
 impl Busy {
@@ -42,13 +45,24 @@ impl Busy {
     #[inline]
     pub(crate) fn end(&self) {
         self.since.store(0, Ordering::Relaxed);
+        self.client.store(0, Ordering::Relaxed);
+    }
+
+    #[inline]
+    pub(crate) fn note_client(&self, client: ClientId) {
+        self.client.store(client.0, Ordering::Relaxed);
+    }
+
+    pub(crate) fn client(&self) -> Option<ClientId> {
+        Some(self.client.load(Ordering::Relaxed)).filter(|id| *id > 0).map(ClientId)
+    }
+
+    pub(crate) fn since(&self) -> Option<Mono> {
+        Some(self.since.load(Ordering::Relaxed)).filter(|nanos| *nanos > 0).map(Mono::from_nanos)
     }
 
     fn duration(&self, now: Mono) -> Duration {
-        match self.since.load(Ordering::Relaxed) {
-            0 => Duration::ZERO,
-            since => now.since(Mono::from_nanos(since)),
-        }
+        self.since().map_or(Duration::ZERO, |since| now.since(since))
     }
 }
 

@@ -175,11 +175,17 @@ impl IoThread {
                         io.handshakes.borrow_mut().push_back((Instant::now(), handle.clone()));
                         io.handshake_began.notify_one();
                     }
-                    let mut connection = Connection::new(io.clone(), stream, new_session, handle);
-                    if (&mut connection).await == Some(Successor::Heartbeats) {
-                        io.shared.heartbeats.adopt(connection.into_stream(), *io.shared.clock());
-                    } else {
-                        drop(connection);
+                    let mut connection = Connection::new(io.clone(), stream, new_session, handle.clone());
+                    let SharedNode { heartbeats, watchers, .. } = &*io.shared;
+                    match (&mut connection).await {
+                        Some(Successor::Heartbeats) => {
+                            heartbeats.adopt(connection.into_stream(), *io.shared.clock())
+                        }
+                        Some(Successor::Watchers) => tokio::select! {
+                            _ = watchers.adopt(connection.into_stream(), &heartbeats.busy) => {}
+                            () = handle.closed() => {}
+                        },
+                        Some(Successor::Debugger) | None => drop(connection),
                     }
                     io.handles.borrow_mut().remove(&session);
                     io.shared.disconnect(io.thread, session);

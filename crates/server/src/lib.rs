@@ -49,6 +49,7 @@ mod state_links;
 mod stream;
 mod timer;
 mod turn;
+mod watchers;
 
 pub use check::{
     accepts_users_and_renames, check_config, check_snapshot, check_users, command_check, list_snapshot,

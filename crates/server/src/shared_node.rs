@@ -10,6 +10,7 @@ use crate::heartbeats::Heartbeats;
 use crate::mailbox::{Mail, Mailbox};
 use crate::output_channels::{self, DeferredOutput, OutputChannels};
 use crate::turn::Waiting;
+use crate::watchers::Watchers;
 use hashbrown::HashMap;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicI32, AtomicU64, AtomicUsize, Ordering};
@@ -17,6 +18,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_node::{Node, Output, Outputs, Peer, Preparer, SessionId, Stopwatch};
+use tanist_protocol::session::ClientId;
 use tanist_runtime::{Clock, Wall, tls};
 use tanist_text::lossless;
 use tanist_types::{Mono, Now};
@@ -42,6 +44,7 @@ pub(crate) struct SharedNode {
     output_channels: OutputChannels,
     settings: Settings,
     pub(crate) heartbeats: Heartbeats,
+    pub(crate) watchers: Watchers,
     /// Exit status, or `RUNNING`.
     status: AtomicI32,
     pub(crate) ended: Notify,
@@ -93,6 +96,7 @@ impl SharedNode {
             output_channels,
             settings: Settings::default(),
             heartbeats: Heartbeats::default(),
+            watchers: Watchers::default(),
             status: AtomicI32::new(RUNNING),
             ended: Notify::new(),
         }
@@ -368,5 +372,9 @@ pub(crate) struct NewSession {
 impl Stopwatch for SharedNode {
     fn read(&self) -> Mono {
         self.clock.mono()
+    }
+
+    fn note_running(&self, client: ClientId) {
+        self.heartbeats.busy.note_client(client);
     }
 }

@@ -11,7 +11,8 @@
 //! - `threads`, `calls`: run the server's file code on the simulated disk; `operators`: commands that concern files.
 //! - `faults`: injected faults; `leaders`: elections without sentinels; `starts`: operators who disturb starts;
 //!   `witnesses`: situations of a group with two data nodes; `shards`: the phases of a cluster's run;
-//!   `moves`: its operator moves slots; `mixups`: two groups whose operators make mistakes; `standby`: an observer.
+//!   `moves`: its operator moves slots; `mixups`: two groups whose operators make mistakes; `standby`: an observer;
+//!   `twins`: sessions of the proxy beside direct connections.
 //! - `invariants`, `oracle`: invariants and client guarantees.
 //! - `run`: the phases of a run; `batch`: many runs; `stage`: plans for one kind of fault.
 
@@ -48,6 +49,7 @@ mod standby;
 mod starts;
 mod threads;
 mod trace;
+mod twins;
 mod volume;
 mod witnesses;
 mod world;

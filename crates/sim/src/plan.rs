@@ -57,6 +57,8 @@ pub struct Plan {
     pub tests_rejoins: bool,
     /// Whether the clients are applications behind proxies.
     pub has_proxies: bool,
+    /// Two groups of their own take the place of the hosts, and only the seed of the plan counts.
+    pub has_twins: bool,
     /// An operator moves slots between the shards while the faults are injected.
     pub moves_slots: bool,
     /// The sentinels may replace a primary without an injected fault, because a slow sync takes longer than they wait.
@@ -393,6 +395,7 @@ impl Plan {
             has_standby: false,
             tests_rejoins: false,
             has_proxies: false,
+            has_twins: false,
             moves_slots: false,
             fails_over_early: false,
             mishap: None,

@@ -70,6 +70,10 @@ fn is_blank(s: &NodeStatus<'_>) -> bool {
 
 impl World {
     fn run_phases(&mut self) -> Result<(), Failure> {
+        if self.plan.has_twins {
+            self.oracle.tally.done += crate::twins::run(self.plan.seed).map_err(|what| Failure { what })?;
+            return Ok(());
+        }
         if self.plan.shards > 0 {
             return self.run_cluster();
         }

@@ -80,6 +80,8 @@ pub enum Stage {
     Mixups,
     /// Applications use proxies, and check each reply, while nodes fail and connections break.
     Proxies,
+    /// The same commands run directly and through a proxy with faults, and clients abuse its protocol.
+    Sessions,
     /// A group with quorum commit has a standby, and all of them crash, hang and are isolated.
     Standby,
     /// Primaries return with diverged logs, while operators write and faults interrupt the difference.
@@ -123,6 +125,7 @@ impl Stage {
             | Stage::Mixups
             | Stage::Standby
             | Stage::Rejoins
+            | Stage::Sessions
             | Stage::Proxies => {
                 vec![Kill, Pause, Isolate, Split, Pair, OneWay, Reset, Switchover, Force]
             }
@@ -273,6 +276,7 @@ impl Stage {
             }
             Stage::Mixups => crate::mixups::plan(&mut plan),
             Stage::Proxies => crate::proxied::plan(&mut plan),
+            Stage::Sessions => plan.has_twins = true,
             Stage::Standby => crate::standby::plan(&mut plan),
             Stage::Rejoins => crate::rejoins::plan(&mut plan),
             Stage::QuorumShort => shorten(&mut plan),

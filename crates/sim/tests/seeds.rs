@@ -59,7 +59,10 @@ fn seeds_of_past_bugs_pass() {
     // 2924: `ACCEPT-LOSS` on a wiped node begins a new group, which W37 must allow.
     assert_eq!(run_plan(Stage::Mixups.plan(2924), Tracing::Off).failure, None);
     // 69: a node whose base file was older than its group had too late a horizon after a restart.
-    assert_eq!(run_plan(Stage::Proxies.plan(69), Tracing::Off).failure, None);
+    // 41: a checkpoint during the restoration of a session freed the records that were still on their way to the proxy.
+    for seed in [69, 41] {
+        assert_eq!(run_plan(Stage::Proxies.plan(seed), Tracing::Off).failure, None, "seed {seed}");
+    }
     // 173: a primary that had just got its first replicas restarted without data, and they followed it.
     assert_eq!(run_plan(Stage::Flushes.plan(173), Tracing::Off).failure, None);
     // 25: the file lacked the hello messages of a first start, and the next start took that for damage.

@@ -39,6 +39,7 @@ fn seeds_pass_on_every_stage() {
         Stage::Names,
         Stage::Mixups,
         Stage::Proxies,
+        Stage::Sessions,
         Stage::Standby,
         Stage::Rejoins,
     ] {

@@ -14,8 +14,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::time::timeout;
 
-use super::counts::{Share, TOO_MANY};
+use super::counts::Share;
 use super::dialer::{Dialer, is_loopback};
+use super::reasons::TOO_MANY;
 use super::{Shared, plain, session};
 use crate::output::print_progress;
 
@@ -103,7 +104,7 @@ async fn accept(client: TcpStream, shared: &Shared) -> io::Result<Stream> {
     Ok(client)
 }
 
-fn connector(shared: &Shared) -> Connector {
+pub(super) fn connector(shared: &Shared) -> Connector {
     Connector { tls: shared.encryption.clone(), keepalive: NODE_KEEPALIVE, source: None }
 }
 

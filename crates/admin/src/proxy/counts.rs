@@ -5,11 +5,8 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};
 
 use tanist_metrics::ProxyCounts;
-use tanist_protocol::session::Rejection;
 
-/// The reasons for closing a client that no node has rejected.
-pub(super) const NO_PRIMARY: &str = "no_primary";
-pub(super) const TOO_MANY: &str = "too_many_clients";
+use super::reasons::{self, Reason};
 
 /// A number that the thread for metrics can read.
 #[derive(Default)]
@@ -21,7 +18,12 @@ impl Count {
     }
 
     pub(super) fn increment(&self) {
-        self.0.fetch_add(1, Relaxed);
+        self.add(1);
+    }
+
+    /// Returns the new number.
+    pub(super) fn add(&self, more: usize) -> usize {
+        self.0.fetch_add(more, Relaxed) + more
     }
 
     /// Adds one until the result is dropped.
@@ -62,31 +64,32 @@ pub(super) struct Counts {
     pub(super) plain: Count,
     pub(super) held: Count,
     pub(super) buffered: Count,
+    /// The sessions that buffer more than a little.
+    pub(super) large: Count,
     pub(super) resumed: Count,
+    pub(super) abandoned: Count,
     closed: Mutex<BTreeMap<&'static str, usize>>,
 }
 
 impl Counts {
     /// Counts a session that cannot continue. Returns how many have had this reason.
-    pub(super) fn note_closed(&self, reason: &'static str) -> usize {
+    pub(super) fn note_closed(&self, reason: Reason) -> usize {
         *self
             .closed
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
-            .entry(reason)
+            .entry(reason.label)
             .and_modify(|count| *count += 1)
             .or_insert(1)
     }
 
-    pub(super) fn read(&self, has_primary: bool) -> ProxyCounts {
-        use Rejection::{Closed, LostState, LostWrites, UnknownOutcome, Unsupported};
+    pub(super) fn read(&self, has_primary: bool, sentinels: usize) -> ProxyCounts {
         // An alert on an increase misses a series that begins with 1.
-        let reasons = [Unsupported, LostWrites, UnknownOutcome, LostState, Closed].map(Rejection::word);
-        let mut closed: BTreeMap<&str, usize> =
-            reasons.into_iter().chain([NO_PRIMARY, TOO_MANY]).map(|reason| (reason, 0)).collect();
+        let mut closed: BTreeMap<&str, usize> = reasons::all().map(|reason| (reason.label, 0)).collect();
         closed.extend(self.closed.lock().unwrap_or_else(PoisonError::into_inner).iter());
-        let [clients, plain, held, buffered, resumed] =
-            [&self.clients, &self.plain, &self.held, &self.buffered, &self.resumed].map(Count::get);
-        ProxyCounts { clients, plain, held, buffered, resumed, closed, has_primary }
+        let [clients, plain, held, buffered, resumed, abandoned] =
+            [&self.clients, &self.plain, &self.held, &self.buffered, &self.resumed, &self.abandoned]
+                .map(Count::get);
+        ProxyCounts { clients, plain, held, buffered, resumed, abandoned, closed, has_primary, sentinels }
     }
 }

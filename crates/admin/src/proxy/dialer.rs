@@ -26,7 +26,8 @@ impl Dialer {
         } else if local.is_empty() || requires_password(connector.connect(host, port).await?).await? {
             connector.connect(host, port).await
         } else {
-            Err(io::ErrorKind::PermissionDenied.into())
+            let cause = "it has no password, so it would take a client of another host for a local one. Give it a password";
+            Err(io::Error::new(io::ErrorKind::PermissionDenied, cause))
         }
     }
 }

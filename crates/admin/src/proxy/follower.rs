@@ -1,23 +1,22 @@
-//! Asks all sentinels at once, each in a thread of its own, so that a lost one delays nothing.
+//! Asks all sentinels of the route at once, each in a thread of its own, so that a lost one delays nothing.
 
-use std::convert::Infallible;
 use std::io;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread::{self, Thread};
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use tanist_observation::Monitored;
+use tanist_observation::{Listing, Monitored};
 use tanist_protocol::Address;
-use tanist_proxy_core::{Route, View};
+use tanist_proxy_core::{Route, SentinelId, View};
 use tanist_runtime::clock::Clock;
 use tanist_topology::{DEFAULT_NAME, Endpoint, Kind};
 use tanist_types::Mono;
 use tokio::sync::watch;
 
-use super::RETRY;
+use super::{RETRY, reasons};
 use crate::account::Account;
-use crate::client::{Client, Login, fields};
+use crate::client::{Client, Login, fields, items};
 use crate::environment::Group;
 use crate::host;
 use crate::output::print_progress;
@@ -28,6 +27,8 @@ use crate::target::Target;
 const POLL: Duration = Duration::from_millis(50);
 /// Minimum time, which applies while clients wait.
 const MIN_POLL: Duration = Duration::from_millis(2);
+/// Time between two requests for the other sentinels.
+const LIST_POLL: Duration = Duration::from_millis(250);
 /// Pause after a subscription has failed.
 const LISTEN_RETRY: Duration = Duration::from_secs(1);
 /// A subscription without events is renewed after this time, because its host may have been lost.
@@ -42,7 +43,10 @@ pub(super) struct Follower {
     /// The name of the group: the given one, or the one that a sentinel has listed.
     name: OnceLock<String>,
     account: Account,
-    threads: OnceLock<Vec<Thread>>,
+    /// Number of the sentinels that the operator has named.
+    given: usize,
+    /// The thread that asks each sentinel. It ends when the route has dropped that.
+    threads: Mutex<Vec<(Address, Thread)>>,
 }
 
 impl Follower {
@@ -51,27 +55,38 @@ impl Follower {
         let sentinels = sentinels.collect::<Result<Vec<_>>>()?;
         let name = target.name.clone().or(target.preferred_name.clone());
         let follower = Arc::new(Follower {
-            route: watch::Sender::new(Route::new(sentinels.len())),
+            route: watch::Sender::new(Route::new(sentinels.iter().cloned().map(address))),
             primary: watch::Sender::new(None),
             clock: Clock::start(),
             name: name.map_or_else(OnceLock::new, OnceLock::from),
             account: target.sentinel_account.clone(),
-            threads: OnceLock::new(),
+            given: sentinels.len(),
+            threads: Mutex::default(),
         });
-        let threads = sentinels.into_iter().enumerate().map(|(index, sentinel)| {
-            let (listener, address, follower) =
-                (Arc::clone(&follower), sentinel.clone(), Arc::clone(&follower));
-            thread::spawn(move || {
-                loop {
-                    // Without the events, the next request finds the change.
-                    let Err(_) = listener.listen(&address);
-                    thread::sleep(LISTEN_RETRY);
-                }
-            });
-            thread::spawn(move || follower.run(index, &sentinel)).thread().clone()
-        });
-        follower.threads.get_or_init(|| threads.collect());
+        follower.start_threads();
         Ok(follower)
+    }
+
+    /// Starts the threads for the sentinels of the route that have none.
+    fn start_threads(self: &Arc<Self>) {
+        let (route, mut threads) = (self.route.borrow(), self.threads());
+        threads.retain(|(asked, _)| route.sentinels().any(|address| address == asked));
+        for address in route.sentinels() {
+            if threads.iter().all(|(asked, _)| asked != address) {
+                let (follower, sentinel) = (Arc::clone(self), Endpoint::new(&address.host, address.port));
+                threads
+                    .push((address.clone(), thread::spawn(move || follower.run(&sentinel)).thread().clone()));
+            }
+        }
+    }
+
+    fn threads(&self) -> MutexGuard<'_, Vec<(Address, Thread)>> {
+        self.threads.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns whether this thread still has a sentinel to ask.
+    fn needs(&self, asker: &Thread) -> bool {
+        self.threads().iter().any(|(_, thread)| thread.id() == asker.id())
     }
 
     /// Returns the name of the group, once a sentinel has reported on it. Without a primary, its clients wait in the proxy.
@@ -80,12 +95,12 @@ impl Follower {
     }
 
     pub(super) fn sentinels(&self) -> usize {
-        self.threads.get().map_or(0, Vec::len)
+        self.given.max(self.route.borrow().replying(self.clock.mono()))
     }
 
     /// Requests new views, because a client waits for them.
     pub(super) fn refresh(&self) {
-        self.threads.get().into_iter().flatten().for_each(Thread::unpark);
+        self.threads().iter().for_each(|(_, thread)| thread.unpark());
     }
 
     /// Records an event of a connection, without a wakeup of the clients that wait.
@@ -97,16 +112,26 @@ impl Follower {
     }
 
     /// Follows one sentinel. Each new failure is printed once.
-    fn run(&self, index: usize, sentinel: &Endpoint) {
+    fn run(self: &Arc<Self>, sentinel: &Endpoint) {
+        let (listener, address, asker) = (Arc::clone(self), sentinel.clone(), thread::current());
+        thread::spawn(move || {
+            while listener.needs(&asker) {
+                // Without the events, the next request finds the change.
+                drop(listener.listen(&address, &asker));
+                thread::sleep(LISTEN_RETRY);
+            }
+        });
         let mut reported = String::new();
-        loop {
-            let Err(failure) =
-                self.follow(index, sentinel).map_err(|error| match error.downcast_ref::<io::Error>() {
-                    Some(cause) if cause.kind() == io::ErrorKind::PermissionDenied => {
-                        format!("{cause} {PASSWORD_HINT}")
-                    }
-                    _ => format!("{error:#}"),
-                });
+        while self.needs(&thread::current())
+            && let Err(error) = self.follow(sentinel)
+        {
+            let failure = match error.downcast_ref::<io::Error>() {
+                Some(cause) if cause.kind() == io::ErrorKind::PermissionDenied => {
+                    format!("{cause} {PASSWORD_HINT}")
+                }
+                Some(cause) => reasons::of_failure(cause),
+                None => format!("{error:#}"),
+            };
             if failure != reported {
                 print_progress(format_args!("sentinel {sentinel}: {failure}"));
             }
@@ -129,29 +154,37 @@ impl Follower {
     }
 
     /// Requests new views whenever a sentinel announces a new primary. The clients of a silent one have no other sign.
-    fn listen(&self, sentinel: &Endpoint) -> Result<Infallible> {
+    fn listen(&self, sentinel: &Endpoint, asker: &Thread) -> Result<()> {
         let mut client = self.connect(sentinel)?;
         client.call(&["SUBSCRIBE", "+switch-master", "+promoted-slave"])?;
         client.set_timeout(Some(LISTEN_TIMEOUT))?;
-        loop {
+        while self.needs(asker) {
             client.read()?;
             self.refresh();
         }
+        Ok(())
     }
 
-    fn follow(&self, index: usize, sentinel: &Endpoint) -> Result<Infallible> {
+    fn follow(self: &Arc<Self>, sentinel: &Endpoint) -> Result<()> {
         let mut client = self.connect(sentinel)?;
         let (mut name, mut may_describe) = (self.choose_name(&mut client)?, true);
-        loop {
+        let (id, mut others, mut list_at) = (sentinels::id(&mut client), Vec::new(), Some(Mono::ZERO));
+        while self.needs(&thread::current()) {
             let view = ask(&mut client, &name, &mut may_describe, self.clock.mono())?;
-            let is_unknown = view.primary.is_none();
-            self.report(index, view);
+            let (is_unknown, asked_at) = (view.primary.is_none(), view.asked_at);
+            self.report(&address(sentinel.clone()), View { id: id.clone(), others: others.clone(), ..view });
             if is_unknown {
                 name = self.choose_name(&mut client)?;
+            }
+            if may_describe && list_at.is_some_and(|at| at <= asked_at) {
+                let listed = list_others(&mut client, &name)?;
+                (list_at, others) =
+                    (listed.as_ref().map(|_| asked_at + LIST_POLL), listed.unwrap_or_default());
             }
             thread::sleep(MIN_POLL);
             thread::park_timeout(POLL);
         }
+        Ok(())
     }
 
     fn choose_name(&self, client: &mut Client) -> Result<String> {
@@ -172,9 +205,9 @@ impl Follower {
         Ok(if is_example { name } else { self.name.get_or_init(|| name).clone() })
     }
 
-    fn report(&self, index: usize, view: View) {
+    fn report(self: &Arc<Self>, sentinel: &Address, view: View) {
         self.route.send_modify(|route| {
-            route.report(index, view);
+            route.report(sentinel, view);
             if self.primary.borrow().as_ref() != route.primary() {
                 self.primary.send_replace(route.primary().cloned());
                 match route.primary() {
@@ -185,15 +218,31 @@ impl Follower {
                 }
             }
         });
+        self.start_threads();
     }
+}
+
+fn address(Endpoint { host, port }: Endpoint) -> Address {
+    Address { host, port }
+}
+
+/// Requests the other sentinels of a group. Returns `None` if the user lacks `SENTINEL SENTINELS`.
+fn list_others(client: &mut Client, name: &str) -> Result<Option<Vec<(SentinelId, Address)>>> {
+    let reply = client.call(&["SENTINEL", "SENTINELS", name])?;
+    if reply.as_error().is_some_and(|error| error.starts_with(b"NOPERM")) {
+        print_progress("the proxy cannot learn of new sentinels, because its user lacks +sentinel|sentinels");
+        return Ok(None);
+    }
+    let listed = items(&reply).iter().filter_map(|item| Listing::read(&fields(item)).ok());
+    Ok(Some(listed.filter_map(|other| Some((other.run_id?, address(other.address)))).collect()))
 }
 
 /// Requests the view of a sentinel. Clears `may_describe` if its user lacks `SENTINEL MASTER`.
 fn ask(client: &mut Client, name: &str, may_describe: &mut bool, asked_at: Mono) -> Result<View> {
     // In this order, a former primary never appears with the epoch of its successor.
     let description = may_describe.then(|| client.call(&["SENTINEL", "MASTER", name])).transpose()?;
-    let address = client.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name])?;
-    if let Some(error) = address.as_error() {
+    let named = client.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name])?;
+    if let Some(error) = named.as_error() {
         bail!("{}", String::from_utf8_lossy(error));
     }
     *may_describe &=
@@ -202,16 +251,16 @@ fn ask(client: &mut Client, name: &str, may_describe: &mut bool, asked_at: Mono)
         .filter(|reply| reply.as_error().is_none())
         .map(|reply| Monitored::read(&fields(&reply)))
         .transpose()?;
-    let primary = sentinels::named(&address);
+    let primary = sentinels::named(&named);
     let replacing =
         group.as_ref().filter(|group| group.is_failing_over()).map(|group| group.primary.address.clone());
-    let [primary, replacing] =
-        [primary, replacing].map(|node| node.map(|Endpoint { host, port }| Address { host, port }));
+    let [primary, replacing] = [primary, replacing].map(|node| node.map(address));
     Ok(View {
         asked_at,
         primary,
         group: group.as_ref().and_then(|group| group.id.as_ref()?.parse().ok()),
         epoch: group.map_or(0, |group| group.epoch as usize),
         replacing,
+        ..View::default()
     })
 }

@@ -1,14 +1,17 @@
 //! `tanist proxy`: the shell of `tanist-proxy-core`.
 //!
 //! Threads report the views of the sentinels (`follower`). Each client has a task (`clients`), which runs its `session`. If the
-//! client uses TLS with the node itself, or that keeps no sessions, the task only copies bytes (`plain`).
+//! client uses TLS with the node itself, or that keeps no sessions, the task only copies bytes (`plain`). The proxy has
+//! two `links` of its own to the primary.
 
 mod clients;
 mod counts;
 mod dialer;
 mod follower;
+mod links;
 mod options;
 mod plain;
+mod reasons;
 mod session;
 
 use std::convert::Infallible;
@@ -37,6 +40,7 @@ use crate::output::print_progress;
 use crate::target::{Directories, Fallback, Shape, Target};
 use counts::Counts;
 use follower::Follower;
+use links::Links;
 pub use options::Proxy;
 
 /// The limit of open files is raised for this many clients.
@@ -62,6 +66,7 @@ enum Phase {
 /// What all connections share.
 struct Shared {
     follower: Arc<Follower>,
+    links: Links,
     counts: Counts,
     /// Number of clients for which the limit of open files suffices.
     capacity: usize,
@@ -133,6 +138,7 @@ impl Proxy {
 
         let shared = Arc::new(Shared {
             follower: Follower::start(target)?,
+            links: Links::default(),
             counts: Counts::default(),
             capacity,
             keeps_sessions: !self.no_sessions,
@@ -145,7 +151,8 @@ impl Proxy {
             let shared = Arc::clone(&shared);
             http::serve(listener.into_std()?, http::Hosts::Any, move |path| shared.page(path))?;
         }
-        let announced = Address { host, port };
+        let (announced, linked) = (Address { host, port }, Arc::clone(&shared));
+        tokio::spawn(async move { links::run(&linked).await });
         tokio::select! {
             _ = accept_all(Some(tcp), async |port| Ok(clients::serve_tcp(port.accept().await?.0, shared.clone()))) => {}
             _ = accept_all(unix, async |socket| Ok(clients::serve_unix(socket.accept().await?.0, shared.clone()))) => {}
@@ -178,19 +185,22 @@ impl Shared {
         use io::ErrorKind::{BrokenPipe, ConnectionRefused, ConnectionReset, UnexpectedEof};
         let mut last = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
         if ![BrokenPipe, ConnectionRefused, ConnectionReset, UnexpectedEof].contains(&error.kind())
-            && *last != error.to_string()
+            && *last != reasons::of_failure(error)
         {
-            *last = error.to_string();
+            *last = reasons::of_failure(error);
             print_progress(format_args!("a connection to the primary has failed: {last}"));
         }
     }
 
     fn page(&self, path: &str) -> Option<Page> {
-        let has_primary = self.follower.route.borrow().is_confirmed(self.follower.clock.mono());
+        let (route, now) = (self.follower.route.borrow(), self.follower.clock.mono());
+        let (has_primary, sentinels) = (route.is_confirmed(now), route.replying(now));
         // A primary works without its sentinels, too.
         let is_healthy = has_primary || self.counts.served.get() > 0;
         match path {
-            "/metrics" => Some(Page::metrics(tanist_metrics::proxy(&self.counts.read(has_primary)))),
+            "/metrics" => {
+                Some(Page::metrics(tanist_metrics::proxy(&self.counts.read(has_primary, sentinels))))
+            }
             "/health" if *self.phase.borrow() != Phase::Serving => {
                 Some(Page::health(Err("the proxy is stopping")))
             }

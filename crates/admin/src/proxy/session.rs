@@ -14,21 +14,21 @@ use tanist_runtime::stream::Stream;
 use tanist_types::Mono;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Sleep, sleep, timeout};
 
-use super::counts::{NO_PRIMARY, Share};
+use super::counts::Share;
 use super::dialer::Dialer;
-use super::{Shared, close};
+use super::{Shared, close, reasons};
 use crate::output::print_progress;
 
-/// With so many bytes in all sessions, those with more than [`SMALL`] stop keeping what is on its way.
+/// With so many bytes in all sessions, those with more than [`SMALL`] and than their equal share stop keeping what is on its way.
 const MAX_BUFFERED: usize = 64 << 20;
 const SMALL: usize = 16 << 10;
 /// The pause between two attempts grows by a tenth, within these limits. A new primary ends it.
-const MIN_PAUSE: Duration = Duration::from_millis(3);
-const MAX_PAUSE: Duration = Duration::from_millis(500);
+pub(super) const MIN_PAUSE: Duration = Duration::from_millis(3);
+pub(super) const MAX_PAUSE: Duration = Duration::from_millis(500);
 /// Time for one attempt to connect. The kernel would repeat it ever more rarely.
-const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
 
 thread_local! {
     /// All connections read into one buffer, so that an idle one needs none.
@@ -49,6 +49,9 @@ struct Relay<'a> {
     shared: &'a Shared,
     held: Share<'a>,
     buffered: Share<'a>,
+    large: Share<'a>,
+    /// Runs until a confirmation may be due. It is not moved for each command.
+    timer: Option<Pin<Box<Sleep>>>,
     /// Number of connections on which a node has served it.
     attachments: usize,
     /// The proxy is about to exit.
@@ -65,24 +68,42 @@ pub(super) async fn serve(
     tanist_runtime::seed::fill(&mut token)?;
     let session = Session::new(Token::from_bytes(token), shared.follower.clock.mono());
     let (held, buffered, _counted) = (counts.held.enter(), counts.buffered.enter(), counts.sessions.enter());
-    let mut relay = Relay { session, client, shared, held, buffered, attachments: 0, is_draining: false };
-    let reason = match relay.run(dialer).await {
-        End::NeedsPlain => return Ok(Some(relay.session.unsent_requests().to_vec())),
-        End::Finished => None,
-        End::NoPrimary => Some(NO_PRIMARY),
-        End::Broken(why) => Some(why.word()),
-    };
-    if let Some((reason, count)) = reason.map(|reason| (reason, counts.note_closed(reason)))
-        && count.is_power_of_two()
-    {
-        print_progress(format_args!("closed a connection because of {reason} ({count} so far)"));
+    let (large, timer) = (counts.large.enter(), None);
+    let mut relay =
+        Relay { session, client, shared, held, buffered, large, timer, attachments: 0, is_draining: false };
+    let end = relay.run(dialer).await;
+    if end == End::NeedsPlain {
+        return Ok(Some(relay.session.unsent_requests().to_vec()));
     }
+    relay.report(end);
     relay.client.write_all(relay.session.for_client()).await?;
     drop(relay);
     close(client).await.map(|()| None)
 }
 
 impl Relay<'_> {
+    /// Reports the end of the session to the primary and to the operator. Of many equal messages, only a few are printed.
+    fn report(&self, end: End) {
+        let Shared { counts, links, .. } = self.shared;
+        self.session.last_confirmation().into_iter().for_each(|last| links.confirm(last, false));
+        if let Some((reason, count)) = reasons::of_end(end).map(|reason| (reason, counts.note_closed(reason)))
+            && count.is_power_of_two()
+        {
+            print_progress(format_args!(
+                "closed a connection because {} ({}, {count} so far)",
+                reason.cause, reason.label
+            ));
+        }
+        let abandoned = self.session.abandoned_replies();
+        let total = counts.abandoned.add(abandoned);
+        if total.checked_ilog2() != (total - abandoned).checked_ilog2() {
+            print_progress(format_args!(
+                "a client has left before the replies to {abandoned} of its commands, which have run ({total} so far). An element \
+                 that they have popped is lost; set the timeout of its library above the time of a failover"
+            ));
+        }
+    }
+
     async fn run(&mut self, dialer: &Dialer) -> End {
         let (mut primary, mut pause) = (self.shared.follower.primary.subscribe(), Duration::ZERO);
         loop {
@@ -169,16 +190,37 @@ impl Relay<'_> {
                 let written = write(self.client, self.session.for_client(), cx)
                     .map_err(|_| Break::Client(End::Finished))?;
                 self.session.wrote_to_client(written);
-                if self.session.buffered() > SMALL && self.shared.counts.buffered.get() > MAX_BUFFERED {
-                    self.session.shed();
-                }
-                self.buffered.set(self.session.buffered());
+                self.limit_memory();
                 self.held.set(self.session.deadline().is_some().into());
+                self.confirm_if_due(cx);
                 if !has_moved && written == 0 {
                     return Ok(());
                 }
             }
         })
+    }
+
+    fn limit_memory(&mut self) {
+        let (counts, own) = (&self.shared.counts, self.session.buffered());
+        self.large.set((own > SMALL).into());
+        if own > SMALL && counts.buffered.get() > MAX_BUFFERED && own > MAX_BUFFERED / counts.large.get() {
+            self.session.shed();
+        }
+        self.buffered.set(self.session.buffered());
+    }
+
+    fn confirm_if_due(&mut self, cx: &mut Context<'_>) {
+        while let Some(due) = self.session.confirmation_due() {
+            let is_awaited = due == Mono::ZERO;
+            if !is_awaited && self.timer.as_mut().is_some_and(|timer| timer.as_mut().poll(cx).is_pending()) {
+                return;
+            }
+            let left = due.since(self.now());
+            self.timer = (!left.is_zero()).then(|| Box::pin(sleep(left)));
+            if left.is_zero() {
+                self.shared.links.confirm(self.session.take_confirmation(), is_awaited);
+            }
+        }
     }
 
     fn read_client(&mut self, input: &mut [u8], cx: &mut Context<'_>) -> Result<bool, Break> {
@@ -211,7 +253,8 @@ impl Relay<'_> {
             let _ = Pin::new(&mut *node).poll_shutdown(cx);
         }
         // Also after a failed write, because the node may have sent the reason.
-        match if self.session.wants_replies() { node.poll_read(cx, input) } else { Poll::Pending } {
+        let has_memory = self.shared.counts.buffered.get() < MAX_BUFFERED / 2;
+        match if self.session.wants_replies(has_memory) { node.poll_read(cx, input) } else { Poll::Pending } {
             Poll::Pending => written.map(|count| count > 0).map_err(|_| LOST),
             Poll::Ready(Ok(0)) => Err(LOST),
             Poll::Ready(Err(error)) => {
@@ -219,7 +262,11 @@ impl Relay<'_> {
                 Err(LOST)
             }
             Poll::Ready(Ok(count)) => {
-                self.session.node_sent(&input[..count], self.now()).map(|()| true).map_err(Break::Node)
+                let suspects = self.shared.links.suspects();
+                self.session
+                    .node_sent(&input[..count], &suspects, self.now())
+                    .map(|()| true)
+                    .map_err(Break::Node)
             }
         }
     }
@@ -230,7 +277,7 @@ impl Relay<'_> {
 }
 
 /// Returns when the sentinels name another primary. While they name none, a session stays with a node that serves it.
-async fn replacement(primary: &mut watch::Receiver<Option<Address>>, current: Option<&Address>) {
+pub(super) async fn replacement(primary: &mut watch::Receiver<Option<Address>>, current: Option<&Address>) {
     drop(primary.wait_for(|named| named.is_some() && named.as_ref() != current).await);
 }
 

@@ -1,21 +1,39 @@
 //! The part of a session that only the client of a proxy has: its output as a stream of frames.
+//!
+//! A write records the earlier output that the proxy may lack (PS2), so a little of it is kept. More is dropped, and so is all
+//! that is confidential. A write then waits until the proxy has confirmed that part (PS14).
 
 use std::time::Duration;
-use tanist_protocol::session::{Frame, Token};
+use tanist_protocol::session::{Checkpoint, ClientId, Frame, Place, Token};
+use tanist_types::Mono;
 
+/// Maximum number of bytes of earlier output that are kept for the next record.
+const MAX_KEPT: u64 = 16 << 10;
+/// A write waits while so many bytes are unconfirmed. Meanwhile, and while it is blocked, so many bytes of messages are kept.
+pub(crate) const MAX_UNCONFIRMED: u64 = 4 << 20;
 /// Maximum number of bytes of the stream in one record. With more, the record only shows that its command has run.
-const MAX_RECORDED: usize = 1 << 20;
-/// The same for a session that is idle or has only subscribed. It sends no confirmations, so nothing else frees its output.
-const MAX_IDLE: usize = 4096;
+const MAX_RECORDED: usize = 20 << 20;
+/// A write runs without its confirmation if the proxy has confirmed nothing for so long, because its client does not read.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(2);
+/// The buffer of a session that sends one command after the other keeps this capacity.
+const MIN_CAPACITY: usize = 1024;
 
 /// The name of a session in the log: a hash of its token, so that a backup gives no access to it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub(crate) struct SessionKey(pub(crate) [u8; 16]);
 
 impl SessionKey {
+    /// No node counts this many connections. Twice as much is still exact in JavaScript and Lua.
+    pub(crate) const FIRST_CLIENT_ID: u64 = 1 << 52;
+
     pub(crate) fn of(token: Token) -> SessionKey {
         let digest = tanist_scripting::sha1::digest(token.as_bytes());
         SessionKey(std::array::from_fn(|i| digest[i]))
+    }
+
+    /// PS22: returns the id of the session on all nodes.
+    pub(crate) fn client_id(self) -> ClientId {
+        ClientId(Self::FIRST_CLIENT_ID + u128::from_le_bytes(self.0) as u64 % Self::FIRST_CLIENT_ID)
     }
 }
 
@@ -34,49 +52,108 @@ pub(crate) enum Stage {
     Leaving,
 }
 
+/// The next commands of a resumed session that may have reached a node before.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Repeated {
+    pub(crate) count: u64,
+    /// For how long the first of them was blocked there, and at which place.
+    pub(crate) blocked: Duration,
+    pub(crate) place: Option<Place>,
+}
+
+/// Whether a write can wait for a confirmation.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Confirmations {
+    /// No: this is a proxy of version 0.2.0, which confirms only before a command.
+    Unsupported,
+    Available,
+    /// A write waits until the stream is confirmed up to `offset`, or until the `deadline`.
+    Asked {
+        offset: u64,
+        deadline: Mono,
+    },
+    /// That has happened, and the write is about to run.
+    Received,
+    /// None waits until that has happened.
+    Overdue {
+        offset: u64,
+    },
+}
+
 /// One connection of a proxy's session.
 #[derive(Debug)]
 pub(crate) struct Attachment {
     pub(crate) key: SessionKey,
     pub(crate) stage: Stage,
-    /// So many of the next commands may have reached a node before.
-    pub(crate) repeated: u64,
-    /// For how long the first of them was blocked there.
-    pub(crate) blocked: Duration,
+    pub(crate) repeated: Repeated,
+    confirmations: Confirmations,
     /// The end of the stream, from the offset `start` on.
     tail: Vec<u8>,
     start: u64,
+    /// The end of the last checkpoint.
+    sealed: u64,
     /// The shell has the stream up to this offset.
     sent: u64,
     /// The proxy has it up to here.
     confirmed: u64,
-    /// No later record contains what is before this offset.
+    /// The log has what is unconfirmed up to here.
     recorded: u64,
+    /// The records up to here have been freed.
+    released: u64,
+    /// No later record contains what is before this offset. [`Attachment::OPEN_UNIT`] stands for the end of the current unit.
+    dropped: u64,
 }
 
 impl Attachment {
+    const OPEN_UNIT: u64 = u64::MAX;
+
     /// Continues a stream of which the proxy has `offset` bytes.
     pub(crate) fn new(key: SessionKey, stage: Stage, offset: u64) -> Attachment {
-        let (start, sent, confirmed, recorded) = (offset, offset, offset, offset);
         Attachment {
             key,
             stage,
-            repeated: 0,
-            blocked: Duration::ZERO,
+            repeated: Repeated::default(),
+            confirmations: Confirmations::Unsupported,
             tail: Vec::new(),
-            start,
-            sent,
-            confirmed,
-            recorded,
+            start: offset,
+            sealed: offset,
+            sent: offset,
+            confirmed: offset,
+            recorded: offset,
+            // Those of an earlier connection have not.
+            released: 0,
+            dropped: offset,
+        }
+    }
+
+    /// Records that the proxy sends `TANIST CONFIRM`.
+    pub(crate) fn expect_confirmations(&mut self) {
+        if self.confirmations == Confirmations::Unsupported {
+            self.confirmations = Confirmations::Available;
         }
     }
 
     /// Appends a frame to the stream.
     #[inline]
     pub(crate) fn push(&mut self, frame: Frame<'_>) {
-        if self.stage != Stage::Restoring {
+        let is_unknown = matches!(frame, Frame::Place(_)) && self.confirmations == Confirmations::Unsupported;
+        if self.stage != Stage::Restoring && !is_unknown {
             frame.put(&mut self.tail);
         }
+    }
+
+    /// Ends the current unit.
+    #[inline]
+    pub(crate) fn seal(&mut self, checkpoint: Checkpoint) {
+        self.push(Frame::Checkpoint(checkpoint));
+        self.sealed = self.end();
+        self.dropped = self.dropped.min(self.sealed);
+    }
+
+    /// PS13: keeps the current unit out of all records.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(crate) fn conceal(&mut self) {
+        self.dropped = Attachment::OPEN_UNIT;
     }
 
     /// Returns the length of the stream.
@@ -88,19 +165,95 @@ impl Attachment {
         self.confirmed
     }
 
-    pub(crate) fn confirm(&mut self, received: u64) {
-        self.confirmed = received.clamp(self.confirmed, self.sent);
+    /// Records that the proxy has so many bytes of the stream. Returns whether that ends the wait of a write.
+    #[inline]
+    pub(crate) fn confirm(&mut self, received: u64) -> bool {
+        let before = self.confirmed;
+        self.confirmed = received.clamp(before, self.sent);
+        match &mut self.confirmations {
+            Confirmations::Asked { offset, .. } | Confirmations::Overdue { offset }
+                if *offset <= self.confirmed =>
+            {
+                self.confirmations = Confirmations::Received;
+                return true;
+            }
+            // The client is slow, but it reads.
+            Confirmations::Asked { deadline, .. } if self.confirmed > before => *deadline = Mono::NEVER,
+            _ => {}
+        }
+        false
+    }
+
+    /// PS14: returns whether a write must wait, because its record would lack earlier output, or the records hold too much.
+    #[inline]
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(crate) fn lacks_confirmation(&self) -> bool {
+        let has_gap = self.dropped > self.confirmed.max(self.recorded);
+        match self.confirmations {
+            Confirmations::Available => has_gap || self.sent - self.confirmed > MAX_UNCONFIRMED,
+            Confirmations::Asked { .. } => true,
+            Confirmations::Unsupported | Confirmations::Received | Confirmations::Overdue { .. } => false,
+        }
+    }
+
+    /// Records that a command has run, or has blocked.
+    #[inline]
+    pub(crate) fn note_run(&mut self) {
+        self.repeated = Repeated { count: self.repeated.count.saturating_sub(1), ..Repeated::default() };
+        if self.confirmations == Confirmations::Received {
+            self.confirmations = Confirmations::Available;
+        }
+    }
+
+    /// Returns whether the proxy has confirmed the last record, once for each. While the connection is restored, the records of
+    /// earlier ones may still be on their way.
+    #[inline]
+    pub(crate) fn take_release(&mut self) -> bool {
+        let is_due = self.released < self.recorded
+            && self.recorded <= self.confirmed
+            && self.stage != Stage::Restoring;
+        if is_due {
+            self.released = self.recorded;
+        }
+        is_due
+    }
+
+    /// Requests the confirmation of the stream so far, unless that has been done.
+    pub(crate) fn ask(&mut self) {
+        if self.confirmations == Confirmations::Available {
+            self.push(Frame::Ask);
+            self.confirmations = Confirmations::Asked { offset: self.end(), deadline: Mono::NEVER };
+        }
+    }
+
+    /// Returns whether a write has waited long enough for its confirmation. The time begins at the first call after the request
+    /// has left the node, or after the proxy has confirmed a part.
+    pub(crate) fn is_overdue(&mut self, has_left: bool, now: Mono) -> bool {
+        let Confirmations::Asked { offset, deadline } = &mut self.confirmations else { return true };
+        if has_left {
+            *deadline = (*deadline).min(now + CONFIRMATION_TIMEOUT);
+        }
+        let is_overdue = *deadline <= now;
+        if is_overdue {
+            self.confirmations = Confirmations::Overdue { offset: *offset };
+        }
+        is_overdue
     }
 
     pub(crate) fn has_unsent(&self) -> bool {
         self.sent < self.end()
     }
 
-    /// PS2: returns the end of the stream that is neither confirmed nor in the log, unless that is too long for a record.
+    /// PS2: returns the end of the stream that is neither confirmed nor in the log, unless no record may contain it.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn unrecorded(&self) -> Option<&[u8]> {
-        let from = self.confirmed.max(self.recorded);
-        Some(&self.tail[(from - self.start) as usize..]).filter(|bytes| bytes.len() <= MAX_RECORDED)
+        let from = self.unneeded();
+        self.tail.get(usize::try_from(from - self.start).ok()?..).filter(|bytes| bytes.len() <= MAX_RECORDED)
+    }
+
+    /// Returns the offset up to which no record needs the stream.
+    fn unneeded(&self) -> u64 {
+        self.confirmed.max(self.recorded).max(self.dropped)
     }
 
     /// Returns the last bytes of the stream, which must not be recorded yet.
@@ -112,36 +265,39 @@ impl Attachment {
         self.recorded = self.end();
     }
 
-    /// Appends the part of the stream to `out` that the shell does not have yet.
+    /// Appends the part of the stream to `out` that the shell does not have yet. PS12: nothing is kept before a login.
     #[inline]
-    pub(crate) fn flush(&mut self, out: &mut Vec<u8>) {
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(crate) fn flush(&mut self, is_logged_in: bool, out: &mut Vec<u8>) {
         out.extend_from_slice(&self.tail[(self.sent - self.start) as usize..]);
         self.sent = self.end();
-        self.trim(MAX_RECORDED);
+        let limit = match (self.confirmations, self.stage) {
+            _ if !is_logged_in => 0,
+            // Otherwise new messages would keep its write waiting.
+            (Confirmations::Asked { .. } | Confirmations::Received, _)
+            | (Confirmations::Available, Stage::Running) => MAX_UNCONFIRMED,
+            _ => MAX_KEPT,
+        };
+        if self.sealed.saturating_sub(self.unneeded()) > limit {
+            self.dropped = self.sealed;
+        }
+        self.trim(if is_logged_in { MIN_CAPACITY } else { 0 });
     }
 
-    /// Frees the output of a session that is not expected to write soon.
-    pub(crate) fn trim_idle(&mut self) {
-        if !self.has_unsent() {
-            self.trim(MAX_IDLE);
-        }
-    }
-
-    fn trim(&mut self, limit: usize) {
-        if self.unrecorded().is_none_or(|bytes| bytes.len() > limit) {
-            self.note_recorded();
-        }
-        let unneeded = (self.confirmed.max(self.recorded) - self.start) as usize;
+    /// Frees the part of the stream that is no longer needed, but keeps this much capacity.
+    #[inline]
+    pub(crate) fn trim(&mut self, capacity: usize) {
+        let unneeded = (self.unneeded().min(self.sent) - self.start) as usize;
         // Moving fewer bytes than are freed keeps the cost linear.
         if 2 * unneeded >= self.tail.len() {
             self.tail.drain(..unneeded);
-            self.tail.shrink_to(MAX_IDLE.max(4 * self.tail.len()));
+            self.tail.shrink_to(capacity.max(4 * self.tail.len()));
             self.start += unneeded as u64;
         }
     }
 
-    /// Heap memory in bytes.
+    /// Memory of its output in bytes.
     pub(crate) fn memory(&self) -> usize {
-        size_of::<Attachment>() + self.tail.capacity()
+        self.tail.capacity()
     }
 }

@@ -80,7 +80,7 @@ pub(crate) fn line(s: &Session, now: Mono, running: Running) -> String {
          multi={queued} watch={} qbuf={} qbuf-free={} argv-mem={argv} multi-mem={multi_mem} rbs={buffer} rbp={replies} obl={replies} oll={} \
          omem={} tot-mem={memory} events={events} cmd={command} user={} redir={redirect} resp={protocol} lib-name={} lib-ver={} \
          tot-net-in={} tot-net-out={} tot-cmds={}",
-        s.id.0,
+        s.client_id.0,
         s.peer.addr,
         s.peer.laddr,
         s.peer.fd,

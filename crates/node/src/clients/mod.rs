@@ -60,8 +60,6 @@ pub(crate) struct Clients {
     pub(crate) buffers: Buffers,
     pub(crate) memory: ClientMemory,
     pub(crate) pause: Option<Pause>,
-    /// Push messages to send to the running session after the reply.
-    pub(crate) after_reply: Vec<u8>,
     /// Reply bytes that the running batch may produce; beyond it the client is closed and gets none of them.
     /// `usize::MAX` outside of a batch: nothing is enforced.
     pub(crate) batch_reply_limit: usize,
@@ -98,7 +96,6 @@ impl Clients {
             buffers: Buffers::default(),
             memory: ClientMemory::default(),
             pause: None,
-            after_reply: Vec::new(),
             batch_reply_limit: usize::MAX,
             shared_replies: SharedReplies::default(),
             last_http_warning: None,

@@ -76,8 +76,8 @@ impl Clients {
 
     /// [`Clients::own_event`] on the channels that name fields.
     pub(crate) fn own_fields(
-        &mut self,
-        session: &Session,
+        &self,
+        session: &mut Session,
         event: &str,
         db: DbIndex,
         key: &[u8],
@@ -85,7 +85,7 @@ impl Clients {
     ) {
         if session.is_subscribed() {
             for (channel, payload) in self.field_messages(event, db, key, fields) {
-                self.own_messages(session, &channel, &payload);
+                session.own_messages(&channel, &payload);
             }
         }
     }
@@ -100,10 +100,10 @@ impl Clients {
     }
 
     /// Sends an event to the running session if it is subscribed.
-    pub(crate) fn own_event(&mut self, session: &Session, class: u8, event: &str, db: DbIndex, key: &[u8]) {
+    pub(crate) fn own_event(&self, session: &mut Session, class: u8, event: &str, db: DbIndex, key: &[u8]) {
         if self.notifies(class) && session.is_subscribed() {
             for (channel, payload) in self.event_messages(event, db, key) {
-                self.own_messages(session, &channel, &payload);
+                session.own_messages(&channel, &payload);
             }
         }
     }

@@ -1,6 +1,8 @@
 //! Publish and subscribe: subscriptions to channels, patterns and shard channels, and message encoding.
 
 use super::Clients;
+use crate::clients::attachment::SessionKey;
+use crate::clients::names::Names;
 use crate::clients::session::{Session, SessionId};
 use crate::clients::session_index::SessionIndex;
 use crate::output::Outputs;
@@ -9,7 +11,29 @@ use std::collections::BTreeSet;
 use tanist_protocol::STATE_CHANNEL;
 use tanist_resp::{Proto, Reply};
 
-/// The subscribers of each channel and pattern.
+/// Type of subscription. The numbers are part of the log.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Subscription {
+    Channel = 0,
+    Pattern = 1,
+    Shard = 2,
+}
+
+impl Subscription {
+    pub(crate) const ALL: [Subscription; 3] =
+        [Subscription::Channel, Subscription::Pattern, Subscription::Shard];
+
+    /// Returns the names of this type to which a session has subscribed.
+    pub(crate) fn of(self, session: &mut Session) -> &mut Names {
+        match self {
+            Subscription::Channel => &mut session.channels,
+            Subscription::Pattern => &mut session.patterns,
+            Subscription::Shard => &mut session.shard_channels,
+        }
+    }
+}
+
+/// The subscribers of each channel and pattern. One that a proxy is about to resume has its client id in place of a session.
 #[derive(Debug, Default)]
 pub(crate) struct Pubsub {
     pub(crate) channels: SessionIndex,
@@ -18,6 +42,14 @@ pub(crate) struct Pubsub {
 }
 
 impl Pubsub {
+    pub(crate) fn index(&mut self, subscription: Subscription) -> &mut SessionIndex {
+        match subscription {
+            Subscription::Channel => &mut self.channels,
+            Subscription::Pattern => &mut self.patterns,
+            Subscription::Shard => &mut self.shard_channels,
+        }
+    }
+
     /// Removes all subscriptions of a closed session.
     pub(crate) fn remove_session(&mut self, session: &Session) {
         session.channels.iter().for_each(|name| self.channels.remove(name, session.id));
@@ -37,7 +69,62 @@ pub(crate) fn covers(pattern: &[u8], channel: &[u8]) -> bool {
         && (channel != STATE_CHANNEL.as_bytes() || pattern.starts_with(b"__tanist"))
 }
 
+impl Session {
+    /// Queues a message for the running session, if it is subscribed: [`Clients::publish`] does not see that session. Returns
+    /// the number of messages.
+    pub(crate) fn own_messages(&mut self, channel: &[u8], payload: &[u8]) -> usize {
+        self.own_messages_if(channel, payload, |_, _| true)
+    }
+
+    /// Like [`Session::own_messages`], for only some of its subscriptions.
+    pub(crate) fn own_messages_if(
+        &mut self,
+        channel: &[u8],
+        payload: &[u8],
+        is_due: impl Fn(Subscription, &[u8]) -> bool,
+    ) -> usize {
+        let (proto, mut count) = (self.outer_proto.unwrap_or(self.proto), 0);
+        if self.channels.contains(channel) && is_due(Subscription::Channel, channel) {
+            self.pushes.extend(message(proto, "message", channel, payload));
+            count += 1;
+        }
+        for pattern in self.patterns.iter() {
+            if covers(pattern, channel) && is_due(Subscription::Pattern, pattern) {
+                self.pushes.extend(pattern_message(proto, pattern, channel, payload));
+                count += 1;
+            }
+        }
+        count
+    }
+
+    /// Like [`Session::own_messages`], for a shard channel.
+    pub(crate) fn own_shard_messages(&mut self, channel: &[u8], payload: &[u8]) -> usize {
+        let is_subscribed = self.shard_channels.contains(channel);
+        if is_subscribed {
+            self.pushes.extend(message(self.outer_proto.unwrap_or(self.proto), "smessage", channel, payload));
+        }
+        is_subscribed.into()
+    }
+}
+
 impl Clients {
+    /// Whether the end of a session's command has more to do than to send its reply.
+    #[inline]
+    pub(crate) fn has_pushes(&self, session: &Session) -> bool {
+        !session.pushes.is_empty() || session.tracking.is_some() || self.tracking.has_pending()
+    }
+
+    /// PS10: appends the messages and invalidations that a command has caused for its own client. They follow the whole reply,
+    /// also if that is suppressed, so those of a suspended script stay with its session.
+    #[cold]
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(crate) fn append_pushes(&mut self, session: &mut Session, out: &mut Vec<u8>, outs: &mut Outputs) {
+        if session.waiting != Some(super::session::Waiting::Suspended) {
+            out.extend(std::mem::take(&mut session.pushes));
+            self.end_tracked_command(session, out, outs);
+        }
+    }
+
     /// Ends the subscriptions to the shard channels that have left this node, and sends `sunsubscribe` for each.
     pub(crate) fn end_shard_subscriptions(&mut self, has_left: impl Fn(&[u8]) -> bool, outs: &mut Outputs) {
         let ended = self.sessions.others().flat_map(|s| s.shard_channels.iter().map(|name| (s.id, name)));
@@ -60,32 +147,6 @@ impl Clients {
             reply.int(session.shard_channels.len() as i64);
             outs.send(id, bytes);
         }
-    }
-
-    /// Queues the message for the running session, if it is subscribed: [`Clients::publish`] does not see
-    /// that session. The message follows the reply of its command or transaction. Returns the number of messages.
-    pub(crate) fn own_messages(&mut self, session: &Session, channel: &[u8], payload: &[u8]) -> usize {
-        let mut count = 0;
-        if session.channels.contains(channel) {
-            self.after_reply.extend(message(session.proto, "message", channel, payload));
-            count += 1;
-        }
-        for pattern in session.patterns.iter() {
-            if covers(pattern, channel) {
-                self.after_reply.extend(pattern_message(session.proto, pattern, channel, payload));
-                count += 1;
-            }
-        }
-        count
-    }
-
-    /// Like [`Clients::own_messages`], for a shard channel.
-    pub(crate) fn own_shard_messages(&mut self, session: &Session, channel: &[u8], payload: &[u8]) -> usize {
-        let is_subscribed = session.shard_channels.contains(channel);
-        if is_subscribed {
-            self.after_reply.extend(message(session.proto, "smessage", channel, payload));
-        }
-        is_subscribed.into()
     }
 
     /// Sends a message to all subscribers except the running session. Returns how many there were.
@@ -119,7 +180,9 @@ impl Clients {
         encode: impl Fn(Proto) -> Vec<u8>,
         outs: &mut Outputs,
     ) -> usize {
-        let (mut encoded, mut receivers) = ([None, None], 0);
+        // Those that are about to be resumed get the message from the log.
+        let resuming = ids.iter().rev().take_while(|id| id.0 >= SessionKey::FIRST_CLIENT_ID).count();
+        let (mut encoded, mut receivers) = ([None, None], resuming);
         for s in ids.iter().filter_map(|&id| self.sessions.get(id)).filter(|s| s.ending.is_none()) {
             let bytes = &mut encoded[usize::from(s.proto == Proto::Resp3)];
             s.send(bytes.get_or_insert_with(|| Bytes::from(encode(s.proto))).clone(), outs);

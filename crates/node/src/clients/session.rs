@@ -17,6 +17,7 @@ use bytes::Bytes;
 use hashbrown::HashMap;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use tanist_protocol::session::ClientId;
 use tanist_protocol::{HELLO_CHANNEL, STATE_CHANNEL};
 use tanist_resp::Proto;
 use tanist_types::{DbIndex, LogPos, Mono};
@@ -94,6 +95,8 @@ pub(crate) enum Waiting {
 #[derive(Debug)]
 pub(crate) struct Session {
     pub(crate) id: SessionId,
+    /// The same number, except for a client of a proxy: that has one for all nodes.
+    pub(crate) client_id: ClientId,
     pub(crate) kind: SessionKind,
     /// Applies the log of the primary.
     pub(crate) from_primary: bool,
@@ -136,8 +139,10 @@ pub(crate) struct Session {
     pub(crate) waiting: Option<Waiting>,
     /// Set from the delay of a command until it is tried again.
     pub(crate) ticket: Option<super::waiting::Ticket>,
-    /// One of its scripts is running a command.
-    pub(crate) in_script: bool,
+    /// Set while one of its scripts runs a command: the protocol of the client. `proto` is then that of the script.
+    pub(crate) outer_proto: Option<Proto>,
+    /// Messages that its running command has caused for itself. They follow the reply.
+    pub(crate) pushes: Vec<u8>,
     /// End of the log after its last write.
     pub(crate) last_write: LogPos,
     /// Has sent a command that identifies it as a sentinel.
@@ -175,6 +180,7 @@ impl Session {
     pub(crate) fn new(id: SessionId, peer: Peer, now: tanist_types::Now, user: Arc<User>) -> Session {
         let mut session = Session {
             id,
+            client_id: ClientId(id.0),
             kind: SessionKind::Normal,
             from_primary: false,
             peer,
@@ -207,7 +213,8 @@ impl Session {
             tracking: None,
             waiting: None,
             ticket: None,
-            in_script: false,
+            outer_proto: None,
+            pushes: Vec::new(),
             last_write: LogPos::ZERO,
             sentinel: false,
             uses_data: false,
@@ -239,6 +246,12 @@ impl Session {
         self.unrestricted = authenticated && user.has_all_permissions();
         self.authenticated = authenticated;
         self.user = user;
+    }
+
+    /// Whether one of its scripts is running a command.
+    #[inline]
+    pub(crate) fn in_script(&self) -> bool {
+        self.outer_proto.is_some()
     }
 
     /// Whether the client seems to be a sentinel.
@@ -309,7 +322,7 @@ impl Session {
 
     /// Resets the session for a new connection to the primary, whose log continues in database `db`.
     pub(crate) fn begin_link(&mut self, id: SessionId, db: DbIndex, now: Mono) {
-        (self.id, self.db) = (id, db);
+        (self.id, self.client_id, self.db) = (id, ClientId(id.0), db);
         (self.created, self.last_active) = (now, now);
         (self.last_command, self.commands, self.bytes_in) = (None, 0, 0);
     }
@@ -324,7 +337,8 @@ impl Session {
         self.unsent + self.held.bytes
     }
 
-    /// Estimated memory in bytes, including the shell's buffers.
+    /// Estimated memory in bytes, including the shell's buffers. PS12: its attachment is left out, so that it evicts nothing.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn memory(&self) -> usize {
         let names = self.channels.memory() + self.patterns.memory() + self.shard_channels.memory();
         let prefixes: usize = match self.tracking.as_ref().map(|t| &t.mode) {
@@ -339,7 +353,6 @@ impl Session {
             + names
             + prefixes
             + self.watched.memory()
-            + self.attachment.as_ref().map_or(0, |attachment| attachment.memory())
     }
 
     /// The part of [`Session::memory`] that it has because the node made it wait.
@@ -404,7 +417,8 @@ pub(crate) fn apply_reply_mode(session: &mut Session, out: &mut Vec<u8>, start: 
 pub(crate) struct Sessions {
     slots: HashMap<SessionId, Option<Box<Session>>>,
     /// Ids in order of connection, so that lists are deterministic.
-    order: BTreeMap<SessionId, ()>,
+    order: BTreeMap<SessionId, ClientId>,
+    by_client_id: HashMap<ClientId, SessionId>,
     next: u64,
 }
 
@@ -428,8 +442,21 @@ impl Sessions {
     }
 
     pub(crate) fn insert(&mut self, session: Session) {
-        self.order.insert(session.id, ());
+        self.order.insert(session.id, session.client_id);
         self.slots.insert(session.id, Some(Box::new(session)));
+    }
+
+    /// Gives the running session the id that it has on all nodes.
+    pub(crate) fn rename(&mut self, session: &mut Session, client_id: ClientId) {
+        session.client_id = client_id;
+        self.order.insert(session.id, client_id);
+        self.by_client_id.insert(client_id, session.id);
+    }
+
+    /// Returns the session that clients name by this id.
+    pub(crate) fn find(&self, client_id: ClientId) -> Option<SessionId> {
+        let id = self.by_client_id.get(&client_id).copied().unwrap_or(SessionId(client_id.0));
+        (self.order.get(&id) == Some(&client_id)).then_some(id)
     }
 
     /// Takes a session out while its batch runs.
@@ -450,7 +477,10 @@ impl Sessions {
     }
 
     pub(crate) fn remove(&mut self, id: SessionId) -> Option<Box<Session>> {
-        self.order.remove(&id);
+        let client_id = self.order.remove(&id)?;
+        if self.by_client_id.get(&client_id) == Some(&id) {
+            self.by_client_id.remove(&client_id);
+        }
         self.slots.remove(&id)?
     }
 

@@ -24,10 +24,13 @@ impl Clients {
         let paused = self.sessions.others().filter(|s| s.waiting == Some(Waiting::Paused));
         let mut paused: Vec<_> = paused.map(|s| (s.ticket, s.id)).collect();
         paused.sort_unstable();
-        for (_, id) in paused {
-            if let Some(s) = self.sessions.get_mut(id) {
-                s.waiting = None;
-            }
+        paused.into_iter().for_each(|(_, id)| self.resume_delayed(id, outs));
+    }
+
+    /// Resumes one client, if its command was delayed.
+    pub(crate) fn resume_delayed(&mut self, id: SessionId, outs: &mut Outputs) {
+        if self.sessions.get_mut(id).and_then(|s| s.waiting.take_if(|why| *why == Waiting::Paused)).is_some()
+        {
             outs.push(Output::Resume(id));
         }
     }

@@ -100,7 +100,7 @@ impl Node {
             };
             let before = outs.len();
             self.clients.release(change.session, reply.as_bytes(), outs);
-            self.send_relayed(before, outs);
+            self.send_relayed(before, now.mono, outs);
             self.send_in_order(change.session, before, now, outs);
             queue.pop_front();
         }

@@ -214,7 +214,7 @@ fn hello(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.session.proto = proto;
     let is_primary = ctx.node.repl.appears_as_primary(&ctx.node.log, &ctx.node.config);
     let role = if is_primary { "master" } else { "replica" };
-    let id = ctx.session.id.0 as i64;
+    let id = ctx.session.client_id.0 as i64;
     let zone = ctx.node.config.availability_zone.clone();
     let (mode, version) = (ctx.node.mode(), ctx.node.config.reported_redis_version.word());
     let mut reply = ctx.reply();

@@ -148,7 +148,7 @@ fn migrate(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         error: None,
         login_rejected: false,
     });
-    match (ctx.in_transaction, ctx.session.in_script) {
+    match (ctx.in_transaction, ctx.session.in_script()) {
         (false, _) => ctx.session.waiting = Some(Waiting::Busy),
         (true, false) => suspend_transaction(ctx),
         // The caller that runs the script suspends it.

@@ -1,9 +1,8 @@
 //! Publish and subscribe commands.
 
-use crate::clients::pubsub::{covers, message};
+use crate::clients::pubsub::{Subscription, covers, message};
 use crate::clients::session::{ReplyMode, SessionKind};
 use crate::commands::prelude::*;
-use crate::proxied::state::note_subscription;
 use crate::stats::slots::SlotLoad;
 use tanist_cluster::Audience;
 use tanist_protocol::{HELLO_CHANNEL, STATE_CHANNEL};
@@ -86,14 +85,6 @@ const REPORTS: Flags = Flags::of(&[PUBSUB, ANY_STATE, NO_DATA]);
 const PUBLISHES: Flags = Flags::of(&[PUBSUB, ANY_STATE, FAST, MAY_REPLICATE, NO_DATA]);
 const SUBSCRIBES: Flags = Flags::of(&[PUBSUB, CONTROL, NO_DATA]);
 
-/// Type of subscription.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Subscription {
-    Channel,
-    Pattern,
-    Shard,
-}
-
 /// `SUBSCRIBE channel [channel ...]`
 fn subscribe(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     subscribe_to(ctx, args, Subscription::Channel, "subscribe")
@@ -126,21 +117,10 @@ fn sunsubscribe(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 fn subscribe_to(ctx: &mut Ctx<'_>, args: Args<'_, '_>, subscription: Subscription, kind: &str) -> Outcome {
     for name in args.iter().skip(1) {
-        let id = ctx.session.id;
-        let (session, pubsub) = (&mut *ctx.session, &mut ctx.node.clients.pubsub);
-        match subscription {
-            Subscription::Channel if session.channels.insert(name.into()) => {
-                pubsub.channels.add(name.into(), id)
-            }
-            Subscription::Pattern if session.patterns.insert(name.into()) => {
-                pubsub.patterns.add(name.into(), id)
-            }
-            Subscription::Shard if session.shard_channels.insert(name.into()) => {
-                pubsub.shard_channels.add(name.into(), id)
-            }
-            _ => {}
+        if subscription.of(ctx.session).insert(name.into()) {
+            ctx.node.clients.pubsub.index(subscription).add(name.into(), ctx.session.id);
         }
-        note_subscription(session, subscription as u8, name, args.get(0));
+        ctx.node.note_subscription(ctx.session, (subscription, name), args.get(0));
         confirm(ctx, subscription, kind, Some(name));
     }
     ctx.session.kind = SessionKind::Pubsub;
@@ -171,25 +151,15 @@ fn unsubscribe_from(
     Ok(())
 }
 
-fn subscriptions(ctx: &Ctx<'_>, subscription: Subscription) -> Vec<Box<[u8]>> {
-    let set = match subscription {
-        Subscription::Channel => &ctx.session.channels,
-        Subscription::Pattern => &ctx.session.patterns,
-        Subscription::Shard => &ctx.session.shard_channels,
-    };
-    set.iter().cloned().collect()
+fn subscriptions(ctx: &mut Ctx<'_>, subscription: Subscription) -> Vec<Box<[u8]>> {
+    subscription.of(ctx.session).iter().cloned().collect()
 }
 
 fn remove_subscription(ctx: &mut Ctx<'_>, subscription: Subscription, name: &[u8]) {
-    let id = ctx.session.id;
-    let (session, pubsub) = (&mut *ctx.session, &mut ctx.node.clients.pubsub);
-    match subscription {
-        Subscription::Channel if session.channels.remove(name) => pubsub.channels.remove(name, id),
-        Subscription::Pattern if session.patterns.remove(name) => pubsub.patterns.remove(name, id),
-        Subscription::Shard if session.shard_channels.remove(name) => pubsub.shard_channels.remove(name, id),
-        _ => {}
+    if subscription.of(ctx.session).remove(name) {
+        ctx.node.clients.pubsub.index(subscription).remove(name, ctx.session.id);
+        ctx.node.note_subscription(ctx.session, (subscription, name), None);
     }
-    note_subscription(session, subscription as u8, name, None);
 }
 
 fn confirm(ctx: &mut Ctx<'_>, subscription: Subscription, kind: &str, name: Option<&[u8]>) {
@@ -208,13 +178,13 @@ fn confirm(ctx: &mut Ctx<'_>, subscription: Subscription, kind: &str, name: Opti
     reply.int(count as i64);
     // Confirmations are pushes, so `CLIENT REPLY OFF` does not suppress them.
     if ctx.session.reply_mode != ReplyMode::On && !ctx.in_transaction {
-        ctx.node.clients.after_reply.extend(ctx.out.drain(start..));
+        ctx.session.pushes.extend(ctx.out.drain(start..));
     }
 }
 
 /// Removes all subscriptions of the session without confirmations (`RESET`).
 pub(crate) fn unsubscribe_all(ctx: &mut Ctx<'_>) {
-    for subscription in [Subscription::Channel, Subscription::Pattern, Subscription::Shard] {
+    for subscription in Subscription::ALL {
         for name in subscriptions(ctx, subscription) {
             remove_subscription(ctx, subscription, &name);
         }
@@ -240,7 +210,7 @@ fn publish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if channel == HELLO_CHANNEL.as_bytes() && ctx.node.cluster.is_none() {
         ctx.node.handle_hello(ctx.session, payload, ctx.now, ctx.outs);
     }
-    let mut receivers = ctx.node.clients.own_messages(ctx.session, channel, payload);
+    let mut receivers = ctx.session.own_messages(channel, payload);
     receivers += ctx.node.clients.publish(channel, payload, ctx.outs);
     if let Some(cluster) = &mut ctx.node.cluster {
         cluster.outbox.push(channel, payload, (!ctx.in_transaction).then_some(ctx.session.last_write));
@@ -256,7 +226,7 @@ fn spublish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         return ignore_replayed(ctx);
     }
     let (channel, payload) = (args.at(1), args.at(2));
-    let mut receivers = ctx.node.clients.own_shard_messages(ctx.session, channel, payload);
+    let mut receivers = ctx.session.own_shard_messages(channel, payload);
     receivers += ctx.node.clients.publish_in_shard(channel, payload, ctx.outs);
     // The messages of a primary reach the other nodes in its log.
     let needs_bus = ctx.node.is_replica() && !ctx.session.is_primary();

@@ -51,7 +51,7 @@ impl Node {
             Handler::Node(f) => {
                 let result = Ctx { in_transaction, ..run.ctx(self, session, command) }.run(f, args);
                 self.after_node_command(run, command);
-                if session.attachment.is_some() && !session.in_script && result.0.is_ok() {
+                if session.attachment.is_some() && !session.in_script() && result.0.is_ok() {
                     crate::proxied::state::note_command(session, command, args, in_transaction);
                 }
                 result
@@ -66,6 +66,12 @@ impl Node {
             Reply::new(run.out, session.proto).error(error.text());
             self.stats.count_error(error.code());
             self.stats.commands[index.slot()].failed += 1;
+        }
+        if in_transaction
+            && let Some(attachment) = &mut session.attachment
+            && crate::proxied::state::is_confidential(Some(command), &run.out[start..])
+        {
+            attachment.conceal();
         }
         if session.tracking.is_some() {
             self.clients.remember_reads(
@@ -165,7 +171,7 @@ impl Node {
         load: SlotLoad,
         logged: usize,
     ) {
-        if session.in_script || session.is_primary() {
+        if session.in_script() || session.is_primary() {
             return;
         }
         let slot = self.cluster.as_ref().and_then(|_| super::common_slot(command, args, None).ok().flatten());

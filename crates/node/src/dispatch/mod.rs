@@ -335,12 +335,8 @@ impl Node {
         if session.reply_mode != ReplyMode::On && !self.clients.blocking.blocks(session) {
             apply_reply_mode(session, run.out, start);
         }
-        // Push messages are sent even if the reply is suppressed.
-        if !self.clients.after_reply.is_empty() {
-            run.out.append(&mut self.clients.after_reply);
-        }
-        if session.tracking.is_some() || self.clients.tracking.has_pending() {
-            self.clients.end_tracked_command(session, run.out, run.outs);
+        if self.clients.has_pushes(session) {
+            self.clients.append_pushes(session, run.out, run.outs);
         }
         true
     }

@@ -20,7 +20,7 @@ impl Node {
         (out, outs): (&mut Vec<u8>, &mut Outputs),
         in_transaction: bool,
     ) {
-        let from = if session.in_script {
+        let from = if session.in_script() {
             "lua".to_owned()
         } else if session.peer.unix {
             "unix:".to_owned() + &session.peer.laddr
@@ -42,7 +42,7 @@ impl Node {
         line.extend_from_slice(b"\r\n");
         let line = bytes::Bytes::from(line);
         for &id in &self.clients.monitors {
-            if id == session.id && !in_transaction && !session.in_script {
+            if id == session.id && !in_transaction && !session.in_script() {
                 out.extend_from_slice(&line);
             } else if self.clients.sessions.get(id).is_none_or(|s| s.ending.is_none()) {
                 outs.send(id, line.clone());

@@ -211,7 +211,7 @@ impl Node {
     pub(crate) fn reroute_blocked(&mut self, now: Now, outs: &mut Outputs) {
         for id in self.clients.blocking.sessions() {
             let refusal = || {
-                let (session, args) = (self.clients.sessions.get(id)?, self.clients.blocking.command(id)?);
+                let (session, args) = (self.clients.sessions.get(id)?, self.clients.blocking.command(id)?.0);
                 self.misrouting(session, self.resolve(args, self.table.find(args.at(0))).ok()?, args, None)
             };
             if let Some(Verdict::Refuse(error)) = refusal() {

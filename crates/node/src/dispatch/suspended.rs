@@ -60,7 +60,11 @@ impl Node {
             }
             return;
         }
-        self.suspension_over(session, is_closed, (!discard_reply).then_some(out), held, now, outs);
+        if discard_reply {
+            out.clear();
+        }
+        self.clients.append_pushes(&mut session, &mut out, outs);
+        self.suspension_over(session, is_closed, out, held, now, outs);
     }
 
     /// Runs a slice of a script, which writes the reply at its end, or writes the reply to a `MIGRATE`. Returns
@@ -109,14 +113,14 @@ impl Node {
         &mut self,
         mut session: Box<Session>,
         is_closed: bool,
-        mut reply: Option<Vec<u8>>,
+        mut reply: Vec<u8>,
         held: Vec<(u64, Vec<u8>)>,
         now: Now,
         outs: &mut Outputs,
     ) {
         let has_changes = !self.log.effects.is_empty();
         if session.attachment.is_some() {
-            session.send(reply.take().unwrap_or_default(), outs);
+            session.send(std::mem::take(&mut reply), outs);
             self.seal_late_reply(&mut session, outs);
         }
         if has_changes {
@@ -134,8 +138,8 @@ impl Node {
                 self.end_attachments(outs);
                 outs.push(Output::Close { session: id, flush: true });
             } else {
-                if let Some(bytes) = reply {
-                    outs.send(id, bytes);
+                if !reply.is_empty() {
+                    outs.send(id, reply);
                 }
                 outs.push(Output::Resume(id));
                 self.adopt_user(id, outs);

@@ -1,7 +1,8 @@
-//! What clients need of the next primary besides the data: scripts, and the replies for proxies. Logs and snapshots contain both as
-//! the same notes.
+//! What clients need of the next primary besides the data: scripts, and the replies and subscriptions for proxies. Logs and
+//! snapshots contain them as the same notes.
 
 use crate::node::Node;
+use tanist_resp::encode_command;
 
 /// In an append-only file, discards all earlier notes. Those of a difference follow.
 pub(super) const RESET: &[u8] = b"TANIST-RESET-NOTES";
@@ -14,6 +15,33 @@ impl Node {
         }
         self.apply_script_note(note);
         self.proxied.records.apply(note, self.log.end());
+        self.proxied.subscribers.apply(note, self.log.end());
+    }
+
+    /// Returns whether a note can be appended to the log now.
+    pub(super) fn accepts_note(&self) -> bool {
+        // Without other members, a reply would wait until the append-only file works again.
+        self.pings_replicas()
+            && !self.is_loading()
+            && self.saving.reloading.is_none()
+            && (self.repl.needs_confirmation(&self.log) || !self.log.file.is_stalled())
+    }
+
+    /// Logs the subscriptions and confirmations of proxies, unless that must wait.
+    pub(crate) fn log_proxied_notes(&mut self) {
+        if self.accepts_note() {
+            let mut entries = Vec::new();
+            for note in self
+                .proxied
+                .records
+                .take_unlogged()
+                .chain(self.proxied.subscribers.take_unlogged(self.log.end()))
+            {
+                encode_command(&mut entries, &[b"PING", &note]);
+            }
+            self.log.backlog.add_checkpoint(self.log.selected_db());
+            self.log.append(&entries);
+        }
     }
 
     /// Returns the notes for a snapshot. As in Redis, a standalone node stores none.
@@ -21,13 +49,16 @@ impl Node {
         if self.repl.election.durable().identity.is_none() {
             return Vec::new();
         }
-        self.script_notes().chain(self.proxied.records.notes(self.log.end())).collect()
+        let proxied = self.proxied.records.notes(self.log.end()).into_iter();
+        self.script_notes().chain(proxied).chain(self.proxied.subscribers.notes()).collect()
     }
 
     /// Replaces all that notes have added by the notes of a snapshot.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn load_notes(&mut self, notes: &[Vec<u8>]) {
-        (self.scripting.scripts.replicated, self.proxied.records) = Default::default();
+        self.proxied.subscribers.forget_absent(&mut self.clients.pubsub);
+        (self.scripting.scripts.replicated, self.proxied.records, self.proxied.subscribers) =
+            Default::default();
         notes.iter().for_each(|note| self.apply_note(note));
     }
 }

@@ -201,6 +201,8 @@ impl Node {
         let (functions, users, ledger) =
             (self.library_codes(), self.snapshot_users(), self.snapshot_ledger());
         let stored_use = StoredUse::new(&self.config);
+        // The backlog of that replica begins here, and it may be the next primary.
+        self.proxied.seal_all();
         let source = SnapshotSource {
             covered: self.snapshot_coverage(),
             notes: self.snapshot_notes(),

@@ -1,7 +1,6 @@
 //! Passes the scripts of a primary on to its replicas and files, as notes that Redis, Valkey and earlier versions ignore.
 
 use crate::node::Node;
-use tanist_resp::encode_command;
 use tanist_scripting::Sources;
 
 /// Begins the argument of the `PING` that adds a script.
@@ -35,34 +34,32 @@ impl Node {
         };
         if is_due
             && replicated.get(sha).is_none()
-            && self.accepts_script_note()
+            && self.accepts_note()
             && let Some(note) = self.scripting.scripts.replicate(sha).map(|source| [ADD, source].concat())
         {
-            self.log_script_note(&note);
+            self.log_script_note(&note, used_in == ScriptUse::Load);
         }
     }
 
     /// Removes all scripts of this node, and on a primary those of its group.
     pub(crate) fn flush_scripts(&mut self) {
         self.scripting.scripts.flush();
-        if self.accepts_script_note() {
-            self.log_script_note(FLUSH);
+        if self.accepts_note() {
+            self.log_script_note(FLUSH, true);
         }
     }
 
-    fn accepts_script_note(&self) -> bool {
-        // Without other members, the reply would wait until the append-only file works again.
-        self.pings_replicas()
-            && !self.is_loading()
-            && self.saving.reloading.is_none()
-            && (self.repl.needs_confirmation(&self.log) || !self.log.file.is_stalled())
-    }
-
-    fn log_script_note(&mut self, note: &[u8]) {
-        if self.logs_scripts() {
-            let mut entry = Vec::new();
-            encode_command(&mut entry, &[b"PING", note]);
-            self.log.append(&entry);
+    /// PS17: the note of a command is its effect, so that the reply is recorded with it. That of a script which is about to run is
+    /// an entry of its own, unless it must follow earlier effects.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    fn log_script_note(&mut self, note: &[u8], is_effect: bool) {
+        if !self.logs_scripts() {
+            return;
+        }
+        let is_alone = !is_effect && self.log.effects.is_empty();
+        self.log.effects.add_note(note.len(), |out| out.extend_from_slice(note));
+        if is_alone {
+            self.log.commit_effects();
         }
     }
 

@@ -1,51 +1,93 @@
 //! What a node keeps so that the clients of proxies can continue on it (`docs/internals/sessions.md`).
 //!
-//! - `records`: the last replies of each session, which the log contains; `publications`: the messages in the backlog.
+//! - `records`: the unconfirmed replies of each session, and `subscribers`: its subscriptions. The log contains both.
+//! - `publications`: the messages in the backlog; `arrivals`: the order of resumed blocking commands.
 //! - `state`: the commands and modes that restore a connection.
 //!
 //! `clients::attachment` has the output of one session, and `dispatch::attached` runs its commands.
 
+mod arrivals;
 mod publications;
 mod records;
 pub(crate) mod state;
+pub(crate) mod subscribers;
 
+pub(crate) use arrivals::Arrivals;
 pub(crate) use records::{Record, Records};
 
 use crate::clients::attachment::SessionKey;
-use crate::clients::session::{Ending, Session, SessionId};
+use crate::clients::pubsub::Pubsub;
+use crate::clients::session::{Ending, Session, SessionId, Sessions};
 use publications::Publications;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use subscribers::Subscribers;
+use tanist_config::NotifyFlags;
 use tanist_types::{LogPos, Mono};
 
 /// The sessions of all proxies.
 #[derive(Debug, Default)]
 pub(crate) struct Proxied {
     pub(crate) records: Records,
+    pub(crate) subscribers: Subscribers,
     pub(crate) publications: Publications,
+    pub(crate) arrivals: Arrivals,
     /// The connection of each session that is attached to this node.
     pub(crate) attached: BTreeMap<SessionKey, SessionId>,
     /// The connections with output that no checkpoint follows yet.
     pub(crate) unsealed: Vec<SessionId>,
-    pub(crate) last_round: Round,
+    /// The connections whose write waits for a confirmation.
+    pub(crate) asking: BTreeSet<SessionId>,
+    /// The last time that idle sessions got a checkpoint. `None` until this node serves them, and when it has stopped.
+    pub(crate) last_round: Option<Round>,
 }
 
-/// The last time that idle sessions got a checkpoint, so that their positions stay recent.
-#[derive(Clone, Copy, Debug, Default)]
+/// A checkpoint for idle sessions, so that their positions stay recent.
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Round {
     pub(crate) at: Mono,
     /// The end of the log when the subscribers got one.
     pub(crate) position: LogPos,
-    /// Number of replicas that were online.
-    pub(crate) replicas: usize,
+    /// The keyspace events that were published.
+    pub(crate) events: NotifyFlags,
 }
 
 impl Proxied {
     /// Ends the attachment of a closed connection, if it has one. The log ends at `end`.
-    pub(crate) fn note_closed(&mut self, session: &Session, end: LogPos) {
+    pub(crate) fn note_closed(&mut self, session: &Session, pubsub: &mut Pubsub, end: LogPos) {
         let Some(attachment) = &session.attachment else { return };
-        self.attached.remove(&attachment.key);
-        if session.ending == Some(Ending::Now) {
+        if session.ending.is_some() {
+            self.note_ended(attachment.key, pubsub, end);
+        } else if self.attached.remove(&attachment.key).is_some() {
+            self.subscribers.note_absent(attachment.key, pubsub);
+        }
+        // A client that has not logged in must not fill the table.
+        if session.ending == Some(Ending::Now) && session.authenticated {
             self.records.close(attachment.key, end);
         }
+    }
+
+    /// Ends the attachment of a session that is not expected to resume.
+    pub(crate) fn note_ended(&mut self, key: SessionKey, pubsub: &mut Pubsub, end: LogPos) {
+        if self.attached.remove(&key).is_some() {
+            self.subscribers.end_all(key, |_| false, pubsub, end);
+        }
+    }
+
+    /// Records that this node serves no sessions from now on. Returns their connections.
+    pub(crate) fn stop(&mut self, pubsub: &mut Pubsub) -> impl Iterator<Item = SessionId> + use<> {
+        (self.publications, self.arrivals, self.last_round) = Default::default();
+        self.subscribers.forget_absent(pubsub);
+        std::mem::take(&mut self.attached).into_values()
+    }
+
+    /// Gives all sessions a checkpoint at the end of this step.
+    pub(crate) fn seal_all(&mut self) {
+        self.unsealed.extend(self.attached.values());
+    }
+
+    /// Returns the memory of all replies that are kept, in bytes.
+    pub(crate) fn memory(&self, sessions: &Sessions) -> usize {
+        let attachments = self.attached.values().filter_map(|id| sessions.get(*id)?.attachment.as_ref());
+        self.records.memory() + attachments.map(|attachment| attachment.memory()).sum::<usize>()
     }
 }

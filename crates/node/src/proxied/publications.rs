@@ -10,7 +10,7 @@ use tanist_types::LogPos;
 /// A message in the log.
 #[derive(Debug)]
 pub(crate) struct Publication {
-    position: LogPos,
+    pub(crate) position: LogPos,
     pub(crate) is_for_shard: bool,
     pub(crate) channel: Box<[u8]>,
     pub(crate) payload: Box<[u8]>,
@@ -25,6 +25,10 @@ pub(crate) struct Publications {
 
 impl Publications {
     /// Returns the messages from a position on, unless the backlog lacks some.
+    ///
+    /// PS11: the position comes from a client, so it only selects messages. They are read from the beginning of an entry, because
+    /// a value can look like one.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn since(
         &mut self,
         from: LogPos,
@@ -38,8 +42,9 @@ impl Publications {
         self.all.extend(read(self.covered.end..end, backlog, table)?);
         self.covered.end = end;
         if from < self.covered.start {
-            self.all.splice(..0, read(from..self.covered.start, backlog, table)?);
-            self.covered.start = from;
+            let start = backlog.entry_up_to(from)?;
+            self.all.splice(..0, read(start..self.covered.start, backlog, table)?);
+            self.covered.start = start;
         }
         Some(&self.all[self.all.partition_point(|publication| publication.position < from)..])
     }

@@ -1,12 +1,14 @@
 //! The replies that a proxy may not have received. Each write of its clients logs them in its own entry, so a node that has the
 //! write has its reply.
 //!
+//! PS15: a confirmation frees them, and a record without bytes passes it on to the other nodes.
+//!
 //! A node forgets old records by itself. PS5: it then raises its horizon, so that a missing record is never taken for a command
 //! that has not run.
 
-use crate::clients::attachment::SessionKey;
+use crate::clients::attachment::{MAX_UNCONFIRMED, SessionKey};
 use hashbrown::HashMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 use tanist_protocol::session::{Rejection, Resume};
 use tanist_types::{LogPos, Mono};
@@ -16,9 +18,11 @@ const RECORD: &[u8] = b"TANIST-R:";
 const HORIZON: &[u8] = b"TANIST-HORIZON:";
 /// Records are kept for one to two times this long. A proxy gives up after half of it.
 const RETENTION: Duration = Duration::from_secs(60);
-/// Maximum memory in bytes for one session, and for all.
-const MAX_SESSION: usize = 4 << 20;
+/// Maximum number of bytes that a session keeps besides its last record.
+const MAX_EARLIER: u64 = 2 * MAX_UNCONFIRMED;
+/// Maximum memory in bytes for the replies of all sessions.
 const MAX_MEMORY: usize = 64 << 20;
+const MAX_SESSIONS: usize = 1 << 20;
 
 /// The part of a session's stream that ends with the reply to a write.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -86,6 +90,8 @@ pub(crate) struct Records {
     horizon: Option<LogPos>,
     /// At this time, the records up to this position are removed.
     next_expiry: (Mono, LogPos),
+    /// The sessions whose last confirmation is not in the log yet.
+    released: BTreeSet<SessionKey>,
 }
 
 impl Records {
@@ -109,16 +115,57 @@ impl Records {
         self.allocated -= stored.bytes.capacity();
         let is_adjacent = stored.end == record.end - record.bytes.len() as u64;
         let unconfirmed = if is_adjacent { stored.end.saturating_sub(record.confirmed) } else { 0 };
-        let kept = unconfirmed.min(MAX_SESSION.saturating_sub(record.bytes.len()) as u64) as usize;
+        let kept = unconfirmed.min(MAX_EARLIER) as usize;
         stored.bytes.drain(..stored.bytes.len().saturating_sub(kept));
         stored.bytes.extend(record.bytes);
-        stored.bytes.shrink_to((4 * stored.bytes.len()).max(1024));
+        let length = stored.bytes.len();
+        stored.bytes.shrink_to(if length == 0 { 0 } else { (2 * length).max(256) });
         (stored.position, stored.end) = (record.position, record.end);
         self.allocated += stored.bytes.capacity();
-        while self.memory() > MAX_MEMORY {
+        if self.allocated > MAX_MEMORY {
+            self.drop_largest();
+        }
+        if self.sessions.len() > MAX_SESSIONS {
             let mut positions: Vec<LogPos> = self.sessions.values().map(|stored| stored.position).collect();
             self.forget(*positions.select_nth_unstable(self.sessions.len() / 4).1);
         }
+    }
+
+    /// PS16: frees a quarter of the memory. The sessions keep their positions, so only those lose that have caused the shortage.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    fn drop_largest(&mut self) {
+        let mut all = Vec::from_iter(self.sessions.iter_mut().filter(|(_, stored)| !stored.bytes.is_empty()));
+        all.sort_unstable_by_key(|(key, stored)| (stored.bytes.capacity(), **key));
+        while self.allocated > MAX_MEMORY / 4 * 3
+            && let Some((_, stored)) = all.pop()
+        {
+            self.allocated -= std::mem::take(&mut stored.bytes).capacity();
+        }
+    }
+
+    /// Frees the replies of a session of which the proxy has `received` so many bytes.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(crate) fn release(&mut self, key: SessionKey, received: u64) {
+        let Some(Stored { position, end, bytes }) = self.sessions.get(&key) else { return };
+        if end.saturating_sub(received) < bytes.len() as u64 {
+            self.add(Record { key, position: *position, confirmed: received, end: *end, bytes: &[] });
+            self.released.insert(key);
+        }
+    }
+
+    #[inline]
+    pub(crate) fn has_unlogged(&self) -> bool {
+        !self.released.is_empty()
+    }
+
+    /// Returns the notes with which other nodes free the same replies.
+    pub(crate) fn take_unlogged(&mut self) -> impl Iterator<Item = Vec<u8>> {
+        std::mem::take(&mut self.released).into_iter().filter_map(|key| {
+            let Stored { position, end, bytes } = self.sessions.get(&key)?;
+            let (confirmed, mut note) = (end - bytes.len() as u64, Vec::new());
+            Record { key, position: *position, confirmed, end: *end, bytes: &[] }.put(&mut note);
+            Some(note)
+        })
     }
 
     /// Keeps a session from being resumed on this node.
@@ -140,14 +187,15 @@ impl Records {
         Ok(stored.bytes.range(first.ok_or(Rejection::UnknownOutcome)? as usize..).copied().collect())
     }
 
-    /// Removes old records. The log ends at `end`. The simulator divides their lifetime by `scale`.
-    pub(crate) fn expire(&mut self, end: LogPos, now: Mono, scale: usize) {
+    /// Removes old records. The log ends at `end`. The simulator divides their lifetime by `scale`. Returns the position
+    /// up to which it has removed them, if that was due.
+    pub(crate) fn expire(&mut self, end: LogPos, now: Mono, scale: usize) -> Option<LogPos> {
         // Only a log that has begun anew ends before its horizon.
         self.horizon = Some(self.horizon.map_or(end, |horizon| horizon.min(end)));
-        if now >= self.next_expiry.0 {
-            self.forget(self.next_expiry.1);
-            self.next_expiry = (now + RETENTION / scale as u32, end);
-        }
+        let up_to = (now >= self.next_expiry.0).then_some(self.next_expiry.1)?;
+        self.forget(up_to);
+        self.next_expiry = (now + RETENTION / scale as u32, end);
+        Some(up_to)
     }
 
     fn forget(&mut self, up_to: LogPos) {
@@ -222,11 +270,26 @@ mod tests {
     }
 
     #[test]
-    fn oldest_records_are_removed_at_the_memory_limit() {
+    fn memory_limit_takes_the_largest_replies_and_affects_no_other_session() {
         let (mut records, reply) = (Records::default(), vec![b'x'; 1 << 20]);
         records.begin_at(LogPos::ZERO);
+        records.add(record(0, 1, 0, 1, b"a"));
         (1..=100).for_each(|key| records.add(record(key, key.into(), 0, 1 << 20, &reply)));
-        assert!(records.memory() <= MAX_MEMORY);
-        assert_eq!([1, 100].map(|key| missed(&records, key, 0, 0).is_some()), [false, true]);
+        assert!(records.allocated <= MAX_MEMORY);
+        assert!((1..=100).any(|key| missed(&records, key, 0, 0).is_none()));
+        assert_eq!([0, 200].map(|key| missed(&records, key, 0, 0).unwrap()), ["a", ""]);
+    }
+
+    #[test]
+    fn confirmation_frees_replies_on_all_nodes() {
+        let [mut primary, mut replica] = [(); 2].map(|()| Records::default());
+        [&mut primary, &mut replica].into_iter().for_each(|node| node.add(record(1, 10, 0, 5, b"abcde")));
+        for (received, rest) in [(2, "cde"), (9, "")] {
+            primary.release(SessionKey([1; 16]), received);
+            primary.take_unlogged().for_each(|note| replica.apply(&note, LogPos(20)));
+            assert_eq!(replica.notes(LogPos(20))[1][Record::HEAD..], *rest.as_bytes());
+            assert_eq!(missed(&replica, 1, received, 0).unwrap(), rest);
+        }
+        assert_eq!((primary.allocated, replica.allocated), (0, 0));
     }
 }

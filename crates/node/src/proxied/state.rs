@@ -4,7 +4,8 @@
 use crate::clients::attachment::Stage;
 use crate::clients::session::{ReplyMode, Session};
 use crate::clients::tracking::{Mode, Tracking};
-use crate::command::Command;
+use crate::command::{Command, Family, Flags};
+use crate::proxied::subscribers::Topic;
 use tanist_protocol::session::Frame;
 use tanist_resp::{Args, encode_command};
 
@@ -13,14 +14,17 @@ const WATCHES: u8 = 4;
 const ABORTED: u8 = 8;
 const CACHING: u8 = 16;
 pub(crate) const AUTHENTICATED: u8 = 32;
+/// The node has published keyspace events.
+pub(crate) const EVENTS: u8 = 64;
 const REPLY_MODES: [ReplyMode; 4] = [ReplyMode::On, ReplyMode::Off, ReplyMode::SkipNext, ReplyMode::Skip];
 
 /// Returns the modes for a checkpoint.
 #[inline]
-pub(crate) fn modes(session: &Session) -> u8 {
+pub(crate) fn modes(session: &Session, has_events: bool) -> u8 {
     let bit = |bit: u8, is_set: bool| if is_set { bit } else { 0 };
     REPLY_MODES.iter().position(|mode| *mode == session.reply_mode).unwrap_or(0) as u8
         | bit(WATCHES, session.watched_key_changed || !session.watched.is_empty())
+        | bit(EVENTS, has_events)
         | bit(AUTHENTICATED, session.authenticated)
         | bit(ABORTED, session.multi.as_ref().is_some_and(|multi| multi.aborted))
         | bit(CACHING, session.tracking.as_ref().is_some_and(|tracking| tracking.caching))
@@ -95,29 +99,38 @@ fn tracking_command<'a>(client: &'a [u8], tracking: &'a Tracking) -> Vec<&'a [u8
     words
 }
 
-/// Reports a subscription of some `kind`, with the name of the command that has made it, or its end.
-pub(crate) fn note_subscription(session: &mut Session, kind: u8, name: &[u8], command: Option<&[u8]>) {
-    if session.attachment.is_some() {
-        // These keys are the last ones, because a subscriber cannot run the other commands.
-        let key = [&[b'~', kind], name].concat();
-        report(session, &key, &command.map_or(Vec::new(), |command| vec![command, name]));
+/// Reports a subscription with the name of the command that has made it, or its end.
+pub(crate) fn note_subscription(session: &mut Session, (kind, name): Topic<'_>, command: Option<&[u8]>) {
+    // These keys are the last ones, because a subscriber cannot run the other commands.
+    let key = [&[b'~', kind as u8], name].concat();
+    report(session, &key, &command.map_or(Vec::new(), |command| vec![command, name]));
+}
+
+/// PS13: returns whether a reply may contain a secret: a setting, a user, a new password, the arguments of another client, or
+/// those of a login that has failed. Without a `command`, it is the error for an unknown one, which repeats the arguments too.
+#[inline]
+pub(crate) fn is_confidential(command: Option<&Command>, reply: &[u8]) -> bool {
+    let Some(command) = command else { return true };
+    let is_acl = || command.family == Family::Server && command.full_name.starts_with("acl|");
+    match reply.first() {
+        Some(b'+' | b':') => false,
+        Some(b'-') if command.flags.has(Flags::NO_AUTH) => true,
+        _ => command.flags.has(Flags::ADMIN) || is_acl(),
     }
 }
 
-/// Returns whether a session has subscribed to messages that a node creates itself, so that no log contains them. These are
-/// invalidations, and keyspace events if the node `has_events`.
+/// PS19: returns whether a session has subscribed to messages that a node creates itself, so that no log contains them. These are
+/// invalidations, and keyspace events. A pattern such as `*` counts only if this node or the last one `has_events`.
 pub(crate) fn needs_unlogged_messages(session: &Session, has_events: bool) -> bool {
     const PREFIXES: [&[u8]; 2] = [b"__key", b"__subkey"];
     let is_event = |name: &[u8]| PREFIXES.iter().any(|prefix| name.starts_with(prefix));
     let may_match = |pattern: &[u8]| {
         let literal = pattern.split(|byte| b"*?[\\".contains(byte)).next().unwrap_or_default();
-        is_event(literal) || PREFIXES.iter().any(|prefix| prefix.starts_with(literal))
+        is_event(literal) || has_events && PREFIXES.iter().any(|prefix| prefix.starts_with(literal))
     };
-    let wants_events = || {
-        session.channels.iter().any(|name| is_event(name))
-            || session.patterns.iter().any(|name| may_match(name))
-    };
-    session.channels.contains(crate::clients::tracking::CHANNEL) || has_events && wants_events()
+    session.channels.contains(crate::clients::tracking::CHANNEL)
+        || session.channels.iter().any(|name| is_event(name))
+        || session.patterns.iter().any(|name| may_match(name))
 }
 
 fn report(session: &mut Session, key: &[u8], words: &[&[u8]]) {

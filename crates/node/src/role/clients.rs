@@ -25,8 +25,7 @@ impl Node {
 
     /// PS3: closes the connections of all proxies, which continue on the next primary.
     pub(crate) fn end_attachments(&mut self, outs: &mut Outputs) {
-        self.proxied.publications = Default::default();
-        for session in std::mem::take(&mut self.proxied.attached).into_values() {
+        for session in self.proxied.stop(&mut self.clients.pubsub) {
             self.close_now(session, outs);
         }
     }

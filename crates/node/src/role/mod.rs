@@ -162,6 +162,7 @@ impl Node {
             self.restart_file(now, outs);
         }
 
+        self.proxied.subscribers.note_promoted(self.log.lineage.current().start..self.log.end(), now.mono);
         let id = draw_id(&mut self.rng);
         self.log.begin_segment(id, epoch);
         self.log.backlog.activate();

@@ -4,7 +4,7 @@ use super::Outcome;
 use crate::buffer::Buffer;
 use crate::outbox::Outbox;
 use std::cell::{Cell, RefCell};
-use std::task::{Context, Waker};
+use std::task::{Context, Poll, Waker};
 use tanist_node::MIN_SHARED;
 use tanist_resp::Inserts;
 
@@ -67,6 +67,16 @@ impl Handle {
     pub(crate) fn close(&self, flush: bool) {
         self.request_close(if flush { Closing::Flush } else { Closing::Now });
         self.wake();
+    }
+
+    /// Returns when the node closes a connection that another thread serves.
+    pub(crate) async fn closed(&self) {
+        let poll = |cx: &mut Context<'_>| {
+            self.clear_notified();
+            self.register_waker(cx);
+            if self.closing.get() == Closing::No { Poll::Pending } else { Poll::Ready(()) }
+        };
+        std::future::poll_fn(poll).await;
     }
 
     /// Resumes the suspended batch.

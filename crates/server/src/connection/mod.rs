@@ -68,6 +68,8 @@ pub(crate) enum Successor {
     Debugger,
     /// The thread for heartbeats, as soon as no input and no output waits here.
     Heartbeats,
+    /// The thread for `TANIST WATCH`, likewise.
+    Watchers,
 }
 
 /// Input that has been read and not executed yet.
@@ -107,7 +109,10 @@ impl Future for Connection {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Successor>> {
         match self.advance(cx) {
-            Ok(()) if self.successor == Some(Successor::Heartbeats) && self.is_at_rest() => {
+            Ok(())
+                if matches!(self.successor, Some(Successor::Heartbeats | Successor::Watchers))
+                    && self.is_at_rest() =>
+            {
                 Poll::Ready(self.successor)
             }
             Ok(()) => {
@@ -500,6 +505,7 @@ impl Connection {
             }
             // If the node holds the reply, the next heartbeat moves the connection.
             Some(Successor::Heartbeats) => *successor = (out.len() > begin).then_some(Successor::Heartbeats),
+            Some(Successor::Watchers) => *successor = Some(Successor::Watchers),
         }
         if !inserts.is_empty() {
             output.take_replies(out, &inserts);

@@ -530,9 +530,16 @@ impl NodeProcess {
             }
             while !self.outs.is_empty() {
                 let mut taken = std::mem::replace(&mut self.outs, std::mem::take(&mut self.spare));
-                for output in taken.drain() {
-                    self.perform_one(output, ctx);
+                let mut outputs = taken.drain();
+                while let Some(output) = outputs.next() {
+                    // The real shell also delivers the output of a step before the replies of a batch that it has resumed.
+                    let is_overtaking = |later: &Output| matches!((&output, later), (Output::Resume(id), Output::Send { session, .. }) if id == session);
+                    match outputs.as_slice().iter().any(is_overtaking) {
+                        true => self.outs.push(output),
+                        false => self.perform_one(output, ctx),
+                    }
                 }
+                drop(outputs);
                 self.spare = taken;
             }
             let Ok(threads) = &mut self.threads else { return };

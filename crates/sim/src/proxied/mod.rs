@@ -14,7 +14,7 @@ use application::{Application, CONNECTIONS, SUBSCRIBER};
 use std::time::Duration;
 use tanist_protocol::Address;
 use tanist_protocol::session::{Rejection, Token};
-use tanist_proxy_core::{End, Interruption, Route, Session, View};
+use tanist_proxy_core::{End, Interruption, Route, Session, Suspects, View};
 use tanist_resp::{Decoder, Value};
 use tanist_types::Mono;
 
@@ -39,6 +39,10 @@ pub(crate) fn plan(plan: &mut Plan) {
     }
 }
 
+fn sentinel(index: usize) -> Address {
+    Address { host: HostId::sentinel(index).address(), port: SENTINEL_PORT }
+}
+
 /// A session with its connection to a node.
 struct Upstream {
     session: Session,
@@ -54,6 +58,8 @@ pub(crate) struct ProxyProcess {
     application: Application,
     upstreams: Vec<Upstream>,
     route: Route,
+    /// The connection for confirmations, and when the last ones were sent if they have no reply yet.
+    link: Option<(ConnId, Option<Mono>)>,
     /// The connection to each sentinel.
     sentinels: Vec<Option<(ConnId, Decoder)>>,
     may_be_closed: bool,
@@ -69,7 +75,8 @@ impl ProxyProcess {
         ProxyProcess {
             application: Application::new(String::new()),
             upstreams: Vec::new(),
-            route: Route::new(plan.sentinels),
+            link: None,
+            route: Route::new((0..plan.sentinels).map(sentinel)),
             sentinels: (0..plan.sentinels).map(|_| None).collect(),
             may_be_closed: !plan.settings.commits || plan.scale > 1,
             think: plan.work.think,
@@ -106,8 +113,11 @@ impl ProxyProcess {
             (ProcessEvent::Lost { .. }, Some(index), _) => self.interrupt(index, Interruption::Lost, ctx),
             (ProcessEvent::Data { bytes, .. }, _, Some(index)) => self.sentinel_sent(index, &bytes, ctx),
             (ProcessEvent::Lost { .. }, _, Some(index)) => self.sentinels[index] = None,
+            (ProcessEvent::Lost { conn, .. }, ..) => _ = self.link.take_if(|link| link.0 == conn),
+            (ProcessEvent::Data { .. }, ..) => self.link.iter_mut().for_each(|link| link.1 = None),
             _ => {}
         }
+        self.confirm(ctx);
         for Upstream { session, conn, retry_at, active_at, .. } in &mut self.upstreams {
             if let Some(conn) = conn {
                 ctx.send(*conn, Side::Opener, session.for_node().to_vec());
@@ -117,6 +127,24 @@ impl ProxyProcess {
                 *conn = self.route.primary().map(|primary| ctx.dial(&primary.host, primary.port));
             }
         }
+    }
+
+    fn confirm(&mut self, ctx: &mut Ctx<'_>) {
+        let (now, mut bytes) = (ctx.now.mono, Vec::new());
+        for Upstream { session, .. } in &mut self.upstreams {
+            if session.confirmation_due().is_some_and(|due| due <= now) {
+                session.take_confirmation().put(&mut bytes);
+            }
+        }
+        let Some(primary) = self.route.primary().filter(|_| !bytes.is_empty()) else { return };
+        if let Some((conn, _)) =
+            self.link.take_if(|link| link.1.is_some_and(|sent| now.since(sent) > KEEPALIVE))
+        {
+            ctx.close(conn, Side::Opener);
+        }
+        let (conn, sent) = self.link.get_or_insert_with(|| (ctx.dial(&primary.host, primary.port), None));
+        sent.get_or_insert(now);
+        ctx.send(*conn, Side::Opener, bytes);
     }
 
     fn restart(&mut self, ctx: &mut Ctx<'_>) {
@@ -171,7 +199,7 @@ impl ProxyProcess {
         // Sometimes the connection breaks within these bytes, and the host has no network for a while.
         let breaks = !self.stopped && ctx.rng.chance(1, 60);
         let count = if breaks { ctx.rng.below(bytes.len() as u64) as usize } else { bytes.len() };
-        let result = own.session.node_sent(&bytes[..count], ctx.now.mono);
+        let result = own.session.node_sent(&bytes[..count], &Suspects::default(), ctx.now.mono);
         match self.application.receive(index, own.session.for_client()) {
             Ok(replies) => ctx.oracle.tally.done += replies,
             Err(what) => {
@@ -198,7 +226,8 @@ impl ProxyProcess {
         ctx.log_event(format_args!("connection {index} ends: {end:?}"));
         // A node that has just restarted or copied all data has no backlog with earlier messages.
         let lacks_messages = index == SUBSCRIBER && end == End::Broken(Rejection::LostState);
-        if !self.may_be_closed && !lacks_messages {
+        // The proxy cannot tell two failures in a row from a request that causes them.
+        if !self.may_be_closed && !lacks_messages && end != End::FatalRequest {
             ctx.oracle.fail(format!("W40: the proxy has closed connection {index} of {}: {end:?}", ctx.me));
         }
         ctx.oracle.tally.unknown += 1;
@@ -217,11 +246,12 @@ impl ProxyProcess {
                 primary: field("ip").map(|host| Address { host: host.into(), port: NODE_PORT }),
                 group: field("group-id").and_then(|id| id.parse().ok()),
                 epoch: field("config-epoch").and_then(|epoch| epoch.parse().ok()).unwrap_or_default(),
-                replacing: None,
+                ..View::default()
             };
-            self.route.report(index, view);
+            self.route.report(&sentinel(index), view);
         }
         if self.route.primary() != before.as_ref() {
+            self.link.take().into_iter().for_each(|(conn, _)| ctx.close(conn, Side::Opener));
             (0..CONNECTIONS).for_each(|index| self.interrupt(index, Interruption::Lost, ctx));
         }
     }

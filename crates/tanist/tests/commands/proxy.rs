@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
 
 use tanist_admin::client::Client;
-use tanist_lab::process::{Process, Signal};
+use tanist_lab::process::{Identity, Process, Signal};
 use tanist_lab::{TIMEOUT, ports, wait_until};
 
 use crate::support::{GroupDir, call, command, connect, json_of, text};
@@ -107,4 +107,43 @@ fn input_of_any_size_and_form_gets_the_replies_of_the_node() {
         });
         assert!(proxied == direct && !direct.is_empty(), "{request:.40}: {proxied:.40}");
     }
+}
+
+#[test]
+fn proxy_follows_a_failover_after_its_only_given_sentinel_is_gone() {
+    let group = GroupDir::started("proxy-sentinels", PATIENT);
+    let (proxy, [port, _, metrics]) = start(&group);
+    wait_until("the proxy knows all sentinels", || {
+        page(metrics, "/metrics").contains("tanist_proxy_sentinels 3")
+    });
+    let mut client = connect(port);
+    assert_eq!(client.call_line("INCR n").unwrap(), "1");
+    for member in [group.sentinel_port, group.port] {
+        let pid = connect(member).info("server").unwrap()["process_id"].parse().unwrap();
+        Identity::of(pid).unwrap().kill();
+    }
+    assert_eq!(client.call_line("INCR n").unwrap(), "2");
+    assert!(
+        proxy.log().contains("it refuses connections") && !proxy.log().contains("os error"),
+        "{}",
+        proxy.log()
+    );
+}
+
+#[test]
+fn large_reads_before_a_write_stay_out_of_the_log() {
+    let group = GroupDir::started("proxy-pipelines", PATIENT);
+    let (_proxy, [port, ..]) = start(&group);
+    wait_until("the proxy serves", || call(port, "INFO clients").contains("tanist_proxied_clients:1"));
+    let (mut client, mut node) = (connect(port), connect(group.port));
+    let mut log_end = || node.info("replication").unwrap()["master_repl_offset"].parse::<u64>().unwrap();
+    client.call_line("SETRANGE page 50000 x").unwrap();
+    let before = log_end();
+    for _ in 0..40 {
+        (0..19).for_each(|_| client.queue(&[b"GET", b"page"]));
+        client.queue(&[b"INCR", b"n"]);
+        client.complete(20).unwrap();
+    }
+    assert_eq!(client.call_line("GET n").unwrap(), "40");
+    assert!(log_end() - before < 200_000, "38 MB were read");
 }

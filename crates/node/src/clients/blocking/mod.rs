@@ -34,11 +34,12 @@ pub(crate) use tanist_commands::blocking::{Wait, WaitedType};
 
 use crate::clients::session::{Session, SessionId, Waiting};
 use hashbrown::HashMap;
-use queues::{EntryId, QueueId, Queues};
+use queues::{QueueId, Queues};
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
+use tanist_protocol::session::Place;
 use tanist_resp::{Args, OwnedArgs};
-use tanist_types::{DbIndex, Mono};
+use tanist_types::{DbIndex, LogPos, Mono};
 
 /// A session blocked on keys.
 #[derive(Debug)]
@@ -46,7 +47,8 @@ struct Waiter {
     wait: Wait,
     /// The command to run again; `None` while it runs.
     args: Option<OwnedArgs>,
-    entries: Vec<EntryId>,
+    place: Place,
+    queues: Vec<QueueId>,
     cost: Option<Cost>,
 }
 
@@ -58,6 +60,7 @@ type Cost = (Duration, OwnedArgs);
 pub(crate) struct Blocking {
     queues: Queues,
     waiters: HashMap<SessionId, Waiter>,
+    last_place: Place,
     deadlines: BTreeSet<(Mono, SessionId)>,
     /// The times at which commands run again although no key has changed.
     retries: BTreeSet<(Mono, SessionId)>,
@@ -125,10 +128,18 @@ impl Blocking {
         }
     }
 
+    /// Returns the place after all others, while the log ends at `end`.
+    pub(crate) fn next_place(&mut self, end: LogPos) -> Place {
+        // The log may have been replaced by a shorter one.
+        let position = if self.has_waiters() { self.last_place.position.max(end) } else { end };
+        self.last_place = Place { position, number: self.last_place.number + 1 };
+        self.last_place
+    }
+
     /// Adds a session, or keeps it blocked if it is in here already. Returns its deadline.
     pub(crate) fn wait<'k>(
         &mut self,
-        (id, db): (SessionId, DbIndex),
+        (id, db, place): (SessionId, DbIndex, Place),
         args: Args<'_, '_>,
         keys: impl IntoIterator<Item = &'k [u8]>,
         wait: Wait,
@@ -142,10 +153,11 @@ impl Blocking {
         if let Some(waiter) = self.waiters.get(&id) {
             return waiter.wait.until;
         }
-        let join = |key| self.queues.join(db, key, id, wait.wake_on_delete);
-        let entries = keys.into_iter().filter_map(join).collect();
+        let join = |key| self.queues.join(db, key, (place, id), wait.wake_on_delete);
+        let queues = keys.into_iter().filter_map(join).collect();
         self.deadlines.extend(wait.until.map(|at| (at, id)));
-        self.waiters.insert(id, Waiter { wait, args: Some(OwnedArgs::new(&args)), entries, cost: None });
+        self.waiters
+            .insert(id, Waiter { wait, args: Some(OwnedArgs::new(&args)), place, queues, cost: None });
         wait.until
     }
 
@@ -167,8 +179,8 @@ impl Blocking {
     /// Removes a session. Returns whether it was blocked on keys.
     pub(crate) fn forget(&mut self, id: SessionId) -> bool {
         let Some(waiter) = self.waiters.remove(&id) else { return false };
-        for entry in waiter.entries {
-            self.queues.leave(entry);
+        for queue in waiter.queues {
+            self.queues.leave(queue, (waiter.place, id));
         }
         if let Some(at) = waiter.wait.until {
             self.deadlines.remove(&(at, id));

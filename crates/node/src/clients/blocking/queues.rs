@@ -1,11 +1,13 @@
 //! One queue of blocked sessions per key, in the order in which they blocked.
 //!
-//! Queues and their entries are stored in slabs and refer to each other by index, so that a session leaves a
-//! queue in constant time and each key is stored once.
+//! Queues are stored in a slab, and waiters refer to them by index, so that each key is stored once.
 
 use crate::clients::session::SessionId;
 use hashbrown::{DefaultHashBuilder, HashTable};
+use std::collections::BTreeMap;
 use std::hash::BuildHasher;
+use std::ops::Bound::{Excluded, Unbounded};
+use tanist_protocol::session::Place;
 use tanist_types::DbIndex;
 
 /// Vector with stable indexes that reuses the indexes of removed values.
@@ -58,29 +60,19 @@ impl<T> Slab<T> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct QueueId(u32);
 
-/// Index of an entry in a queue.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct EntryId(u32);
+/// A session in a queue. A resumed one brings its place from an earlier primary, so it need not be the last.
+pub(super) type Entry = (Place, SessionId);
 
 #[derive(Debug)]
 struct Queue {
     db: DbIndex,
     key: Box<[u8]>,
-    first: EntryId,
-    last: EntryId,
-    /// Number of entries that also wait for the deletion of the key.
+    /// Whether each also waits for the deletion of the key.
+    entries: BTreeMap<Entry, bool>,
+    /// Number of those that do.
     wants_delete: usize,
     /// Whether the queue is in the list of ready keys.
     ready: bool,
-}
-
-#[derive(Debug)]
-struct QueueEntry {
-    session: SessionId,
-    queue: QueueId,
-    wake_on_delete: bool,
-    before: Option<EntryId>,
-    after: Option<EntryId>,
 }
 
 #[derive(Debug, Default)]
@@ -88,7 +80,6 @@ pub(super) struct Queues {
     hasher: DefaultHashBuilder,
     by_key: HashTable<u32>,
     queues: Slab<Queue>,
-    entries: Slab<QueueEntry>,
     /// Number of queues with entries that also wait for the deletion of the key.
     wake_on_delete: usize,
 }
@@ -114,45 +105,22 @@ impl Queues {
         self.by_key.find(self.hash(db, key), is).copied().map(QueueId)
     }
 
-    /// Appends a session to the key's queue. Returns `None` if it is already the last one there: the command
-    /// named the key twice.
+    /// Adds a session to the key's queue. Returns `None` if it is there already: the command named the key twice.
     pub(super) fn join(
         &mut self,
         db: DbIndex,
         key: &[u8],
-        session: SessionId,
+        entry: Entry,
         wake_on_delete: bool,
-    ) -> Option<EntryId> {
-        let found = self.find(db, key);
-        let last = found.and_then(|id| self.queues.get(id.0)).map(|queue| queue.last);
-        if last.and_then(|id| self.entries.get(id.0)).is_some_and(|entry| entry.session == session) {
+    ) -> Option<QueueId> {
+        let new = || Queue { db, key: key.into(), entries: BTreeMap::new(), wants_delete: 0, ready: false };
+        let id = self.find(db, key).unwrap_or_else(|| self.add(new()));
+        let queue = self.queues.get_mut(id.0)?;
+        if queue.entries.insert(entry, wake_on_delete).is_some() {
             return None;
         }
-        // The queue may not exist yet; the entry is linked to it below.
-        let id = EntryId(self.entries.add(QueueEntry {
-            session,
-            queue: QueueId(0),
-            wake_on_delete,
-            before: last,
-            after: None,
-        }));
-        let queue = match found {
-            Some(queue) => queue,
-            None => {
-                self.add(Queue { db, key: key.into(), first: id, last: id, wants_delete: 0, ready: false })
-            }
-        };
-        if let Some(last) = last.and_then(|id| self.entries.get_mut(id.0)) {
-            last.after = Some(id);
-        }
-        if let Some(entry) = self.entries.get_mut(id.0) {
-            entry.queue = queue;
-        }
-        if let Some(queue) = self.queues.get_mut(queue.0) {
-            queue.last = id;
-            self.wake_on_delete += usize::from(wake_on_delete && queue.wants_delete == 0);
-            queue.wants_delete += usize::from(wake_on_delete);
-        }
+        self.wake_on_delete += usize::from(wake_on_delete && queue.wants_delete == 0);
+        queue.wants_delete += usize::from(wake_on_delete);
         Some(id)
     }
 
@@ -167,22 +135,13 @@ impl Queues {
     }
 
     /// Removes an entry, and its queue if it was the last one.
-    pub(super) fn leave(&mut self, id: EntryId) {
-        let Some(entry) = self.entries.take(id.0) else { return };
-        if let Some(before) = entry.before.and_then(|id| self.entries.get_mut(id.0)) {
-            before.after = entry.after;
-        }
-        if let Some(after) = entry.after.and_then(|id| self.entries.get_mut(id.0)) {
-            after.before = entry.before;
-        }
-        let Some(queue) = self.queues.get_mut(entry.queue.0) else { return };
-        queue.wants_delete -= usize::from(entry.wake_on_delete);
-        self.wake_on_delete -= usize::from(entry.wake_on_delete && queue.wants_delete == 0);
-        match (entry.before, entry.after) {
-            (None, None) => self.remove(entry.queue),
-            (None, Some(after)) => queue.first = after,
-            (Some(before), None) => queue.last = before,
-            (Some(_), Some(_)) => {}
+    pub(super) fn leave(&mut self, id: QueueId, entry: Entry) {
+        let Some(queue) = self.queues.get_mut(id.0) else { return };
+        let Some(wake_on_delete) = queue.entries.remove(&entry) else { return };
+        queue.wants_delete -= usize::from(wake_on_delete);
+        self.wake_on_delete -= usize::from(wake_on_delete && queue.wants_delete == 0);
+        if queue.entries.is_empty() {
+            self.remove(id);
         }
     }
 
@@ -194,24 +153,10 @@ impl Queues {
         }
     }
 
-    /// Returns the first entry of a queue.
-    pub(super) fn first(&self, id: QueueId) -> Option<EntryId> {
-        Some(self.queues.get(id.0)?.first)
-    }
-
-    /// Returns the next entry of a queue.
-    pub(super) fn after(&self, id: EntryId) -> Option<EntryId> {
-        self.entries.get(id.0)?.after
-    }
-
-    /// Returns the session of an entry.
-    pub(super) fn session(&self, id: EntryId) -> Option<SessionId> {
-        Some(self.entries.get(id.0)?.session)
-    }
-
-    /// Returns the queue that an entry is in.
-    pub(super) fn queue_of(&self, id: EntryId) -> Option<QueueId> {
-        Some(self.entries.get(id.0)?.queue)
+    /// Returns the entry of a queue that follows `last`, or its first one.
+    pub(super) fn next(&self, id: QueueId, last: Option<Entry>) -> Option<Entry> {
+        let mut later = self.queues.get(id.0)?.entries.range((last.map_or(Unbounded, Excluded), Unbounded));
+        later.next().map(|(entry, _)| *entry)
     }
 
     /// Returns the key of a queue.
@@ -241,35 +186,33 @@ impl Queues {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeMap;
     use tanist_types::Rng;
 
     fn waiting(queues: &Queues, db: DbIndex, key: &[u8]) -> Vec<u64> {
-        let mut at = queues.find(db, key).and_then(|id| queues.first(id));
-        let mut found = Vec::new();
-        while let Some(entry) = at {
-            found.extend(queues.session(entry).map(|s| s.0));
-            at = queues.after(entry);
-        }
-        found
+        let next = |last| queues.next(queues.find(db, key)?, last);
+        std::iter::successors(next(None), |last| next(Some(*last))).map(|(_, session)| session.0).collect()
+    }
+
+    fn entry(session: u64) -> Entry {
+        (Place { number: session, ..Place::default() }, SessionId(session))
     }
 
     #[test]
     fn queues_stay_fifo_when_sessions_leave() {
         let mut rng = Rng::from_seed(7);
         let (mut queues, mut model) = (Queues::default(), BTreeMap::<(u16, u8), Vec<u64>>::new());
-        let mut entries: Vec<(EntryId, (u16, u8), u64, bool)> = Vec::new();
+        let mut entries: Vec<(QueueId, (u16, u8), u64, bool)> = Vec::new();
         for session in 0..4000 {
             if rng.below(2) == 0 || entries.is_empty() {
                 let key = (rng.below(2) as u16, rng.below(5) as u8);
                 let wake_on_delete = rng.below(3) == 0;
-                let joined = queues.join(DbIndex(key.0), &[key.1], SessionId(session), wake_on_delete);
+                let joined = queues.join(DbIndex(key.0), &[key.1], entry(session), wake_on_delete);
                 entries.push((joined.expect("a new session"), key, session, wake_on_delete));
-                assert_eq!(queues.join(DbIndex(key.0), &[key.1], SessionId(session), wake_on_delete), None);
+                assert_eq!(queues.join(DbIndex(key.0), &[key.1], entry(session), wake_on_delete), None);
                 model.entry(key).or_default().push(session);
             } else {
-                let (entry, key, session, _) = entries.swap_remove(rng.below(entries.len() as u64) as usize);
-                queues.leave(entry);
+                let (queue, key, session, _) = entries.swap_remove(rng.below(entries.len() as u64) as usize);
+                queues.leave(queue, entry(session));
                 let waiting = model.get_mut(&key).expect("a waiting session");
                 waiting.retain(|&s| s != session);
                 if waiting.is_empty() {
@@ -286,8 +229,8 @@ mod tests {
                 assert_eq!(waiting(&queues, DbIndex(db), &[key]), expected);
             }
         }
-        for (entry, ..) in entries {
-            queues.leave(entry);
+        for (queue, _, session, _) in entries {
+            queues.leave(queue, entry(session));
         }
         assert_eq!((queues.len(), queues.len_wake_on_delete(), queues.by_key.len()), (0, 0, 0));
     }

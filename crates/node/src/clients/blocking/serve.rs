@@ -1,17 +1,18 @@
 //! Chooses the clients whose command runs again when a key is ready, and ends their waits.
 
-use super::queues::{EntryId, QueueId};
+use super::queues::{Entry, QueueId};
 use super::{Blocking, Cost, WaitedType, Waiter};
 use crate::clients::Clients;
 use crate::clients::session::{ReplyMode, Session, SessionId, apply_reply_mode};
 use crate::output::{Output, Outputs};
+use tanist_protocol::session::Place;
 use tanist_resp::OwnedArgs;
 use tanist_types::{DbIndex, Mono};
 
 /// The queue of a ready key while its clients are served. Each is served at most once, even if it is blocked again.
 pub(crate) struct Turn {
     queue: QueueId,
-    next: Option<EntryId>,
+    last: Option<Entry>,
 }
 
 impl Blocking {
@@ -25,7 +26,7 @@ impl Blocking {
     pub(crate) fn next_ready(&mut self) -> Option<Turn> {
         let queue = self.ready.pop_front()?;
         self.queues.set_ready(queue, false);
-        Some(Turn { queue, next: self.queues.first(queue) })
+        Some(Turn { queue, last: None })
     }
 
     /// Returns the key.
@@ -35,13 +36,11 @@ impl Blocking {
 
     /// Returns the next client that waits for a value of type `found`, which is that of the key now.
     pub(crate) fn next_client(&self, turn: &mut Turn, found: Option<WaitedType>) -> Option<SessionId> {
-        while let Some(entry) = turn.next {
+        while let Some(entry @ (_, id)) = self.queues.next(turn.queue, turn.last) {
             if found.is_none() && !self.queues.has_wake_on_delete(turn.queue) {
                 return None;
             }
-            // Running a command removes at most its own entries.
-            turn.next = self.queues.after(entry);
-            let id = self.queues.session(entry)?;
+            turn.last = Some(entry);
             let wait = self.waiters.get(&id).map(|waiter| waiter.wait);
             if wait.is_some_and(|wait| found == Some(wait.value_type) || wait.wake_on_delete) {
                 return Some(id);
@@ -59,8 +58,7 @@ impl Blocking {
     pub(crate) fn signal_retries(&mut self, now: Mono) {
         while let Some((_, id)) = self.retries.first().filter(|(at, _)| *at <= now).copied() {
             self.retries.pop_first();
-            let entry = self.waiters.get(&id).and_then(|waiter| waiter.entries.first());
-            if let Some(queue) = entry.and_then(|entry| self.queues.queue_of(*entry)) {
+            if let Some(&queue) = self.waiters.get(&id).and_then(|waiter| waiter.queues.first()) {
                 self.make_ready(queue);
             }
         }
@@ -72,9 +70,10 @@ impl Blocking {
         self.deadlines.pop_first().map(|(_, id)| id)
     }
 
-    /// Returns the command that a blocked session runs again.
-    pub(crate) fn command(&self, id: SessionId) -> Option<tanist_resp::Args<'_, '_>> {
-        self.waiters.get(&id)?.args.as_ref().map(OwnedArgs::as_args)
+    /// Returns the command that a blocked session runs again, and its place.
+    pub(crate) fn command(&self, id: SessionId) -> Option<(tanist_resp::Args<'_, '_>, Place)> {
+        let waiter = self.waiters.get(&id)?;
+        Some((waiter.args.as_ref()?.as_args(), waiter.place))
     }
 
     /// Returns the blocked sessions, in order of connection.
@@ -122,10 +121,8 @@ impl Clients {
 
     /// Sends the push messages of a command, which follow its reply or the lack of one.
     fn send_pushes(&mut self, session: &mut Session, outs: &mut Outputs) {
-        let mut pushes = std::mem::take(&mut self.after_reply);
-        if session.tracking.is_some() || self.tracking.has_pending() {
-            self.end_tracked_command(session, &mut pushes, outs);
-        }
+        let mut pushes = Vec::new();
+        self.append_pushes(session, &mut pushes, outs);
         if !pushes.is_empty() {
             session.send(pushes, outs);
         }

@@ -19,6 +19,7 @@ use crate::command::{Command, Flags};
 use crate::keys;
 use crate::output::Outputs;
 use std::collections::BTreeSet;
+use tanist_protocol::session::ClientId;
 use tanist_resp::{Args, Proto, Reply};
 
 /// Keys for which a session gets invalidations.
@@ -41,7 +42,7 @@ pub(crate) struct Tracking {
     /// Do not report its own changes.
     pub(crate) no_loop: bool,
     /// Session that gets the messages instead (`REDIRECT`).
-    pub(crate) redirect: Option<SessionId>,
+    pub(crate) redirect: Option<ClientId>,
     /// The redirect target has disconnected.
     pub(crate) broken: bool,
     /// `CLIENT CACHING` was called for the next command or transaction.
@@ -74,7 +75,7 @@ pub(crate) enum ChangedBy {
 impl ChangedBy {
     /// Returns the origin of changes that the session makes now.
     pub(crate) fn of(session: &Session) -> ChangedBy {
-        if session.in_script { ChangedBy::Script(session.id) } else { ChangedBy::Session(session.id) }
+        if session.in_script() { ChangedBy::Script(session.id) } else { ChangedBy::Session(session.id) }
     }
 
     /// Whether the change was made by session `id`, directly or in a script.
@@ -164,7 +165,7 @@ impl Clients {
         for &id in readers {
             if self.sessions.is_running(id) {
                 let invalid = InvalidKeys::Of(vec![key.into()]);
-                self.tracking.pending.push(Pending::Own(invalid, by.is(id)));
+                self.tracking.defer(id, Pending::Own(invalid, by.is(id)));
             } else if self.is_recording(id) {
                 self.send_invalidation(id, InvalidKeys::Of(vec![key.into()]), outs);
             }
@@ -186,7 +187,7 @@ impl Clients {
         }
         for id in self.sessions.ids().collect::<Vec<_>>() {
             if self.sessions.is_running(id) {
-                self.tracking.pending.push(Pending::Own(InvalidKeys::All, false));
+                self.tracking.defer(id, Pending::Own(InvalidKeys::All, false));
             } else if self.sessions.get(id).is_some_and(|s| s.tracking.is_some()) {
                 self.send_invalidation(id, InvalidKeys::All, outs);
             }
@@ -210,9 +211,10 @@ impl Clients {
     }
 
     /// Sends an invalidation to a redirect target. Returns whether it is connected.
-    fn send_redirected(&mut self, target: SessionId, invalid: InvalidKeys, outs: &mut Outputs) -> bool {
+    fn send_redirected(&mut self, target: ClientId, invalid: InvalidKeys, outs: &mut Outputs) -> bool {
+        let Some(target) = self.sessions.find(target) else { return false };
         if self.sessions.is_running(target) {
-            self.tracking.pending.push(Pending::Redirected(invalid));
+            self.tracking.defer(target, Pending::Redirected(invalid));
             return true;
         }
         let session = self.sessions.get(target);
@@ -222,16 +224,14 @@ impl Clients {
         session.is_some()
     }
 
-    /// Called after a command of a tracking session, or if invalidations for the running session are pending:
-    /// sends these after the reply and resets `CLIENT CACHING`.
-    #[cold]
-    pub(crate) fn end_tracked_command(
+    /// Appends the pending invalidations of the running session after its reply, and resets `CLIENT CACHING`.
+    pub(super) fn end_tracked_command(
         &mut self,
         session: &mut Session,
         out: &mut Vec<u8>,
         outs: &mut Outputs,
     ) {
-        for pending in std::mem::take(&mut self.tracking.pending) {
+        for pending in self.tracking.pending.remove(&session.id).unwrap_or_default() {
             match pending {
                 Pending::Redirected(invalid) => {
                     out.extend(invalid.message(session.proto, true, session.is_subscribed()));
@@ -266,7 +266,7 @@ impl Clients {
         }
         match tracking.redirect {
             None => out.extend(invalid.message(session.proto, false, false)),
-            Some(own) if own == session.id => {
+            Some(own) if own == session.client_id => {
                 out.extend(invalid.message(session.proto, true, session.is_subscribed()));
             }
             Some(target) => {
@@ -319,7 +319,7 @@ fn send(session: &Session, invalid: &InvalidKeys, redirected: bool, outs: &mut O
 }
 
 /// Marks the session's redirect target as gone. Returns the `tracking-redir-broken` push; none in RESP2.
-fn broken(session: &mut Session, target: SessionId) -> Option<Vec<u8>> {
+fn broken(session: &mut Session, target: ClientId) -> Option<Vec<u8>> {
     session.tracking.as_mut()?.broken = true;
     if session.proto == Proto::Resp2 {
         return None;

@@ -69,8 +69,8 @@ pub(crate) struct Table {
     changed: BTreeMap<Box<[u8]>, Changes>,
     /// Number of sessions that use tracking.
     pub(crate) clients: usize,
-    /// Invalidations for the running session, sent after its command.
-    pub(crate) pending: Vec<Pending>,
+    /// The invalidations that have arisen while their session was running. They are sent after its command.
+    pub(crate) pending: BTreeMap<SessionId, Vec<Pending>>,
 }
 
 impl Table {
@@ -88,6 +88,10 @@ impl Table {
     #[inline]
     pub(crate) fn has_pending(&self) -> bool {
         !self.pending.is_empty()
+    }
+
+    pub(super) fn defer(&mut self, id: SessionId, invalidation: Pending) {
+        self.pending.entry(id).or_default().push(invalidation);
     }
 
     /// Number of keys that were read.

@@ -164,7 +164,7 @@ fn parse_filter(ctx: &Ctx<'_>, name: &str, value: &[u8]) -> Result<Filter, Error
 impl Filter {
     fn holds(&self, s: &Session, now: Mono) -> bool {
         match self {
-            Filter::Ids(ids) => ids.contains(&s.id.0),
+            Filter::Ids(ids) => ids.contains(&s.client_id.0),
             Filter::Kind(kind) => *kind == kind_of(s),
             Filter::User(user) => !s.is_primary() && s.user.name == *user,
             Filter::Addr(addr) => s.peer.addr == *addr,

@@ -4,6 +4,7 @@ use super::describe::{all, matching, session};
 use super::filter::{Filters, syntax};
 use crate::clients::session::SessionId;
 use crate::commands::prelude::*;
+use tanist_protocol::session::ClientId;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("client|kill", -3, Family::Connection, kill, &[OPERATOR, NO_DATA])
@@ -125,10 +126,11 @@ fn unblock(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         Some(word) if word.eq_ignore_ascii_case(b"error") => true,
         Some(_) => return Err(Error::new("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")),
     };
-    let id = SessionId(u64::try_from(id).unwrap_or(0));
-    let error = Error::fixed("UNBLOCKED client unblocked via CLIENT UNBLOCK");
-    let done = ctx.node.unblock(id, as_error.then_some(&error), ctx.now, ctx.outs)
-        || crate::commands::replication::wait::unblock(ctx, id, as_error.then_some(&error));
+    let error = as_error.then_some(Error::fixed("UNBLOCKED client unblocked via CLIENT UNBLOCK"));
+    let done = ctx.node.clients.sessions.find(ClientId(id.cast_unsigned())).is_some_and(|id| {
+        ctx.node.unblock(id, error.as_ref(), ctx.now, ctx.outs)
+            || crate::commands::replication::wait::unblock(ctx, id, error.as_ref())
+    });
     ctx.reply().int(i64::from(done));
     Ok(())
 }

@@ -64,7 +64,7 @@ const ENABLED: Arg = Arg::one_of("enabled", &[Arg::word("ON"), Arg::word("OFF")]
 
 /// `CLIENT ID`
 fn id(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
-    let id = ctx.session.id.0 as i64;
+    let id = ctx.session.client_id.0 as i64;
     ctx.reply().int(id);
     Ok(())
 }

@@ -1,11 +1,11 @@
 //! Client-side caching: `CLIENT TRACKING`, `CACHING`, `TRACKINGINFO`, `GETREDIR`.
 
 use crate::clients::describe::redirection;
-use crate::clients::session::SessionId;
 use crate::clients::tracking::{Mode, Tracking};
 use crate::commands::prelude::*;
 use std::collections::BTreeSet;
 use std::ops::Bound::{Included, Unbounded};
+use tanist_protocol::session::ClientId;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("client|caching", 3, Family::Connection, caching, &[CONTROL, ALLOW_BUSY, NO_DATA])
@@ -38,7 +38,7 @@ pub(super) const COMMANDS: &[TableEntry] = &[
 /// The options of `CLIENT TRACKING`.
 #[derive(Default)]
 struct Options<'a> {
-    redirect: Option<SessionId>,
+    redirect: Option<ClientId>,
     broadcast: bool,
     opt_in: bool,
     opt_out: bool,
@@ -76,8 +76,8 @@ impl<'a> Options<'a> {
         if self.redirect.is_some() {
             return Err(Error::new("ERR A client can only redirect to a single other client"));
         }
-        let id = SessionId(u64::try_from(parse_int(id)?).unwrap_or(0));
-        if id != ctx.session.id && ctx.node.clients.sessions.get(id).is_none() {
+        let id = ClientId(parse_int(id)?.cast_unsigned());
+        if ctx.node.clients.sessions.find(id).is_none() {
             return Err(Error::new("ERR The client ID you want redirect to does not exist"));
         }
         self.redirect = Some(id);

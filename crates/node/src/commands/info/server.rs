@@ -85,7 +85,7 @@ pub(super) fn clients(from: &Source<'_>, f: &mut Fields) {
     f.put("pubsub_clients", subscribed);
     f.put("watching_clients", watching);
     f.put("tanist_proxied_clients", node.proxied.attached.len());
-    f.put("tanist_proxied_reply_bytes", node.proxied.records.memory());
+    f.put("tanist_proxied_reply_bytes", node.proxied.memory(&node.clients.sessions));
     f.put("active_clients", active);
     f.put("clients_in_timeout_table", with_timeout);
     f.put("total_watched_keys", node.clients.watchers.len());

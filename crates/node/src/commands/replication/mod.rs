@@ -82,6 +82,15 @@ pub(super) const COMMANDS: &[TableEntry] = &[
             "Begins or resumes the session of a client of tanist proxy.",
             "O(N) for N bytes of stored replies",
         ),
+    TableEntry::new("tanist|confirm", 5, Family::Server, tanist::confirm, &[TANIST, NO_AUTH, SKIP_SLOWLOG])
+        .since("7.2.0")
+        .about(
+            "Frees the replies of a session that tanist proxy has received.",
+            "O(N) for N bytes of replies",
+        ),
+    TableEntry::new("tanist|watch", 2, Family::Server, tanist::watch, &[TANIST, NO_AUTH])
+        .since("7.2.0")
+        .about("Reserves the connection for the ids of the sessions whose requests stall the node.", "O(1)"),
     TableEntry::new("tanist|login", 5, Family::Server, tanist::login, &[TANIST, NO_AUTH])
         .since("7.2.0")
         .about("Identifies a sentinel of this node's shard.", "O(1)"),

@@ -9,7 +9,7 @@ use crate::role::NewRole;
 use std::sync::Arc;
 use std::time::Duration;
 use tanist_cluster::Ticket;
-use tanist_protocol::session::Attach;
+use tanist_protocol::session::{Attach, Confirm};
 use tanist_protocol::{
     Address, FenceRequest, FollowRequest, PickPolicy, Preparation, PrepareRequest, PromoteRequest, Refusal,
     Request, STATE_CHANNEL, Standing, WitnessCall, WitnessRecord,
@@ -31,7 +31,7 @@ pub(super) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
             ("FORGET <host> <port>", "Do not ask this replica or sentinel for the role after a restart."),
             ("RESTORE", "Make this node the primary, and replace the data of its group with its own."),
             ("RESTORE FROM <host> <port>", "Copy the restored primary at this address, as a new node."),
-            ("ATTACH", "Only proxies send this."),
+            ("ATTACH, CONFIRM, WATCH", "Only proxies send these."),
             (
                 "FENCE, FOLLOW, HEARTBEAT, LOCATE, LOGIN, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, RESUME, SEAL, WITNESS",
                 "Only sentinels send these.",
@@ -47,6 +47,23 @@ pub(super) fn attach(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         return Err(Error::fixed("ERR TANIST ATTACH must be the first command of a connection"));
     }
     ctx.node.attach(ctx.session, request, ctx.out, ctx.outs);
+    Ok(())
+}
+
+/// `TANIST CONFIRM token received ended`. The token takes the place of a login.
+pub(super) fn confirm(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    ctx.node.confirm(Confirm::parse(args).ok_or(Error::SYNTAX)?, ctx.outs);
+    ctx.reply().ok();
+    Ok(())
+}
+
+/// `TANIST WATCH`. A node that runs this command is not stalled, and the shell sends the later notices.
+pub(super) fn watch(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
+    if ctx.session.commands > 0 || ctx.session.is_primary() {
+        return Err(Error::fixed("ERR TANIST WATCH must be the first command of a connection"));
+    }
+    ctx.watch.expect_watcher();
+    ctx.reply().int(0);
     Ok(())
 }
 

@@ -1,16 +1,20 @@
 //! Runs the commands of sessions that a proxy has attached (`docs/internals/sessions.md`).
 //!
-//! `resume` begins and ends attachments, and `units` turns their output into frames and records.
+//! `resume` begins and ends attachments, `units` turns their output into frames and records, and `confirmations` frees
+//! it. `subscriptions` logs those of sessions, and replays their messages.
 
+mod confirmations;
 mod resume;
+mod subscriptions;
 mod units;
 
 use super::{Prepared, Run};
-use crate::clients::attachment::Stage;
+use crate::clients::attachment::{Repeated, SessionKey, Stage};
 use crate::clients::session::Session;
-use crate::command::{Command, Flags};
+use crate::command::{Command, Family, Flags};
 use crate::node::Node;
-use tanist_protocol::session::{Frame, Rejection, parse_confirmation};
+use crate::proxied::state;
+use tanist_protocol::session::{Confirm, Frame, Rejection, parse_confirmation};
 use tanist_resp::Args;
 
 impl Node {
@@ -27,33 +31,48 @@ impl Node {
         let command = self.resolve(args, prepared.index).ok().map(|(_, command)| command);
         let is_subscribed = session.is_subscribed();
         let Some(attachment) = session.attachment.as_deref_mut() else { return true };
-        parse_confirmation(gap).into_iter().for_each(|received| attachment.confirm(received));
+        if let Some(received) = parse_confirmation(gap) {
+            attachment.confirm(received);
+        }
+        if Confirm::parse(args).is_some_and(|own| SessionKey::of(own.token) == attachment.key) {
+            attachment.expect_confirmations();
+            return true;
+        }
         let (is_restoring, has_messages) = (attachment.stage == Stage::Restoring, attachment.has_unsent());
-        if !is_restoring && attachment.repeated > 0 && command.is_some_and(|command| !is_repeatable(command))
-        {
+        let Repeated { count, place, .. } = attachment.repeated;
+        if !is_restoring && count > 0 && command.is_some_and(|command| !is_repeatable(command)) {
             self.reject(session, Rejection::UnknownOutcome, run.out);
             return true;
         }
         let awaits_script = self.scripting.is_suspended() && (is_restoring || is_subscribed || has_messages);
         if !is_restoring && !awaits_script && command.is_some_and(needs_plain_connection) {
             self.detach(session, Frame::Detached, run.out);
-            return self.command(run, session, args, prepared);
+            // It runs when the frames have left, because a debugger writes to the connection itself.
+            run.waits_for_replies = true;
+            return false;
         }
-        // PS6: the client must not see a refusal that the next primary would spare it.
+        let blocks = !is_restoring && command.is_some_and(|command| command.flags.has(Flags::BLOCKING));
+        // PS6: the client must not see a refusal that the next primary would spare it. That one needs its subscriptions, too.
         if awaits_script
             || self.awaits_better_disk(run.now, run.outs)
             || !self.serves_proxies()
             || self.holds_reads()
+            || self.is_log_frozen() && command.is_some_and(|command| command.family == Family::Pubsub)
+            || command.is_some_and(|command| self.awaits_confirmation(session, command, args, run.out))
+            || blocks && self.proxied.arrivals.delays(session.id, place, run.now.mono)
         {
             let ticket = session.ticket.take();
             self.clients.delay(session, ticket);
             return false;
         }
+        if !self.scripting.is_suspended() {
+            run.watch.note_running(session.client_id);
+        }
         if is_restoring {
             return self.restoring_command(run, session, args, prepared);
         }
 
-        attachment.stage = Stage::Running;
+        session.attachment.iter_mut().for_each(|attachment| attachment.stage = Stage::Running);
         let start = run.out.len();
         let has_run = self.command(run, session, args, prepared);
         let Some(attachment) = session.attachment.as_deref_mut() else { return has_run };
@@ -61,13 +80,18 @@ impl Node {
             attachment.stage = Stage::Ready;
             return false;
         }
-        (attachment.repeated, attachment.blocked) =
-            (attachment.repeated.saturating_sub(1), Default::default());
+        attachment.note_run();
+        if state::is_confidential(command, &run.out[start..]) {
+            attachment.conceal();
+        }
         attachment.push(Frame::Data(&run.out[start..]));
         run.out.truncate(start);
-        if let Some(blocked) = session.waiting.and_then(|_| self.clients.blocking.command(session.id)?.raw())
+        if let Some((blocked, place)) =
+            session.waiting.and_then(|_| self.clients.blocking.command(session.id))
+            && let Some(blocked) = blocked.raw()
         {
             attachment.push(Frame::Blocked(blocked));
+            attachment.push(Frame::Place(place));
         }
         if self.seal(session) || has_messages {
             self.observe_whole_log();

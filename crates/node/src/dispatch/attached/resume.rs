@@ -1,10 +1,10 @@
 //! Attaches a session to this node, restores its connection, and ends attachments.
 
-use crate::clients::attachment::{Attachment, SessionKey, Stage};
-
+use crate::clients::attachment::{Attachment, Repeated, SessionKey, Stage};
 use crate::clients::session::Session;
 use crate::clients::tracking::InvalidKeys;
-use crate::dispatch::{Prepared, Run};
+use crate::command::{Command, Family};
+use crate::dispatch::{CallTraits, Prepared, Run};
 use crate::node::Node;
 use crate::output::Outputs;
 use crate::proxied::state;
@@ -12,7 +12,7 @@ use std::time::Duration;
 use tanist_protocol::session::{Attach, Continue, Frame, Rejection, Resume};
 use tanist_replication::Relation;
 use tanist_resp::Args;
-use tanist_types::LogPos;
+use tanist_types::Mono;
 
 /// For so long, a resumed session waits for the replicas that `min-replicas-to-write` demands of a new primary.
 const REPLICAS_TIMEOUT: Duration = Duration::from_secs(3);
@@ -58,7 +58,9 @@ impl Node {
                 Attachment::new(key, Stage::Restoring, resume.received + missed.len() as u64)
             }
         };
-        Frame::Attached(self.log.lineage.current().id, end).put(out);
+        self.clients.sessions.rename(session, key.client_id());
+        Frame::Attached { history: self.log.lineage.current().id, end, client: Some(session.client_id) }
+            .put(out);
         session.attachment = Some(Box::new(attachment));
         self.proxied.attached.insert(key, session.id);
     }
@@ -98,15 +100,13 @@ impl Node {
         prepared: Prepared,
     ) -> bool {
         if let Some(request) = Continue::parse(args) {
-            self.continue_session(session, request, run.out);
+            self.continue_session(session, request, run.now.mono, run.out);
             return true;
         }
         let command = self.resolve(args, prepared.index).ok().map(|(_, command)| command);
-        // An `EXEC` may have run the commands of a transaction before.
-        let is_refused = command.is_some_and(|command| !super::is_repeatable(command));
+        let is_refused = command.is_some_and(|command| !restores_state(session, command));
         let start = run.out.len();
         let has_run = is_refused || self.command(run, session, args, prepared);
-        self.log.commit_effects();
         let has_failed = run.out.get(start) == Some(&b'-') && session.multi.is_none();
         run.out.truncate(start);
         if is_refused || has_failed {
@@ -116,10 +116,11 @@ impl Node {
     }
 
     /// `TANIST CONTINUE`
-    fn continue_session(&mut self, session: &mut Session, request: Continue, out: &mut Vec<u8>) {
+    fn continue_session(&mut self, session: &mut Session, request: Continue, now: Mono, out: &mut Vec<u8>) {
         // It may have connected before the nodes got a password.
         let lacks_login = request.modes & state::AUTHENTICATED != 0 && self.must_authenticate(session);
-        let Some(mut messages) = self.missed_messages(session, request.position).filter(|_| !lacks_login)
+        let key = session.attachment.as_ref().map(|attachment| attachment.key).filter(|_| !lacks_login);
+        let Some(mut messages) = key.and_then(|key| self.resume_subscriptions((key, session), &request, now))
         else {
             return self.reject(session, Rejection::LostState, out);
         };
@@ -128,32 +129,14 @@ impl Node {
         }
         state::set_modes(session, request.modes);
         if let Some(attachment) = &mut session.attachment {
-            (attachment.stage, attachment.repeated, attachment.blocked) =
-                (Stage::Ready, request.repeated, request.blocked);
+            let Continue { repeated: count, blocked, place, .. } = request;
+            (attachment.stage, attachment.repeated) = (Stage::Ready, Repeated { count, blocked, place });
             attachment.push(Frame::Data(&messages));
         }
         if self.seal(session) {
             self.observe_whole_log();
         }
         self.flush_attached(session, out);
-    }
-
-    /// PS8: returns the messages for a session's subscriptions from a position on, unless some may be missing.
-    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    fn missed_messages(&mut self, session: &Session, from: LogPos) -> Option<Vec<u8>> {
-        if !session.is_subscribed() {
-            return Some(Vec::new());
-        }
-        if state::needs_unlogged_messages(session, self.clients.events != Default::default()) {
-            return None;
-        }
-        for missed in self.proxied.publications.since(from, &self.log.backlog, &self.table)? {
-            match missed.is_for_shard {
-                true => self.clients.own_shard_messages(session, &missed.channel, &missed.payload),
-                false => self.clients.own_messages(session, &missed.channel, &missed.payload),
-            };
-        }
-        Some(std::mem::take(&mut self.clients.after_reply))
     }
 
     /// Closes the connection of the running session, and gives its proxy the reason.
@@ -165,9 +148,19 @@ impl Node {
     /// Ends the attachment of a session with this `last` frame.
     pub(crate) fn detach(&mut self, session: &mut Session, last: Frame<'_>, out: &mut Vec<u8>) {
         if let Some(mut attachment) = session.attachment.take() {
-            self.proxied.attached.remove(&attachment.key);
-            attachment.flush(out);
+            self.proxied.note_ended(attachment.key, &mut self.clients.pubsub, self.log.end());
+            attachment.flush(false, out);
         }
         last.put(out);
     }
+}
+
+/// Returns whether a command may run while a connection is restored, which has neither replies nor records. A transaction may
+/// queue all that is repeatable: an `EXEC` may have run its commands before.
+fn restores_state(session: &Session, command: &Command) -> bool {
+    let is_state = matches!(
+        command.family,
+        Family::Connection | Family::Cluster | Family::Pubsub | Family::Transactions
+    ) && !CallTraits::of(command).logs();
+    super::is_repeatable(command) && command.full_name != "exec" && (is_state || session.multi.is_some())
 }

@@ -5,7 +5,7 @@ use crate::clients::session::{Ending, Session, SessionId, Waiting};
 use crate::command::Flags;
 use crate::node::Node;
 use crate::output::Outputs;
-use crate::proxied::{Record, Round, state};
+use crate::proxied::{Proxied, Record, Round, state};
 use std::time::Duration;
 use tanist_protocol::session::{CHECKPOINT, Checkpoint, Frame, Progress};
 use tanist_types::{LogPos, Mono};
@@ -53,12 +53,16 @@ impl Node {
             (_, Stage::Running) if session.multi.is_some() => Some(Progress::Queued),
             (_, Stage::Running) => Some(Progress::Answered),
         };
+        // The unit may confirm a subscription.
+        if self.proxied.subscribers.has_unlogged() {
+            self.log_proxied_notes();
+        }
         let has_effects = !self.log.effects.is_empty();
-        // A read or a blocked command has removed expired data, or done something else that it can repeat.
-        let is_write = has_effects
-            && progress != Some(Progress::None)
-            && !session.last_command.is_some_and(|command| command.flags.has(Flags::READONLY));
-        let (modes, reveals_log) = (state::modes(session), is_write || session.is_subscribed());
+        // A read has only removed expired data, or updated a cache.
+        let is_write =
+            has_effects && !session.last_command.is_some_and(|command| command.flags.has(Flags::READONLY));
+        let modes = state::modes(session, !self.clients.events.is_empty());
+        let reveals_log = is_write || session.is_subscribed();
         let checkpoint = progress.map(|progress| Checkpoint { progress, modes, position: LogPos::ZERO });
         if is_write {
             self.record_reply(session, checkpoint);
@@ -74,7 +78,7 @@ impl Node {
             // With quorum commit, this output may leave before the end of the log is committed.
             let is_early = self.log.has_members() && !reveals_log;
             let position = if is_early { self.commit.revealed().unwrap_or_default() } else { self.log.end() };
-            attachment.push(Frame::Checkpoint(Checkpoint { position, ..checkpoint }));
+            attachment.seal(Checkpoint { position, ..checkpoint });
         }
         if checkpoint.progress != Progress::None {
             attachment.stage = Stage::Ready;
@@ -89,7 +93,7 @@ impl Node {
         let length = checkpoint.and(attachment.unrecorded()).map_or(0, |bytes| bytes.len() + CHECKPOINT);
         let position = self.log.end_with_note(Record::HEAD + length);
         if let Some(checkpoint) = checkpoint {
-            attachment.push(Frame::Checkpoint(Checkpoint { position, ..checkpoint }));
+            attachment.seal(Checkpoint { position, ..checkpoint });
         }
         // The proxy can get beyond an incomplete reply only by receiving the rest.
         let end = attachment.end() + u64::from(checkpoint.is_none());
@@ -107,27 +111,37 @@ impl Node {
 
     /// Appends the new frames of a session to `out`.
     pub(super) fn flush_attached(&mut self, session: &mut Session, out: &mut Vec<u8>) {
-        let only_listens = session.is_subscribed() && !session.uses_data;
+        let is_logged_in = !self.must_authenticate(session);
         let Some(attachment) = session.attachment.as_deref_mut() else { return };
         if attachment.stage == Stage::Leaving || session.ending == Some(Ending::AfterReplies) {
             return self.detach(session, Frame::Detached, out);
         }
-        attachment.flush(out);
-        if only_listens {
-            attachment.trim_idle();
+        attachment.flush(is_logged_in, out);
+        if attachment.take_release() {
+            self.proxied.records.release(attachment.key, attachment.confirmed());
         }
     }
 
     /// Sends what attached sessions have got outside of their batches. Called at the end of a step, whose outputs begin at `before`.
     #[inline]
-    pub(crate) fn send_relayed(&mut self, before: usize, outs: &mut Outputs) {
-        if !self.proxied.attached.is_empty() || outs.has_relayed() {
-            self.send_units(before, outs);
+    pub(crate) fn send_relayed(&mut self, before: usize, now: Mono, outs: &mut Outputs) {
+        let proxied = &self.proxied;
+        if proxied.last_round.is_some()
+            || !proxied.attached.is_empty()
+            || !proxied.subscribers.is_empty()
+            || outs.has_relayed()
+        {
+            self.send_units(before, now, outs);
         }
     }
 
-    fn send_units(&mut self, before: usize, outs: &mut Outputs) {
-        if !self.serves_proxies() {
+    fn send_units(&mut self, before: usize, now: Mono, outs: &mut Outputs) {
+        let serves = self.serves_proxies();
+        let Proxied { last_round, subscribers, attached, .. } = &mut self.proxied;
+        if serves && last_round.is_none() {
+            *last_round = Some(Round { at: now, position: self.log.end(), events: self.clients.events });
+            subscribers.begin_serving(|key| attached.contains_key(key), &mut self.clients.pubsub);
+        } else if !serves && (last_round.is_some() || !attached.is_empty()) {
             self.end_attachments(outs);
         }
         self.collect_relayed(None, outs);
@@ -153,31 +167,29 @@ impl Node {
         resumptions.into_iter().for_each(|output| outs.push(output));
     }
 
-    /// Removes old records, and keeps the positions of idle sessions recent.
-    pub(crate) fn tend_proxied(&mut self, now: Mono) {
+    /// Removes old records and subscriptions, and keeps the positions of idle sessions recent.
+    pub(crate) fn tend_proxied(&mut self, now: Mono, outs: &mut Outputs) {
         if self.is_loading() {
             return;
         }
-        let (position, last) = (self.log.end(), self.proxied.last_round);
-        self.proxied.records.expire(position, now, self.saving.scale);
-        // A new replica has no earlier entries.
-        let replicas = self.repl.replicas.links.online().count();
-        let is_for_all = now.since(last.at) >= ROUND || replicas > last.replicas;
-        self.proxied.last_round.replicas = replicas;
-        if is_for_all {
-            self.proxied.publications = Default::default();
-        } else if position.0.abs_diff(last.position.0) <= self.log.backlog.size().0 / CHECKPOINTS_PER_BACKLOG
-        {
-            return;
+        self.end_overdue_waits(now, outs);
+        if self.proxied.records.has_unlogged() {
+            self.log_proxied_notes();
         }
-        self.proxied.last_round = Round { at: if is_for_all { now } else { last.at }, position, replicas };
-        let is_due = |id: &SessionId| {
-            let Some(session) = self.clients.sessions.get_mut(*id) else { return false };
-            if now.since(session.last_active) >= ROUND && session.waiting.is_none() {
-                session.attachment.iter_mut().for_each(|attachment| attachment.trim_idle());
-            }
-            is_for_all || session.is_subscribed()
-        };
-        self.proxied.unsealed.extend(self.proxied.attached.values().copied().filter(is_due));
+        let (position, events, proxied) = (self.log.end(), self.clients.events, &mut self.proxied);
+        if let Some(up_to) = proxied.records.expire(position, now, self.saving.scale) {
+            proxied.subscribers.expire(up_to);
+        }
+        proxied.subscribers.end_absent(&mut self.clients.pubsub, position, now);
+        let Some(last) = &mut proxied.last_round else { return };
+        if now.since(last.at) >= ROUND || events != last.events {
+            (*last, proxied.publications) = (Round { at: now, position, events }, Default::default());
+            proxied.seal_all();
+        } else if position.0.abs_diff(last.position.0) > self.log.backlog.size().0 / CHECKPOINTS_PER_BACKLOG {
+            last.position = position;
+            let is_subscriber =
+                |id: &&SessionId| self.clients.sessions.get(**id).is_some_and(Session::is_subscribed);
+            proxied.unsealed.extend(proxied.attached.values().filter(is_subscriber));
+        }
     }
 }

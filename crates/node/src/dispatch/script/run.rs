@@ -70,7 +70,7 @@ impl Script {
         let session = &mut *ctx.session;
         let (own_db, own_proto) = (session.db, session.proto);
         (session.db, session.proto) = (self.db, proto);
-        session.in_script = true;
+        session.outer_proto = Some(own_proto);
         if !replicate {
             ctx.node.log.effects.record_only_removals();
         }
@@ -81,7 +81,7 @@ impl Script {
             ctx.node.repl.election.note_unlogged_change();
         }
         let session = &mut *ctx.session;
-        session.in_script = false;
+        session.outer_proto = None;
         self.db = session.db;
         (session.db, session.proto) = (own_db, own_proto);
     }

@@ -2,7 +2,7 @@
 
 use super::*;
 use tanist_protocol::session::{Rejection, Token};
-use tanist_proxy_core::{End, Interruption, Session};
+use tanist_proxy_core::{End, Interruption, Session, Suspects};
 
 /// A session of the proxy's core, and its connection to a member.
 struct Proxied {
@@ -45,13 +45,23 @@ impl Proxied {
         while !self.in_transit.is_empty() {
             let result = std::mem::take(&mut self.in_transit)
                 .chunks(5)
-                .try_for_each(|piece| self.session.node_sent(piece, now));
+                .try_for_each(|piece| self.session.node_sent(piece, &Suspects::default(), now));
             result.or_else(|why| self.session.disconnected(why, now))?;
+            if self.session.confirmation_due() == Some(Mono::ZERO) {
+                self.confirm(c);
+            }
             self.transmit(c);
         }
         let replies: Vec<String> = decode(self.session.for_client()).iter().map(show).collect();
         self.session.wrote_to_client(self.session.for_client().len());
         Ok(replies.join(" "))
+    }
+
+    fn confirm(&mut self, c: &mut Group) {
+        let (world, mut bytes) = (&mut c.members[self.node].world, Vec::new());
+        self.session.take_confirmation().put(&mut bytes);
+        let link = world.connect();
+        assert_eq!(world.raw(link, &bytes).0, b"+OK\r\n");
     }
 
     fn run(&mut self, c: &mut Group, lines: &str) -> String {
@@ -124,7 +134,8 @@ fn connection_is_closed_if_it_cannot_continue_exactly() {
         ("", "CONFIG SET maxclients 77", End::Broken(Rejection::UnknownOutcome)),
         ("", "SHUTDOWN ABORT", End::Broken(Rejection::UnknownOutcome)),
         ("MULTI; CONFIG SET maxclients 77", "EXEC", End::Broken(Rejection::LostState)),
-        ("SETRANGE k 2000000 x", "GETDEL k", End::Broken(Rejection::UnknownOutcome)),
+        ("SETRANGE k 21000000 x", "GETDEL k", End::Broken(Rejection::UnknownOutcome)),
+        ("MULTI; CONFIG GET requirepass; INCR n", "EXEC", End::Broken(Rejection::UnknownOutcome)),
         ("PSUBSCRIBE __key*", "", End::Broken(Rejection::LostState)),
         ("MONITOR", "", End::Finished),
         ("QUIT", "", End::Finished),
@@ -183,6 +194,8 @@ fn blocked_commands_keep_their_element_their_stream_id_and_their_deadline() {
     c.advance_times(7, 100);
     fail_over(c, 1, 5);
     c.run(1, "XADD s 1-1 f v");
+    // This harness does not run a delayed command again.
+    c.members[1].world.node.proxied.arrivals = crate::proxied::Arrivals::Over;
     assert_eq!(
         clients.each_mut().map(|client| client.resume(c, 1).unwrap()),
         ["[list a]", "[[s [[1-1 [f v]]]]]", ""]

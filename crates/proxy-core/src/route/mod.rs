@@ -3,6 +3,8 @@
 //! A primary steps down before any sentinel names its successor, and a client without a session that reached it in between would get `READONLY`.
 //! But it also closes its connections then. So after such a close, or without any connection, new ones wait until the sentinels
 //! have replied again, and none of them is replacing the primary.
+//!
+//! Hosts are replaced over time, so the route also follows the sentinels that those of its group list.
 
 use std::time::Duration;
 use tanist_protocol::Address;
@@ -15,12 +17,17 @@ const SILENCE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum wait for new views if the only reason is that no connection is open. A distant sentinel must not slow down clients
 /// that connect for each request.
 pub const CHECK_TIMEOUT: Duration = Duration::from_millis(10);
+/// No further sentinels are added to so many.
+const MAX_SENTINELS: usize = 32;
 
 /// For so long, new connections skip the attempt to begin a session on a primary that keeps none.
 const PLAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// The name under which sentinels list each other.
+pub type SentinelId = String;
+
 /// The reply of one sentinel.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct View {
     /// When the request was sent.
     pub asked_at: Mono,
@@ -32,13 +39,38 @@ pub struct View {
     pub epoch: usize,
     /// The former primary, while the sentinel leads a failover.
     pub replacing: Option<Address>,
+    /// Its own id, and the other sentinels of the group, if the user may read them.
+    pub id: Option<SentinelId>,
+    /// See `id`.
+    pub others: Vec<(SentinelId, Address)>,
+}
+
+/// A sentinel that is asked.
+#[derive(Debug)]
+struct Followed {
+    address: Address,
+    origin: Origin,
+    view: Option<View>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Origin {
+    /// The operator has named it.
+    Given,
+    /// A sentinel of this group has listed it. Its address may lead to another group later, or from this host.
+    Listed(Option<GroupId>),
+}
+
+impl Followed {
+    fn recent(&self, max_age: Duration, now: Mono) -> Option<&View> {
+        self.view.as_ref().filter(|view| now.since(view.asked_at) < max_age)
+    }
 }
 
 /// The views of all sentinels, and the primary that follows from them.
 #[derive(Debug)]
 pub struct Route {
-    /// By the index of the sentinel.
-    views: Vec<Option<View>>,
+    sentinels: Vec<Followed>,
     primary: Option<Address>,
     /// The id that most sentinels report. The epochs of another group say nothing about this one.
     group: Option<GroupId>,
@@ -50,10 +82,14 @@ pub struct Route {
 }
 
 impl Route {
-    /// Creates a route without views.
-    pub fn new(sentinels: usize) -> Route {
+    /// Creates a route that begins with these sentinels, and has no views.
+    pub fn new(sentinels: impl IntoIterator<Item = Address>) -> Route {
         Route {
-            views: vec![None; sentinels],
+            sentinels: Vec::from_iter(sentinels.into_iter().map(|address| Followed {
+                address,
+                origin: Origin::Given,
+                view: None,
+            })),
             primary: None,
             group: None,
             connections: 0,
@@ -70,7 +106,22 @@ impl Route {
     /// Returns whether any sentinel has reported on the group.
     #[must_use]
     pub fn has_views(&self) -> bool {
-        self.views.iter().any(Option::is_some)
+        self.sentinels.iter().any(|sentinel| sentinel.view.is_some())
+    }
+
+    /// Returns the sentinels that the shell must ask.
+    pub fn sentinels(&self) -> impl Iterator<Item = &Address> {
+        self.sentinels.iter().map(|sentinel| &sentinel.address)
+    }
+
+    /// Returns the number of sentinels of the group that have recently replied.
+    #[must_use]
+    pub fn replying(&self, now: Mono) -> usize {
+        self.recent(VIEW_TIMEOUT, now).filter(|view| self.is_own(view)).count()
+    }
+
+    fn is_own(&self, view: &View) -> bool {
+        view.group.is_none() || view.group == self.group
     }
 
     /// Returns whether a sentinel has recently named the primary.
@@ -79,14 +130,22 @@ impl Route {
     }
 
     /// Records a view. The highest epoch wins, then the most sentinels, then the present primary.
-    pub fn report(&mut self, sentinel: usize, view: View) {
+    pub fn report(&mut self, address: &Address, view: View) {
         let now = view.asked_at;
-        self.views[sentinel] = Some(view);
-        // Silent sentinels count here, so that their outage does not hand the clients to another group.
-        let groups = || self.views.iter().flatten().filter_map(|view| view.group);
+        let Some(sentinel) = self.sentinels.iter_mut().find(|sentinel| sentinel.address == *address) else {
+            return;
+        };
+        let is_foreign =
+            matches!(sentinel.origin, Origin::Listed(group) if group != view.group && group.is_some());
+        sentinel.view = (!is_foreign).then_some(view);
+        // Given sentinels also count while they are silent, so that their outage does not hand the clients to another group.
+        let max_age = |origin| if origin == Origin::Given { Duration::MAX } else { VIEW_TIMEOUT };
+        let groups =
+            || self.sentinels.iter().filter_map(|each| each.recent(max_age(each.origin), now)?.group);
         self.group =
             groups().max_by_key(|id| (groups().filter(|other| other == id).count(), Some(*id) == self.group));
-        let is_own = |view: &&View| view.group.is_none() || view.group == self.group;
+        self.follow_lists(now);
+        let is_own = |view: &&View| self.is_own(view);
         let naming = || self.recent(VIEW_TIMEOUT, now).filter(is_own).filter(|view| view.primary.is_some());
         let best = naming().max_by_key(|view| {
             let votes = naming().filter(|other| other.primary == view.primary).count();
@@ -95,6 +154,55 @@ impl Route {
         let primary = best.and_then(|view| view.primary.clone());
         if primary != self.primary {
             (self.primary, self.closed_at, self.plain_until) = (primary, None, Mono::ZERO);
+        }
+    }
+
+    /// Adds the sentinels that the group lists, unless they reply at a given address. Removes those that it no longer lists, and
+    /// that are silent. While no sentinel of the group replies, all stay.
+    fn follow_lists(&mut self, now: Mono) {
+        let own = |sentinel: &Followed| {
+            sentinel.recent(VIEW_TIMEOUT, now).is_some_and(|view| view.group == self.group)
+        };
+        let views = || {
+            self.sentinels
+                .iter()
+                .filter(|sentinel| own(sentinel))
+                .filter_map(|each| Some((each.origin, each.view.as_ref()?)))
+        };
+        if views().next().is_none() {
+            return;
+        }
+        let is_given = |id: &SentinelId| {
+            views().any(|(origin, view)| origin == Origin::Given && view.id.as_ref() == Some(id))
+        };
+        let listed = Vec::from_iter(
+            views()
+                .flat_map(|(_, view)| &view.others)
+                .filter(|(id, _)| !is_given(id))
+                .map(|(_, address)| address),
+        );
+        let stays = |sentinel: &Followed| match sentinel.origin {
+            Origin::Given => true,
+            Origin::Listed(group) => {
+                let id = sentinel.view.as_ref().and_then(|view| view.id.as_ref());
+                group == self.group
+                    && (listed.contains(&&sentinel.address) || own(sentinel) && !id.is_some_and(is_given))
+            }
+        };
+        if self.sentinels.iter().all(stays)
+            && listed.iter().all(|address| self.sentinels().any(|known| known == *address))
+        {
+            return;
+        }
+        let (mut kept, listed) = (
+            Vec::from_iter(self.sentinels.iter().map(stays)).into_iter(),
+            Vec::from_iter(listed.into_iter().cloned()),
+        );
+        self.sentinels.retain(|_| kept.next() == Some(true));
+        for address in listed {
+            if self.sentinels.len() < MAX_SENTINELS && !self.sentinels().any(|known| *known == address) {
+                self.sentinels.push(Followed { address, origin: Origin::Listed(self.group), view: None });
+            }
         }
     }
 
@@ -133,80 +241,9 @@ impl Route {
     }
 
     fn recent(&self, max_age: Duration, now: Mono) -> impl Iterator<Item = &View> {
-        self.views.iter().flatten().filter(move |view| now.since(view.asked_at) < max_age)
+        self.sentinels.iter().filter_map(move |sentinel| sentinel.recent(max_age, now))
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn at(millis: u64) -> Mono {
-        Mono::from_millis(millis)
-    }
-
-    fn node(host: &str) -> Address {
-        Address { host: host.into(), port: 1 }
-    }
-
-    fn view(millis: u64, host: &str, epoch: usize) -> View {
-        View {
-            asked_at: at(millis),
-            primary: (!host.is_empty()).then(|| node(host)),
-            epoch,
-            group: None,
-            replacing: None,
-        }
-    }
-
-    #[test]
-    fn highest_epoch_wins_until_its_sentinel_has_been_silent_for_long() {
-        let mut route = Route::new(3);
-        for (sentinel, view, expected) in [
-            (0, view(0, "a", 1), "a"),
-            (1, view(0, "alias", 1), "a"),
-            (2, view(10, "b", 2), "b"),
-            (1, view(9_000, "a", 1), "b"),
-            (0, view(11_000, "", 1), "a"),
-            (1, view(11_000, "", 1), ""),
-        ] {
-            route.report(sentinel, view);
-            assert_eq!(route.primary().map_or("", |primary| &primary.host), expected);
-        }
-    }
-
-    #[test]
-    fn sentinel_of_another_group_does_not_win_with_its_epoch() {
-        let mut route = Route::new(3);
-        for (sentinel, millis, host, epoch, id) in
-            [(0, 0, "a", 1, 1), (2, 0, "x", 9, 2), (1, 0, "a", 1, 1), (2, 20_000, "x", 9, 2)]
-        {
-            route.report(
-                sentinel,
-                View { group: Some(GroupId::from_bytes([id; 20])), ..view(millis, host, epoch) },
-            );
-            assert_eq!(route.primary(), (millis == 0).then_some(&node("a")));
-        }
-    }
-
-    #[test]
-    fn client_that_the_primary_has_closed_waits_for_the_end_of_the_switchover() {
-        let mut route = Route::new(2);
-        (0..2).for_each(|sentinel| route.report(sentinel, view(0, "a", 1)));
-        assert!(!route.admits(at(1), at(1)), "no connection shows that the node has kept its role");
-        assert!(route.admits(at(1), at(11)));
-        route.note_opened();
-        assert!(route.admits(at(1), at(1)));
-        route.note_closed_by_node(at(2));
-        route.report(0, view(3, "a", 1));
-        assert!(!route.admits(at(3), at(4)), "the other sentinel may be the leader");
-        assert!(route.admits(at(3), at(1001)), "or lost");
-        // The switch can come between the two requests of a view.
-        for named in ["a", "b"] {
-            route.report(1, View { replacing: Some(node("a")), ..view(5, named, 1) });
-            assert!(!route.admits(at(3), at(6)));
-        }
-        route.report(1, view(7, "b", 2));
-        assert!(route.admits(at(3), at(8)));
-    }
-}
+mod tests;

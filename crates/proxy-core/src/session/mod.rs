@@ -1,11 +1,14 @@
 //! One client, and its connection to whichever node is the primary.
 
 use crate::buffer::Buffer;
+use crate::confirmations::Confirmations;
 use crate::replies::Replies;
 use crate::requests::Requests;
+use crate::suspicion::{Probation, Suspects};
 use std::time::Duration;
 use tanist_protocol::session::{
-    Attach, Checkpoint, Frame, HEADER, Progress, Rejection, Resume, Token, put_confirmation,
+    Attach, Checkpoint, ClientId, Confirm, Frame, HEADER, Place, Progress, Rejection, Resume, Token,
+    put_confirmation,
 };
 use tanist_types::{LogPos, Mono, ReplId};
 
@@ -15,6 +18,8 @@ pub const HOLD: Duration = Duration::from_secs(30);
 const PATIENCE: Duration = Duration::from_millis(500);
 /// With so many bytes that wait for one side, nothing more is read from the other.
 const MAX_WAITING: usize = 64 << 10;
+/// While commands are unanswered, so many bytes are read for a client that does not read, because a write may wait for that.
+const MAX_READ_AHEAD: usize = 4 << 20;
 /// How a node refuses a connection: because of `maxclients`, and in protected mode. A new client gets these, and a resumed one waits.
 const REFUSALS: [&[u8]; 2] = [b"-ERR max", b"-DENIED"];
 
@@ -25,6 +30,8 @@ pub enum Interruption {
     Lost,
     /// The node does not serve the session.
     Rejected(Rejection),
+    /// The node would serve it, but it must not continue.
+    Ended(End),
 }
 
 /// Why a session ends. The client still gets [`Session::for_client`].
@@ -36,6 +43,8 @@ pub enum End {
     NeedsPlain,
     /// No primary has served it for [`HOLD`].
     NoPrimary,
+    /// One of its unanswered requests has stalled or crashed a primary.
+    FatalRequest,
     /// It cannot continue without an error or a repeated write.
     Broken(Rejection),
 }
@@ -58,6 +67,14 @@ enum Input {
     Suspended,
     /// It sends nothing more.
     Ended,
+    /// The same, and it has left after a wait, as a library does at its timeout. No application gets the later replies.
+    Abandoned,
+}
+
+impl Input {
+    fn has_ended(self) -> bool {
+        matches!(self, Input::Ended | Input::Abandoned)
+    }
 }
 
 /// A change that counts when its unit is complete.
@@ -65,6 +82,8 @@ enum Input {
 enum Change {
     State { key: Vec<u8>, command: Vec<u8> },
     Blocked(Vec<u8>),
+    Place(Place),
+    Ask,
 }
 
 /// The state of one client. The shell connects to the primary, passes on what both sides send, and writes what the session has for them.
@@ -76,10 +95,14 @@ pub struct Session {
     replies: Replies,
     for_node: Buffer,
     changes: Vec<Change>,
-    /// The length of the complete units, and the part of it that was confirmed to the node.
-    received: u64,
-    confirmed: u64,
-    last: Checkpoint,
+    stream: Confirmations,
+    /// The last checkpoint, and when it has arrived.
+    last: (Checkpoint, Mono),
+    /// Its id, if the last node has sent one.
+    client_id: Option<ClientId>,
+    probation: Probation,
+    /// Number of replies that have arrived after the client has abandoned them.
+    abandoned: usize,
     /// What the client may have seen of the log; `None` before the first attachment.
     seen: Option<(ReplId, LogPos)>,
     /// Since when no node has served it.
@@ -98,9 +121,11 @@ impl Session {
             replies: Replies::default(),
             for_node: Buffer::default(),
             changes: Vec::new(),
-            received: 0,
-            confirmed: 0,
-            last: Checkpoint { progress: Progress::None, modes: 0, position: LogPos::ZERO },
+            stream: Confirmations::default(),
+            last: (Checkpoint { progress: Progress::None, modes: 0, position: LogPos::ZERO }, now),
+            client_id: None,
+            probation: Probation::default(),
+            abandoned: 0,
             seen: None,
             held_since: Some(now),
             input: Input::Open,
@@ -115,10 +140,12 @@ impl Session {
             if self.link != Link::Attached {
                 return;
             }
-            if let Some(at) = boundary.filter(|at| *at < bytes.len() && self.confirmed < self.received) {
+            if let Some(at) = boundary.filter(|at| *at < bytes.len())
+                && let Some(received) = self.stream.before_command()
+            {
                 out.extend_from_slice(&bytes[..at]);
-                put_confirmation(out, self.received);
-                (bytes, self.confirmed) = (&bytes[at..], self.received);
+                put_confirmation(out, received);
+                bytes = &bytes[at..];
             }
         }
         out.extend_from_slice(bytes);
@@ -126,16 +153,22 @@ impl Session {
 
     /// Handles the end of the client's input. It may still read its replies.
     ///
+    /// Commands that wait for the next primary are dropped, because the client may have repeated them. If some may have run, the
+    /// session lasts until that primary has returned their replies, so that they are counted.
+    ///
     /// # Errors
-    /// If its commands wait for the next primary. They are dropped, because the client may have repeated them.
+    /// If the session ends.
     pub fn client_ended(&mut self, now: Mono) -> Result<(), End> {
-        self.input = Input::Ended;
-        if self.is_new(now) || self.is_attached() { Ok(()) } else { Err(End::Finished) }
+        let is_waiting = self.seen.is_some() && !self.is_attached();
+        let has_waited = is_waiting || now.since(self.last.1) >= PATIENCE;
+        self.input = if has_waited { Input::Abandoned } else { Input::Ended };
+        let continues = self.is_new(now) || self.is_attached() || self.requests.repeated() > 0;
+        if continues { Ok(()) } else { Err(End::Finished) }
     }
 
     /// Handles a new connection to the primary.
     pub fn connected(&mut self, now: Mono) {
-        let (received, unanswered) = (self.received, self.requests.repeated());
+        let (received, unanswered) = (self.stream.received, self.requests.repeated());
         let waited = self.waited(now);
         let resume =
             self.seen.map(|(history, position)| Resume { received, unanswered, history, position, waited });
@@ -147,7 +180,12 @@ impl Session {
     ///
     /// # Errors
     /// If the shell must close that connection, and call [`Session::disconnected`].
-    pub fn node_sent(&mut self, mut bytes: &[u8], now: Mono) -> Result<(), Interruption> {
+    pub fn node_sent(
+        &mut self,
+        mut bytes: &[u8],
+        suspects: &Suspects,
+        now: Mono,
+    ) -> Result<(), Interruption> {
         let is_refusal =
             || self.replies.is_between_units() && REFUSALS.iter().any(|start| bytes.starts_with(start));
         if self.link == Link::Attaching && is_refusal() {
@@ -164,13 +202,17 @@ impl Session {
                     self.changes.push(Change::State { key: key.into(), command: command.into() })
                 }
                 Frame::Blocked(command) => self.changes.push(Change::Blocked(command.into())),
+                Frame::Place(place) => self.changes.push(Change::Place(place)),
+                Frame::Ask => self.changes.push(Change::Ask),
                 Frame::Checkpoint(checkpoint) => self.complete_unit(checkpoint, now),
-                Frame::Attached(history, end) if self.link == Link::Attaching => {
+                Frame::Attached { history, end, client } if self.link == Link::Attaching => {
+                    self.check_repetition(history, suspects, now).map_err(Interruption::Ended)?;
+                    self.client_id = client;
                     self.attached((history, end), now)?
                 }
                 Frame::Rejected(why) => return Err(Interruption::Rejected(why)),
                 Frame::Detached => self.detach(),
-                Frame::Data(_) | Frame::Attached(..) => return Err(unexpected),
+                Frame::Data(_) | Frame::Attached { .. } => return Err(unexpected),
             }
         }
         self.replies.push_plain(bytes);
@@ -182,19 +224,44 @@ impl Session {
     }
 
     fn complete_unit(&mut self, checkpoint: Checkpoint, now: Mono) {
-        self.received += self.replies.complete_unit();
+        self.stream.add(self.replies.complete_unit(), now);
         for change in std::mem::take(&mut self.changes) {
             match change {
                 Change::State { key, command } => self.requests.set_state(key, command),
                 Change::Blocked(replacement) => self.requests.note_blocked(replacement, now),
+                Change::Place(place) => self.requests.note_place(place),
+                Change::Ask => self.stream.hurry(),
             }
         }
         self.requests.advance(checkpoint.progress);
-        self.last = checkpoint;
+        self.probation.note_checkpoint(checkpoint.progress);
+        self.abandoned +=
+            usize::from(self.input == Input::Abandoned && checkpoint.progress != Progress::None);
+        self.last = (checkpoint, now);
         self.seen.iter_mut().for_each(|(_, position)| *position = checkpoint.position.max(*position));
         if self.link == Link::Attached {
             self.held_since = None;
         }
+    }
+
+    /// Decides whether the unanswered commands may go to the primary with this replication id.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    fn check_repetition(&mut self, history: ReplId, suspects: &Suspects, now: Mono) -> Result<(), End> {
+        let Some((former, _)) = self.seen else { return Ok(()) };
+        if self.input.has_ended() {
+            return Err(End::Finished);
+        }
+        if former == history || self.requests.repeated() == 0 {
+            return Ok(());
+        }
+        let is_reported = self.client_id.is_some_and(|client| suspects.contains(client, now));
+        if is_reported || self.probation.is_running() {
+            return Err(End::FatalRequest);
+        }
+        if !self.requests.is_blocked() {
+            self.probation = Probation::BEGUN;
+        }
+        Ok(())
     }
 
     fn attached(&mut self, log: (ReplId, LogPos), now: Mono) -> Result<(), Interruption> {
@@ -207,14 +274,18 @@ impl Session {
         }
         let commands = if self.seen.replace(log).is_some() {
             self.requests
-                .resumption(self.last, now)
+                .resumption(self.last.0, now)
                 .ok_or(Interruption::Rejected(Rejection::UnknownOutcome))?
         } else {
             self.held_since = None;
             self.requests.kept().to_vec()
         };
+        let received = self.stream.take();
+        if self.client_id.is_some() {
+            Confirm { token: self.token, received, has_ended: false }.put(self.for_node.back());
+        }
         self.for_node.back().extend(commands);
-        (self.link, self.confirmed) = (Link::Attached, self.received);
+        self.link = Link::Attached;
         Ok(())
     }
 
@@ -229,10 +300,17 @@ impl Session {
         }
         (self.for_node, self.changes) = Default::default();
         let (is_whole, since) = (self.replies.discard_unit(), *self.held_since.get_or_insert(now));
+        if self.input == Input::Ended && self.seen.is_some() {
+            self.input = Input::Abandoned;
+        }
+        let may_continue = matches!(why, Interruption::Lost | Interruption::Rejected(Rejection::Unavailable));
+        let awaits_replies =
+            may_continue && is_whole && self.requests.repeated() > 0 && now.since(since) < HOLD;
         match why {
             Interruption::Rejected(Rejection::Unsupported) if self.seen.is_none() => Err(End::NeedsPlain),
-            _ if link == Link::Detached || self.input == Input::Ended => Err(End::Finished),
-            Interruption::Rejected(why) if why != Rejection::Unavailable => Err(End::Broken(why)),
+            _ if link == Link::Detached || self.input.has_ended() && !awaits_replies => Err(End::Finished),
+            Interruption::Ended(end) => Err(end),
+            Interruption::Rejected(why) if !may_continue => Err(End::Broken(why)),
             _ if !is_whole => Err(End::Broken(Rejection::UnknownOutcome)),
             _ if now.since(since) >= HOLD => Err(End::NoPrimary),
             _ => Ok(()),
@@ -243,6 +321,29 @@ impl Session {
     #[must_use]
     pub fn deadline(&self) -> Option<Mono> {
         self.held_since.map(|since| since + HOLD)
+    }
+
+    /// Returns when the shell must call [`Session::take_confirmation`]. That is [`Mono::ZERO`] if a write waits for it.
+    #[must_use]
+    pub fn confirmation_due(&self) -> Option<Mono> {
+        self.stream.due().filter(|_| self.link == Link::Attached && self.client_id.is_some())
+    }
+
+    /// Returns the confirmation for the proxy's own connection to the primary.
+    pub fn take_confirmation(&mut self) -> Confirm {
+        Confirm { token: self.token, received: self.stream.take(), has_ended: false }
+    }
+
+    /// Returns the same after the end of the session, if a node may keep anything for it.
+    #[must_use]
+    pub fn last_confirmation(&self) -> Option<Confirm> {
+        self.client_id.map(|_| Confirm { token: self.token, received: self.stream.received, has_ended: true })
+    }
+
+    /// Returns the number of commands that have run although their client had stopped waiting for them.
+    #[must_use]
+    pub fn abandoned_replies(&self) -> usize {
+        self.abandoned
     }
 
     /// Returns the bytes to write to the client.
@@ -276,16 +377,17 @@ impl Session {
         self.input == Input::Open && self.for_node.len() < MAX_WAITING && !is_early
     }
 
-    /// Returns whether the shell should read from the node.
+    /// Returns whether the shell should read from the node. It reads further ahead if the proxy `has_memory`.
     #[must_use]
-    pub fn wants_replies(&self) -> bool {
-        self.for_client().len() < MAX_WAITING || self.held_since.is_some()
+    pub fn wants_replies(&self, has_memory: bool) -> bool {
+        let limit = if has_memory && self.requests.has_unanswered() { MAX_READ_AHEAD } else { MAX_WAITING };
+        self.for_client().len() < limit || self.held_since.is_some()
     }
 
     /// Returns whether the node has all input that it will get, so that the shell closes its sending side.
     #[must_use]
     pub fn has_sent_all(&self) -> bool {
-        self.input == Input::Ended && self.is_attached() && self.for_node.len() == 0
+        self.input.has_ended() && self.is_attached() && self.for_node.len() == 0
     }
 
     /// Returns whether closing the connection would interrupt nothing but a wait.
@@ -332,57 +434,4 @@ impl Session {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn attach(session: &mut Session, now: Mono) -> Result<(), Interruption> {
-        let mut reply = Vec::new();
-        Frame::Attached(ReplId::from_bytes([0; 20]), LogPos::ZERO).put(&mut reply);
-        session.connected(now);
-        session.node_sent(&reply, now)
-    }
-
-    /// Returns a session with a large request and no primary.
-    fn held(was_attached: bool) -> Session {
-        let mut session = Session::new(Token::from_bytes([0; 20]), Mono::ZERO);
-        if was_attached {
-            attach(&mut session, Mono::ZERO).unwrap();
-            session.disconnected(Interruption::Lost, Mono::ZERO).unwrap();
-        }
-        session.client_sent(&b"*1\r\n$4\r\nPING\r\n".repeat(10_000));
-        session
-    }
-
-    #[test]
-    fn requests_of_a_client_that_may_have_left_never_reach_the_next_primary() {
-        for was_attached in [false, true] {
-            let (mut read, mut unread) = (held(was_attached), held(was_attached));
-            assert_eq!(read.wants_requests(|| Mono::ZERO), was_attached);
-            assert!(read.wants_requests(|| Mono::ZERO + PATIENCE));
-            assert_eq!(read.client_ended(Mono::ZERO + PATIENCE), Err(End::Finished));
-            unread.shed();
-            assert!(!unread.wants_requests(|| Mono::ZERO + PATIENCE));
-            assert!(attach(&mut unread, Mono::ZERO + PATIENCE).is_err());
-        }
-    }
-
-    #[test]
-    fn half_closed_new_client_is_served_only_by_a_prompt_attachment() {
-        for (delay, is_served) in [(PATIENCE / 2, true), (PATIENCE, false)] {
-            let mut session = held(false);
-            session.client_ended(Mono::ZERO).unwrap();
-            assert_eq!(attach(&mut session, Mono::ZERO + delay).is_ok(), is_served);
-            assert_eq!(session.for_node().ends_with(b"PING\r\n"), is_served);
-        }
-    }
-
-    #[test]
-    fn memory_of_unanswered_commands_is_counted_and_freed() {
-        let mut session = held(false);
-        attach(&mut session, Mono::ZERO).unwrap();
-        session.wrote_to_node(session.for_node().len());
-        assert_eq!(session.buffered(), 10_000 * (14 + 8));
-        session.shed();
-        assert_eq!(session.buffered(), 8);
-    }
-}
+mod tests;

@@ -1,0 +1,71 @@
+//! Lets writes wait until the proxy has their earlier output, and frees what it has confirmed.
+
+use crate::clients::attachment::SessionKey;
+use crate::clients::session::Session;
+use crate::command::Command;
+use crate::node::Node;
+use crate::output::Outputs;
+use tanist_protocol::session::Confirm;
+use tanist_resp::Args;
+use tanist_types::Mono;
+
+impl Node {
+    /// Returns whether a command may write and must wait for a confirmation. Requests that in `out`.
+    #[inline]
+    pub(super) fn awaits_confirmation(
+        &mut self,
+        session: &mut Session,
+        command: &Command,
+        args: Args<'_, '_>,
+        out: &mut Vec<u8>,
+    ) -> bool {
+        let must_wait = session.attachment.as_ref().is_some_and(|attachment| attachment.lacks_confirmation())
+            && (session.multi.is_none() || command.full_name == "exec")
+            && command.accepts(args.len())
+            && !self.must_authenticate(session)
+            && self.call_traits(session, command, args).logs();
+        if must_wait && self.proxied.asking.insert(session.id) {
+            session.attachment.iter_mut().for_each(|attachment| attachment.ask());
+            self.seal(session);
+            // Messages may precede the request.
+            self.observe_whole_log();
+            self.flush_attached(session, out);
+        }
+        must_wait
+    }
+
+    /// `TANIST CONFIRM`
+    pub(crate) fn confirm(&mut self, Confirm { token, received, has_ended }: Confirm, outs: &mut Outputs) {
+        // Otherwise the tables follow the log of another node.
+        if self.is_replica() || self.is_loading() {
+            return;
+        }
+        let key = SessionKey::of(token);
+        self.proxied.records.release(key, if has_ended { u64::MAX } else { received });
+        if has_ended {
+            self.proxied.subscribers.end_all(key, |_| false, &mut self.clients.pubsub, self.log.end());
+        }
+        let Some(&id) = self.proxied.attached.get(&key) else { return };
+        let Some(session) = self.clients.sessions.get_mut(id) else { return };
+        let Some(attachment) = &mut session.attachment else { return };
+        let is_complete = attachment.confirm(received);
+        attachment.trim(0);
+        if is_complete && self.proxied.asking.remove(&id) {
+            self.clients.resume_delayed(id, outs);
+        }
+    }
+
+    /// Resumes the writes whose confirmations are overdue.
+    pub(super) fn end_overdue_waits(&mut self, now: Mono, outs: &mut Outputs) {
+        let is_over = |id: &_| {
+            let Some(Session { attachment: Some(attachment), held, .. }) = self.clients.sessions.get_mut(*id)
+            else {
+                return true;
+            };
+            attachment.is_overdue(held.is_empty(), now)
+        };
+        for id in Vec::from_iter(self.proxied.asking.extract_if(.., is_over)) {
+            self.clients.resume_delayed(id, outs);
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! Decides when the proxy confirms the stream of a session. That frees replies in the nodes, and lets a waiting write run.
+
+use std::time::Duration;
+use tanist_protocol::session::CHECKPOINT;
+use tanist_types::Mono;
+
+/// Replies are confirmed before the next command, or else after this time.
+const DELAY: Duration = Duration::from_millis(50);
+/// The checkpoints of an idle session are confirmed when they add up to so many bytes.
+const MAX_IDLE: u64 = 512;
+
+/// The stream of one session. Offsets count its complete units.
+#[derive(Debug, Default)]
+pub(crate) struct Confirmations {
+    pub(crate) received: u64,
+    confirmed: u64,
+    /// When a confirmation must be sent without a command.
+    due: Option<Mono>,
+}
+
+impl Confirmations {
+    /// Adds a unit of this length.
+    pub(crate) fn add(&mut self, length: u64, now: Mono) {
+        self.received += length;
+        if length > CHECKPOINT as u64 || self.received - self.confirmed > MAX_IDLE {
+            self.due.get_or_insert(now + DELAY);
+        }
+    }
+
+    /// Records that a write waits for the confirmation.
+    pub(crate) fn hurry(&mut self) {
+        self.due = Some(Mono::ZERO);
+    }
+
+    pub(crate) fn due(&self) -> Option<Mono> {
+        self.due
+    }
+
+    /// Returns the offset to confirm before a command, if there is a new one. A write that waits would not let it pass.
+    pub(crate) fn before_command(&mut self) -> Option<u64> {
+        let is_new = self.confirmed < self.received && self.due != Some(Mono::ZERO);
+        is_new.then(|| self.take())
+    }
+
+    /// Returns the offset to confirm.
+    pub(crate) fn take(&mut self) -> u64 {
+        (self.confirmed, self.due) = (self.received, None);
+        self.received
+    }
+}
