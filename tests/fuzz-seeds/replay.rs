@@ -22,6 +22,7 @@ mod targets {
     mod intset_bytes;
     mod node_commands;
     mod node_restore;
+    mod node_session;
     mod pack_bytes;
     mod proxy_session;
     mod rdb_restore;
