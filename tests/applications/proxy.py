@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests the proxy of `tanist up` with 10,000 clients, with TLS on both sides, and in front of Redis.
+"""Tests the proxy of `tanist up` with 10,000 clients, with TLS on both sides, in front of Redis, and with requests that end a primary.
 
 Usage: proxy.py PROGRAM
 """
@@ -25,13 +25,17 @@ CLIENTS = 10_000
 PATIENT = ("--quorum-commit", "--down-after", "30000", "--sentinel-directive", "sentinel silent-after-milliseconds %name% 0")
 
 
+def nodes_of(program, directory):
+    return json.loads(run(program, "status", "--dir", directory, "--json", status=None))["nodes"]
+
+
 @contextlib.contextmanager
 def group(program, *options):
     """Yields the directory of a running group, and a function that kills its primary."""
     with tempfile.TemporaryDirectory() as directory:
         run(program, "up", "--detach", "--dir", directory, *options)
         try:
-            nodes = json.loads(run(program, "status", "--dir", directory, "--json", status=None))["nodes"]
+            nodes = nodes_of(program, directory)
             yield pathlib.Path(directory), lambda: os.kill(nodes[0]["pid"], signal.SIGKILL)
         except BaseException:
             print(pathlib.Path(directory, "proxy/log").read_text())
@@ -86,8 +90,44 @@ def redis(program):
         until("a write on the next primary", is_served)
 
 
+def call(client, line):
+    client.sendall(f"{line}\r\n".encode())
+    return client.recv(100)
+
+
+def limit_memory(pid):
+    """Lets the process allocate 200 MB more."""
+    pages = int(pathlib.Path(f"/proc/{pid}/statm").read_text().split()[0])
+    limit = pages * resource.getpagesize() + (200 << 20)
+    resource.prlimit(pid, resource.RLIMIT_AS, (limit, limit))
+    resource.prlimit(pid, resource.RLIMIT_CORE, (0, 0))
+
+
+def fatal_requests(program):
+    """Only the client of the request is closed, and the next primary does not run it."""
+    requests = {
+        "an endless script": "EVAL \"redis.call('SET', 'k', 1) while true do end\" 0",
+        "a slow transaction": "MULTI\r\nSET k 1\r\n" + "LCS text text LEN\r\n" * 1000 + "EXEC",
+        "a crash": "SETRANGE k 500000000 x",
+    }
+    options = ("--quorum-commit", "--down-after", "2000", "--directive", "busy-reply-threshold 500")
+    for what, request in requests.items():
+        with group(program, *options) as (directory, _), connect() as careless, connect() as worker:
+            assert call(worker, "SETRANGE text 6000 x") == b":6001\r\n"
+            worker.sendall(b"BLMOVE jobs done LEFT LEFT 0\r\n")
+            if what == "a crash":
+                limit_memory(nodes_of(program, directory)[0]["pid"])
+            careless.sendall(f"{request}\r\n".encode())
+            while reply := careless.recv(1 << 16):
+                assert not reply.strip(b"+OKQUED\r\n"), f"{what}: {reply}"
+            with connect() as producer:
+                assert (call(producer, "EXISTS k"), call(producer, "RPUSH jobs a")) == (b":0\r\n", b":1\r\n"), what
+            assert worker.recv(100) == b"$1\r\na\r\n", what
+            assert "(fatal_request, 1 so far)" in (directory / "proxy/log").read_text(), what
+
+
 if __name__ == "__main__":
     isolate_network()
-    for case in (tls, redis, many_clients):
+    for case in (tls, redis, fatal_requests, many_clients):
         case(pathlib.Path(sys.argv[1]).absolute())
         print(f"{case.__name__}: ok", flush=True)

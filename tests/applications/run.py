@@ -45,7 +45,9 @@ BURST_SECONDS = 0.15
 # Calls continue for so long after the recovery. Consumers are done when they have received nothing for as long.
 SETTLE_SECONDS = 2
 # The proxy prints the second text if it cannot continue a session.
-FORBIDDEN_IN_LOGS = ("panicked", "closed a connection because of")
+FORBIDDEN_IN_LOGS = ("panicked", "closed a connection because")
+# It prints this if a library's timeout has ended before a reply, which explains missing jobs.
+ABANDONED = "a client has left before the replies"
 
 
 def await_start(observer):
@@ -131,6 +133,7 @@ def run_here(kind, fault, repetition, options):
         for log in machine.directory.glob("*/log"):
             text = log.read_text(errors="replace")
             assert not any(words in text for words in FORBIDDEN_IN_LOGS), f"{log.parent.name}: {text[-3000:]}"
+            print(*(line for line in text.splitlines(keepends=True) if ABANDONED in line), sep="", end="", file=sys.stderr)
         print(json.dumps([dataclasses.asdict(outcome) for outcome in outcomes]))
 
 
