@@ -205,7 +205,7 @@ groups:
         expr: increase(tanist_proxy_abandoned_replies_total[10m]) > 0
         labels: { severity: warning }
         annotations:
-          summary: "Clients of the proxy {{ $labels.instance }} have left during a pause, without the replies to commands that may have run"
+          summary: "Clients of the proxy {{ $labels.instance }} have left during a pause, without the replies to commands that have run"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#proxyrepliesabandoned
 
   - name: tanist-backup

@@ -406,21 +406,19 @@ def primary_hangs_before_an_administrative_command(case):
 
 
 @fires("ProxyRepliesAbandoned")
-def client_times_out_in_a_failover(case):
+def client_times_out_before_its_job_arrives(case):
     (primary, _), [sentinel] = case.start(2, 1)
     proxy = case.proxy(sentinel)
     yield
-    link = proxy.connect()
-    link.call("RPUSH", "jobs", "job")
-    # The failover must outlast the client, also on a busy machine.
-    for member in (sentinel, primary):
-        member.process.send_signal(signal.SIGSTOP)
-    link.send("LPOP", "jobs")
-    case.wait("the request", lambda: case.series("tanist_proxy_buffered_bytes", condition="> 0"))
-    primary.kill()
-    case.wait("the pause", lambda: case.series("tanist_proxy_held_clients", condition="> 0"))
-    link.sock.close()
-    sentinel.process.send_signal(signal.SIGCONT)
+    worker, producer = proxy.connect(), primary.connect()
+    worker.send("BLPOP", "jobs", 0)
+    case.wait("the worker", lambda: b"blocked_clients:1" in producer.call("INFO", "clients"))
+    proxy.process.send_signal(signal.SIGSTOP)
+    producer.call("RPUSH", "jobs", "job")
+    # The timeout of the worker's library. A client that closes its side at once may still read.
+    time.sleep(1)
+    worker.sock.close()
+    proxy.process.send_signal(signal.SIGCONT)
 
 
 @fires("BackupBehind")
