@@ -7,61 +7,99 @@ use crate::session::HOLD;
 use tanist_protocol::session::{ClientId, Progress};
 use tanist_types::Mono;
 
-/// The last reports of the primaries, which they send in reply to `TANIST WATCH`.
+/// The recent reports of the primaries, which they send in reply to `TANIST WATCH`.
 #[derive(Debug, Default)]
 pub struct Suspects {
-    /// That on the open connection, and the beginning of its next line.
-    current: Option<ClientId>,
+    /// The last one on the open connection, with the time of its arrival.
+    current: Option<(ClientId, Mono)>,
+    /// The beginning of the next line.
     line: Vec<u8>,
-    /// Those on earlier connections, and when these have ended.
-    former: Vec<(ClientId, Mono)>,
+    former: Vec<Former>,
+}
+
+#[derive(Debug)]
+struct Former {
+    client: ClientId,
+    /// If the request has ended: since when it had been reported. A later reply clears the client. Without one, the failover
+    /// that the request has caused may only have taken a little longer than the request.
+    ended_after: Option<Mono>,
+    until: Mono,
 }
 
 impl Suspects {
     /// Handles bytes of the node. Any other reply than a number reports no client.
-    pub fn node_sent(&mut self, bytes: &[u8]) {
+    pub fn node_sent(&mut self, bytes: &[u8], now: Mono) {
         const MAX_LINE: usize = 32;
         for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
             self.line.extend(piece.iter().take(MAX_LINE - self.line.len()));
             if piece.ends_with(b"\n") {
                 let number =
                     self.line.trim_ascii().strip_prefix(b":").and_then(tanist_resp::number::parse_i64);
-                self.current = number.filter(|id| *id > 0).map(|id| ClientId(id.cast_unsigned()));
-                self.line.clear();
+                self.end_report(true, now);
+                self.current = number.filter(|id| *id > 0).map(|id| (ClientId(id.cast_unsigned()), now));
             }
         }
     }
 
-    /// Handles the end of the connection. Its last report counts for as long as a client can wait for the next primary.
+    /// Handles the end of the connection.
     pub fn disconnected(&mut self, now: Mono) {
-        self.line.clear();
-        self.former.retain(|(_, at)| now.since(*at) < HOLD);
-        self.former.extend(self.current.take().map(|client| (client, now)));
+        self.end_report(false, now);
     }
 
-    /// Returns whether a primary was running a request of this client when it last reported.
-    pub(crate) fn contains(&self, client: ClientId, now: Mono) -> bool {
-        self.current == Some(client)
-            || self.former.iter().any(|(id, at)| *id == client && now.since(*at) < HOLD)
+    /// Keeps the current report for as long as a client can wait for the next primary.
+    fn end_report(&mut self, has_request_ended: bool, now: Mono) {
+        self.line.clear();
+        self.former.retain(|former| now < former.until);
+        if let Some((client, since)) = self.current.take() {
+            self.former.push(Former {
+                client,
+                ended_after: has_request_ended.then_some(since),
+                until: now + HOLD,
+            });
+        }
+    }
+
+    /// Returns whether a primary has reported an unanswered request of this client, whose last reply has arrived at this time.
+    pub(crate) fn contains(&self, client: ClientId, answered_at: Mono, now: Mono) -> bool {
+        let applies = |former: &Former| {
+            now < former.until && former.ended_after.is_none_or(|since| answered_at < since)
+        };
+        self.current.is_some_and(|(reported, _)| reported == client)
+            || self.former.iter().any(|former| former.client == client && applies(former))
     }
 }
 
 /// Whether a request that was repeated after a failover may have ended that primary, too.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Probation {
-    /// Number of further checkpoints that show that it has not. The first one precedes the request.
-    checkpoints: u8,
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) enum Probation {
+    /// There is no such request, or the primary has survived it.
+    #[default]
+    Off,
+    /// It is on its way. The first checkpoint precedes it.
+    Sent,
+    /// Any further checkpoint shows that the primary has survived it.
+    Arrived,
+    /// The connection has ended without one. So does that of a primary that only loses its role, which then rejects the next.
+    Interrupted,
+    /// The next connection has failed, too.
+    Failed,
 }
 
 impl Probation {
-    pub(crate) const BEGUN: Probation = Probation { checkpoints: 2 };
-
-    pub(crate) fn is_running(self) -> bool {
-        self.checkpoints > 0
+    pub(crate) fn after_checkpoint(self, progress: Progress) -> Probation {
+        match (self, progress) {
+            (Probation::Sent, Progress::None) => Probation::Arrived,
+            _ => Probation::Off,
+        }
     }
 
-    pub(crate) fn note_checkpoint(&mut self, progress: Progress) {
-        self.checkpoints = if progress == Progress::None { self.checkpoints.saturating_sub(1) } else { 0 };
+    pub(crate) fn after_disconnection(self, is_rejected: bool) -> Probation {
+        match self {
+            Probation::Sent | Probation::Arrived => Probation::Interrupted,
+            Probation::Interrupted if !is_rejected => Probation::Failed,
+            Probation::Interrupted => Probation::Off,
+            Probation::Off | Probation::Failed => self,
+        }
     }
 }
 
@@ -70,15 +108,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_last_report_of_a_connection_counts_however_it_is_split() {
+    fn ended_request_counts_until_its_reply_and_the_last_one_until_the_hold_is_over() {
         let reports = b"-ERR unknown subcommand 'WATCH', with a long explanation\r\n:7\r\n:0\r\n:8\r\n:9";
+        let (before, now) = (Mono::ZERO, Mono::from_millis(1));
         for size in 1..reports.len() {
             let mut suspects = Suspects::default();
-            reports.chunks(size).for_each(|piece| suspects.node_sent(piece));
-            suspects.disconnected(Mono::ZERO);
-            suspects.node_sent(b":0\r\n");
-            assert_eq!([7, 8, 9].map(|id| suspects.contains(ClientId(id), Mono::ZERO)), [false, true, false]);
-            assert!(!suspects.contains(ClientId(8), Mono::ZERO + HOLD));
+            reports.chunks(size).for_each(|piece| suspects.node_sent(piece, now));
+            suspects.disconnected(now);
+            suspects.node_sent(b":0\r\n", now);
+            let found =
+                |answered_at, now| [7, 8, 9].map(|id| suspects.contains(ClientId(id), answered_at, now));
+            assert_eq!(found(before, now), [true, true, false]);
+            assert_eq!(found(now, now), [false, true, false]);
+            assert_eq!(found(before, now + HOLD), [false; 3]);
         }
     }
 }

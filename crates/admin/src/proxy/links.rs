@@ -101,12 +101,13 @@ async fn read_reports(node: &Address, shared: &Shared) -> io::Result<Infallible>
     stream.flush().await?;
     loop {
         let count = read_some(&mut stream, &mut input).await?;
-        shared.links.suspects().node_sent(&input[..count]);
+        shared.links.suspects().node_sent(&input[..count], shared.follower.clock.mono());
     }
 }
 
 async fn send_confirmations(node: &Address, shared: &Shared) -> Infallible {
-    let mut stream = None;
+    // Later, the clients may have taken all of `maxclients`.
+    let mut stream = connect(node, shared).await.ok();
     loop {
         for batch in shared.links.next_batch().await.chunks(MAX_BATCH) {
             // The node may have closed an idle connection, so there is a second attempt.

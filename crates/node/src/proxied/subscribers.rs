@@ -78,10 +78,10 @@ impl Subscribers {
         self.expire(LogPos::ZERO);
     }
 
-    /// Removes the subscriptions that have ended up to a position, and more if they take too much memory.
-    pub(crate) fn expire(&mut self, up_to: LogPos) {
+    /// Removes the subscriptions that have ended before a position, and more if they take too much memory.
+    pub(crate) fn expire(&mut self, before: LogPos) {
         while let Some((position, key)) =
-            self.ended.pop_front_if(|(position, _)| *position <= up_to || self.ended_memory > MAX_ENDED)
+            self.ended.pop_front_if(|(position, _)| *position < before || self.ended_memory > MAX_ENDED)
         {
             self.ended_memory -= 2 * (key.2.len() + OVERHEAD);
             if self.all.get(&key).is_some_and(|span| span.ended == Some(position)) {

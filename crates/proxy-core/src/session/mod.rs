@@ -98,6 +98,8 @@ pub struct Session {
     stream: Confirmations,
     /// The last checkpoint, and when it has arrived.
     last: (Checkpoint, Mono),
+    /// When the last reply has arrived.
+    answered_at: Mono,
     /// Its id, if the last node has sent one.
     client_id: Option<ClientId>,
     probation: Probation,
@@ -123,6 +125,7 @@ impl Session {
             changes: Vec::new(),
             stream: Confirmations::default(),
             last: (Checkpoint { progress: Progress::None, modes: 0, position: LogPos::ZERO }, now),
+            answered_at: Mono::ZERO,
             client_id: None,
             probation: Probation::default(),
             abandoned: 0,
@@ -234,9 +237,11 @@ impl Session {
             }
         }
         self.requests.advance(checkpoint.progress);
-        self.probation.note_checkpoint(checkpoint.progress);
-        self.abandoned +=
-            usize::from(self.input == Input::Abandoned && checkpoint.progress != Progress::None);
+        self.probation = self.probation.after_checkpoint(checkpoint.progress);
+        if checkpoint.progress != Progress::None {
+            self.answered_at = now;
+            self.abandoned += usize::from(self.input == Input::Abandoned);
+        }
         self.last = (checkpoint, now);
         self.seen.iter_mut().for_each(|(_, position)| *position = checkpoint.position.max(*position));
         if self.link == Link::Attached {
@@ -254,12 +259,13 @@ impl Session {
         if former == history || self.requests.repeated() == 0 {
             return Ok(());
         }
-        let is_reported = self.client_id.is_some_and(|client| suspects.contains(client, now));
-        if is_reported || self.probation.is_running() {
+        let is_reported =
+            self.client_id.is_some_and(|client| suspects.contains(client, self.answered_at, now));
+        if is_reported || self.probation != Probation::Off {
             return Err(End::FatalRequest);
         }
         if !self.requests.is_blocked() {
-            self.probation = Probation::BEGUN;
+            self.probation = Probation::Sent;
         }
         Ok(())
     }
@@ -299,6 +305,7 @@ impl Session {
             self.requests.note_sent();
         }
         (self.for_node, self.changes) = Default::default();
+        self.probation = self.probation.after_disconnection(why != Interruption::Lost);
         let (is_whole, since) = (self.replies.discard_unit(), *self.held_since.get_or_insert(now));
         if self.input == Input::Ended && self.seen.is_some() {
             self.input = Input::Abandoned;

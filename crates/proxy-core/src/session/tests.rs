@@ -44,7 +44,7 @@ fn resume(session: &mut Session, frames: &[Frame<'_>], suspects: &Suspects) -> R
 #[test]
 fn reported_request_goes_to_no_other_primary() {
     let mut suspects = Suspects::default();
-    suspects.node_sent(b":7\r\n");
+    suspects.node_sent(b":7\r\n", Mono::ZERO);
     assert_eq!(resume(&mut running(), &[attached(1)], &suspects), Err(End::FatalRequest));
     assert_eq!(resume(&mut running(), &[attached(0)], &suspects), Ok(()), "the primary has survived it");
     assert_eq!(resume(&mut running(), &[ANSWERED, attached(1)], &suspects), Ok(()), "it has a record");
@@ -59,6 +59,14 @@ fn request_that_two_primaries_have_not_survived_goes_to_no_third() {
         resume(&mut session, second, &suspects).unwrap();
         assert_eq!(resume(&mut session, &[attached(2)], &suspects), third);
     }
+}
+
+#[test]
+fn second_primary_that_has_only_lost_its_role_does_not_count() {
+    let (mut session, suspects) = (running(), Suspects::default());
+    resume(&mut session, &[attached(1), IDLE], &suspects).unwrap();
+    resume(&mut session, &[Frame::Rejected(Rejection::Unavailable)], &suspects).unwrap();
+    assert_eq!(resume(&mut session, &[attached(2)], &suspects), Ok(()));
 }
 
 #[test]

@@ -149,7 +149,7 @@ fn fatal_requests(twin: &mut Twin, client: Client) -> Result<(), String> {
         twin.send(careless, "EVAL redis.call('SET','k',1)~while~true~do~redis.call('PING')~end 0");
         if is_reported {
             let id = twin.pair.primary.last_client.map_or(0, |client| client.0);
-            twin.suspects.node_sent(format!(":{id}\r\n").as_bytes());
+            twin.suspects.node_sent(format!(":{id}\r\n").as_bytes(), twin.pair.now.mono);
         } else {
             twin.interrupt(true);
             twin.resume(careless);
