@@ -11,7 +11,7 @@ fuzz_target!(|data: &[u8]| {
     for (kind, bytes) in data.split(|byte| *byte == b'|').filter_map(<[u8]>::split_first) {
         let mut result = Ok(());
         match kind {
-            b'C' => session.client_sent(bytes),
+            b'C' => session.client_sent(bytes, Mono::ZERO),
             b'S' => session.shed(),
             b'E' if session.client_ended(Mono::ZERO).is_err() => return,
             b'E' => {}

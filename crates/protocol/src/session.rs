@@ -14,6 +14,9 @@ pub enum TokenKind {}
 /// The random and secret name of a session.
 pub type Token = Id<TokenKind>;
 
+/// For how long a proxy lets a client wait for a primary.
+pub const HOLD: Duration = Duration::from_secs(30);
+
 /// The number by which clients name a connection, as in `CLIENT ID`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct ClientId(pub u64);
@@ -127,7 +130,7 @@ impl Continue {
     }
 }
 
-/// `TANIST CONFIRM token received ended`: the proxy has a part of a stream.
+/// `TANIST CONFIRM token received further`: the proxy has a part of a stream.
 ///
 /// It goes on a connection of its own, so that it overtakes commands that wait. On that of the session it has no reply, and
 /// announces that the proxy understands [`Frame::Ask`] and [`Frame::Place`].
@@ -137,14 +140,26 @@ pub struct Confirm {
     pub token: Token,
     /// Number of bytes of the stream that the proxy has.
     pub received: u64,
-    /// The session will not be resumed.
-    pub has_ended: bool,
+    /// Whether more confirmations will follow.
+    pub further: Further,
+}
+
+words! {
+    /// The prospect of further confirmations. Unless they come soon, a write that waits for one runs with an incomplete record.
+    Further {
+        /// They follow as the stream arrives.
+        Soon = "soon",
+        /// The client does not read. It may be waiting until it can send the rest of its pipeline.
+        Late = "late",
+        /// The session will not be resumed.
+        Never = "never",
+    }
 }
 
 impl Confirm {
     /// Appends the command.
     pub fn put(&self, out: &mut Vec<u8>) {
-        let words = [self.token.to_string(), self.received.to_string(), u8::from(self.has_ended).to_string()];
+        let words = [self.token.to_string(), self.received.to_string(), self.further.word().to_owned()];
         put_request(out, "CONFIRM", &words);
     }
 
@@ -152,8 +167,8 @@ impl Confirm {
     #[must_use]
     pub fn parse(args: Args<'_, '_>) -> Option<Confirm> {
         require_name(args, b"CONFIRM")?;
-        let has_ended = argument::<u8>(args, 4)? != 0;
-        Some(Confirm { token: argument(args, 2)?, received: argument(args, 3)?, has_ended })
+        let further = Further::parse(std::str::from_utf8(args.get(4)?).ok()?)?;
+        Some(Confirm { token: argument(args, 2)?, received: argument(args, 3)?, further })
     }
 }
 

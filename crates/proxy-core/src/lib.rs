@@ -18,5 +18,5 @@ mod suspicion;
 
 pub use discovery::Discovery;
 pub use route::{CHECK_TIMEOUT, Route, SentinelId, View};
-pub use session::{End, HOLD, Interruption, Session};
+pub use session::{End, Interruption, Session};
 pub use suspicion::Suspects;

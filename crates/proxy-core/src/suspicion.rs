@@ -3,8 +3,7 @@
 //! A node reports the client whose request it has been running for long, or in which it crashes. A process that is killed reports
 //! nothing, so a request is also given up when a second primary has failed without replying to it.
 
-use crate::session::HOLD;
-use tanist_protocol::session::{ClientId, Progress};
+use tanist_protocol::session::{ClientId, HOLD, Progress};
 use tanist_types::Mono;
 
 /// The recent reports of the primaries, which they send in reply to `TANIST WATCH`.

@@ -39,9 +39,13 @@ impl Links {
         self.suspects.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn queue(&self) -> MutexGuard<'_, Vec<Confirm>> {
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Queues a confirmation. It is sent at once if a write awaits it.
     pub(super) fn confirm(&self, confirmation: Confirm, is_awaited: bool) {
-        let mut queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queue = self.queue();
         if is_awaited || queue.len() < MAX_QUEUED {
             queue.push(confirmation);
         }
@@ -51,11 +55,13 @@ impl Links {
         }
     }
 
-    /// Waits for the next confirmations.
+    /// Waits for the next confirmations. They stay in the queue if the future is dropped.
     async fn next_batch(&self) -> Vec<Confirm> {
-        self.has_queued.notified().await;
+        while self.queue().is_empty() {
+            self.has_queued.notified().await;
+        }
         let _ = timeout(BATCH_TIME, self.is_awaited.notified()).await;
-        std::mem::take(&mut self.queue.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut self.queue())
     }
 }
 
@@ -67,8 +73,8 @@ pub(super) async fn run(shared: &Shared) -> Infallible {
         if let Some(address) = address.as_ref().filter(|_| shared.keeps_sessions) {
             tokio::select! {
                 biased;
-                _ = watch(address, shared) => {}
-                _ = send_confirmations(address, shared) => {}
+                _ = keep(shared, || read_reports(address, shared)) => {}
+                _ = keep(shared, || send_confirmations(address, shared)) => {}
                 () = replacement(&mut primary, Some(address)) => {}
             }
             shared.links.suspects().disconnected(shared.follower.clock.mono());
@@ -82,13 +88,16 @@ async fn connect(node: &Address, shared: &Shared) -> io::Result<Stream> {
     timeout(DIAL_TIMEOUT, connector(shared).connect(&node.host, node.port)).await?
 }
 
-async fn watch(node: &Address, shared: &Shared) -> Infallible {
+/// Opens a connection again whenever it has ended, so that the clients do not take all of `maxclients` meanwhile. The sessions
+/// report why a node cannot be reached.
+async fn keep<F: Future<Output = io::Result<Infallible>>>(
+    shared: &Shared,
+    serve: impl Fn() -> F,
+) -> Infallible {
     let (clock, mut pause) = (shared.follower.clock, MIN_PAUSE);
     loop {
         let began = clock.mono();
-        // The sessions report why they cannot connect.
-        let Err(_) = read_reports(node, shared).await;
-        shared.links.suspects().disconnected(clock.mono());
+        let Err(_) = serve().await;
         pause = if clock.mono().since(began) > MAX_PAUSE { MIN_PAUSE } else { MAX_PAUSE.min(2 * pause) };
         sleep(pause).await;
     }
@@ -100,38 +109,36 @@ async fn read_reports(node: &Address, shared: &Shared) -> io::Result<Infallible>
     stream.write_all(WATCH).await?;
     stream.flush().await?;
     loop {
-        let count = read_some(&mut stream, &mut input).await?;
-        shared.links.suspects().node_sent(&input[..count], shared.follower.clock.mono());
+        let (read, now) = (read_some(&mut stream, &mut input).await, shared.follower.clock.mono());
+        let mut suspects = shared.links.suspects();
+        let count = read.inspect_err(|_| suspects.disconnected(now))?;
+        suspects.node_sent(&input[..count], now);
     }
 }
 
-async fn send_confirmations(node: &Address, shared: &Shared) -> Infallible {
-    // Later, the clients may have taken all of `maxclients`.
-    let mut stream = connect(node, shared).await.ok();
+async fn send_confirmations(node: &Address, shared: &Shared) -> io::Result<Infallible> {
+    let (mut stream, mut input) = (connect(node, shared).await?, [0; 256]);
     loop {
-        for batch in shared.links.next_batch().await.chunks(MAX_BATCH) {
-            // The node may have closed an idle connection, so there is a second attempt.
-            for _ in 0..2 {
-                match exchange(&mut stream, batch, node, shared).await {
-                    Ok(()) => break,
-                    Err(_) => stream = None,
-                }
+        let queued = tokio::select! {
+            queued = shared.links.next_batch() => queued,
+            read = read_some(&mut stream, &mut input) => {
+                let text = String::from_utf8_lossy(&input[..read?]);
+                let error = io::Error::other(format!("it has refused a connection of the proxy itself: {}", text.trim_end()));
+                shared.note_failure(&error);
+                return Err(error);
+            }
+        };
+        for batch in queued.chunks(MAX_BATCH) {
+            if let Err(error) = timeout(DIAL_TIMEOUT, exchange(&mut stream, batch)).await? {
+                queued.iter().for_each(|confirmation| shared.links.confirm(*confirmation, false));
+                return Err(error);
             }
         }
     }
 }
 
 /// Sends confirmations, and reads their replies, each of which is one line.
-async fn exchange(
-    link: &mut Option<Stream>,
-    batch: &[Confirm],
-    node: &Address,
-    shared: &Shared,
-) -> io::Result<()> {
-    let stream = match link {
-        Some(stream) => stream,
-        None => link.insert(connect(node, shared).await?),
-    };
+async fn exchange(stream: &mut Stream, batch: &[Confirm]) -> io::Result<()> {
     let (mut commands, mut input, mut replies) = (Vec::new(), [0; 1024], 0);
     batch.iter().for_each(|confirmation| confirmation.put(&mut commands));
     stream.write_all(&commands).await?;

@@ -51,7 +51,7 @@ struct Relay<'a> {
     buffered: Share<'a>,
     large: Share<'a>,
     /// Runs until a confirmation may be due. It is not moved for each command.
-    timer: Option<Pin<Box<Sleep>>>,
+    timer: Option<(Mono, Pin<Box<Sleep>>)>,
     /// Number of connections on which a node has served it.
     attachments: usize,
     /// The proxy is about to exit.
@@ -212,13 +212,14 @@ impl Relay<'_> {
     fn confirm_if_due(&mut self, cx: &mut Context<'_>) {
         while let Some(due) = self.session.confirmation_due() {
             let is_awaited = due == Mono::ZERO;
-            if !is_awaited && self.timer.as_mut().is_some_and(|timer| timer.as_mut().poll(cx).is_pending()) {
+            let timer = self.timer.as_mut().filter(|(at, _)| *at <= due);
+            if timer.is_some_and(|(_, timer)| timer.as_mut().poll(cx).is_pending()) {
                 return;
             }
             let left = due.since(self.now());
-            self.timer = (!left.is_zero()).then(|| Box::pin(sleep(left)));
+            self.timer = (!left.is_zero()).then(|| (due, Box::pin(sleep(left))));
             if left.is_zero() {
-                self.shared.links.confirm(self.session.take_confirmation(), is_awaited);
+                self.shared.links.confirm(self.session.take_confirmation(self.now()), is_awaited);
             }
         }
     }
@@ -235,7 +236,7 @@ impl Relay<'_> {
         match read {
             Poll::Pending => return Ok(false),
             Poll::Ready(Ok(0) | Err(_)) => self.session.client_ended(self.now()).map_err(Break::Client)?,
-            Poll::Ready(Ok(count)) => self.session.client_sent(&input[..count]),
+            Poll::Ready(Ok(count)) => self.session.client_sent(&input[..count], self.now()),
         }
         Ok(true)
     }
@@ -253,8 +254,13 @@ impl Relay<'_> {
             let _ = Pin::new(&mut *node).poll_shutdown(cx);
         }
         // Also after a failed write, because the node may have sent the reason.
+        let clock = self.shared.follower.clock;
         let has_memory = self.shared.counts.buffered.get() < MAX_BUFFERED / 2;
-        match if self.session.wants_replies(has_memory) { node.poll_read(cx, input) } else { Poll::Pending } {
+        match if self.session.wants_replies(has_memory, || clock.mono()) {
+            node.poll_read(cx, input)
+        } else {
+            Poll::Pending
+        } {
             Poll::Pending => written.map(|count| count > 0).map_err(|_| LOST),
             Poll::Ready(Ok(0)) => Err(LOST),
             Poll::Ready(Err(error)) => {

@@ -13,8 +13,8 @@ const MAX_KEPT: u64 = 16 << 10;
 pub(crate) const MAX_UNCONFIRMED: u64 = 4 << 20;
 /// Maximum number of bytes of the stream in one record. With more, the record only shows that its command has run.
 const MAX_RECORDED: usize = 20 << 20;
-/// A write runs without its confirmation if the proxy has confirmed nothing for so long, because its client does not read.
-const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(2);
+/// If the proxy confirms nothing for so long while a write waits, its connection is closed. Resuming is a confirmation too.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// The buffer of a session that sends one command after the other keeps this capacity.
 const MIN_CAPACITY: usize = 1024;
 
@@ -74,8 +74,8 @@ enum Confirmations {
     },
     /// That has happened, and the write is about to run.
     Received,
-    /// None waits until that has happened.
-    Overdue {
+    /// None waits until that has happened, because the client does not read.
+    Waived {
         offset: u64,
     },
 }
@@ -171,7 +171,7 @@ impl Attachment {
         let before = self.confirmed;
         self.confirmed = received.clamp(before, self.sent);
         match &mut self.confirmations {
-            Confirmations::Asked { offset, .. } | Confirmations::Overdue { offset }
+            Confirmations::Asked { offset, .. } | Confirmations::Waived { offset }
                 if *offset <= self.confirmed =>
             {
                 self.confirmations = Confirmations::Received;
@@ -192,7 +192,7 @@ impl Attachment {
         match self.confirmations {
             Confirmations::Available => has_gap || self.sent - self.confirmed > MAX_UNCONFIRMED,
             Confirmations::Asked { .. } => true,
-            Confirmations::Unsupported | Confirmations::Received | Confirmations::Overdue { .. } => false,
+            Confirmations::Unsupported | Confirmations::Received | Confirmations::Waived { .. } => false,
         }
     }
 
@@ -226,18 +226,21 @@ impl Attachment {
         }
     }
 
-    /// Returns whether a write has waited long enough for its confirmation. The time begins at the first call after the request
-    /// has left the node, or after the proxy has confirmed a part.
+    /// Lets a write run without its confirmation. Returns whether one was waiting.
+    pub(crate) fn waive(&mut self) -> bool {
+        let Confirmations::Asked { offset, .. } = self.confirmations else { return false };
+        self.confirmations = Confirmations::Waived { offset };
+        true
+    }
+
+    /// Returns whether a write has waited too long for its confirmation. The time begins at the first call after the request has
+    /// left the node, or after the proxy has confirmed a part.
     pub(crate) fn is_overdue(&mut self, has_left: bool, now: Mono) -> bool {
-        let Confirmations::Asked { offset, deadline } = &mut self.confirmations else { return true };
+        let Confirmations::Asked { deadline, .. } = &mut self.confirmations else { return true };
         if has_left {
             *deadline = (*deadline).min(now + CONFIRMATION_TIMEOUT);
         }
-        let is_overdue = *deadline <= now;
-        if is_overdue {
-            self.confirmations = Confirmations::Overdue { offset: *offset };
-        }
-        is_overdue
+        *deadline <= now
     }
 
     pub(crate) fn has_unsent(&self) -> bool {

@@ -107,10 +107,6 @@ fn abort_moves(ctx: &mut Ctx<'_>) -> Outcome {
 /// Counts each key as a change. Logs the command even if there were no keys: a replica may still hold expired
 /// ones.
 fn record_flush(ctx: &mut Ctx<'_>, args: Args<'_, '_>, keys: u64) {
-    // The snapshots that replicas save for a flush must not contain confirmed replies.
-    if ctx.node.proxied.records.has_unlogged() {
-        ctx.node.log_proxied_notes();
-    }
     ctx.node.log.dirty += keys;
     if keys == 0 {
         let words: Vec<&[u8]> = args.iter().collect();

@@ -2,6 +2,7 @@
 //! snapshots contain them as the same notes.
 
 use crate::node::Node;
+use crate::proxied::Replies;
 use tanist_resp::encode_command;
 
 /// In an append-only file, discards all earlier notes. Those of a difference follow.
@@ -15,7 +16,7 @@ impl Node {
         }
         self.apply_script_note(note);
         self.proxied.records.apply(note, self.log.end());
-        self.proxied.subscribers.apply(note, self.log.end());
+        self.proxied.subscribers.apply(note, &mut self.clients.pubsub);
     }
 
     /// Returns whether a note can be appended to the log now.
@@ -31,12 +32,7 @@ impl Node {
     pub(crate) fn log_proxied_notes(&mut self) {
         if self.accepts_note() {
             let mut entries = Vec::new();
-            for note in self
-                .proxied
-                .records
-                .take_unlogged()
-                .chain(self.proxied.subscribers.take_unlogged(self.log.end()))
-            {
+            for note in self.proxied.records.take_unlogged().chain(self.proxied.subscribers.take_unlogged()) {
                 encode_command(&mut entries, &[b"PING", &note]);
             }
             self.log.backlog.add_checkpoint(self.log.selected_db());
@@ -45,20 +41,19 @@ impl Node {
     }
 
     /// Returns the notes for a snapshot. As in Redis, a standalone node stores none.
-    pub(crate) fn snapshot_notes(&self) -> Vec<Vec<u8>> {
+    pub(crate) fn snapshot_notes(&self, replies: Replies) -> Vec<Vec<u8>> {
         if self.repl.election.durable().identity.is_none() {
             return Vec::new();
         }
-        let proxied = self.proxied.records.notes(self.log.end()).into_iter();
+        let proxied = self.proxied.records.notes(self.log.end(), replies).into_iter();
         self.script_notes().chain(proxied).chain(self.proxied.subscribers.notes()).collect()
     }
 
     /// Replaces all that notes have added by the notes of a snapshot.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn load_notes(&mut self, notes: &[Vec<u8>]) {
-        self.proxied.subscribers.forget_absent(&mut self.clients.pubsub);
-        (self.scripting.scripts.replicated, self.proxied.records, self.proxied.subscribers) =
-            Default::default();
+        self.proxied.subscribers.clear(&mut self.clients.pubsub);
+        (self.scripting.scripts.replicated, self.proxied.records) = Default::default();
         notes.iter().for_each(|note| self.apply_note(note));
     }
 }

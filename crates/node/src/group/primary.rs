@@ -133,6 +133,9 @@ impl Node {
         now: Now,
         outs: &mut Outputs,
     ) -> Result<(), LinkFault> {
+        if !matches!(item, Incoming::Send(_) | Incoming::Failed(_)) {
+            self.proxied.subscribers.note_entries(up.link.is_early_tanist);
+        }
         match item {
             Incoming::Continue { .. } if self.repl.copy.stalls.is_stalled() => {
                 return Err(LinkFault::Protocol("+CONTINUE instead of the requested snapshot"));

@@ -20,6 +20,8 @@ impl Node {
         outs: &mut Outputs,
     ) {
         self.keep_backlog();
+        // After a restart, the backlog of that replica begins later than their checkpoints, and it may be the next primary.
+        self.proxied.seal_all();
         let decision = self.repl.attach_replica(&mut self.log, session, request, now, out);
         let name = self.repl.replicas.replica_name(LinkId(session.id.0));
         match decision {
@@ -201,11 +203,11 @@ impl Node {
         let (functions, users, ledger) =
             (self.library_codes(), self.snapshot_users(), self.snapshot_ledger());
         let stored_use = StoredUse::new(&self.config);
-        // The backlog of that replica begins here, and it may be the next primary.
+        // The backlog of that replica begins here.
         self.proxied.seal_all();
         let source = SnapshotSource {
             covered: self.snapshot_coverage(),
-            notes: self.snapshot_notes(),
+            notes: self.snapshot_notes(crate::proxied::Replies::Included),
             fidelity: self.repl.election.fidelity(),
             data: &mut self.data,
             only,

@@ -4,6 +4,7 @@ use crate::clients::session::SessionId;
 use crate::input::Stopwatch;
 use crate::node::Node;
 use crate::output::{Output, Outputs};
+use crate::proxied::Replies;
 use crate::snapshot::{NewSave, SaveKind, SnapshotInfo};
 use tanist_types::Now;
 
@@ -33,7 +34,7 @@ impl Node {
             is_base,
             lineage: self.log.snapshot_lineage(),
             functions: self.library_codes(),
-            notes: self.snapshot_notes(),
+            notes: self.snapshot_notes(Replies::Omitted),
             users: self.snapshot_users(),
             ledger: self.snapshot_ledger(),
             covered: self.snapshot_coverage(),
@@ -48,7 +49,10 @@ impl Node {
 
     /// Starts to save the data: as the snapshot file, or as a base file of this name.
     pub(crate) fn save_as(&mut self, now: Now, kind: SaveKind, base: Option<String>, outs: &mut Outputs) {
-        let info = self.snapshot_info(base.is_some(), now);
+        let mut info = self.snapshot_info(base.is_some(), now);
+        if base.is_some() || kind == SaveKind::Shutdown {
+            info.notes = self.snapshot_notes(Replies::Included);
+        }
         let save = NewSave { kind, base, info };
         self.saving.begin(&self.config, &mut self.data, &self.stats, save, now, outs);
     }

@@ -12,12 +12,12 @@ mod records;
 pub(crate) mod state;
 pub(crate) mod subscribers;
 
-pub(crate) use arrivals::Arrivals;
-pub(crate) use records::{Record, Records};
+pub(crate) use records::{Record, Records, Replies};
 
 use crate::clients::attachment::SessionKey;
 use crate::clients::pubsub::Pubsub;
 use crate::clients::session::{Ending, Session, SessionId, Sessions};
+use arrivals::Arrivals;
 use publications::Publications;
 use std::collections::{BTreeMap, BTreeSet};
 use subscribers::Subscribers;
@@ -75,7 +75,7 @@ impl Proxied {
 
     /// Records that this node serves no sessions from now on. Returns their connections.
     pub(crate) fn stop(&mut self, pubsub: &mut Pubsub) -> impl Iterator<Item = SessionId> + use<> {
-        (self.publications, self.arrivals, self.last_round) = Default::default();
+        (self.publications, self.last_round) = Default::default();
         self.subscribers.forget_absent(pubsub);
         std::mem::take(&mut self.attached).into_values()
     }
@@ -85,9 +85,11 @@ impl Proxied {
         self.unsealed.extend(self.attached.values());
     }
 
-    /// Returns the memory of all replies that are kept, in bytes.
+    /// Returns the memory of all replies and subscriptions that are kept, in bytes.
     pub(crate) fn memory(&self, sessions: &Sessions) -> usize {
         let attachments = self.attached.values().filter_map(|id| sessions.get(*id)?.attachment.as_ref());
-        self.records.memory() + attachments.map(|attachment| attachment.memory()).sum::<usize>()
+        self.records.memory()
+            + self.subscribers.memory()
+            + attachments.map(|attachment| attachment.memory()).sum::<usize>()
     }
 }

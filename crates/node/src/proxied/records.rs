@@ -66,6 +66,15 @@ impl<'a> Record<'a> {
     }
 }
 
+/// Whether a snapshot has the unconfirmed replies, or only shows that their commands have run.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Replies {
+    /// A node continues from it at once: after a full resync, a rewrite or a shutdown.
+    Included,
+    /// It is kept for long, and must not contain the values that a flush has just removed.
+    Omitted,
+}
+
 /// The records of one session, joined.
 #[derive(Debug, Default)]
 struct Stored {
@@ -207,12 +216,14 @@ impl Records {
     }
 
     /// Returns the notes for a snapshot of a log that ends at `end`.
-    pub(crate) fn notes(&self, end: LogPos) -> Vec<Vec<u8>> {
+    pub(crate) fn notes(&self, end: LogPos, replies: Replies) -> Vec<Vec<u8>> {
         let mut notes = vec![[HORIZON, self.horizon.unwrap_or(end).0.to_string().as_bytes()].concat()];
         for (&key, Stored { position, end, bytes }) in &self.sessions {
             let mut note = Vec::new();
             Record { key, position: *position, confirmed: 0, end: *end, bytes: &[] }.put(&mut note);
-            note.extend(bytes);
+            if replies == Replies::Included {
+                note.extend(bytes);
+            }
             notes.push(note);
         }
         // In order, so that equal inputs have equal outputs.
@@ -261,7 +272,7 @@ mod tests {
         records.add(record(2, 20, 0, 1, b"b"));
         records.expire(LogPos(20), Mono::ZERO + RETENTION, 1);
         let mut loaded = Records::default();
-        records.notes(LogPos(20)).iter().for_each(|note| loaded.apply(note, LogPos::ZERO));
+        records.notes(LogPos(20), Replies::Included).iter().for_each(|note| loaded.apply(note, LogPos::ZERO));
         for records in [&records, &loaded] {
             assert_eq!(missed(records, 1, 0, 9), None);
             assert_eq!(missed(records, 1, 1, 10).unwrap(), "");
@@ -287,7 +298,7 @@ mod tests {
         for (received, rest) in [(2, "cde"), (9, "")] {
             primary.release(SessionKey([1; 16]), received);
             primary.take_unlogged().for_each(|note| replica.apply(&note, LogPos(20)));
-            assert_eq!(replica.notes(LogPos(20))[1][Record::HEAD..], *rest.as_bytes());
+            assert_eq!(replica.notes(LogPos(20), Replies::Included)[1][Record::HEAD..], *rest.as_bytes());
             assert_eq!(missed(&replica, 1, received, 0).unwrap(), rest);
         }
         assert_eq!((primary.allocated, replica.allocated), (0, 0));

@@ -122,11 +122,12 @@ pub(crate) fn is_confidential(command: Option<&Command>, reply: &[u8]) -> bool {
 /// PS19: returns whether a session has subscribed to messages that a node creates itself, so that no log contains them. These are
 /// invalidations, and keyspace events. A pattern such as `*` counts only if this node or the last one `has_events`.
 pub(crate) fn needs_unlogged_messages(session: &Session, has_events: bool) -> bool {
-    const PREFIXES: [&[u8]; 2] = [b"__key", b"__subkey"];
+    const PREFIXES: [&[u8]; 4] = [b"__keyspace@", b"__keyevent@", b"__subkeyspace", b"__subkeyevent@"];
     let is_event = |name: &[u8]| PREFIXES.iter().any(|prefix| name.starts_with(prefix));
     let may_match = |pattern: &[u8]| {
         let literal = pattern.split(|byte| b"*?[\\".contains(byte)).next().unwrap_or_default();
-        is_event(literal) || has_events && PREFIXES.iter().any(|prefix| prefix.starts_with(literal))
+        let is_meant = has_events || literal.len() >= "__key".len();
+        is_event(literal) || is_meant && PREFIXES.iter().any(|prefix| prefix.starts_with(literal))
     };
     session.channels.contains(crate::clients::tracking::CHANNEL)
         || session.channels.iter().any(|name| is_event(name))

@@ -6,26 +6,27 @@
 use crate::clients::attachment::SessionKey;
 use crate::clients::pubsub::{Pubsub, Subscription};
 use crate::clients::session::SessionId;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::ops::Range;
 use std::time::Duration;
+use tanist_protocol::session::HOLD;
 use tanist_types::{LogPos, Mono};
 
-/// Begins the argument of the `PING` that describes one subscription. Alone, it shows that the primary logs them.
+/// Begins the argument of the `PING` that describes one subscription.
 const NOTE: &[u8] = b"TANIST-S:";
 /// For so long, a subscriber without a connection is counted.
 const ABSENCE_TIMEOUT: Duration = Duration::from_secs(5);
-/// For so long, the subscribers of a primary that has logged none can resume. A proxy holds them no longer.
-const UNLOGGED_TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum memory in bytes of the subscriptions that have ended.
-const MAX_ENDED: usize = 16 << 20;
+/// A subscription with a longer name is not logged, so its session cannot resume.
+const MAX_NAME: usize = 4096;
+/// Maximum memory in bytes for all sessions. Those with no more than [`SMALL`] are the last to lose their subscriptions.
+const MAX_MEMORY: usize = 64 << 20;
+const SMALL: usize = 16 << 10;
 /// Approximate memory of a subscription in addition to its name.
 const OVERHEAD: usize = 128;
 
 /// A channel or a pattern.
 pub(crate) type Topic<'a> = (Subscription, &'a [u8]);
-/// One subscription of one session.
-type Key = (SessionKey, Subscription, Box<[u8]>);
+type OwnedTopic = (Subscription, Box<[u8]>);
 
 /// The part of the log in which a subscription holds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -35,78 +36,124 @@ struct Span {
     ended: Option<LogPos>,
 }
 
+/// The subscriptions of one session.
+type Topics = BTreeMap<OwnedTopic, Span>;
+
 #[derive(Debug, Default)]
 pub(crate) struct Subscribers {
-    all: BTreeMap<Key, Span>,
-    /// Those that have ended, oldest first, and their memory in bytes.
-    ended: VecDeque<(LogPos, Key)>,
-    ended_memory: usize,
-    /// Those whose last change is not in the log yet.
-    unlogged: BTreeSet<Key>,
-    /// The end of the log at the last note.
-    noted_at: Option<LogPos>,
-    /// This primary has yet to show that it logs subscriptions.
-    must_announce: bool,
-    /// The entries of the previous primary if it has logged no subscription, like version 0.2.0, and until when they count.
-    unlogged_history: Option<(Range<LogPos>, Mono)>,
+    sessions: BTreeMap<SessionKey, Topics>,
+    /// In bytes.
+    memory: usize,
+    /// The subscriptions whose last change is not in the log yet.
+    unlogged: BTreeSet<(SessionKey, OwnedTopic)>,
     /// The sessions that are counted without a connection, and until when.
     absent: BTreeMap<SessionKey, Mono>,
+    early: EarlyPrimary,
+}
+
+/// A primary of version 0.2.0 has logged no subscriptions, so its subscribers must be taken at their word.
+#[derive(Debug, Default)]
+enum EarlyPrimary {
+    #[default]
+    None,
+    /// The last entries have come from one.
+    Followed,
+    /// This node has succeeded one with these entries. No proxy holds its clients for longer than `until`.
+    Succeeded { entries: Range<LogPos>, until: Mono },
 }
 
 impl Subscribers {
     #[inline]
     pub(crate) fn is_empty(&self) -> bool {
-        self.all.is_empty()
+        self.sessions.is_empty()
     }
 
-    /// Applies the argument of a `PING`, if it concerns subscriptions. The log so far ends at `end`.
-    pub(crate) fn apply(&mut self, note: &[u8], end: LogPos) {
-        if note.starts_with(NOTE) {
-            self.noted_at = Some(end);
-        }
-        if let Some((key, span)) = parse(note) {
-            self.set(key, span);
+    /// Approximate memory in bytes.
+    pub(crate) fn memory(&self) -> usize {
+        self.memory
+    }
+
+    /// Applies the argument of a `PING`, if it describes a subscription.
+    pub(crate) fn apply(&mut self, note: &[u8], pubsub: &mut Pubsub) {
+        if let Some((session, topic, span)) = parse(note) {
+            self.set(session, topic, span, pubsub);
         }
     }
 
-    fn set(&mut self, key: Key, span: Span) {
-        if let Some(position) = span.ended {
-            self.ended_memory += 2 * (key.2.len() + OVERHEAD);
-            self.ended.push_back((position, key.clone()));
-        }
-        self.all.insert(key, span);
-        self.expire(LogPos::ZERO);
+    /// Removes all subscriptions, because those of a snapshot follow.
+    pub(crate) fn clear(&mut self, pubsub: &mut Pubsub) {
+        self.forget_absent(pubsub);
+        *self = Subscribers { early: std::mem::take(&mut self.early), ..Subscribers::default() };
     }
 
-    /// Removes the subscriptions that have ended before a position, and more if they take too much memory.
-    pub(crate) fn expire(&mut self, before: LogPos) {
-        while let Some((position, key)) =
-            self.ended.pop_front_if(|(position, _)| *position < before || self.ended_memory > MAX_ENDED)
+    fn get(&self, session: SessionKey, (kind, name): Topic<'_>) -> Option<Span> {
+        self.sessions.get(&session)?.get(&(kind, name.into())).copied()
+    }
+
+    fn set(&mut self, session: SessionKey, (kind, name): Topic<'_>, span: Span, pubsub: &mut Pubsub) {
+        if self.sessions.entry(session).or_default().insert((kind, name.into()), span).is_none() {
+            self.memory += name.len() + OVERHEAD;
+        }
+        if self.memory > MAX_MEMORY {
+            self.drop_largest(pubsub);
+        }
+    }
+
+    /// PS16: frees a quarter of the memory. A session loses the subscriptions that have ended before its others.
+    fn drop_largest(&mut self, pubsub: &mut Pubsub) {
+        let has_ended = |topics: &Topics| topics.values().any(|span| span.ended.is_some());
+        let rank = |topics: &Topics| (size(topics).max(SMALL), has_ended(topics), size(topics));
+        let mut order = BinaryHeap::from_iter(self.sessions.iter().map(|(key, topics)| (rank(topics), *key)));
+        while self.memory > MAX_MEMORY / 4 * 3
+            && let Some(((_, had_ended, _), session)) = order.pop()
         {
-            self.ended_memory -= 2 * (key.2.len() + OVERHEAD);
-            if self.all.get(&key).is_some_and(|span| span.ended == Some(position)) {
-                self.all.remove(&key);
-                self.unlogged.remove(&key);
+            if !had_ended {
+                self.uncount(session, pubsub);
             }
+            self.retain(session, |span| had_ended && span.ended.is_none());
+            order.extend(self.sessions.get(&session).map(|topics| (rank(topics), session)));
         }
     }
 
-    /// Begins a subscription on the primary, or continues it. The log ends at `end`.
-    pub(crate) fn begin(&mut self, session: SessionKey, (kind, name): Topic<'_>, end: LogPos) {
-        let key = (session, kind, name.into());
-        let before = self.all.get(&key).copied();
-        if before.is_none_or(|span| span.ended.is_some()) {
-            self.unlogged.insert(key.clone());
-            self.set(key, Span { since: before.map_or(end, |span| span.since), ended: None });
+    fn retain(&mut self, session: SessionKey, keeps: impl Fn(&Span) -> bool) {
+        let Some(topics) = self.sessions.get_mut(&session) else { return };
+        for (topic, _) in topics.extract_if(.., |_, span| !keeps(span)) {
+            self.memory -= topic.1.len() + OVERHEAD;
+            self.unlogged.remove(&(session, topic));
+        }
+        if topics.is_empty() {
+            self.sessions.remove(&session);
         }
     }
 
-    /// Ends a subscription on the primary.
-    pub(crate) fn end(&mut self, session: SessionKey, (kind, name): Topic<'_>, end: LogPos) {
-        let key = (session, kind, name.into());
-        if let Some(&Span { since, ended: None }) = self.all.get(&key) {
-            self.unlogged.insert(key.clone());
-            self.set(key, Span { since, ended: Some(end) });
+    /// Removes the subscriptions that have ended before a position.
+    pub(crate) fn expire(&mut self, before: LogPos) {
+        for session in Vec::from_iter(self.sessions.keys().copied()) {
+            self.retain(session, |span| span.ended.is_none_or(|end| end >= before));
+        }
+    }
+
+    /// Begins a subscription on the primary at a position, or continues it.
+    pub(crate) fn begin(&mut self, session: SessionKey, topic: Topic<'_>, at: LogPos, pubsub: &mut Pubsub) {
+        let before = self.get(session, topic);
+        if before.is_none_or(|span| span.ended.is_some()) && topic.1.len() <= MAX_NAME {
+            self.unlogged.insert((session, (topic.0, topic.1.into())));
+            self.set(
+                session,
+                topic,
+                Span { since: before.map_or(at, |span| span.since), ended: None },
+                pubsub,
+            );
+        }
+    }
+
+    /// Ends a subscription on the primary at a position.
+    pub(crate) fn end(&mut self, session: SessionKey, (kind, name): Topic<'_>, at: LogPos) {
+        let topic = (kind, name.into());
+        let span = self.sessions.get_mut(&session).and_then(|topics| topics.get_mut(&topic));
+        if let Some(span) = span.filter(|span| span.ended.is_none()) {
+            span.ended = Some(at);
+            self.unlogged.insert((session, topic));
         }
     }
 
@@ -116,24 +163,22 @@ impl Subscribers {
         session: SessionKey,
         keeps: impl Fn(Topic<'_>) -> bool,
         pubsub: &mut Pubsub,
-        end: LogPos,
+        at: LogPos,
     ) {
-        self.absent.remove(&session);
-        for (kind, name) in
-            Vec::from_iter(self.of(session).map(|(kind, name)| (kind, Box::<[u8]>::from(name))))
-        {
-            pubsub.index(kind).remove(&name, stand_in(session));
-            if !keeps((kind, &name)) {
-                self.end(session, (kind, &name), end);
+        self.uncount(session, pubsub);
+        for (topic, span) in self.sessions.get_mut(&session).into_iter().flatten() {
+            if span.ended.is_none() && !keeps((topic.0, &topic.1)) {
+                span.ended = Some(at);
+                self.unlogged.insert((session, topic.clone()));
             }
         }
     }
 
     /// Returns the subscriptions of a session that have not ended.
     fn of(&self, session: SessionKey) -> impl Iterator<Item = Topic<'_>> {
-        let later = self.all.range((session, Subscription::Channel, Box::default())..);
-        let own = later.take_while(move |(key, _)| key.0 == session);
-        own.filter(|(_, span)| span.ended.is_none()).map(|((_, kind, name), _)| (*kind, &**name))
+        let current =
+            self.sessions.get(&session).into_iter().flatten().filter(|(_, span)| span.ended.is_none());
+        current.map(|((kind, name), _)| (*kind, &**name))
     }
 
     /// Returns from which position on a session gets the messages of a topic, if it `claims` those after a position. Returns
@@ -142,73 +187,89 @@ impl Subscribers {
     pub(crate) fn resumes_at(
         &self,
         session: SessionKey,
-        (kind, name): Topic<'_>,
+        topic: Topic<'_>,
         claims: LogPos,
         now: Mono,
     ) -> Option<LogPos> {
-        let logged = self.all.get(&(session, kind, name.into())).map(|span| span.since.max(claims));
-        let (entries, until) = self.unlogged_history.clone().unwrap_or_default();
-        logged.or((now < until && (entries.start..=entries.end).contains(&claims)).then_some(claims))
+        let logged = self.get(session, topic).map(|span| span.since.max(claims));
+        let is_early = matches!(&self.early, EarlyPrimary::Succeeded { entries, until }
+            if now < *until && (entries.start..=entries.end).contains(&claims));
+        logged.or(is_early.then_some(claims))
+    }
+
+    /// Records whether the entries that a replica receives come from a primary that logs no subscriptions.
+    #[inline]
+    pub(crate) fn note_entries(&mut self, is_early: bool) {
+        self.early = if is_early { EarlyPrimary::Followed } else { EarlyPrimary::None };
     }
 
     /// Records that this node is promoted after a primary with these entries.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn note_promoted(&mut self, entries: Range<LogPos>, now: Mono) {
-        let is_unlogged = self.noted_at.is_none_or(|position| position <= entries.start);
-        self.unlogged_history = is_unlogged.then_some((entries, now + UNLOGGED_TIMEOUT));
+        let is_early = matches!(self.early, EarlyPrimary::Followed);
+        self.early = if is_early {
+            EarlyPrimary::Succeeded { entries, until: now + HOLD }
+        } else {
+            EarlyPrimary::None
+        };
         self.unlogged.clear();
     }
 
     /// Counts the subscriptions of a session that has no connection.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn note_absent(&mut self, session: SessionKey, pubsub: &mut Pubsub) {
-        let mut has_any = false;
         for (kind, name) in self.of(session) {
             pubsub.index(kind).add(name.into(), stand_in(session));
-            has_any = true;
         }
-        if has_any {
+        if self.of(session).next().is_some() {
             self.absent.insert(session, Mono::NEVER);
         }
     }
 
-    /// Records that this node begins to serve proxies, and counts the subscriptions of all sessions that are not attached.
-    pub(crate) fn begin_serving(&mut self, is_attached: impl Fn(&SessionKey) -> bool, pubsub: &mut Pubsub) {
-        self.must_announce = true;
-        let sessions = BTreeSet::from_iter(self.all.keys().map(|key| key.0));
-        sessions.into_iter().filter(|key| !is_attached(key)).for_each(|key| self.note_absent(key, pubsub));
+    /// Counts the subscriptions of all sessions that are not attached, because this node begins to serve proxies.
+    pub(crate) fn count_absent(&mut self, is_attached: impl Fn(&SessionKey) -> bool, pubsub: &mut Pubsub) {
+        let absent = Vec::from_iter(self.sessions.keys().copied().filter(|key| !is_attached(key)));
+        absent.into_iter().for_each(|key| self.note_absent(key, pubsub));
     }
 
-    /// Stops counting the sessions without a connection, because this node no longer serves them.
-    pub(crate) fn forget_absent(&mut self, pubsub: &mut Pubsub) {
-        for session in std::mem::take(&mut self.absent).into_keys() {
+    fn uncount(&mut self, session: SessionKey, pubsub: &mut Pubsub) {
+        if self.absent.remove(&session).is_some() {
             self.of(session).for_each(|(kind, name)| pubsub.index(kind).remove(name, stand_in(session)));
         }
     }
 
-    /// Ends the subscriptions of the sessions that have been without a connection for too long.
+    /// Stops counting the sessions without a connection, because this node no longer serves them.
+    pub(crate) fn forget_absent(&mut self, pubsub: &mut Pubsub) {
+        Vec::from_iter(self.absent.keys().copied())
+            .into_iter()
+            .for_each(|session| self.uncount(session, pubsub));
+    }
+
+    /// Ends the subscriptions of the sessions that have been without a connection for too long. The log ends at `end`.
     pub(crate) fn end_absent(&mut self, pubsub: &mut Pubsub, end: LogPos, now: Mono) {
         self.absent.values_mut().for_each(|until| *until = (*until).min(now + ABSENCE_TIMEOUT));
-        for (session, _) in Vec::from_iter(self.absent.extract_if(.., |_, until| *until <= now)) {
-            self.end_all(session, |_| false, pubsub, end);
-        }
+        let overdue = self.absent.iter().filter(|(_, until)| **until <= now).map(|(session, _)| *session);
+        Vec::from_iter(overdue).into_iter().for_each(|session| self.end_all(session, |_| false, pubsub, end));
     }
 
     #[inline]
     pub(crate) fn has_unlogged(&self) -> bool {
-        self.must_announce || !self.unlogged.is_empty()
+        !self.unlogged.is_empty()
     }
 
-    /// Returns the notes for the changes that are not in the log yet, which ends at `end`.
-    pub(crate) fn take_unlogged(&mut self, end: LogPos) -> impl Iterator<Item = Vec<u8>> {
-        self.noted_at = Some(end);
-        let announcement = std::mem::take(&mut self.must_announce).then(|| NOTE.to_vec());
-        let keys = std::mem::take(&mut self.unlogged).into_iter();
-        keys.filter_map(|key| self.all.get_key_value(&key).map(note)).chain(announcement)
+    /// Returns the notes for the changes that are not in the log yet.
+    pub(crate) fn take_unlogged(&mut self) -> impl Iterator<Item = Vec<u8>> {
+        let changed = std::mem::take(&mut self.unlogged).into_iter();
+        changed.filter_map(|(session, topic)| {
+            Some(note(session, &topic, self.sessions.get(&session)?.get(&topic)?))
+        })
     }
 
     /// Returns the notes for a snapshot.
     pub(crate) fn notes(&self) -> impl Iterator<Item = Vec<u8>> {
-        self.all.iter().map(note)
+        self.sessions
+            .iter()
+            .flat_map(|(session, topics)| topics.iter().map(|(topic, span)| note(*session, topic, span)))
     }
 }
 
@@ -217,15 +278,47 @@ pub(crate) fn stand_in(session: SessionKey) -> SessionId {
     SessionId(session.client_id().0)
 }
 
-fn note(((session, kind, name), span): (&Key, &Span)) -> Vec<u8> {
+fn size(topics: &Topics) -> usize {
+    topics.keys().map(|(_, name)| name.len() + OVERHEAD).sum()
+}
+
+fn note(session: SessionKey, (kind, name): &OwnedTopic, span: &Span) -> Vec<u8> {
     let positions = [span.since, span.ended.unwrap_or_default()].map(|position| position.0.to_le_bytes());
     [NOTE, &session.0, positions.as_flattened(), &[*kind as u8], name].concat()
 }
 
-fn parse(note: &[u8]) -> Option<(Key, Span)> {
+fn parse(note: &[u8]) -> Option<(SessionKey, Topic<'_>, Span)> {
     let (session, mut rest) = note.strip_prefix(NOTE)?.split_first_chunk()?;
     let mut position = || Some(LogPos(u64::from_le_bytes(rest.split_off(..8)?.try_into().ok()?)));
     let span = Span { since: position()?, ended: Some(position()?).filter(|end| *end > LogPos::ZERO) };
     let (kind, name) = rest.split_first()?;
-    Some(((SessionKey(*session), *Subscription::ALL.get(usize::from(*kind))?, name.into()), span))
+    Some((SessionKey(*session), (*Subscription::ALL.get(usize::from(*kind))?, name), span))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn memory_limit_takes_only_from_the_largest_session_and_first_what_has_ended() {
+        let (mut all, pubsub) = (Subscribers::default(), &mut Pubsub::default());
+        let [small, churning, greedy] = [1, 2, 3].map(|byte| SessionKey([byte; 16]));
+        let news = (Subscription::Channel, &b"news"[..]);
+        [small, churning, greedy].into_iter().for_each(|session| all.begin(session, news, LogPos(1), pubsub));
+        all.end(small, news, LogPos(2));
+        for session in [churning, greedy] {
+            for number in 0..MAX_MEMORY / MAX_NAME {
+                let name = format!("{number:4096}");
+                all.begin(session, (Subscription::Channel, name.as_bytes()), LogPos(3), pubsub);
+                if session == churning {
+                    all.end(session, (Subscription::Channel, name.as_bytes()), LogPos(3));
+                }
+                assert!(all.memory <= MAX_MEMORY);
+            }
+        }
+        let resumes = |session| all.resumes_at(session, news, LogPos(5), Mono::ZERO).is_some();
+        assert_eq!([small, churning, greedy].map(resumes), [true, true, false]);
+        all.expire(LogPos(9));
+        assert_eq!(all.memory, all.sessions.values().map(size).sum::<usize>());
+    }
 }

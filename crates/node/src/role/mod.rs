@@ -163,6 +163,7 @@ impl Node {
         }
 
         self.proxied.subscribers.note_promoted(self.log.lineage.current().start..self.log.end(), now.mono);
+        self.proxied.arrivals.expect(now.mono);
         let id = draw_id(&mut self.rng);
         self.log.begin_segment(id, epoch);
         self.log.backlog.activate();

@@ -13,6 +13,8 @@ const MAX_SENTINELS: usize = 32;
 struct Sentinel {
     address: Address,
     origin: Origin,
+    /// The id with which it was last listed. Without an id of the group, only this shows that its address still leads to it.
+    listed_id: Option<SentinelId>,
     view: Option<View>,
 }
 
@@ -38,7 +40,9 @@ pub(super) struct Sentinels {
 
 impl Sentinels {
     pub(super) fn new(given: impl Iterator<Item = Address>) -> Sentinels {
-        let all = given.map(|address| Sentinel { address, origin: Origin::Given, view: None }).collect();
+        let all = given
+            .map(|address| Sentinel { address, origin: Origin::Given, listed_id: None, view: None })
+            .collect();
         Sentinels { all, group: None }
     }
 
@@ -60,29 +64,34 @@ impl Sentinels {
         let Some(sentinel) = self.all.iter_mut().find(|sentinel| sentinel.address == *address) else {
             return;
         };
-        let is_foreign = matches!(sentinel.origin, Origin::Listed(group @ Some(_)) if group != view.group);
+        let is_foreign = match sentinel.origin {
+            Origin::Given => false,
+            Origin::Listed(None) => view.id.is_none() || view.id != sentinel.listed_id,
+            Origin::Listed(group) => group != view.group,
+        };
         sentinel.view = (!is_foreign).then_some(view);
         // Given sentinels also count while they are silent, so that their outage does not hand the clients to another group.
         let max_age = |origin| if origin == Origin::Given { Duration::MAX } else { VIEW_TIMEOUT };
         let groups = || self.all.iter().filter_map(|each| each.recent(max_age(each.origin), now)?.group);
         let support = |id: &GroupId| (groups().filter(|other| other == id).count(), Some(*id) == self.group);
         self.group = groups().max_by_key(support).or(self.group);
-        if let Some(wanted) = self.wanted(now) {
-            let origin = Origin::Listed(self.group);
-            self.all.retain(|each| {
-                each.origin == Origin::Given || each.origin == origin && wanted.contains(&each.address)
-            });
-            for address in wanted {
-                if self.all.len() < MAX_SENTINELS && !self.addresses().any(|known| *known == address) {
-                    self.all.push(Sentinel { address, origin, view: None });
-                }
+        let Some(wanted) = self.wanted(now) else { return };
+        let (origin, is_wanted) =
+            (Origin::Listed(self.group), |own: &Address| wanted.iter().any(|(_, address)| address == own));
+        self.all
+            .retain(|each| each.origin == Origin::Given || each.origin == origin && is_wanted(&each.address));
+        for (listed_id, address) in wanted {
+            if let Some(known) = self.all.iter_mut().find(|known| known.address == address) {
+                known.listed_id = listed_id;
+            } else if self.all.len() < MAX_SENTINELS {
+                self.all.push(Sentinel { address, origin, listed_id, view: None });
             }
         }
     }
 
     /// Returns the sentinels of the group that reply or are listed, except for those that also reply at a given address. Returns
     /// `None` if none replies.
-    fn wanted(&self, now: Mono) -> Option<Vec<Address>> {
+    fn wanted(&self, now: Mono) -> Option<Vec<(Option<SentinelId>, Address)>> {
         let views = self.all.iter().filter_map(|each| Some((each, each.recent(VIEW_TIMEOUT, now)?)));
         let own = Vec::from_iter(views.filter(|(_, view)| view.group == self.group));
         let is_given = |id: &SentinelId| {
@@ -91,6 +100,6 @@ impl Sentinels {
         let replying = own.iter().map(|(each, view)| (view.id.as_ref(), &each.address));
         let listed = own.iter().flat_map(|(_, view)| &view.others).map(|(id, address)| (Some(id), address));
         let others = replying.chain(listed).filter(|(id, _)| !id.is_some_and(is_given));
-        (!own.is_empty()).then(|| others.map(|(_, address)| address.clone()).collect())
+        (!own.is_empty()).then(|| others.map(|(id, address)| (id.cloned(), address.clone())).collect())
     }
 }

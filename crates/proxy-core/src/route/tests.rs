@@ -114,3 +114,13 @@ fn new_group_at_the_given_addresses_replaces_the_listed_sentinels() {
     report(&mut route, 0, 2, view(20_000, "x", 1), &[3]);
     assert_eq!((route.primary(), route.sentinels().count()), (Some(&node("x")), 2));
 }
+
+#[test]
+fn listed_address_of_a_group_without_an_id_counts_only_with_the_listed_sentinel() {
+    let mut route = Route::new([address(0)]);
+    route.report(&address(0), View { others: vec![("1".into(), address(1))], ..view(0, "a", 1) });
+    for (id, expected) in [(Some("other"), "a"), (None, "a"), (Some("1"), "b")] {
+        route.report(&address(1), View { id: id.map(Into::into), ..view(0, "b", 9) });
+        assert_eq!(route.primary(), Some(&node(expected)));
+    }
+}

@@ -7,13 +7,11 @@ use crate::requests::Requests;
 use crate::suspicion::{Probation, Suspects};
 use std::time::Duration;
 use tanist_protocol::session::{
-    Attach, Checkpoint, ClientId, Confirm, Frame, HEADER, Place, Progress, Rejection, Resume, Token,
-    put_confirmation,
+    Attach, Checkpoint, ClientId, Confirm, Frame, Further, HEADER, HOLD, Place, Progress, Rejection, Resume,
+    Token, put_confirmation,
 };
 use tanist_types::{LogPos, Mono, ReplId};
 
-/// For how long a client waits for a primary.
-pub const HOLD: Duration = Duration::from_secs(30);
 /// A client that has waited for so long may have given up. Its commands must not run after those of its next connection.
 const PATIENCE: Duration = Duration::from_millis(500);
 /// With so many bytes that wait for one side, nothing more is read from the other.
@@ -96,9 +94,9 @@ pub struct Session {
     for_node: Buffer,
     changes: Vec<Change>,
     stream: Confirmations,
-    /// The last checkpoint, and when it has arrived.
-    last: (Checkpoint, Mono),
-    /// When the last reply has arrived.
+    last: Checkpoint,
+    /// When the client has last sent a command while none was unanswered, and when the last reply has arrived.
+    asked_at: Mono,
     answered_at: Mono,
     /// Its id, if the last node has sent one.
     client_id: Option<ClientId>,
@@ -124,7 +122,8 @@ impl Session {
             for_node: Buffer::default(),
             changes: Vec::new(),
             stream: Confirmations::default(),
-            last: (Checkpoint { progress: Progress::None, modes: 0, position: LogPos::ZERO }, now),
+            last: Checkpoint { progress: Progress::None, modes: 0, position: LogPos::ZERO },
+            asked_at: now,
             answered_at: Mono::ZERO,
             client_id: None,
             probation: Probation::default(),
@@ -136,7 +135,10 @@ impl Session {
     }
 
     /// Handles bytes of the client.
-    pub fn client_sent(&mut self, mut bytes: &[u8]) {
+    pub fn client_sent(&mut self, mut bytes: &[u8], now: Mono) {
+        if !self.requests.has_unanswered() {
+            self.asked_at = now;
+        }
         let out = self.for_node.back();
         if self.link != Link::Detached {
             let boundary = self.requests.push(bytes);
@@ -163,7 +165,7 @@ impl Session {
     /// If the session ends.
     pub fn client_ended(&mut self, now: Mono) -> Result<(), End> {
         let is_waiting = self.seen.is_some() && !self.is_attached();
-        let has_waited = is_waiting || now.since(self.last.1) >= PATIENCE;
+        let has_waited = is_waiting || now.since(self.asked_at.max(self.answered_at)) >= PATIENCE;
         self.input = if has_waited { Input::Abandoned } else { Input::Ended };
         let continues = self.is_new(now) || self.is_attached() || self.requests.repeated() > 0;
         if continues { Ok(()) } else { Err(End::Finished) }
@@ -242,7 +244,7 @@ impl Session {
             self.answered_at = now;
             self.abandoned += usize::from(self.input == Input::Abandoned);
         }
-        self.last = (checkpoint, now);
+        self.last = checkpoint;
         self.seen.iter_mut().for_each(|(_, position)| *position = checkpoint.position.max(*position));
         if self.link == Link::Attached {
             self.held_since = None;
@@ -280,7 +282,7 @@ impl Session {
         }
         let commands = if self.seen.replace(log).is_some() {
             self.requests
-                .resumption(self.last.0, now)
+                .resumption(self.last, now)
                 .ok_or(Interruption::Rejected(Rejection::UnknownOutcome))?
         } else {
             self.held_since = None;
@@ -288,7 +290,7 @@ impl Session {
         };
         let received = self.stream.take();
         if self.client_id.is_some() {
-            Confirm { token: self.token, received, has_ended: false }.put(self.for_node.back());
+            Confirm { token: self.token, received, further: Further::Soon }.put(self.for_node.back());
         }
         self.for_node.back().extend(commands);
         self.link = Link::Attached;
@@ -337,14 +339,19 @@ impl Session {
     }
 
     /// Returns the confirmation for the proxy's own connection to the primary.
-    pub fn take_confirmation(&mut self) -> Confirm {
-        Confirm { token: self.token, received: self.stream.take(), has_ended: false }
+    pub fn take_confirmation(&mut self, now: Mono) -> Confirm {
+        let further = self.stream.further(now);
+        Confirm { token: self.token, received: self.stream.take(), further }
     }
 
     /// Returns the same after the end of the session, if a node may keep anything for it.
     #[must_use]
     pub fn last_confirmation(&self) -> Option<Confirm> {
-        self.client_id.map(|_| Confirm { token: self.token, received: self.stream.received, has_ended: true })
+        self.client_id.map(|_| Confirm {
+            token: self.token,
+            received: self.stream.received,
+            further: Further::Never,
+        })
     }
 
     /// Returns the number of commands that have run although their client had stopped waiting for them.
@@ -362,6 +369,9 @@ impl Session {
     /// Records that so many of them were written.
     pub fn wrote_to_client(&mut self, count: usize) {
         self.replies.consume(count);
+        if count > 0 {
+            self.stream.note_read();
+        }
     }
 
     /// Returns the bytes to write to the node.
@@ -385,10 +395,13 @@ impl Session {
     }
 
     /// Returns whether the shell should read from the node. It reads further ahead if the proxy `has_memory`.
-    #[must_use]
-    pub fn wants_replies(&self, has_memory: bool) -> bool {
+    pub fn wants_replies(&mut self, has_memory: bool, now: impl FnOnce() -> Mono) -> bool {
         let limit = if has_memory && self.requests.has_unanswered() { MAX_READ_AHEAD } else { MAX_WAITING };
-        self.for_client().len() < limit || self.held_since.is_some()
+        let has_room = self.for_client().len() < limit || self.held_since.is_some();
+        if !has_room && self.requests.has_unanswered() {
+            self.stream.note_unread(now);
+        }
+        has_room
     }
 
     /// Returns whether the node has all input that it will get, so that the shell closes its sending side.

@@ -30,7 +30,7 @@ fn attach(session: &mut Session, now: Mono) -> Result<(), Interruption> {
 fn running() -> Session {
     let mut session = Session::new(Token::from_bytes([0; 20]), Mono::ZERO);
     attach(&mut session, Mono::ZERO).unwrap();
-    session.client_sent(b"LPOP jobs\r\n");
+    session.client_sent(b"LPOP jobs\r\n", Mono::ZERO);
     session
 }
 
@@ -92,7 +92,7 @@ fn held(was_attached: bool) -> Session {
         attach(&mut session, Mono::ZERO).unwrap();
         session.disconnected(Interruption::Lost, Mono::ZERO).unwrap();
     }
-    session.client_sent(&b"*1\r\n$4\r\nPING\r\n".repeat(10_000));
+    session.client_sent(&b"*1\r\n$4\r\nPING\r\n".repeat(10_000), Mono::ZERO);
     session
 }
 
@@ -127,4 +127,25 @@ fn memory_of_unanswered_commands_is_counted_and_freed() {
     assert_eq!(session.buffered(), 10_000 * (14 + 8));
     session.shed();
     assert_eq!(session.buffered(), 8);
+}
+
+#[test]
+fn prompt_reply_after_an_idle_time_is_not_abandoned() {
+    let (mut session, later) = (running(), Mono::ZERO + 10 * PATIENCE);
+    receive(&mut session, &[ANSWERED], &Suspects::default(), Mono::ZERO).unwrap();
+    session.client_sent(b"UNSUBSCRIBE\r\n", later);
+    session.client_ended(later).unwrap();
+    receive(&mut session, &[ANSWERED], &Suspects::default(), later).unwrap();
+    assert_eq!(session.abandoned_replies(), 0);
+}
+
+#[test]
+fn write_is_released_only_while_its_client_reads_nothing() {
+    let (mut session, now) = (running(), Mono::from_millis(1));
+    receive(&mut session, &[Frame::Data(&[0; MAX_WAITING]), IDLE], &Suspects::default(), now).unwrap();
+    assert!(session.wants_replies(true, || now) && !session.wants_replies(false, || now));
+    let mut next = || session.confirmation_due().map(|due| session.take_confirmation(due).further);
+    assert_eq!([next(), next(), next()], [Further::Soon, Further::Late, Further::Late].map(Some));
+    session.wrote_to_client(1);
+    assert_eq!(session.confirmation_due(), None);
 }

@@ -100,6 +100,8 @@ enum Expect {
     Auth,
     /// Any reply is accepted: an older primary does not support this option.
     Any,
+    /// Only Tanist accepts this option, and from 0.3.0 on its reply is more than `OK`.
+    Epochs,
     /// OB1: a primary that ignored this option would count the observer as a replica.
     Observer,
     /// D1: a primary that refused some keys of the tail would leave them out of the difference.
@@ -245,6 +247,8 @@ pub struct PrimaryLink {
     may_sync: bool,
     /// The primary accepts acknowledgements. An old one would write replies to them into its log.
     takes_acks: bool,
+    /// The primary runs Tanist 0.2.0 or earlier, so its log lacks the subscriptions of proxies.
+    pub is_early_tanist: bool,
     /// Since when the link is not streaming.
     pub(crate) down_since: Option<Mono>,
 }
@@ -267,6 +271,7 @@ impl PrimaryLink {
             attached: false,
             may_sync: true,
             takes_acks: true,
+            is_early_tanist: false,
             down_since: Some(now),
         }
     }
@@ -515,6 +520,7 @@ impl PrimaryLink {
                     Some(Expect::Observer | Expect::Tail) if line != b"+OK" => {
                         return incoming.push(refused(line));
                     }
+                    Some(Expect::Epochs) => self.is_early_tanist = line == b"+OK",
                     Some(_) => {}
                     None => return incoming.push(fault("an unexpected reply")),
                 }
@@ -666,7 +672,11 @@ fn handshake_commands(i: &Handshake) -> (Vec<u8>, VecDeque<Expect>) {
         command(&[b"AUTH", &lossless::bytes(&i.user), &lossless::bytes(&i.password)], Expect::Auth);
     }
     for words in crate::replica_info::replconf_commands(i) {
-        let reply = if words[1] == Observer::OPTION { Expect::Observer } else { Expect::Any };
+        let reply = match words[1].as_str() {
+            Observer::OPTION => Expect::Observer,
+            "tanist-pos" => Expect::Epochs,
+            _ => Expect::Any,
+        };
         command(&words.iter().map(String::as_bytes).collect::<Vec<_>>(), reply);
     }
     (out, expected)

@@ -133,7 +133,7 @@ impl ProxyProcess {
         let (now, mut bytes) = (ctx.now.mono, Vec::new());
         for Upstream { session, .. } in &mut self.upstreams {
             if session.confirmation_due().is_some_and(|due| due <= now) {
-                session.take_confirmation().put(&mut bytes);
+                session.take_confirmation(now).put(&mut bytes);
             }
         }
         let Some(primary) = self.route.primary().filter(|_| !bytes.is_empty()) else { return };
@@ -169,7 +169,7 @@ impl ProxyProcess {
             self.application.act(ctx.rng);
         }
         for (index, own) in self.upstreams.iter_mut().enumerate() {
-            own.session.client_sent(&self.application.take_unsent(index, ctx.rng));
+            own.session.client_sent(&self.application.take_unsent(index, ctx.rng), ctx.now.mono);
         }
         if ctx.now.mono < self.poll_at {
             return;

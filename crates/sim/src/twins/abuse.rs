@@ -100,14 +100,17 @@ fn forged_positions(twin: &mut Twin, client: Client) -> Result<(), String> {
     let inside =
         LogPos(end(twin).0 - (log.len() - memmem::rfind(log, FORGED.as_bytes()).unwrap_or(0)) as u64);
     twin.interrupt(true);
-    for position in [inside, early] {
-        let resume = Resume { received: 0, unanswered: 0, history, position, waited: Duration::ZERO };
-        let (id, mut bytes) =
-            (connect(twin, Some(Attach { token, resume: Some(resume) })), subscribe.clone());
+    let stranger = Token::random(&mut twin.chance);
+    for (own, position) in [(token, inside), (token, early), (stranger, early)] {
+        let resume = Some(Resume { received: 0, unanswered: 0, history, position, waited: Duration::ZERO });
+        let (id, mut bytes) = (connect(twin, Some(Attach { token: own, resume })), subscribe.clone());
         Continue { position, modes: 0, repeated: 0, blocked: Duration::ZERO, place: None }.put(&mut bytes);
         twin.pair.send(id, &bytes);
         let output = twin.pair.receive(id);
-        require(contains(&output, "later"), "a resumed subscriber lacks a message")?;
+        require(
+            contains(&output, "later") == (own == token),
+            "only the subscriber must get the message that it has missed",
+        )?;
         require(!contains(&output, "forged"), "a subscriber reads the log from inside a value")?;
         require(!contains(&output, "earlier"), "a subscriber gets a message from before its subscription")?;
     }

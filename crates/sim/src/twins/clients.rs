@@ -76,7 +76,7 @@ impl Twin {
         let own = &mut self.clients[client.0];
         let mut bytes = encode(lines);
         if let Some(session) = &mut own.session {
-            session.client_sent(&bytes);
+            session.client_sent(&bytes, self.pair.now.mono);
             bytes = session.for_node().to_vec();
             session.wrote_to_node(bytes.len());
         }
@@ -165,8 +165,11 @@ impl Twin {
 
     fn confirm(&mut self, client: Client, is_last: bool) {
         let Some(session) = &mut self.clients[client.0].session else { return };
-        let confirmation =
-            if is_last { session.last_confirmation() } else { Some(session.take_confirmation()) };
+        let confirmation = if is_last {
+            session.last_confirmation()
+        } else {
+            Some(session.take_confirmation(self.pair.now.mono))
+        };
         let (id, mut bytes) = (self.pair.connect(), Vec::new());
         confirmation.inspect(|confirmation| confirmation.put(&mut bytes));
         self.pair.send(id, &bytes);

@@ -270,7 +270,9 @@ fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             if info.terms.group_of.len() > 1 && ctx.node.repl.election.standing().is_blank() {
                 ctx.node.repl.copy.founding = Founding::Sought;
             }
-            ctx.reply().ok();
+            // The replica must tell this log from that of an earlier version, which accepts any reply here.
+            let is_node = args.get(1).is_some_and(|option| option == b"tanist-pos");
+            ctx.reply().simple(if is_node { "OK subscriptions" } else { "OK" });
         }
         Replconf::Tail { fork, first_key } => {
             ctx.node.repl.replicas.differences.add_tail(

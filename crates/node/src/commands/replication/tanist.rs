@@ -50,7 +50,7 @@ pub(super) fn attach(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     Ok(())
 }
 
-/// `TANIST CONFIRM token received ended`. The token takes the place of a login.
+/// `TANIST CONFIRM token received further`. The token takes the place of a login.
 pub(super) fn confirm(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.node.confirm(Confirm::parse(args).ok_or(Error::SYNTAX)?, ctx.outs);
     ctx.reply().ok();

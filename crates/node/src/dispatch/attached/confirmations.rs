@@ -5,7 +5,7 @@ use crate::clients::session::Session;
 use crate::command::Command;
 use crate::node::Node;
 use crate::output::Outputs;
-use tanist_protocol::session::Confirm;
+use tanist_protocol::session::{Confirm, Further};
 use tanist_resp::Args;
 use tanist_types::Mono;
 
@@ -35,12 +35,12 @@ impl Node {
     }
 
     /// `TANIST CONFIRM`
-    pub(crate) fn confirm(&mut self, Confirm { token, received, has_ended }: Confirm, outs: &mut Outputs) {
+    pub(crate) fn confirm(&mut self, Confirm { token, received, further }: Confirm, outs: &mut Outputs) {
         // Otherwise the tables follow the log of another node.
         if self.is_replica() || self.is_loading() {
             return;
         }
-        let key = SessionKey::of(token);
+        let (key, has_ended) = (SessionKey::of(token), further == Further::Never);
         self.proxied.records.release(key, if has_ended { u64::MAX } else { received });
         if has_ended {
             self.proxied.subscribers.end_all(key, |_| false, &mut self.clients.pubsub, self.log.end());
@@ -48,14 +48,14 @@ impl Node {
         let Some(&id) = self.proxied.attached.get(&key) else { return };
         let Some(session) = self.clients.sessions.get_mut(id) else { return };
         let Some(attachment) = &mut session.attachment else { return };
-        let is_complete = attachment.confirm(received);
+        let may_write = attachment.confirm(received) || further != Further::Soon && attachment.waive();
         attachment.trim(0);
-        if is_complete && self.proxied.asking.remove(&id) {
+        if may_write && self.proxied.asking.remove(&id) {
             self.clients.resume_delayed(id, outs);
         }
     }
 
-    /// Resumes the writes whose confirmations are overdue.
+    /// Closes the connections whose confirmations are overdue. Their writes have not run, so the proxy can send them again.
     pub(super) fn end_overdue_waits(&mut self, now: Mono, outs: &mut Outputs) {
         let is_over = |id: &_| {
             let Some(Session { attachment: Some(attachment), held, .. }) = self.clients.sessions.get_mut(*id)
@@ -65,7 +65,9 @@ impl Node {
             attachment.is_overdue(held.is_empty(), now)
         };
         for id in Vec::from_iter(self.proxied.asking.extract_if(.., is_over)) {
-            self.clients.resume_delayed(id, outs);
+            if self.clients.sessions.get(id).is_some_and(|session| session.attachment.is_some()) {
+                self.close_now(id, outs);
+            }
         }
     }
 }

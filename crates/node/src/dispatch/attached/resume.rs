@@ -130,6 +130,7 @@ impl Node {
         state::set_modes(session, request.modes);
         if let Some(attachment) = &mut session.attachment {
             let Continue { repeated: count, blocked, place, .. } = request;
+            let place = place.filter(|_| self.proxied.arrivals.accepts_places(now));
             (attachment.stage, attachment.repeated) = (Stage::Ready, Repeated { count, blocked, place });
             attachment.push(Frame::Data(&messages));
         }

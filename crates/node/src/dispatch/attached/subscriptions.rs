@@ -1,14 +1,23 @@
 //! Records the subscriptions of attached sessions, and gives a resumed one the messages that it has missed.
 
 use crate::clients::attachment::{SessionKey, Stage};
+use crate::clients::buffers::reply_limit;
 use crate::clients::pubsub::Subscription;
 use crate::clients::session::Session;
 use crate::node::Node;
 use crate::proxied::state;
 use crate::proxied::subscribers::{Topic, stand_in};
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use tanist_protocol::session::Continue;
 use tanist_types::{LogPos, Mono};
+
+/// Maximum number of bytes of missed messages for one session, which get built in one step. It is the default limit of a subscriber.
+const MAX_MISSED: usize = 32 << 20;
+/// Approximate length of a message without its names and its payload.
+const OVERHEAD: usize = 40;
+/// Maximum number of comparisons of their channels with its patterns.
+const MAX_COMPARISONS: usize = 5_000_000;
 
 impl Node {
     /// Records that a session has subscribed with the `command` of this name, or has unsubscribed.
@@ -25,7 +34,7 @@ impl Node {
             _ if attachment.stage == Stage::Restoring => {
                 self.clients.pubsub.index(topic.0).remove(topic.1, stand_in(key));
             }
-            Some(_) => self.proxied.subscribers.begin(key, topic, end),
+            Some(_) => self.proxied.subscribers.begin(key, topic, end, &mut self.clients.pubsub),
             None => self.proxied.subscribers.end(key, topic, end),
         }
         state::note_subscription(session, topic, command);
@@ -54,20 +63,32 @@ impl Node {
         let start_of = |(kind, name): Topic<'_>| starts[kind as usize].get(name).copied();
         subscribers.end_all(key, |topic| start_of(topic).is_some(), &mut self.clients.pubsub, end);
         for kind in Subscription::ALL {
-            starts[kind as usize]
-                .iter()
-                .for_each(|(name, start)| subscribers.begin(key, (kind, name), end.min(*start)));
+            starts[kind as usize].iter().for_each(|(name, start)| {
+                subscribers.begin(key, (kind, name), end.min(*start), &mut self.clients.pubsub)
+            });
         }
         let Some(first) = starts.iter().flat_map(BTreeMap::values).min() else { return Some(Vec::new()) };
-        for missed in self.proxied.publications.since(*first, &self.log.backlog, &self.table)? {
-            let is_due =
-                |kind, name: &[u8]| start_of((kind, name)).is_some_and(|start| start <= missed.position);
+        let all = self.proxied.publications.since(*first, &self.log.backlog, &self.table)?;
+        let is_affordable = all.len().saturating_mul(session.patterns.len()) <= MAX_COMPARISONS;
+        let room = Cell::new(Some(MAX_MISSED.min(reply_limit(&self.config, session))));
+        for missed in is_affordable.then_some(all)? {
+            let is_due = |kind, name: &[u8]| {
+                let is_missed = start_of((kind, name)).is_some_and(|start| start <= missed.position);
+                let size = if is_missed {
+                    name.len() + missed.channel.len() + missed.payload.len() + OVERHEAD
+                } else {
+                    0
+                };
+                room.update(|room| room?.checked_sub(size));
+                is_missed && room.get().is_some()
+            };
             if !missed.is_for_shard {
                 session.own_messages_if(&missed.channel, &missed.payload, is_due);
             } else if is_due(Subscription::Shard, &missed.channel) {
                 session.own_shard_messages(&missed.channel, &missed.payload);
             }
         }
-        Some(std::mem::take(&mut session.pushes))
+        let messages = std::mem::take(&mut session.pushes);
+        room.get().map(|_| messages)
     }
 }

@@ -140,9 +140,10 @@ impl Node {
         let Proxied { last_round, subscribers, attached, .. } = &mut self.proxied;
         if serves && last_round.is_none() {
             *last_round = Some(Round { at: now, position: self.log.end(), events: self.clients.events });
-            subscribers.begin_serving(|key| attached.contains_key(key), &mut self.clients.pubsub);
+            subscribers.count_absent(|key| attached.contains_key(key), &mut self.clients.pubsub);
         } else if !serves && (last_round.is_some() || !attached.is_empty()) {
             self.end_attachments(outs);
+            self.proxied.arrivals.expect(now);
         }
         self.collect_relayed(None, outs);
         // The messages of a suspended script have no position yet.

@@ -26,7 +26,7 @@ impl Proxied {
 
     /// Sends commands, which semicolons separate. Their replies stay on the way.
     fn send(&mut self, c: &mut Group, lines: &str) {
-        self.session.client_sent(format!("{}\r\n", lines.replace("; ", "\r\n")).as_bytes());
+        self.session.client_sent(format!("{}\r\n", lines.replace("; ", "\r\n")).as_bytes(), Mono::ZERO);
         self.transmit(c);
     }
 
@@ -59,7 +59,7 @@ impl Proxied {
 
     fn confirm(&mut self, c: &mut Group) {
         let (world, mut bytes) = (&mut c.members[self.node].world, Vec::new());
-        self.session.take_confirmation().put(&mut bytes);
+        self.session.take_confirmation(Mono::ZERO).put(&mut bytes);
         let link = world.connect();
         assert_eq!(world.raw(link, &bytes).0, b"+OK\r\n");
     }
@@ -195,7 +195,7 @@ fn blocked_commands_keep_their_element_their_stream_id_and_their_deadline() {
     fail_over(c, 1, 5);
     c.run(1, "XADD s 1-1 f v");
     // This harness does not run a delayed command again.
-    c.members[1].world.node.proxied.arrivals = crate::proxied::Arrivals::Over;
+    c.members[1].world.node.proxied.arrivals.gathering = Default::default();
     assert_eq!(
         clients.each_mut().map(|client| client.resume(c, 1).unwrap()),
         ["[list a]", "[[s [[1-1 [f v]]]]]", ""]
@@ -210,7 +210,7 @@ fn script_that_outlasts_its_connection_runs_once() {
     let mut client = Proxied::new(c, "");
 
     let script = "EVAL \"redis.call('INCR','n') for i=1,5000 do redis.call('PING') end return 7\" 0";
-    client.session.client_sent(format!("MULTI\n{script}\nINCR n\nEXEC\n").as_bytes());
+    client.session.client_sent(format!("MULTI\n{script}\nINCR n\nEXEC\n").as_bytes(), Mono::ZERO);
     c.members[0].world.raw(client.id, client.session.for_node());
     assert!(c.members[0].world.node.has_suspended_work());
 
@@ -282,4 +282,70 @@ fn write_waits_for_the_switchover_after_a_disk_failure_but_not_forever() {
             assert!(client.run(&mut c, "INCR n").starts_with("-MISCONF"));
         }
     }
+}
+
+#[test]
+fn write_whose_confirmation_is_lost_runs_only_after_the_resumption() {
+    let c = &mut group(3);
+    let mut client = Proxied::new(c, "SETRANGE page 20000 x");
+    client.send(c, "GET page; INCR n");
+    c.advance_times(60, 100);
+    assert_eq!(c.run(0, "EXISTS n"), ":0");
+    assert!(c.members[0].world.node.clients.sessions.get(client.id).is_none());
+    assert_eq!(client.fail_over(c).map(|reply| reply.len()), Ok(20_001));
+}
+
+#[test]
+fn subscriber_is_closed_only_for_what_it_cannot_get() {
+    let (long, patterns) = ("x".repeat(5000), Vec::from_iter((0..400).map(|n| format!("[n{n}]*"))).join(" "));
+    for (line, continues) in [
+        ("SUBSCRIBE __keycloak".into(), true),
+        ("PSUBSCRIBE *".into(), true),
+        ("PSUBSCRIBE __keyspace*".into(), false),
+        (format!("SUBSCRIBE {long}"), false),
+        (format!("PSUBSCRIBE {patterns}"), false),
+    ] {
+        let c = &mut group(3);
+        let mut client = Proxied::new(c, &line);
+        fail_over(c, 1, 5);
+        c.run(1, &format!("PUBLISH news {}", "x".repeat(100_000)));
+        assert_eq!(client.resume(c, 1).is_ok(), continues, "{line:.40}");
+    }
+}
+
+#[test]
+fn snapshot_of_a_flush_lacks_the_replies_that_are_on_their_way() {
+    let c = &mut group(3);
+    for world in c.members.iter_mut().map(|member| &mut member.world) {
+        world.node.config.set("save", &["3600", "1"]).unwrap();
+        world.node.config.rdbcompression = false;
+    }
+    let mut client = Proxied::new(c, "SET k deleted-value");
+    client.send(c, "GET k; FLUSHALL");
+    c.advance_times(3, 100);
+    for member in &c.members {
+        assert!(!String::from_utf8_lossy(member.dump.as_ref().unwrap()).contains("deleted-value"));
+    }
+}
+
+#[test]
+fn subscribers_get_a_checkpoint_when_a_replica_reconnects() {
+    let c = &mut group(3);
+    let mut client = Proxied::new(c, "SUBSCRIBE news");
+    let wire = c.wires.iter().position(|wire| wire.touches(1)).unwrap();
+    client.receive(c).unwrap();
+    c.cut(wire);
+    c.advance_ms(1);
+    client.transmit(c);
+    assert_eq!(client.in_transit.len(), tanist_protocol::session::CHECKPOINT);
+}
+
+#[test]
+fn claimed_place_overtakes_no_client_long_after_a_failover() {
+    let c = &mut group(3);
+    let mut clients = [(); 2].map(|()| Proxied::new(c, "BLPOP jobs 0"));
+    c.advance_times(310, 100);
+    clients[0].resume(c, 0).unwrap();
+    c.run(0, "RPUSH jobs a");
+    assert_eq!(clients.each_mut().map(|client| client.receive(c).unwrap()), ["", "[jobs a]"]);
 }
