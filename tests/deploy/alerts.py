@@ -413,6 +413,8 @@ def client_times_out_before_its_job_arrives(case):
     worker, producer = proxy.connect(), primary.connect()
     worker.send("BLPOP", "jobs", 0)
     case.wait("the worker", lambda: b"blocked_clients:1" in producer.call("INFO", "clients"))
+    # If the proxy stopped while it reads from the node, it would take the job too, before it sees that the worker has left.
+    proxy.connect()
     proxy.process.send_signal(signal.SIGSTOP)
     producer.call("RPUSH", "jobs", "job")
     # The timeout of the worker's library. A client that closes its side at once may still read.

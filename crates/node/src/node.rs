@@ -306,7 +306,7 @@ impl Node {
                 self.stats.sample(now.mono);
                 self.stats.key_sizes.slice(&self.data, now.mono);
                 self.close_idle(due, now, outs);
-                self.tend_proxied(now.mono, outs);
+                self.tend_proxied(now.mono);
                 self.clients.enforce_client_memory(now.mono, &mut self.stats, outs);
                 // An invalidation must not interrupt the reply to a suspended transaction.
                 if !self.scripting.is_suspended() {

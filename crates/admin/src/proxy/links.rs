@@ -16,6 +16,7 @@ use tokio::time::{sleep, timeout};
 
 use super::Shared;
 use super::clients::connector;
+use super::counts::Count;
 use super::session::{DIAL_TIMEOUT, MAX_PAUSE, MIN_PAUSE, replacement};
 
 /// A confirmation for which no write waits is sent together with those of this time.
@@ -32,6 +33,8 @@ pub(super) struct Links {
     queue: Mutex<Vec<Confirm>>,
     has_queued: Notify,
     is_awaited: Notify,
+    /// 1 while the connection for confirmations is open.
+    open: Count,
 }
 
 impl Links {
@@ -41,6 +44,10 @@ impl Links {
 
     fn queue(&self) -> MutexGuard<'_, Vec<Confirm>> {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn can_confirm(&self) -> bool {
+        self.open.get() > 0
     }
 
     /// Queues a confirmation. It is sent at once if a write awaits it.
@@ -118,6 +125,7 @@ async fn read_reports(node: &Address, shared: &Shared) -> io::Result<Infallible>
 
 async fn send_confirmations(node: &Address, shared: &Shared) -> io::Result<Infallible> {
     let (mut stream, mut input) = (connect(node, shared).await?, [0; 256]);
+    let _counted = shared.links.open.enter();
     loop {
         let queued = tokio::select! {
             queued = shared.links.next_batch() => queued,
@@ -129,10 +137,7 @@ async fn send_confirmations(node: &Address, shared: &Shared) -> io::Result<Infal
             }
         };
         for batch in queued.chunks(MAX_BATCH) {
-            if let Err(error) = timeout(DIAL_TIMEOUT, exchange(&mut stream, batch)).await? {
-                queued.iter().for_each(|confirmation| shared.links.confirm(*confirmation, false));
-                return Err(error);
-            }
+            timeout(DIAL_TIMEOUT, exchange(&mut stream, batch)).await??;
         }
     }
 }

@@ -192,7 +192,7 @@ impl Relay<'_> {
                 self.session.wrote_to_client(written);
                 self.limit_memory();
                 self.held.set(self.session.deadline().is_some().into());
-                self.confirm_if_due(cx);
+                self.confirm_if_due(cx)?;
                 if !has_moved && written == 0 {
                     return Ok(());
                 }
@@ -209,19 +209,23 @@ impl Relay<'_> {
         self.buffered.set(self.session.buffered());
     }
 
-    fn confirm_if_due(&mut self, cx: &mut Context<'_>) {
+    fn confirm_if_due(&mut self, cx: &mut Context<'_>) -> Result<(), Break> {
         while let Some(due) = self.session.confirmation_due() {
-            let is_awaited = due == Mono::ZERO;
             let timer = self.timer.as_mut().filter(|(at, _)| *at <= due);
             if timer.is_some_and(|(_, timer)| timer.as_mut().poll(cx).is_pending()) {
-                return;
+                break;
             }
-            let left = due.since(self.now());
+            let (left, is_awaited) = (due.since(self.now()), self.session.is_write_waiting());
             self.timer = (!left.is_zero()).then(|| (due, Box::pin(sleep(left))));
             if left.is_zero() {
+                // The first time, the connection for confirmations may only be opening.
+                if is_awaited && due > Mono::ZERO && !self.shared.links.can_confirm() {
+                    return Err(LOST);
+                }
                 self.shared.links.confirm(self.session.take_confirmation(self.now()), is_awaited);
             }
         }
+        Ok(())
     }
 
     fn read_client(&mut self, input: &mut [u8], cx: &mut Context<'_>) -> Result<bool, Break> {

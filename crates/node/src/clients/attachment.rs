@@ -5,7 +5,6 @@
 
 use std::time::Duration;
 use tanist_protocol::session::{Checkpoint, ClientId, Frame, Place, Token};
-use tanist_types::Mono;
 
 /// Maximum number of bytes of earlier output that are kept for the next record.
 const MAX_KEPT: u64 = 16 << 10;
@@ -13,8 +12,6 @@ const MAX_KEPT: u64 = 16 << 10;
 pub(crate) const MAX_UNCONFIRMED: u64 = 4 << 20;
 /// Maximum number of bytes of the stream in one record. With more, the record only shows that its command has run.
 const MAX_RECORDED: usize = 20 << 20;
-/// If the proxy confirms nothing for so long while a write waits, its connection is closed. Resuming is a confirmation too.
-const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// The buffer of a session that sends one command after the other keeps this capacity.
 const MIN_CAPACITY: usize = 1024;
 
@@ -67,10 +64,10 @@ enum Confirmations {
     /// No: this is a proxy of version 0.2.0, which confirms only before a command.
     Unsupported,
     Available,
-    /// A write waits until the stream is confirmed up to `offset`, or until the `deadline`.
+    /// A write waits until the stream is confirmed up to here. That has no time limit, because only the proxy can tell a slow
+    /// client or a thin link from one that is stuck.
     Asked {
         offset: u64,
-        deadline: Mono,
     },
     /// That has happened, and the write is about to run.
     Received,
@@ -168,20 +165,13 @@ impl Attachment {
     /// Records that the proxy has so many bytes of the stream. Returns whether that ends the wait of a write.
     #[inline]
     pub(crate) fn confirm(&mut self, received: u64) -> bool {
-        let before = self.confirmed;
-        self.confirmed = received.clamp(before, self.sent);
-        match &mut self.confirmations {
-            Confirmations::Asked { offset, .. } | Confirmations::Waived { offset }
-                if *offset <= self.confirmed =>
-            {
-                self.confirmations = Confirmations::Received;
-                return true;
-            }
-            // The client is slow, but it reads.
-            Confirmations::Asked { deadline, .. } if self.confirmed > before => *deadline = Mono::NEVER,
-            _ => {}
+        self.confirmed = received.clamp(self.confirmed, self.sent);
+        let is_complete = matches!(self.confirmations,
+            Confirmations::Asked { offset } | Confirmations::Waived { offset } if offset <= self.confirmed);
+        if is_complete {
+            self.confirmations = Confirmations::Received;
         }
-        false
+        is_complete
     }
 
     /// PS14: returns whether a write must wait, because its record would lack earlier output, or the records hold too much.
@@ -218,29 +208,25 @@ impl Attachment {
         is_due
     }
 
-    /// Requests the confirmation of the stream so far, unless that has been done.
-    pub(crate) fn ask(&mut self) {
-        if self.confirmations == Confirmations::Available {
+    /// Requests the confirmation of the stream so far. Returns `false` if that has been done.
+    pub(crate) fn ask(&mut self) -> bool {
+        let is_new = !self.is_asking();
+        if is_new {
             self.push(Frame::Ask);
-            self.confirmations = Confirmations::Asked { offset: self.end(), deadline: Mono::NEVER };
+            self.confirmations = Confirmations::Asked { offset: self.end() };
         }
+        is_new
+    }
+
+    pub(crate) fn is_asking(&self) -> bool {
+        matches!(self.confirmations, Confirmations::Asked { .. })
     }
 
     /// Lets a write run without its confirmation. Returns whether one was waiting.
     pub(crate) fn waive(&mut self) -> bool {
-        let Confirmations::Asked { offset, .. } = self.confirmations else { return false };
+        let Confirmations::Asked { offset } = self.confirmations else { return false };
         self.confirmations = Confirmations::Waived { offset };
         true
-    }
-
-    /// Returns whether a write has waited too long for its confirmation. The time begins at the first call after the request has
-    /// left the node, or after the proxy has confirmed a part.
-    pub(crate) fn is_overdue(&mut self, has_left: bool, now: Mono) -> bool {
-        let Confirmations::Asked { deadline, .. } = &mut self.confirmations else { return true };
-        if has_left {
-            *deadline = (*deadline).min(now + CONFIRMATION_TIMEOUT);
-        }
-        *deadline <= now
     }
 
     pub(crate) fn has_unsent(&self) -> bool {

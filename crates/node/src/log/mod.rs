@@ -188,6 +188,7 @@ impl Log {
     pub(crate) fn append_marker(&mut self, group: Option<&str>) {
         let (Segment { id, epoch, .. }, mut marker) = (self.lineage.current(), Vec::new());
         Marker { group: group.unwrap_or("-").to_owned(), epoch, id }.put(&mut marker);
+        self.backlog.add_checkpoint(self.selected_db());
         self.append(&marker);
     }
 

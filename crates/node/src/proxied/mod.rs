@@ -19,7 +19,7 @@ use crate::clients::pubsub::Pubsub;
 use crate::clients::session::{Ending, Session, SessionId, Sessions};
 use arrivals::Arrivals;
 use publications::Publications;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use subscribers::Subscribers;
 use tanist_config::NotifyFlags;
 use tanist_types::{LogPos, Mono};
@@ -35,8 +35,6 @@ pub(crate) struct Proxied {
     pub(crate) attached: BTreeMap<SessionKey, SessionId>,
     /// The connections with output that no checkpoint follows yet.
     pub(crate) unsealed: Vec<SessionId>,
-    /// The connections whose write waits for a confirmation.
-    pub(crate) asking: BTreeSet<SessionId>,
     /// The last time that idle sessions got a checkpoint. `None` until this node serves them, and when it has stopped.
     pub(crate) last_round: Option<Round>,
 }

@@ -17,6 +17,7 @@ const PATIENCE: Duration = Duration::from_millis(500);
 /// With so many bytes that wait for one side, nothing more is read from the other.
 const MAX_WAITING: usize = 64 << 10;
 /// While commands are unanswered, so many bytes are read for a client that does not read, because a write may wait for that.
+/// One that cannot send either gets as much as the proxy has memory for.
 const MAX_READ_AHEAD: usize = 4 << 20;
 /// How a node refuses a connection: because of `maxclients`, and in protected mode. A new client gets these, and a resumed one waits.
 const REFUSALS: [&[u8]; 2] = [b"-ERR max", b"-DENIED"];
@@ -233,15 +234,19 @@ impl Session {
         for change in std::mem::take(&mut self.changes) {
             match change {
                 Change::State { key, command } => self.requests.set_state(key, command),
-                Change::Blocked(replacement) => self.requests.note_blocked(replacement, now),
+                Change::Blocked(replacement) => {
+                    self.requests.note_blocked(replacement, now);
+                    self.stream.set_awaited(false);
+                }
                 Change::Place(place) => self.requests.note_place(place),
-                Change::Ask => self.stream.hurry(),
+                Change::Ask => self.stream.set_awaited(true),
             }
         }
         self.requests.advance(checkpoint.progress);
         self.probation = self.probation.after_checkpoint(checkpoint.progress);
         if checkpoint.progress != Progress::None {
             self.answered_at = now;
+            self.stream.set_awaited(false);
             self.abandoned += usize::from(self.input == Input::Abandoned);
         }
         self.last = checkpoint;
@@ -289,6 +294,7 @@ impl Session {
             self.requests.kept().to_vec()
         };
         let received = self.stream.take();
+        self.stream.set_awaited(false);
         if self.client_id.is_some() {
             Confirm { token: self.token, received, further: Further::Soon }.put(self.for_node.back());
         }
@@ -332,7 +338,7 @@ impl Session {
         self.held_since.map(|since| since + HOLD)
     }
 
-    /// Returns when the shell must call [`Session::take_confirmation`]. That is [`Mono::ZERO`] if a write waits for it.
+    /// Returns when the shell must call [`Session::take_confirmation`].
     #[must_use]
     pub fn confirmation_due(&self) -> Option<Mono> {
         self.stream.due().filter(|_| self.link == Link::Attached && self.client_id.is_some())
@@ -340,8 +346,14 @@ impl Session {
 
     /// Returns the confirmation for the proxy's own connection to the primary.
     pub fn take_confirmation(&mut self, now: Mono) -> Confirm {
-        let further = self.stream.further(now);
-        Confirm { token: self.token, received: self.stream.take(), further }
+        let (received, further) = self.stream.on_link(now);
+        Confirm { token: self.token, received, further }
+    }
+
+    /// Returns whether a write waits for that confirmation. If the shell cannot send it, resuming the session has the same effect.
+    #[must_use]
+    pub fn is_write_waiting(&self) -> bool {
+        self.stream.is_awaited()
     }
 
     /// Returns the same after the end of the session, if a node may keep anything for it.
@@ -396,10 +408,15 @@ impl Session {
 
     /// Returns whether the shell should read from the node. It reads further ahead if the proxy `has_memory`.
     pub fn wants_replies(&mut self, has_memory: bool, now: impl FnOnce() -> Mono) -> bool {
-        let limit = if has_memory && self.requests.has_unanswered() { MAX_READ_AHEAD } else { MAX_WAITING };
+        let can_send = self.for_node.len() < MAX_WAITING;
+        let limit = match (has_memory && self.requests.has_unanswered(), can_send) {
+            (false, _) => MAX_WAITING,
+            (true, true) => MAX_READ_AHEAD,
+            (true, false) => usize::MAX,
+        };
         let has_room = self.for_client().len() < limit || self.held_since.is_some();
         if !has_room && self.requests.has_unanswered() {
-            self.stream.note_unread(now);
+            self.stream.note_unread(can_send, now);
         }
         has_room
     }

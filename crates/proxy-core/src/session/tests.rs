@@ -149,3 +149,23 @@ fn write_is_released_only_while_its_client_reads_nothing() {
     session.wrote_to_client(1);
     assert_eq!(session.confirmation_due(), None);
 }
+
+#[test]
+fn client_that_can_neither_send_nor_read_gets_all_memory_and_then_a_prompt_waiver() {
+    let (mut session, now) = (running(), Mono::from_millis(1));
+    session.client_sent(&b"PING\r\n".repeat(MAX_WAITING), now);
+    receive(&mut session, &[Frame::Data(&vec![0; MAX_READ_AHEAD]), IDLE], &Suspects::default(), now).unwrap();
+    assert!(session.wants_replies(true, || now) && !session.wants_replies(false, || now));
+    assert_eq!(session.take_confirmation(now + Duration::from_millis(20)).further, Further::Late);
+}
+
+#[test]
+fn awaited_confirmation_is_repeated_until_the_write_has_run() {
+    let (mut session, now) = (running(), Mono::from_millis(1));
+    receive(&mut session, &[Frame::Ask, IDLE], &Suspects::default(), now).unwrap();
+    assert_eq!(session.confirmation_due(), Some(Mono::ZERO));
+    session.take_confirmation(now);
+    assert!(session.is_write_waiting() && session.confirmation_due() > Some(now));
+    receive(&mut session, &[ANSWERED], &Suspects::default(), now).unwrap();
+    assert_eq!((session.is_write_waiting(), session.confirmation_due()), (false, None));
+}

@@ -97,6 +97,8 @@ fn input_of_any_size_and_form_gets_the_replies_of_the_node() {
     for request in [
         echo(70 << 20),
         echo(10_000).repeat(3_000),
+        // Each write waits for a confirmation, while the client cannot read yet.
+        (echo(50_000) + "SET k v\r\n").repeat(1_500),
         "PING\r\n*1\r\n:x\r\n".into(),
         "PING\nQUIT\nPING\n".into(),
     ] {

@@ -7,7 +7,6 @@ use crate::node::Node;
 use crate::output::Outputs;
 use tanist_protocol::session::{Confirm, Further};
 use tanist_resp::Args;
-use tanist_types::Mono;
 
 impl Node {
     /// Returns whether a command may write and must wait for a confirmation. Requests that in `out`.
@@ -24,8 +23,7 @@ impl Node {
             && command.accepts(args.len())
             && !self.must_authenticate(session)
             && self.call_traits(session, command, args).logs();
-        if must_wait && self.proxied.asking.insert(session.id) {
-            session.attachment.iter_mut().for_each(|attachment| attachment.ask());
+        if must_wait && session.attachment.as_mut().is_some_and(|attachment| attachment.ask()) {
             self.seal(session);
             // Messages may precede the request.
             self.observe_whole_log();
@@ -50,24 +48,8 @@ impl Node {
         let Some(attachment) = &mut session.attachment else { return };
         let may_write = attachment.confirm(received) || further != Further::Soon && attachment.waive();
         attachment.trim(0);
-        if may_write && self.proxied.asking.remove(&id) {
+        if may_write {
             self.clients.resume_delayed(id, outs);
-        }
-    }
-
-    /// Closes the connections whose confirmations are overdue. Their writes have not run, so the proxy can send them again.
-    pub(super) fn end_overdue_waits(&mut self, now: Mono, outs: &mut Outputs) {
-        let is_over = |id: &_| {
-            let Some(Session { attachment: Some(attachment), held, .. }) = self.clients.sessions.get_mut(*id)
-            else {
-                return true;
-            };
-            attachment.is_overdue(held.is_empty(), now)
-        };
-        for id in Vec::from_iter(self.proxied.asking.extract_if(.., is_over)) {
-            if self.clients.sessions.get(id).is_some_and(|session| session.attachment.is_some()) {
-                self.close_now(id, outs);
-            }
         }
     }
 }

@@ -12,7 +12,6 @@ use std::time::Duration;
 use tanist_protocol::session::{Attach, Continue, Frame, Rejection, Resume};
 use tanist_replication::Relation;
 use tanist_resp::Args;
-use tanist_types::Mono;
 
 /// For so long, a resumed session waits for the replicas that `min-replicas-to-write` demands of a new primary.
 const REPLICAS_TIMEOUT: Duration = Duration::from_secs(3);
@@ -100,7 +99,7 @@ impl Node {
         prepared: Prepared,
     ) -> bool {
         if let Some(request) = Continue::parse(args) {
-            self.continue_session(session, request, run.now.mono, run.out);
+            self.continue_session(run, session, request);
             return true;
         }
         let command = self.resolve(args, prepared.index).ok().map(|(_, command)| command);
@@ -116,11 +115,13 @@ impl Node {
     }
 
     /// `TANIST CONTINUE`
-    fn continue_session(&mut self, session: &mut Session, request: Continue, now: Mono, out: &mut Vec<u8>) {
+    fn continue_session(&mut self, run: &mut Run<'_>, session: &mut Session, request: Continue) {
+        let (now, watch, out) = (run.now.mono, run.watch, &mut *run.out);
         // It may have connected before the nodes got a password.
         let lacks_login = request.modes & state::AUTHENTICATED != 0 && self.must_authenticate(session);
         let key = session.attachment.as_ref().map(|attachment| attachment.key).filter(|_| !lacks_login);
-        let Some(mut messages) = key.and_then(|key| self.resume_subscriptions((key, session), &request, now))
+        let Some(mut messages) =
+            key.and_then(|key| self.resume_subscriptions((key, session), &request, (now, watch)))
         else {
             return self.reject(session, Rejection::LostState, out);
         };

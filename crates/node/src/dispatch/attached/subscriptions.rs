@@ -4,11 +4,13 @@ use crate::clients::attachment::{SessionKey, Stage};
 use crate::clients::buffers::reply_limit;
 use crate::clients::pubsub::Subscription;
 use crate::clients::session::Session;
+use crate::input::Stopwatch;
 use crate::node::Node;
 use crate::proxied::state;
 use crate::proxied::subscribers::{Topic, stand_in};
 use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::time::Duration;
 use tanist_protocol::session::Continue;
 use tanist_types::{LogPos, Mono};
 
@@ -16,8 +18,10 @@ use tanist_types::{LogPos, Mono};
 const MAX_MISSED: usize = 32 << 20;
 /// Approximate length of a message without its names and its payload.
 const OVERHEAD: usize = 40;
-/// Maximum number of comparisons of their channels with its patterns.
-const MAX_COMPARISONS: usize = 5_000_000;
+/// Maximum time for matching them against its patterns, once that is more than a little work: so many bytes of patterns, times
+/// bytes of channels.
+const MATCH_TIMEOUT: Duration = Duration::from_millis(200);
+const LITTLE_WORK: usize = 20_000_000;
 
 impl Node {
     /// Records that a session has subscribed with the `command` of this name, or has unsubscribed.
@@ -46,7 +50,7 @@ impl Node {
         &mut self,
         (key, session): (SessionKey, &mut Session),
         request: &Continue,
-        now: Mono,
+        (now, watch): (Mono, &dyn Stopwatch),
     ) -> Option<Vec<u8>> {
         let has_events = request.modes & state::EVENTS != 0 || !self.clients.events.is_empty();
         if state::needs_unlogged_messages(session, has_events) {
@@ -69,9 +73,15 @@ impl Node {
         }
         let Some(first) = starts.iter().flat_map(BTreeMap::values).min() else { return Some(Vec::new()) };
         let all = self.proxied.publications.since(*first, &self.log.backlog, &self.table)?;
-        let is_affordable = all.len().saturating_mul(session.patterns.len()) <= MAX_COMPARISONS;
+        let pattern_bytes: usize = session.patterns.iter().map(|pattern| pattern.len() + 1).sum();
+        let (began, mut work) = (watch.read(), 0usize);
         let room = Cell::new(Some(MAX_MISSED.min(reply_limit(&self.config, session))));
-        for missed in is_affordable.then_some(all)? {
+        for missed in all {
+            work = work.saturating_add(pattern_bytes.saturating_mul(missed.channel.len() + 1));
+            if work > LITTLE_WORK && watch.read().since(began) > MATCH_TIMEOUT {
+                room.set(None);
+                break;
+            }
             let is_due = |kind, name: &[u8]| {
                 let is_missed = start_of((kind, name)).is_some_and(|start| start <= missed.position);
                 let size = if is_missed {

@@ -146,6 +146,8 @@ impl Node {
             self.proxied.arrivals.expect(now);
         }
         self.collect_relayed(None, outs);
+        // A large write can fill the backlog before the next tick.
+        self.seal_subscribers(2);
         // The messages of a suspended script have no position yet.
         if self.proxied.unsealed.is_empty() || self.scripting.has_unlogged_effects() {
             return;
@@ -169,11 +171,10 @@ impl Node {
     }
 
     /// Removes old records and subscriptions, and keeps the positions of idle sessions recent.
-    pub(crate) fn tend_proxied(&mut self, now: Mono, outs: &mut Outputs) {
+    pub(crate) fn tend_proxied(&mut self, now: Mono) {
         if self.is_loading() {
             return;
         }
-        self.end_overdue_waits(now, outs);
         if self.proxied.records.has_unlogged() {
             self.log_proxied_notes();
         }
@@ -186,11 +187,19 @@ impl Node {
         if now.since(last.at) >= ROUND || events != last.events {
             (*last, proxied.publications) = (Round { at: now, position, events }, Default::default());
             proxied.seal_all();
-        } else if position.0.abs_diff(last.position.0) > self.log.backlog.size().0 / CHECKPOINTS_PER_BACKLOG {
-            last.position = position;
-            let is_subscriber =
-                |id: &&SessionId| self.clients.sessions.get(**id).is_some_and(Session::is_subscribed);
-            proxied.unsealed.extend(proxied.attached.values().filter(is_subscriber));
         }
+        self.seal_subscribers(CHECKPOINTS_PER_BACKLOG);
+    }
+
+    /// Gives the subscribers a checkpoint if the log has grown by more than one such part of the backlog since their last one.
+    #[inline]
+    fn seal_subscribers(&mut self, parts: u64) {
+        let (end, Proxied { last_round, attached, unsealed, .. }) = (self.log.end(), &mut self.proxied);
+        let is_old = |last: &&mut Round| end.0.abs_diff(last.position.0) > self.log.backlog.size().0 / parts;
+        let Some(last) = last_round.as_mut().filter(is_old) else { return };
+        last.position = end;
+        let is_subscriber =
+            |id: &&SessionId| self.clients.sessions.get(**id).is_some_and(Session::is_subscribed);
+        unsealed.extend(attached.values().filter(is_subscriber));
     }
 }

@@ -291,7 +291,7 @@ fn write_whose_confirmation_is_lost_runs_only_after_the_resumption() {
     client.send(c, "GET page; INCR n");
     c.advance_times(60, 100);
     assert_eq!(c.run(0, "EXISTS n"), ":0");
-    assert!(c.members[0].world.node.clients.sessions.get(client.id).is_none());
+    assert!(c.members[0].world.node.clients.sessions.get(client.id).is_some(), "the link may be thin");
     assert_eq!(client.fail_over(c).map(|reply| reply.len()), Ok(20_001));
 }
 
@@ -348,4 +348,24 @@ fn claimed_place_overtakes_no_client_long_after_a_failover() {
     clients[0].resume(c, 0).unwrap();
     c.run(0, "RPUSH jobs a");
     assert_eq!(clients.each_mut().map(|client| client.receive(c).unwrap()), ["", "[jobs a]"]);
+}
+
+#[test]
+fn subscriber_continues_after_a_write_that_is_larger_than_the_backlog() {
+    let c = &mut group(3);
+    on_all(c, "CONFIG SET repl-backlog-size 100000");
+    let mut client = Proxied::new(c, "SUBSCRIBE news");
+    c.run(0, &format!("SET page {}", "x".repeat(500_000)));
+    client.receive(c).unwrap();
+    assert_eq!(client.fail_over(c).as_deref(), Ok(""));
+}
+
+#[test]
+fn subscriber_whose_patterns_would_stall_the_node_is_closed() {
+    let c = &mut group(3);
+    let mut client = Proxied::new(c, &format!("PSUBSCRIBE *[{}]", "y".repeat(4000)));
+    fail_over(c, 1, 5);
+    (0..100).for_each(|_| drop(c.run(1, &format!("PUBLISH {} text", "n".repeat(100)))));
+    c.members[1].world.watch_step = std::time::Duration::from_millis(10);
+    assert_eq!(client.resume(c, 1), Err(End::Broken(Rejection::LostState)));
 }
