@@ -416,6 +416,8 @@ def client_times_out_before_its_job_arrives(case):
     # If the proxy stopped while it reads from the node, it would take the job too, before it sees that the worker has left.
     proxy.connect()
     proxy.process.send_signal(signal.SIGSTOP)
+    # A signal takes effect only when the process gets a core, and the job may arrive before that.
+    os.waitid(os.P_PID, proxy.process.pid, os.WSTOPPED)
     producer.call("RPUSH", "jobs", "job")
     # The timeout of the worker's library. A client that closes its side at once may still read.
     time.sleep(1)
