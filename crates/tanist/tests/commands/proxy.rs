@@ -125,11 +125,8 @@ fn proxy_follows_a_failover_after_its_only_given_sentinel_is_gone() {
         Identity::of(pid).unwrap().kill();
     }
     assert_eq!(client.call_line("INCR n").unwrap(), "2");
-    assert!(
-        proxy.log().contains("it refuses connections") && !proxy.log().contains("os error"),
-        "{}",
-        proxy.log()
-    );
+    wait_until("the next attempt is refused", || proxy.log().contains("it refuses connections"));
+    assert!(!proxy.log().contains("os error"), "{}", proxy.log());
 }
 
 #[test]
