@@ -8,7 +8,7 @@ use anyhow::{Context, Result, bail};
 use xtask::shell::{cargo, output, root, step};
 
 /// Core crates: they make decisions and do no I/O.
-const CORES: [&str; 20] = [
+const CORES: [&str; 21] = [
     "text",
     "types",
     "acl",
@@ -22,6 +22,7 @@ const CORES: [&str; 20] = [
     "keyspace",
     "rdb",
     "aof",
+    "recovery",
     "replication",
     "cluster",
     "scripting",
