@@ -27,7 +27,7 @@ def suggestions():
     """Yields the position and the text of each suggested command."""
     for path in sorted(ROOT.glob("crates/*/src/**/*.rs")):
         name = path.relative_to(ROOT)
-        if name.parts[1] == "sim" or any(part.removesuffix(".rs").endswith("tests") for part in name.parts):
+        if any(part.removesuffix(".rs").endswith("tests") for part in name.parts):
             continue
         code = re.split(r"^#\[cfg\(test\)\]\n(?:pub\S* )?mod \w+ \{", path.read_text(), flags=re.MULTILINE)[0]
         found = [(call.start(), f"tanist {call[1]}") for call in BUILT.finditer(code) if name.parts[1] in TOOLS]
