@@ -12,8 +12,8 @@ const NODE: &str = "command error keys values, host, location, start_settings, i
     cluster, migration, shutdown, snapshot, log, transfer, set_aside, proxied, commit, replication, scripting, memory, environment, \
     node role group persistence exit, context dispatch commands epilogue invariants shell lib tests";
 
-/// The same for `admin`: the connection, the observation, and the commands.
-const ADMIN: &str = "client, host, signals, duration, output, sentinel_file, account, sentinels, environment, local_node, announcement, suggest, \
+/// The same for `admin`: the host, the observation, and the commands.
+const ADMIN: &str = "host, signals, duration, output, sentinel_file, environment, local_node, announcement, suggest, \
     exclusions, observe, cluster, switchover, target, founding, reshard, failover, health, step_down, leave, join, proxy, lib";
 
 pub(crate) fn check() -> Result<()> {

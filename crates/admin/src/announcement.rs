@@ -3,9 +3,8 @@
 //! A thread of the container announces a state by a subscription to a channel, so the state ends with the process.
 
 use anyhow::Result;
+use tanist_client::{Account, Client, flat};
 
-use crate::account::Account;
-use crate::client::{Client, flat};
 use crate::local_node;
 
 /// What a container announces.

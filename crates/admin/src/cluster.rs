@@ -6,13 +6,12 @@ use anyhow::{Context, Result, anyhow, ensure};
 pub use tanist_advice::Survey;
 use tanist_advice::deployment::Node;
 pub(crate) use tanist_advice::survey::crowded_place;
+use tanist_client::{Account, TlsOptions};
 pub use tanist_observation::{Listed, Map, SLOTS};
 use tanist_topology::{Endpoint, Kind};
 use tanist_types::SlotSet;
 
-use crate::account::{Account, Users};
-use crate::client::TlsOptions;
-use crate::environment;
+use crate::environment::{self, Users};
 use crate::observe::{self, Depth, cluster_map, node_state, note_host_names};
 
 /// A running cluster.

@@ -2,9 +2,8 @@
 
 use std::io;
 
+use tanist_client::Client;
 use tanist_observation::Monitored;
-
-use crate::client::Client;
 
 /// The option of `SENTINEL SET`.
 const NAME: &str = "excluded";

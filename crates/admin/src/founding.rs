@@ -5,13 +5,12 @@
 //! a log, or it has that of the founder. A node that does not reply is never evidence. The errors name the missing evidence.
 
 use anyhow::{Context, Result, bail};
+use tanist_client::{Account, Client, sentinels};
 use tanist_protocol::{LinkState, NodeRole, NodeStatus};
 use tanist_topology::{Endpoint, majority};
 
-use crate::account::Account;
-use crate::client::Client;
 use crate::environment::Group;
-use crate::{host, sentinels};
+use crate::host;
 
 /// The command that starts quorum commit.
 pub const START: [&str; 4] = ["CONFIG", "SET", "quorum-commit", "yes"];
@@ -128,7 +127,7 @@ pub fn require_new_sentinels(group: &Group, account: &Account) -> Result<()> {
     let (sentinels, mut replies, mut failure) = (&group.topology.sentinels, 0, None);
     for address in sentinels {
         let ask = || -> Result<_> {
-            Ok(crate::sentinels::group(&mut account.reach(address)?, &group.topology.name)?)
+            Ok(tanist_client::sentinels::group(&mut account.reach(address)?, &group.topology.name)?)
         };
         match ask() {
             Ok(view) if view.replicas > 0 || view.epoch > 0 => bail!(

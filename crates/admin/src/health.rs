@@ -4,14 +4,13 @@ use std::io::ErrorKind;
 
 use anyhow::Result;
 use clap::Args;
+use tanist_client::{Account, Client, LOGIN, TlsOptions};
 use tanist_protocol::MAX_MEMBERS;
 use tanist_protocol::NodeStatus;
 use tanist_topology::Kind;
 
-use crate::account::{Account, Users};
 use crate::announcement::Notice;
-use crate::client::{self, Client, LOGIN, TlsOptions};
-use crate::environment::Group;
+use crate::environment::{Group, Users};
 use crate::local_node;
 use crate::observe::cluster_map;
 use crate::target::{Directories, Member, Place, TargetOptions};
@@ -88,7 +87,7 @@ impl Health {
 fn require_reply(member: &Member) -> Result<()> {
     match member.log_in(&Account::default())?.call(&["PING"]) {
         // The request was no TLS handshake, which the server has noticed: it runs.
-        Err(error) if client::tls().is_none() && error.kind() == ErrorKind::InvalidData => Ok(()),
+        Err(error) if tanist_client::tls().is_none() && error.kind() == ErrorKind::InvalidData => Ok(()),
         reply => Ok(reply.map(drop)?),
     }
 }

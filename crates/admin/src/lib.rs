@@ -1,13 +1,11 @@
-//! Works with a running group: the RESP client, the view of a group through its sentinels, and the operators' commands.
+//! Works with a running group: the view of a group through its sentinels, and the operators' commands.
 //!
 //! Data flows one way. `target` connects, `observe` reads all members into one deployment, and `tanist-advice` judges that. The
 //! commands plan and apply their changes, and `output` shows the result. Nothing here starts a member or reads its data files.
 
 #![forbid(unsafe_code)]
 
-pub mod account;
 pub mod announcement;
-pub mod client;
 pub mod cluster;
 pub mod duration;
 pub mod environment;
@@ -25,9 +23,14 @@ pub mod proxy;
 
 pub mod reshard;
 mod sentinel_file;
-pub mod sentinels;
 pub mod signals;
 pub mod step_down;
 pub mod suggest;
 pub mod switchover;
 pub mod target;
+
+/// The fields that the `INFO` of every node has, with spaces between them.
+#[cfg(test)]
+const USUAL_INFO: &str = "run_id:r uptime_in_seconds:1 role:slave master_replid:a master_repl_offset:0 \
+    connected_slaves:0 connected_clients:1 used_memory:9 maxmemory:0 maxmemory_policy:noeviction evicted_keys:0 \
+    rdb_changes_since_last_save:0";

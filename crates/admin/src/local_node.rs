@@ -6,9 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use rustix::net::{self, AddressFamily, SocketFlags, SocketType, sockopt};
-
-use crate::account::Account;
-use crate::client::Client;
+use tanist_client::{Account, Client};
 
 /// Time limit of the connection and of each reply.
 const TIMEOUT: Duration = Duration::from_secs(1);

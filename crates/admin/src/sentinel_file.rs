@@ -4,6 +4,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use anyhow::{Context, Result, anyhow, bail};
+use tanist_client::Login;
 use tanist_config::ServerConfig;
 use tanist_config::file::{ConfigFile, Statement};
 use tanist_observation::{Listing, Monitored};
@@ -11,9 +12,8 @@ use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::durable;
 use tanist_sentinel_core::Config;
 use tanist_text::lossless;
-use tanist_topology::Endpoint;
+use tanist_topology::{Endpoint, Kind};
 
-use crate::client;
 use crate::host;
 
 /// The file of the Debian package and the release archive.
@@ -55,7 +55,7 @@ pub(crate) enum Change {
 
 /// Returns the directive with the port to which this command connects.
 pub(crate) fn port_directive() -> &'static str {
-    if client::tls().is_some() { "tls-port" } else { "port" }
+    if tanist_client::tls().is_some() { "tls-port" } else { "port" }
 }
 
 impl SentinelFile {
@@ -77,7 +77,7 @@ impl SentinelFile {
     /// Returns the address at which this host reaches its sentinel.
     pub(crate) fn address(&self) -> Result<Endpoint> {
         let config = &self.config;
-        let port = match client::tls() {
+        let port = match tanist_client::tls() {
             Some(_) if config.tls_port == 0 || !config.tls_replication => {
                 bail!(
                     "the sentinel would not use TLS. Add tls-port, `tls-replication yes` and the certificates to {PATH}"
@@ -236,6 +236,37 @@ fn monitored(line: &Statement) -> Option<String> {
     (line.name == "sentinel" && word == "monitor" && !is_example).then(|| name.clone())
 }
 
+/// The sentinel of this host that a command prefers if two of them run.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum OwnSentinel {
+    /// The one in the configuration file of the package.
+    Packaged,
+    /// The one on the default port.
+    OnDefaultPort,
+}
+
+impl OwnSentinel {
+    /// Returns the address of the one that runs. If none does, that is the address in the file.
+    pub(crate) fn find(self) -> Endpoint {
+        let default = Endpoint::new("127.0.0.1", Kind::Sentinel.default_port());
+        let packaged = SentinelFile::read().ok().flatten().and_then(|file| file.address().ok());
+        self.choose(default, packaged, |sentinel| sentinel.login(None).is_ok())
+    }
+
+    fn choose(
+        self,
+        default: Endpoint,
+        packaged: Option<Endpoint>,
+        runs: impl Fn(&Endpoint) -> bool,
+    ) -> Endpoint {
+        match (packaged.filter(|packaged| *packaged != default), self) {
+            (Some(packaged), OwnSentinel::Packaged) if runs(&packaged) => packaged,
+            (Some(packaged), _) if !runs(&default) => packaged,
+            _ => default,
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -293,5 +324,17 @@ mod tests {
             known_replicas(b"sentinel known-replica shop 10.0.0.2 6379"),
             [Endpoint::new("10.0.0.2", 6379)]
         );
+    }
+
+    #[test]
+    fn own_sentinel_is_the_one_that_runs_or_else_the_packaged_one() {
+        let at = |port| Endpoint::new("127.0.0.1", port);
+        let port = |preferred: OwnSentinel, running: &[u16]| {
+            preferred.choose(at(1), Some(at(2)), |sentinel| running.contains(&sentinel.port)).port
+        };
+        let cases: [&[u16]; 4] = [&[], &[1], &[2], &[1, 2]];
+        assert_eq!(cases.map(|running| port(OwnSentinel::Packaged, running)), [2, 1, 2, 2]);
+        assert_eq!(cases.map(|running| port(OwnSentinel::OnDefaultPort, running)), [2, 1, 2, 1]);
+        assert_eq!(OwnSentinel::Packaged.choose(at(1), None, |_| false), at(1));
     }
 }

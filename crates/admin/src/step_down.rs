@@ -5,18 +5,17 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
+use tanist_client::{Account, Client, Login, TlsOptions, sentinels};
 use tanist_observation::{Info, Monitored};
 use tanist_topology::{DEFAULT_NAME, Endpoint, Kind};
 
-use crate::account::{Account, Users};
-use crate::client::{Client, Login, TlsOptions};
-use crate::environment::Group;
+use crate::environment::{Group, Users};
 use crate::output::print_progress;
-use crate::sentinels::OwnSentinel;
+use crate::sentinel_file::OwnSentinel;
 use crate::switchover::require_fit;
 use crate::switchover::{Request, Switchover};
 use crate::target::{Directories, Member, Place, Target, TargetOptions};
-use crate::{duration, local_node, sentinels};
+use crate::{duration, local_node};
 
 /// Pause between attempts.
 const RETRY: Duration = Duration::from_millis(100);
@@ -244,9 +243,8 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = Member::OnThisHost(listener.local_addr().unwrap());
         // Each connection ends after one reply.
-        let info = |role: &str| {
-            format!("+{}\r\n", format!("{} {role}", crate::client::USUAL_INFO).replace(' ', "\n"))
-        };
+        let info =
+            |role: &str| format!("+{}\r\n", format!("{} {role}", crate::USUAL_INFO).replace(' ', "\n"));
         let replies = [
             String::new(),
             "-BUSY\r\n".into(),

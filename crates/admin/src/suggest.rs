@@ -5,10 +5,10 @@ use std::path::Path;
 
 use tanist_advice::Invocation;
 pub use tanist_advice::for_shell;
+use tanist_client::TlsOptions;
 use tanist_config::Directive;
 
-use crate::account::Users;
-use crate::client::TlsOptions;
+use crate::environment::Users;
 
 /// The default directory of a group.
 pub const DEFAULT_DIR: &str = "cluster";

@@ -10,15 +10,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 use tanist_advice::changes::succession;
+use tanist_client::sentinels::{self, PASSWORD_HINT};
+use tanist_client::{Account, Client, Value, connect};
 use tanist_observation::{Cause, Listing, Monitored};
 use tanist_topology::Endpoint;
 
-use crate::account::Account;
-use crate::client::{Client, Value, connect};
 use crate::host;
 use crate::observe::{self, Depth};
 use crate::output::print_stderr;
-use crate::sentinels::{self, PASSWORD_HINT};
 
 /// Pause between two checks.
 const POLL: Duration = Duration::from_millis(5);

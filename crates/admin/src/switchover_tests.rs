@@ -1,8 +1,9 @@
 use std::net::TcpListener;
 use std::sync::{Arc, Mutex};
 
+use tanist_client::{items, text};
+
 use super::*;
-use crate::client::{items, text};
 
 const TANIST: &str = "tanist_version:1";
 const FULL: &str = "tanist_version:1\ntanist_disk_free:0";

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, anyhow, ensure};
-use tanist_admin::account::Account;
-use tanist_admin::client::{Client, resolve};
 use tanist_admin::observe::cluster_map;
 use tanist_admin::target::{Group, Reached, Shape, Target};
+use tanist_client::{Account, Client, resolve};
 use tanist_observation::{Info, Listed, Map};
 use tanist_topology::Kind;
 use tanist_types::SlotSet;

@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use tanist_admin::client::Client;
+use tanist_client::Client;
 
 use crate::process::Process;
 use crate::{Directory, TIMEOUT, ports, within};

@@ -37,7 +37,7 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::time::Instant;
 
-use tanist_admin::client::{Client, flat};
+use tanist_client::{Client, flat};
 use tanist_lab::process::{Process, Signal};
 use tanist_lab::{Directory, TIMEOUT, ports, wait_until};
 use tanist_resp::{Value, encode_command};

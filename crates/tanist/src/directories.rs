@@ -4,10 +4,9 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use anyhow::Result;
-use tanist_admin::account::Account;
-use tanist_admin::client::TlsOptions;
 use tanist_admin::suggest::Access;
 use tanist_admin::target::{Directories, Shape, Target, password_variable};
+use tanist_client::{Account, TlsOptions};
 use tanist_lab::group::Layout;
 use tanist_topology::Kind;
 

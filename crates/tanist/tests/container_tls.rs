@@ -6,7 +6,6 @@ mod support;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use tanist_admin::client;
 use tanist_lab::process::Process;
 use tanist_lab::{TIMEOUT, wait_until};
 
@@ -29,7 +28,7 @@ fn call_plain(port: u16, command: &[u8]) -> String {
 fn containers_use_tls_alone() {
     let group = Group::new("tls");
     let files = certificates(&group.dir);
-    client::use_tls(&client::as_member(&files)).unwrap();
+    tanist_client::use_tls(&tanist_client::as_member(&files)).unwrap();
     let group = group.with_lists().with(vec![
         ("TANIST_TLS_CERT_FILE", files.certificate),
         ("TANIST_TLS_KEY_FILE", files.key),

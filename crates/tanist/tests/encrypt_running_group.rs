@@ -5,7 +5,7 @@ mod support;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use tanist_admin::client::{self, Value};
+use tanist_client::Value;
 use tanist_lab::group::Layout;
 use tanist_lab::process::Process;
 use tanist_lab::{TIMEOUT, wait_until};
@@ -46,7 +46,7 @@ fn running_group_changes_to_tls_without_a_lost_write() {
             let ports = ["port", &plain, "tls-port", &tls_port, "tls-replication", "yes"];
             assert_eq!(call(node, &[&["CONFIG", "SET"], &files[..], &ports].concat().join(" ")), "OK");
         }
-        client::use_tls(&client::as_member(&tls)).unwrap();
+        tanist_client::use_tls(&tanist_client::as_member(&tls)).unwrap();
 
         for member in layout.sentinels() {
             assert!(member.process.unwrap().stop(TIMEOUT));

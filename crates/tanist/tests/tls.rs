@@ -5,7 +5,7 @@ mod support;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use tanist_admin::client::{self, Client, Value};
+use tanist_client::{Client, Value};
 use tanist_lab::{Server, TIMEOUT, ports, wait_until};
 use tanist_runtime::tls::{self, ClientFiles};
 
@@ -44,7 +44,7 @@ fn group_works_over_tls_alone() {
     assert!(text(&plain).contains("the server expects TLS"), "{}", text(&plain));
 
     let authority = || Some(authority.clone());
-    client::use_tls(&ClientFiles { authorities: authority(), ..ClientFiles::default() }).unwrap();
+    tanist_client::use_tls(&ClientFiles { authorities: authority(), ..ClientFiles::default() }).unwrap();
     let mut page = TcpStream::connect(ports::local(metrics_port)).unwrap();
     page.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
     let mut plain = String::new();

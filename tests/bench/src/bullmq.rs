@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, bail};
-use tanist_admin::client::flat;
+use tanist_client::flat;
 use tanist_lab::Server;
 use xtask::shell::{output, root, target_dir};
 

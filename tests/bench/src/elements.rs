@@ -2,7 +2,7 @@
 //! strings.
 
 use anyhow::Result;
-use tanist_admin::client::Client;
+use tanist_client::Client;
 
 use super::memory::stable_memory;
 use super::{Contender, Sample, Setting};

@@ -4,7 +4,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use tanist_admin::client::Client;
+use tanist_client::Client;
 use tanist_lab::Server;
 
 use super::{Contender, Sample, Setting};

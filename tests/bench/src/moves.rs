@@ -6,8 +6,8 @@ use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use tanist_admin::client::Client;
 use tanist_admin::output::ms;
+use tanist_client::Client;
 use tanist_lab::Server;
 use tanist_lab::clients::slots::hash_tag;
 

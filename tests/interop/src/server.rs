@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use tanist_admin::client::{Value, flat};
+use tanist_client::{Value, flat};
 use tanist_lab::{Directory, Server, within};
 use tanist_topology::{Configuration, Endpoint};
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use tanist_admin::client::{Client, Value, text};
+use tanist_client::{Client, Value, text};
 use tanist_lab::clients::checker::Outcome;
 use tanist_lab::clients::finder::{Finder, PrimaryConnector};
 use tanist_lab::{Stop, Workers};

@@ -6,8 +6,8 @@ use std::time::Instant;
 
 use anyhow::{Context, Result};
 use serde::Serialize;
-use tanist_admin::client::Client;
 use tanist_admin::output::to_json;
+use tanist_client::Client;
 use tanist_lab::clients::events::{EventLog, Listeners};
 use tanist_lab::clients::finder::Finder;
 use tanist_lab::group::temporary::abandon_on_stop;

@@ -1,12 +1,43 @@
-//! The passwords of the users as which a command logs in, from the variables and the topology file.
+//! The users as which a command logs in, and their passwords from the variables and the topology file.
 
+use clap::Args;
+use tanist_client::{Account, LOGIN};
 use tanist_topology::Kind;
 use tanist_topology::directives::words;
 
 use super::Group;
-use crate::account::{Account, Users};
+
+/// Options for a group whose user `default` is switched off or lacks permissions.
+#[derive(Args, Clone, Debug, Default)]
+pub struct Users {
+    /// Log in to the nodes as this user, which needs all permissions [default: TANIST_USER, or default]
+    #[arg(long, help_heading = LOGIN)]
+    pub(crate) user: Option<String>,
+    /// Log in to the sentinels as this user, which needs all permissions [default: TANIST_SENTINEL_USER, or default]
+    #[arg(long, value_name = "USER", help_heading = LOGIN)]
+    pub(crate) sentinel_user: Option<String>,
+}
 
 impl Users {
+    /// Returns the options of a command that logs in to nodes only.
+    pub(crate) fn of_nodes(user: Option<String>) -> Users {
+        Users { user, sentinel_user: None }
+    }
+
+    /// Returns these options, with this user for one kind of member unless they name one.
+    pub(crate) fn or(&self, kind: Kind, user: Option<&str>) -> Users {
+        let mut users = self.clone();
+        let option = if kind == Kind::Node { &mut users.user } else { &mut users.sentinel_user };
+        *option = option.take().or(user.map(str::to_owned));
+        users
+    }
+
+    /// Returns the options as arguments of a command.
+    pub fn arguments(&self) -> impl Iterator<Item = &str> {
+        let all = [("--user", &self.user), ("--sentinel-user", &self.sentinel_user)];
+        all.into_iter().filter_map(|(option, user)| Some([option, user.as_deref()?])).flatten()
+    }
+
     /// Returns the account for members of this kind. `group` has the passwords of the environment variables.
     pub fn account(&self, kind: Kind, group: &Group) -> Account {
         self.account_with(kind, group, &|name| std::env::var(name).ok())
@@ -23,7 +54,7 @@ impl Users {
         let is_given = variable("PASSWORD").or_else(|| variable("PASSWORD_FILE")).is_some();
         let lines = group.topology.directives.lines(kind);
         let of_file = user.as_deref().filter(|_| !is_given).and_then(|user| password_in(lines, user));
-        Account { user, password: of_file.or(Account::of_default(kind, group).password) }
+        Account { user, password: of_file.or(group.default_account(kind).password) }
     }
 }
 
@@ -37,12 +68,12 @@ fn password_in(lines: &[String], user: &str) -> Option<String> {
     })
 }
 
-impl Account {
+impl Group {
     /// Returns the account of the user `default` on members of this kind.
-    pub(crate) fn of_default(kind: Kind, group: &Group) -> Account {
+    pub(crate) fn default_account(&self, kind: Kind) -> Account {
         Account::with_password(match kind {
-            Kind::Node => group.password.as_deref(),
-            Kind::Sentinel => group.sentinel_password.as_deref(),
+            Kind::Node => self.password.as_deref(),
+            Kind::Sentinel => self.sentinel_password.as_deref(),
         })
     }
 }

@@ -9,11 +9,12 @@ use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use tanist_client::{Client, Login, TlsOptions};
 use tanist_observation::Listing;
 use tanist_runtime::durable;
 use tanist_topology::{DEFAULT_NAME, Directives, Endpoint, Kind, TlsFiles, Topology, yes_or_no};
 
-use crate::client::{self, Client, Login, TlsOptions};
+pub use accounts::Users;
 
 /// Time for all sentinels to answer, including name lookups.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -51,7 +52,7 @@ impl Group {
     /// between members, the certificate may be for any host.
     pub fn use_tls(&self) -> Result<()> {
         let Some(files) = &self.tls else { return Ok(()) };
-        client::use_tls(&client::as_member(files))
+        tanist_client::use_tls(&tanist_client::as_member(files))
     }
 
     /// Reads the environment variables.
@@ -195,7 +196,7 @@ impl Group {
     /// If none replies, the group is taken for a new one.
     pub fn ask_for_silent_after(&self) -> Option<u64> {
         let values = self.ask_sentinels(|group, sentinel| {
-            Ok(crate::sentinels::group(sentinel, &group.topology.name)?.silent_after_milliseconds)
+            Ok(tanist_client::sentinels::group(sentinel, &group.topology.name)?.silent_after_milliseconds)
         });
         values.into_iter().max().unwrap_or(self.silent_after_default)
     }
@@ -203,7 +204,7 @@ impl Group {
     /// Returns whether each sentinel that replies is connected to the replica with this run id.
     pub(crate) fn sentinels_reach(&self, run: &str) -> bool {
         let lists = self.ask_sentinels(|group, sentinel| {
-            Ok(crate::sentinels::members(sentinel, "REPLICAS", &group.topology.name)?)
+            Ok(tanist_client::sentinels::members(sentinel, "REPLICAS", &group.topology.name)?)
         });
         let is_reached =
             |replica: &Listing| replica.run_id.as_deref() == Some(run) && !replica.has_flag("disconnected");
@@ -243,7 +244,7 @@ impl Group {
         if let Some(error) = reply.as_error() {
             bail!("{}", String::from_utf8_lossy(error));
         }
-        Ok(crate::sentinels::named(&reply))
+        Ok(tanist_client::sentinels::named(&reply))
     }
 }
 

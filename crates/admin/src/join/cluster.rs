@@ -7,14 +7,13 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, bail, ensure};
 use tanist_advice::changes::succession::is_empty;
+use tanist_client::{Account, Client};
 use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind};
 
 use super::login::Logins;
 use super::node::{LocalNode, REPLY_TIMEOUT, binds_only_loopback};
 use super::settings::{Settings, stores_data};
 use super::{Join, this_host, unread};
-use crate::account::Account;
-use crate::client::{self, Client};
 use crate::cluster::address_of;
 use crate::environment::Group;
 use crate::observe::cluster_map;
@@ -178,7 +177,7 @@ fn directives(
     own: &mut Client,
 ) -> Result<Configuration> {
     let mut config = Configuration::new(Kind::Node, DEFAULT_NAME);
-    config.cluster_mode(&this.host, client::tls().is_some());
+    config.cluster_mode(&this.host, tanist_client::tls().is_some());
     let mut has_quorum_commit = group.topology.quorum_commit;
     if let Some(model) = model {
         has_quorum_commit = check_quorum_commit(group, model)?;

@@ -2,12 +2,12 @@
 //! replica differs on purpose, such as a replica for backups.
 
 use anyhow::Result;
+use tanist_client::Client;
 use tanist_config::ServerConfig;
 use tanist_config::file::ConfigFile;
 
 use super::node::setting;
 use super::warn;
-use crate::client::Client;
 use crate::host;
 
 /// The files of the packages of Valkey and Redis.

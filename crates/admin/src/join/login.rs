@@ -2,7 +2,7 @@
 
 use std::io::{self, ErrorKind};
 
-use crate::client::Client;
+use tanist_client::Client;
 
 /// A password, and the user that has it.
 #[derive(Clone, PartialEq, Eq)]

@@ -10,16 +10,16 @@ use std::time::Duration;
 use anyhow::{Context, Error, Result, bail};
 use tanist_advice::changes::arrival::{self, Halt, Hosts, Plan};
 use tanist_advice::deployment::{Listed, NodeState, SentinelState};
+use tanist_client::{Client, sentinels};
 use tanist_observation::{Absence, Cause, Monitored};
 use tanist_topology::Endpoint;
 
 use super::login::{self, Login, Logins};
 use super::service::Service;
-use crate::client::Client;
+use crate::host;
 use crate::observe::{Hellos, node_with_history, sentinel_state, side_by_side};
 use crate::sentinel_file::{former_replicas, is_example};
 use crate::suggest::Access;
-use crate::{host, sentinels};
 
 /// Time limit of each connection and reply.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -88,7 +88,7 @@ pub(super) fn explain(error: Error, member: &str, variable: &str) -> Error {
                 "{member} rejects the password; set {variable} to the one that it has (for a named user, add --user or --sentinel-user)"
             )
         }
-        _ if crate::client::tls().is_some() => {
+        _ if tanist_client::tls().is_some() => {
             format!(
                 "{member} cannot be used with TLS; its configuration needs tls-port, tls-replication and the certificates"
             )

@@ -22,6 +22,7 @@ use std::fmt::Display;
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use tanist_advice::changes::arrival::{self, Origin, Past, Plan};
+use tanist_client::TlsOptions;
 use tanist_topology::{Endpoint, Kind, Topology, VALID_NAME, is_valid_name};
 
 use self::login::{Login, Logins};
@@ -30,9 +31,7 @@ use self::node::LocalNode;
 use self::sentinel::LocalSentinel;
 use self::service::Service;
 use self::settings::Settings;
-use crate::account::Users;
-use crate::client::TlsOptions;
-use crate::environment::Group;
+use crate::environment::{Group, Users};
 use crate::host;
 use crate::output::{print_result, print_stderr};
 use crate::suggest::Access;

@@ -10,6 +10,7 @@ use anyhow::{Context, Result, bail};
 use rustix::fs::Access;
 use tanist_advice::changes::arrival::{Hosts, Past, Plan};
 use tanist_advice::deployment::NodeState;
+use tanist_client::{Client, fields};
 use tanist_observation::Info;
 use tanist_protocol::MAX_MEMBERS;
 use tanist_protocol::{Address, NodeStatus, Request};
@@ -19,7 +20,6 @@ use super::login::{self, Login, Logins};
 use super::members::{self, Members};
 use super::settings::Settings;
 use super::warn;
-use crate::client::{self, Client, fields};
 use crate::observe::node_with_history;
 use crate::output::print_result;
 use crate::{host, local_node};
@@ -100,7 +100,7 @@ impl LocalNode {
         let is_open = client.call(&["PING"]).map_err(|e| explain(e.into()))?.as_error().is_none();
         login::send_any(&logins.local(&logins.node), &mut client).map_err(|e| explain(e.into()))?;
         require_tanist(&mut client, "node")?;
-        if client::tls().is_some() && setting(&mut client, "tls-replication")? != "yes" {
+        if tanist_client::tls().is_some() && setting(&mut client, "tls-replication")? != "yes" {
             bail!(
                 "the node on this host would replicate without TLS. Add `tls-replication yes` to its configuration"
             );

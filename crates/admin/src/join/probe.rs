@@ -12,8 +12,6 @@ use rustls::{ClientConfig, SignatureScheme};
 use tanist_runtime::stream::blocking::BlockingStream;
 use tanist_topology::Endpoint;
 
-use crate::client;
-
 /// Time limit of the connection and of the reply.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -35,7 +33,7 @@ impl ResolvesClientCert for NoCertificate {
 /// Returns the server's `tls-auth-clients` if it replies to a client without a certificate.
 pub(super) fn relaxed_client_authentication(server: &Endpoint) -> Option<&'static str> {
     let resolver = Arc::new(NoCertificate::default());
-    let mut config = ClientConfig::clone(&*client::tls()?);
+    let mut config = ClientConfig::clone(&*tanist_client::tls()?);
     config.client_auth_cert_resolver = resolver.clone();
     // A resumed session would count as one with the certificate.
     config.resumption = Resumption::disabled();

@@ -8,14 +8,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use tanist_advice::changes::arrival::{Origin, Plan};
+use tanist_client::{Account, Client};
 use tanist_protocol::MAX_MEMBERS;
 use tanist_topology::{Endpoint, Topology};
 
 use super::login::Login;
 use super::members::Members;
 use super::node::{LocalNode, REPLY_TIMEOUT, SYNC_TIMEOUT, setting};
-use crate::account::Account;
-use crate::client::Client;
 use crate::founding::{self, Report};
 use crate::host;
 use crate::output::print_result;

@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result};
 use tanist_advice::changes::arrival::{Hosts, Origin, Plan};
+use tanist_client::{Client, Value, items, sentinels};
 use tanist_observation::{Fields, Monitored};
 use tanist_protocol::ANONYMOUS_USER;
 use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind, majority};
@@ -12,11 +13,10 @@ use super::node::{has_other_source, is_of_neighbour};
 use super::service::Service;
 use super::settings::{set_user, surplus_users};
 use super::warn;
-use crate::client::{Client, Value, items};
 use crate::exclusions::Exclusions;
+use crate::host;
 use crate::output::{print_result, print_stderr};
 use crate::sentinel_file::{PATH, SentinelFile};
-use crate::{host, sentinels};
 
 /// Settings of a group that a new sentinel copies from another one.
 const COPIED: [&str; 7] = [

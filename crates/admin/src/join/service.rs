@@ -5,6 +5,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use tanist_client::sentinels;
 use tanist_observation::Monitored;
 use tanist_topology::{Endpoint, Kind};
 
@@ -12,9 +13,9 @@ use super::login::Logins;
 use super::members::{self, OtherSentinel};
 use super::node::{REPLY_TIMEOUT, require_tanist};
 use super::{probe, warn};
+use crate::host;
 use crate::output::print_result;
 use crate::sentinel_file::{Change, PATH, SentinelFile, port_directive};
-use crate::{host, sentinels};
 
 /// Unit of the Debian package and the release archive.
 const UNIT: &str = "tanist-sentinel.service";

@@ -1,13 +1,13 @@
 //! The users and settings that a joining node copies from the group, because any node can become the primary.
 
 use anyhow::{Context, Result, bail};
+use tanist_client::{Client, Value, fields, items, text};
 use tanist_config::{Directive, Mutability, ServerConfig};
 use tanist_observation::{Fields, Info};
 use tanist_protocol::NodeRole;
 use tanist_topology::Endpoint;
 
 use super::warn;
-use crate::client::{Client, Value, fields, items, text};
 use crate::output::print_result;
 
 /// Beginnings of the names of directives that describe one host or process, or that `join` sets itself.

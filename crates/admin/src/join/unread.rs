@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Result, bail};
+use tanist_client::{Client, Value, fields, items};
 use tanist_config::{Directive, Loaded, ServerConfig};
 use tanist_observation::Fields;
 use tanist_runtime::config_dir::ConfigDir;
@@ -11,7 +12,6 @@ use tanist_runtime::durable;
 
 use super::node::binds_only_loopback;
 use super::settings::{is_shared, value_of};
-use crate::client::{Client, Value, fields, items};
 
 /// Beginnings of the names of directives that describe one host, but that neither `join` nor the service sets.
 const OF_HOST: [&str; 5] = ["aclfile", "metrics-", "replica-priority", "syslog-", "unixsocket"];

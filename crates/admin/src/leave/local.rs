@@ -5,16 +5,15 @@ use std::io::ErrorKind;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use tanist_client::{Account, Client, Value, sentinels};
 use tanist_observation::Listing;
 use tanist_protocol::Address;
 use tanist_topology::Endpoint;
 
 use super::removal::Remaining;
-use crate::account::Account;
-use crate::client::{Client, Value};
+use crate::host;
 use crate::output::{print_progress, print_stderr};
 use crate::target::Group;
-use crate::{host, sentinels};
 
 /// The settings of the packaged proxy.
 const PROXY_SETTINGS: &str = "/etc/default/tanist-proxy";

@@ -19,23 +19,23 @@ use tanist_advice::changes::departure::{
     require_stored_copy, working_primary,
 };
 use tanist_advice::health::group_status;
+use tanist_client::sentinels::{self, PASSWORD_HINT, USER_HINT};
+use tanist_client::{Client, connect, resolve};
 use tanist_observation::QuorumMember;
 use tanist_topology::{Endpoint, Kind};
 
 use self::local::Local;
 use self::removal::{Departure, Remaining};
 use self::turn::Turn;
-use crate::client::{Client, connect, resolve};
 use crate::observe::Depth;
 use crate::output::{print_progress, print_result, print_stderr};
-use crate::sentinels::OwnSentinel;
-use crate::sentinels::{PASSWORD_HINT, USER_HINT};
+use crate::sentinel_file::OwnSentinel;
 use crate::suggest::Access;
 use crate::switchover::Request;
 use crate::target::Group;
 use crate::target::address::HOST;
 use crate::target::{Directories, Fallback, Place, Target, TargetOptions};
-use crate::{duration, environment, host, local_node, sentinels};
+use crate::{duration, environment, host, local_node};
 
 /// Pause between two attempts.
 const RETRY: Duration = Duration::from_millis(100);
@@ -226,7 +226,7 @@ impl Leave {
         }
         // The waits may have been long. After this point, the node stops even if it cannot save its data.
         working_primary(&group.observe(Depth::State)?)?;
-        let names = sentinels::names(&mut sentinel.client, &group.name)?;
+        let names = removal::group_names(&mut sentinel.client, &group.name)?;
         let has_other_groups = sentinels::groups(&mut sentinel.client)?.len() > names.len();
         node.disable()?;
         if !has_other_groups {

@@ -5,17 +5,17 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use tanist_client::{Client, sentinels};
 use tanist_observation::{Listing, Monitored};
 use tanist_protocol::{Address, MAX_WITNESSES, Request};
 use tanist_topology::Endpoint;
 
 use super::Leave;
-use crate::client::Client;
 use crate::exclusions::Exclusions;
+use crate::host;
 use crate::output::{print_progress, print_stderr};
 use crate::suggest::for_shell;
 use crate::target::Group;
-use crate::{host, sentinels};
 
 /// After this time, a primary no longer takes a stopped sentinel for a possible witness.
 const WITNESS_SILENCE: Duration = Duration::from_secs(3);
@@ -62,7 +62,7 @@ impl Leave {
         self.retry(|| {
             let mut open = None;
             for sentinel in &mut *remaining {
-                for name in sentinels::names(&mut sentinel.client, name)? {
+                for name in group_names(&mut sentinel.client, name)? {
                     open = self.forget(sentinel, &name, departure)?.or(open);
                 }
             }
@@ -71,7 +71,7 @@ impl Leave {
         })?;
         for sentinel in &mut *remaining {
             // The members are removed by now, so a repeated command would find nothing to do.
-            let names = sentinels::names(&mut sentinel.client, name)?;
+            let names = group_names(&mut sentinel.client, name)?;
             if let Err(why) = names.iter().try_for_each(|name| lower_quorum(sentinel, name)) {
                 print_stderr(format_args!(
                     "warning: the sentinel {} may need more votes than the majority of the remaining ones ({why:#}). \
@@ -333,4 +333,18 @@ fn lower_quorum(sentinel: &mut Remaining, name: &str) -> Result<()> {
         print_progress(format_args!("the quorum of the sentinel {} is {majority} now", sentinel.address));
     }
     Ok(())
+}
+
+/// Returns this name of a group, and the others under which the sentinel monitors any of its nodes.
+pub(super) fn group_names(sentinel: &mut Client, name: &str) -> Result<Vec<String>> {
+    let (own, others): (Vec<_>, Vec<_>) =
+        sentinels::groups(sentinel)?.into_iter().partition(|group| group.name == name);
+    let mut names = vec![name.to_owned()];
+    for (own, other) in own.iter().cycle().zip(&others) {
+        let (ours, theirs) = (sentinels::nodes(sentinel, own)?, sentinels::nodes(sentinel, other)?);
+        if ours.iter().any(|node| theirs.iter().any(|other| host::is_same_member(node, other))) {
+            names.push(other.name.clone());
+        }
+    }
+    Ok(names)
 }

@@ -6,13 +6,11 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use tanist_client::{Account, Client, sentinels};
 use tanist_topology::{Endpoint, Kind};
 
 use super::{Leave, Origin};
-use crate::account::Account;
-use crate::client::Client;
 use crate::environment::Group;
-use crate::sentinels;
 use crate::target::{Place, TargetOptions};
 
 /// Time limit of each step of a removal.

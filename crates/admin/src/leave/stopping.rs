@@ -8,15 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
+use tanist_client::{Account, Client, sentinels};
 use tanist_observation::Listing;
 use tanist_topology::{Endpoint, Kind};
 
 use super::scaling::{number_in_series, remove};
-use crate::account::{Account, Users};
 use crate::announcement::{Announcement, Notice};
-use crate::client::Client;
-use crate::environment::Group;
-use crate::sentinels;
+use crate::environment::{Group, Users};
 use crate::switchover::{Request, Switchover};
 
 /// A group of this size needs no order: it cannot lose a second host, even if that is removed first.

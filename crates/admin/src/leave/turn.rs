@@ -8,9 +8,9 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::Result;
+use tanist_client::{Client, text};
 use tanist_protocol::ANONYMOUS_USER;
 
-use crate::client::{Client, text};
 use crate::target::Group;
 
 /// The beginning of the name of a connection.

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use tanist_advice::deployment::Program;
 use tanist_advice::units::Bytes;
+use tanist_client::{Value, fields, items, text};
 
 use super::host;
 use super::node::{NEEDED, NodeVisit};
-use crate::client::{Value, fields, items, text};
 
 /// The growth of the log is measured for at least this long.
 const SAMPLE_TIME: Duration = Duration::from_millis(500);

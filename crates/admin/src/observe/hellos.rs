@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use tanist_client::{Client, fields, items, text};
 use tanist_protocol::{HELLO_CHANNEL, Hello};
 use tanist_topology::Endpoint;
-
-use crate::client::{Client, fields, items, text};
 
 /// Every sentinel announces itself within this time.
 const PERIOD: Duration = Duration::from_millis(2300);

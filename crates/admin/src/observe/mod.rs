@@ -15,12 +15,10 @@ use std::{io, thread};
 use anyhow::{Result, bail};
 use tanist_advice::Deployment;
 use tanist_advice::deployment::{Member, Node, Sentinel};
+use tanist_client::{Account, connect, resolve, sentinels};
 use tanist_observation::{Absence, Cause, Map, Process};
 use tanist_topology::{Endpoint, Kind};
 
-use crate::account::Account;
-use crate::client::{connect, resolve};
-use crate::sentinels;
 use assembly::{Aliases, assemble};
 pub(crate) use hellos::Hellos;
 use node::NodeVisit;

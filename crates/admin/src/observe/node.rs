@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::time::{Instant, SystemTime};
 
 use tanist_advice::deployment::{Node, NodeState, Program, WriteRefusal};
+use tanist_client::{Client, Value, fields, info_fields, items, text};
 use tanist_config::{Directive, ServerConfig};
 use tanist_observation::{ClusterInfo, ClusterState, Info, Map, MoveJob};
 use tanist_protocol::NodeStatus;
 use tanist_types::HashSlot;
 
 use super::{Depth, Hellos, member};
-use crate::client::{Client, Value, fields, info_fields, items, text};
 
 /// The commands of a failover, each with its name in an ACL rule and the number of its arguments.
 const FAILOVER: &[(&str, usize)] = &[

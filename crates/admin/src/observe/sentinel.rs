@@ -4,11 +4,10 @@ use std::collections::BTreeSet;
 
 use anyhow::Result;
 use tanist_advice::deployment::{Listed, Member, Program, Sentinel, SentinelState, Watch, is_loopback};
+use tanist_client::{Client, Value, items, sentinels, text};
 use tanist_observation::{Absence, Cause, Listing, Monitored, Process, SentinelInfo};
 
 use super::{Depth, host, member};
-use crate::client::{self, Client, Value, items, text};
-use crate::sentinels;
 
 /// Reads a sentinel's view of a group: the one with this name, or its only one.
 pub(super) fn read(client: &mut Client, address: &str, name: Option<&str>, depth: Depth) -> Result<Sentinel> {
@@ -135,6 +134,6 @@ fn is_open(client: &mut Client, member: &Member, info: &SentinelInfo) -> bool {
     };
     let users = client.request(&["ACL", "LIST"]).ok();
     listens_widely
-        && client::tls().is_none()
+        && tanist_client::tls().is_none()
         && users.iter().flat_map(items).filter_map(text).any(admits_anybody)
 }

@@ -6,6 +6,8 @@ use std::thread::{self, Thread};
 use std::time::Duration;
 
 use anyhow::{Result, bail};
+use tanist_client::sentinels::{self, PASSWORD_HINT};
+use tanist_client::{Account, Client, Login, fields, items};
 use tanist_observation::{Listing, Monitored};
 use tanist_protocol::Address;
 use tanist_proxy_core::{Route, SentinelId, View};
@@ -15,12 +17,9 @@ use tanist_types::Mono;
 use tokio::sync::watch;
 
 use super::{RETRY, reasons};
-use crate::account::Account;
-use crate::client::{Client, Login, fields, items};
 use crate::environment::Group;
 use crate::host;
 use crate::output::print_progress;
-use crate::sentinels::{self, PASSWORD_HINT};
 use crate::target::Target;
 
 /// Maximum time between two requests to a sentinel.

@@ -35,7 +35,6 @@ use tokio::net::{TcpListener, TcpSocket, UnixListener};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use crate::client;
 use crate::output::print_progress;
 use crate::target::{Directories, Fallback, Shape, Target};
 use counts::Counts;
@@ -110,7 +109,7 @@ impl Proxy {
 
     /// Accepts clients until a signal arrives.
     async fn serve(&self, target: &Target, signals: &mut Signals) -> Result<Arc<Shared>> {
-        let encryption = client::tls().filter(|_| self.encrypt);
+        let encryption = tanist_client::tls().filter(|_| self.encrypt);
         ensure!(
             encryption.is_some() == self.encrypt,
             "--encrypt needs --tls, or the TANIST_TLS variables of containers"
@@ -118,7 +117,7 @@ impl Proxy {
         let (config, certificate) = (self.as_server(), tls::Current::default());
         certificate
             .set(tls::load(&config).context("cannot use --server-cert, --server-key or --client-cacert")?);
-        if certificate.get().is_some() && client::tls().is_some() && !self.encrypt {
+        if certificate.get().is_some() && tanist_client::tls().is_some() && !self.encrypt {
             print_progress(
                 "warning: only the connections to the primary are plain text. If the nodes use TLS, add --encrypt",
             );

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use tanist_advice::changes::succession::is_empty;
+use tanist_client::Account;
 use tanist_topology::{Endpoint, Topology};
 use tanist_types::HashSlot;
 
@@ -16,7 +17,6 @@ use super::placement::{Shard, Site};
 use super::plan::{Aim, Named, Plan, Planner, meeting};
 use super::shape::{self, Next};
 use super::steps::{Step, Worker};
-use crate::account::Account;
 use crate::cluster::{Cluster, Listed, Map, Survey, address_of};
 
 /// A shard counts as too small if it has this many percent less than an equal part of the slots.

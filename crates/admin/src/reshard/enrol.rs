@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use tanist_client::Account;
 
 use super::converge::{find_cluster, is_dispensable};
 use super::create::even_layout;
 use super::plan::Planner;
 use super::steps::{Step, Worker};
 use super::{BY_MEMORY, TIMEOUT, carry_out, creation, show};
-use crate::account::Account;
 use crate::cluster::{Listed, Survey};
 use crate::output::{print_progress, print_result};
 
@@ -44,7 +44,7 @@ pub(crate) fn enrol(names: &[String], shards: Option<u16>, account: &Account) ->
 /// Removes the former nodes of hosts that were reinstalled.
 fn forget_predecessors(worker: &mut Worker, names: &[String]) -> Result<()> {
     let addresses: Vec<String> =
-        names.iter().map(|name| Ok(crate::client::resolve(name)?.to_string())).collect::<Result<_>>()?;
+        names.iter().map(|name| Ok(tanist_client::resolve(name)?.to_string())).collect::<Result<_>>()?;
     let former = |survey: &Survey| -> Vec<Listed> {
         let is_replaced = |node: &&Listed| survey.is_replaced(node) && node.is_at(&addresses);
         survey.map.nodes().iter().filter(is_replaced).cloned().collect()

@@ -1,8 +1,7 @@
 //! Watches a node that gets keys, so that a move stops when it evicts some.
 
 use anyhow::{Result, ensure};
-
-use crate::client::Client;
+use tanist_client::Client;
 
 /// Counts the evictions of a node that gets keys, unless it is a cache that may evict any key.
 pub(super) struct Evictions {

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, bail};
+use tanist_client::{Value, items, text};
 
 use super::steps::Worker;
-use crate::client::{Value, items, text};
 use crate::cluster::{Listed, Map};
 use crate::output::print_stderr;
 

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use clap::ValueEnum;
+use tanist_client::{fields, items, text};
 use tanist_types::{HashSlot, SlotSet};
 
 use super::balance::Weights;
-use crate::client::{fields, items, text};
 use crate::cluster::{Cluster, Map};
 use crate::output::print_progress;
 

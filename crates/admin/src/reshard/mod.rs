@@ -30,14 +30,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, Subcommand};
+use tanist_client::{LOGIN, TlsOptions};
 use tanist_topology::Kind;
 use tanist_types::SlotSet;
 
-use crate::account::Users;
-use crate::client::{LOGIN, TlsOptions};
 use crate::cluster::Survey;
 use crate::duration;
-use crate::environment::Group;
+use crate::environment::{Group, Users};
 use crate::output::{confirm, print_progress, print_result, print_stderr};
 use crate::signals::stop_flag;
 use crate::target::address::{Addresses, HOST, NODE, ONE_NODE};

@@ -109,7 +109,7 @@ impl Planner<'_> {
         let mut setting =
             |name| client.as_mut().and_then(|client| client.setting(name).ok()).unwrap_or_default();
         // A node that is alone has the name by which it was asked.
-        let ip = crate::client::resolve(&node.address).map(|address| address.ip().to_string());
+        let ip = tanist_client::resolve(&node.address).map(|address| address.ip().to_string());
         Site {
             id: node.id.clone(),
             address: node.address.clone(),

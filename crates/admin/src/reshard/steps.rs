@@ -11,12 +11,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use tanist_advice::changes::succession::require_able_successor;
+use tanist_client::{Client, Value, fields, items};
 use tanist_observation::MoveJob;
 use tanist_types::SlotSet;
 
 use super::evictions::Evictions;
 use super::placement::{Shard, Site};
-use crate::client::{Client, Value, fields, items};
 use crate::cluster::{Cluster, Listed, Map, Survey};
 use crate::output::print_progress;
 

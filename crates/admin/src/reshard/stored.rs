@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use tanist_advice::deployment::Storage;
+use tanist_client::Client;
 use tanist_observation::Info;
 
 use super::steps::{INTERRUPTED, POLL, Worker};
-use crate::client::Client;
 use crate::cluster::{Listed, Survey};
 
 /// The least time that a node gets to write its files. Another attempt would only begin them again.

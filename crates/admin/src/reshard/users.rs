@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, ensure};
+use tanist_client::{items, text};
 
 use super::steps::Worker;
-use crate::client::{items, text};
 use crate::cluster::{Listed, Map};
 use crate::output::print_progress;
 

@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use tanist_advice::changes::departure::require_min_replicas;
+use tanist_client::Client;
 
 use super::placement::Site;
 use super::steps::{INTERRUPTED, Worker};
-use crate::client::Client;
 use crate::cluster::{Listed, Survey};
 
 /// A pause of the writes to a shard ends after this time unless it is renewed, so also if this process is killed.
@@ -231,7 +231,7 @@ mod tests {
         let client = Client::connect(listener.local_addr().unwrap(), Duration::from_secs(60)).unwrap();
         let replies: Vec<String> = replies
             .iter()
-            .map(|reply| format!("{} {reply}", crate::client::USUAL_INFO).replace(' ', "\r\n"))
+            .map(|reply| format!("{} {reply}", crate::USUAL_INFO).replace(' ', "\r\n"))
             .collect();
         std::thread::spawn(move || {
             let mut stream = listener.accept().unwrap().0;

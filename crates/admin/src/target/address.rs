@@ -9,9 +9,9 @@ use std::net::Ipv6Addr;
 use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use percent_encoding::percent_decode_str;
+use tanist_client::Account;
 use tanist_topology::{Endpoint, Kind};
 
-use crate::account::Account;
 use crate::output::SCHEMES;
 
 /// Members of one group or cluster, and what their URL says about connections.

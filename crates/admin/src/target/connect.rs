@@ -1,14 +1,12 @@
 //! Asks the members of a target what they belong to.
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
+use tanist_client::{Account, connect, sentinels};
 use tanist_topology::Kind;
 
 use super::{Group, Shape, Target};
-use crate::account::Account;
-use crate::client::connect;
 use crate::cluster::Cluster;
 use crate::observe::Hellos;
-use crate::sentinels;
 
 /// What a target has turned out to be.
 pub enum Reached {

@@ -7,14 +7,13 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, anyhow};
 use tanist_advice::Deployment;
 use tanist_advice::units::time;
+use tanist_client::sentinels::{self, PASSWORD_HINT, USER_HINT};
+use tanist_client::{Account, Client, connect, resolve};
 use tanist_observation::Monitored;
 use tanist_topology::{Endpoint, Kind};
 
 use super::Target;
-use crate::account::Account;
-use crate::client::{Client, connect, resolve};
 use crate::observe::{Depth, Observer};
-use crate::sentinels::{self, PASSWORD_HINT, USER_HINT};
 use crate::suggest::Access;
 use crate::switchover::{Request, Switchover};
 

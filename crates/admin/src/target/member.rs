@@ -7,11 +7,10 @@ use std::fmt;
 use std::net::SocketAddr;
 
 use anyhow::{Context, Result, bail, ensure};
+use tanist_client::{Account, Client};
 use tanist_topology::Kind;
 
 use super::{Directories, Fallback, Target, TargetOptions};
-use crate::account::Account;
-use crate::client::Client;
 use crate::local_node;
 
 /// The address of a node or a sentinel.

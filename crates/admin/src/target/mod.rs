@@ -14,11 +14,10 @@ use std::path::{Path, PathBuf};
 use address::{Addresses, NODES, SENTINELS};
 use anyhow::{Result, ensure};
 use clap::Args;
+use tanist_client::{Account, TlsOptions};
 use tanist_topology::Kind;
 
-use crate::account::{Account, Users};
-use crate::client::{self, TlsOptions};
-use crate::environment;
+use crate::environment::{self, Users};
 use crate::observe::{Depth, Observer};
 use crate::suggest::Access;
 pub use connect::Reached;
@@ -167,7 +166,7 @@ impl TargetOptions {
     fn at(&self, mut shape: Shape, addresses: &Addresses) -> Result<Target> {
         let variables = environment::Group::for_command(&self.tls)?;
         let mut tls = self.tls.clone();
-        if addresses.has_tls && client::tls().is_none() {
+        if addresses.has_tls && tanist_client::tls().is_none() {
             tls.tls = true;
             tls.apply()?;
         }
@@ -259,7 +258,7 @@ impl Target {
         {
             // The variables name a user for the other commands.
             if account.user.is_some() {
-                *account = Account::of_default(kind, &environment::Group::for_client()?);
+                *account = environment::Group::for_client()?.default_account(kind);
             }
         }
         Ok(self)

@@ -8,14 +8,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail};
+use tanist_client::TlsOptions;
 use tanist_topology::Kind;
 
 use super::address::Addresses;
 use super::{Directories, Shape};
-use crate::client::{self, TlsOptions};
 use crate::cluster::address_of;
 use crate::output::print_stderr;
-use crate::sentinels::OwnSentinel;
+use crate::sentinel_file::OwnSentinel;
 use crate::suggest::{DEFAULT_DIR, command};
 use crate::{environment, local_node};
 
@@ -107,7 +107,7 @@ impl Fallback {
         };
         print_stderr(format_args!("using {chosen}"));
         if matches!(chosen, Origin::Directory(_)) {
-            crate::client::forget_tls();
+            tanist_client::forget_tls();
         }
         Ok(chosen)
     }
@@ -142,6 +142,6 @@ fn running_member() -> Option<(Shape, String)> {
 
 /// Returns whether an address accepts a connection.
 pub(super) fn listens(address: &str) -> bool {
-    client::resolve(address)
+    tanist_client::resolve(address)
         .is_ok_and(|address| TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).is_ok())
 }

@@ -7,10 +7,9 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use tanist_admin::account::Account;
-use tanist_admin::client::{Client, items};
 use tanist_admin::output::print_stderr;
 use tanist_advice::units::{Bytes, count, counted};
+use tanist_client::{Account, Client, items};
 use tanist_types::HashSlot;
 use twox_hash::XxHash3_128;
 

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use sha2::{Digest as _, Sha256};
-use tanist_admin::client::Client;
+use tanist_client::Client;
 use tanist_observation::Info;
 use tanist_rdb::{Item, Limits, Reader};
 use tanist_replication::HeldSlots;

@@ -11,8 +11,8 @@ use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use tanist_admin::account::Account;
 use tanist_admin::signals;
+use tanist_client::Account;
 use tanist_runtime::http::{self, Hosts, Page};
 
 use super::follower::{Follower, require_log};

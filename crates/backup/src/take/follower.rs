@@ -6,7 +6,7 @@ use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use tanist_admin::account::Account;
+use tanist_client::Account;
 use tanist_observation::Position;
 use tanist_replication::{Ack, Observer, PsyncReply, PsyncRequest, put_ack};
 use tanist_types::LogPos;

@@ -4,9 +4,9 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, ensure};
-use tanist_admin::account::Account;
 use tanist_admin::observe::side_by_side;
 use tanist_admin::output::print_stderr;
+use tanist_client::Account;
 
 use super::snapshot::{Fetch, Spooled, donors};
 use crate::archive::{Archive, Manifest, Role, Slots, unique_name};

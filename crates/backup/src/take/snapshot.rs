@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use sha2::{Digest as _, Sha256};
-use tanist_admin::account::Account;
+use tanist_client::Account;
 use tanist_observation::{Position, Program};
 use tanist_rdb::{Item, Limits, Reader};
 use tanist_replication::{PsyncReply, PsyncRequest};

@@ -4,8 +4,7 @@ use std::io::{BufRead as _, BufReader, Read as _};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use tanist_admin::account::Account;
-use tanist_admin::client::Client;
+use tanist_client::{Account, Client};
 use tanist_replication::{PsyncReply, PsyncRequest, parse_psync_reply, put_psync};
 
 /// Maximum length of a line before a snapshot or the log, in bytes.

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
-use tanist_admin::client::{Client, Value, shown};
+use tanist_client::{Client, Value, shown};
 
 use super::loss::{ClientLoss, LossTime};
 use super::writers::{WriterRecord, key, value};

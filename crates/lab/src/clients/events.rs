@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::thread::sleep;
 use std::time::{Duration, Instant, SystemTime};
 
-use tanist_admin::client::{Client, Value, items, text};
+use tanist_client::{Client, Value, items, text};
 use tanist_topology::Kind;
 
 use super::finder::Finder;

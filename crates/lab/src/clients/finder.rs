@@ -10,7 +10,7 @@ use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tanist_admin::client::Client;
+use tanist_client::Client;
 use tanist_topology::Kind;
 
 use super::slots;

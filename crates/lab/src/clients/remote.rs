@@ -8,10 +8,10 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
-use tanist_admin::client::resolve;
 use tanist_admin::cluster::{Cluster, Listed, Map};
 use tanist_admin::output::print_stderr;
 use tanist_admin::target::Group;
+use tanist_client::resolve;
 
 use super::checker::{self, Tally};
 use super::events::{EventLog, Listeners};

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 
-use tanist_admin::client::{Client, Value};
+use tanist_client::{Client, Value};
 use tanist_types::HashSlot;
 
 use crate::group::view::parse_addr;

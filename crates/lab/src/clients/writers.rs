@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use tanist_admin::client::{Client, Value};
+use tanist_client::{Client, Value};
 
 use super::checker::Outcome;
 use super::finder::{Finder, PrimaryConnector};

@@ -5,13 +5,13 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
-use tanist_admin::client::resolve;
 use tanist_admin::cluster::{Cluster, Listed, Map};
 use tanist_admin::failover::take_over;
 use tanist_admin::observe::Depth;
 use tanist_admin::switchover::Request;
 use tanist_admin::target::Group;
 use tanist_advice::health::group_status;
+use tanist_client::resolve;
 use tanist_metrics::status::{GroupStatus, NodeStatus};
 
 use super::report::Run;

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use clap::ValueEnum;
-use tanist_admin::client::{Value, shown, text};
 use tanist_admin::switchover::request;
+use tanist_client::{Value, shown, text};
 use tanist_config::ServerConfig;
 use tanist_text::lossless;
 

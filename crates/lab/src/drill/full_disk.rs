@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use anyhow::{Result, bail};
 use rustix::process::Signal;
-use tanist_admin::client::Client;
+use tanist_client::Client;
 
 use crate::group::{Layout, Member};
 

@@ -6,8 +6,8 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use tanist_admin::client::{Value, connect};
 use tanist_admin::cluster::Listed;
+use tanist_client::{Value, connect};
 
 use super::STABLE_TIME;
 use super::settings::Settings;

@@ -1,7 +1,6 @@
 //! Protects the data that a running group had before a drill.
 
 use anyhow::{Context, Result, bail};
-use tanist_admin::client;
 use tanist_observation::Info;
 
 use super::settings::{ExtraDirectives, Settings};
@@ -21,7 +20,8 @@ impl Node {
         let mut client = layout.login(node).with_context(cannot)?;
         let info = client.describe().with_context(cannot)?;
         // The command may be renamed.
-        let dir = client::fields(&client.call(&["CONFIG", "GET", "dir"]).with_context(cannot)?).remove("dir");
+        let dir = tanist_client::fields(&client.call(&["CONFIG", "GET", "dir"]).with_context(cannot)?)
+            .remove("dir");
         let has_moved = |configured: &str| {
             let [now, next] = [dir.as_deref().unwrap_or(configured), configured]
                 .map(|dir| layout.member_dir(node).join(dir).canonicalize().ok());

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use tanist_admin::client::Client;
+use tanist_client::Client;
 
 use crate::{Stop, Workers};
 

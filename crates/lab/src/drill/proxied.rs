@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use serde::Serialize;
-use tanist_admin::client::{Client, items};
+use tanist_client::{Client, items};
 
 use crate::clients::writers::{Load, Plan};
 use crate::{Stop, Workers};

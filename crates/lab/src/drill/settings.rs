@@ -7,9 +7,7 @@ use std::io;
 use std::time::Duration;
 
 use serde::{Serialize, Serializer};
-use tanist_admin::account::Account;
-use tanist_admin::client;
-use tanist_admin::client::{Client, fields};
+use tanist_client::{Account, Client, fields};
 use tanist_config::{Directive, ServerConfig};
 use tanist_metrics::status::GroupStatus;
 use tanist_topology::Kind;
@@ -108,11 +106,11 @@ impl Settings {
     /// Reads the settings of a group that `tanist` did not start. Its members are named by their addresses.
     pub fn of_group(status: &GroupStatus, nodes: &Account, sentinels: &Account) -> Settings {
         let node = |address: &String| {
-            let client = client::connect(address, nodes.password.as_deref()).ok();
+            let client = tanist_client::connect(address, nodes.password.as_deref()).ok();
             (address.clone(), client.and_then(|mut client| read_node(&mut client, &[]).ok()))
         };
         let sentinel = |address: &String| {
-            let client = client::connect(address, sentinels.password.as_deref()).ok();
+            let client = tanist_client::connect(address, sentinels.password.as_deref()).ok();
             (
                 address.clone(),
                 client.and_then(|mut client| read_sentinel(&mut client, &status.name, &[]).ok()),

@@ -4,9 +4,9 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use tanist_admin::client::Client;
 use tanist_admin::cluster::Listed;
 use tanist_admin::observe::cluster_map;
+use tanist_client::Client;
 
 use super::{Layout, Member};
 

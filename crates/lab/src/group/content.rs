@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use serde::Serialize;
-use tanist_admin::client::{Value, shown, text};
+use tanist_client::{Value, shown, text};
 
 use super::{Layout, Member};
 

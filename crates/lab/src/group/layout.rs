@@ -12,9 +12,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
-use tanist_admin::client::{self, Client};
 use tanist_admin::output::to_json;
 use tanist_admin::suggest::{command, for_shell};
+use tanist_client::Client;
 use tanist_runtime::durable;
 use tanist_runtime::tls::ClientFiles;
 use tanist_text::lossless;
@@ -241,7 +241,7 @@ impl Layout {
         let files = certificates::files(&self.dir.join(TLS_DIR));
         let is_readable = std::fs::File::open(lossless::path(&files.key)).is_ok();
         let identity = is_readable.then_some((files.certificate, files.key));
-        client::use_tls(&ClientFiles {
+        tanist_client::use_tls(&ClientFiles {
             authorities: Some(path_text(&authority)),
             identity,
             ..ClientFiles::default()

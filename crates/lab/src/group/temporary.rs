@@ -95,7 +95,7 @@ impl Throwaway {
         let _lock = lock_starts();
         remove_left_over(&std::env::temp_dir());
         // Those groups, and that of the previous run, have other certificates.
-        tanist_admin::client::forget_tls();
+        tanist_client::forget_tls();
         Ok(Throwaway { group: LocalGroup::create(spec)?, keep })
     }
 

@@ -6,12 +6,11 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use tanist_admin::client::{Client, connect, fields, items, text};
 use tanist_admin::cluster::{Listed, Survey};
 use tanist_admin::observe::node_state;
-use tanist_admin::sentinels;
 use tanist_admin::suggest::command;
 use tanist_advice::deployment::NodeState;
+use tanist_client::{Client, connect, fields, items, sentinels, text};
 use tanist_metrics::QuorumStatus;
 use tanist_observation::{Absence, Cause, Info, Listing, Monitored, Process};
 use tanist_protocol::{LinkState, MAX_WITNESSES, NodeRole};
@@ -537,7 +536,7 @@ fn peers(layout: &Layout, members: Vec<Listing>) -> BTreeMap<SocketAddr, String>
 }
 
 /// Returns the address in a `get-master-addr-by-name` reply.
-pub fn addr(reply: &tanist_admin::client::Value) -> Option<SocketAddr> {
+pub fn addr(reply: &tanist_client::Value) -> Option<SocketAddr> {
     match items(reply) {
         [host, port] => parse_addr(&text(host)?, &text(port)?),
         _ => None,

@@ -13,7 +13,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use tanist_admin::client::{Client, Value};
+use tanist_client::{Client, Value};
 use tanist_topology::Kind;
 
 use crate::{TIMEOUT, within};

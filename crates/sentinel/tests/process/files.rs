@@ -5,7 +5,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::process::{Command, Stdio};
 
 use anyhow::Result;
-use tanist_admin::client::{Client, Value};
+use tanist_client::{Client, Value};
 use tanist_lab::{Directory, Server, TIMEOUT, ports, within};
 
 use super::{PROGRAM, start, start_with};

@@ -7,7 +7,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use anyhow::Result;
-use tanist_admin::client::Client;
+use tanist_client::Client;
 use tanist_lab::{Directory, Server, TIMEOUT, within};
 
 use super::{PROGRAM, start, start_with};

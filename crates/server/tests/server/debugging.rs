@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use tanist_admin::client::flat;
+use tanist_client::flat;
 use tanist_lab::wait_until;
 
 use super::{Server, Session};

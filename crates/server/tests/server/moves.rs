@@ -1,6 +1,6 @@
 //! Moves slots between the shards of a cluster of real processes. The stage `moves` of the simulator adds the faults.
 
-use tanist_admin::client::flat;
+use tanist_client::flat;
 
 use super::shards::Cluster;
 use super::wait_until;
@@ -225,7 +225,7 @@ fn waiting_clients_learn_that_their_slot_has_left() {
     assert!(cluster.move_slot(0, 1).contains("state success"));
     assert!(blocked.read_text().ends_with(&cluster.redirect("MOVED", 1)));
     assert!(subscriber.read_text().starts_with("sunsubscribe {b}news"));
-    let mut invalidated = [(); 2].map(|()| flat(&tanist_admin::client::items(&caching.read())[1]));
+    let mut invalidated = [(); 2].map(|()| flat(&tanist_client::items(&caching.read())[1]));
     invalidated.sort();
     assert_eq!(invalidated, ["{b}missing", "{b}n"]);
 

@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::thread::sleep;
 use std::time::Duration;
 
-use tanist_admin::client::{Client, flat};
+use tanist_client::{Client, flat};
 use tanist_lab::process::Signal;
 use tanist_lab::{TIMEOUT, ports};
 

@@ -12,9 +12,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use rustix::process::{Signal, getpid, kill_process};
-use tanist_admin::client::as_member;
 use tanist_admin::environment::Group;
 use tanist_admin::output::print_stderr;
+use tanist_client::as_member;
 use tanist_runtime::tls;
 use tanist_topology::TlsFiles;
 

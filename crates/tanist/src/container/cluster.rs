@@ -6,9 +6,9 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use tanist_admin::account::Account;
 use tanist_admin::environment::Group;
 use tanist_admin::reshard::Convergence;
+use tanist_client::Account;
 use tanist_config::ServerConfig;
 use tanist_text::lossless;
 use tanist_topology::{Configuration, Endpoint, SYNC_ALWAYS};

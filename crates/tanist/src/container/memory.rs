@@ -6,9 +6,7 @@
 use std::sync::mpsc::channel;
 use std::time::Duration;
 
-use tanist_admin::account::Users;
-
-use tanist_admin::environment::Group;
+use tanist_admin::environment::{Group, Users};
 use tanist_admin::output::print_stderr;
 use tanist_config::ServerConfig;
 use tanist_runtime::durable;

@@ -8,11 +8,10 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use tanist_admin::account::{Account, Users};
 use tanist_admin::announcement::{Announcement, Notice};
-use tanist_admin::client::{Client, Login};
-use tanist_admin::environment::Group;
+use tanist_admin::environment::{Group, Users};
 use tanist_admin::local_node;
+use tanist_client::{Account, Client, Login};
 use tanist_runtime::durable;
 use tanist_topology::{Endpoint, Kind};
 

@@ -4,9 +4,8 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::Context;
-use tanist_admin::account::Users;
 use tanist_admin::announcement::Notice;
-use tanist_admin::environment::Group;
+use tanist_admin::environment::{Group, Users};
 use tanist_admin::leave::stopping::Departure;
 use tanist_admin::local_node;
 use tanist_runtime::signals::{extend_drain, is_draining};

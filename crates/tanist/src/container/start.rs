@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
-use tanist_admin::account::Users;
-use tanist_admin::environment::Group;
+use tanist_admin::environment::{Group, Users};
 use tanist_admin::output::print_stderr;
 use tanist_config::file::ConfigFile;
 use tanist_config::{CommandLine, Loaded, ServerConfig, UserLine};

@@ -5,11 +5,11 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use tanist_admin::account::{Account, Users};
-use tanist_admin::environment::Group;
+use tanist_admin::environment::{Group, Users};
 use tanist_admin::founding::{self, Report};
 use tanist_admin::leave::scaling;
 use tanist_admin::local_node;
+use tanist_client::Account;
 use tanist_protocol::{LinkState, NodeRole};
 use tanist_topology::{Endpoint, Kind};
 

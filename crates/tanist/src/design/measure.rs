@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use tanist_admin::client::Client;
 use tanist_advice::{Capacity, Requirements};
+use tanist_client::Client;
 use tanist_lab::process::Program;
 use tanist_lab::{Directory, Server, ports};
 use tanist_topology::Kind;

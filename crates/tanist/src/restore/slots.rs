@@ -5,10 +5,10 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Error, Result, ensure};
-use tanist_admin::client::TlsOptions;
 use tanist_admin::cluster::slots_of_stopped_node;
 use tanist_admin::output::print_stderr;
 use tanist_aof::Item;
+use tanist_client::TlsOptions;
 use tanist_cluster::{Coverage, MAX_FILE_SIZE, Mismatch, count_nodes, shard_of_group};
 use tanist_config::ServerConfig;
 use tanist_replication::PersistentState;

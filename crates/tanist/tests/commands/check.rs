@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use tanist_admin::client::Value;
+use tanist_client::Value;
 use tanist_lab::group::{GroupSpec, LocalGroup};
 use tanist_lab::ports;
 use tanist_topology::{Directives, Topology};

@@ -8,7 +8,7 @@ use std::os::unix::net::{UnixDatagram, UnixStream};
 use std::path::Path;
 use std::process::Command;
 
-use tanist_admin::client::{self, Client};
+use tanist_client::Client;
 use tanist_lab::{Directory, Server, TIMEOUT, ports, wait_until};
 use tanist_runtime::tls::{self, ClientFiles};
 
@@ -189,7 +189,7 @@ fn relaxed_version_check_reads_newer_snapshots_and_payloads() {
     let payload = [&body[..], &tanist_rdb::Crc64::of(body).to_le_bytes()].concat();
     let restore = |server: &Server, key: &[u8]| {
         let mut client = server.connect().unwrap();
-        client::text(&client.call(&[&b"RESTORE"[..], key, b"0", &payload]).unwrap()).unwrap()
+        tanist_client::text(&client.call(&[&b"RESTORE"[..], key, b"0", &payload]).unwrap()).unwrap()
     };
     assert_eq!(restore(&server, b"a"), "OK");
 

@@ -8,7 +8,7 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
 
 use serde_json::Value;
-use tanist_admin::client::{Client, Value as Reply};
+use tanist_client::{Client, Value as Reply};
 use tanist_lab::process::{Identity, Signal};
 use tanist_lab::{TIMEOUT, ports, wait_until};
 

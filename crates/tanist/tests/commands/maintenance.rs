@@ -512,8 +512,7 @@ fn client_that_reconnects_through_the_proxy_finds_the_new_primary_and_its_script
     let mut proxy = Process::spawn(command.stdout(Stdio::piped())).unwrap();
     let mut lines = proxy.lines();
     let address = lines.next().unwrap().rsplit(' ').next().unwrap().parse().unwrap();
-    let connect =
-        || tanist_admin::client::Client::connect(address, std::time::Duration::from_secs(60)).unwrap();
+    let connect = || tanist_client::Client::connect(address, std::time::Duration::from_secs(60)).unwrap();
     let mut client = connect();
     let sha = client.request(&["SCRIPT", "LOAD", "return redis.call('INCR', 'n')"]).unwrap();
     let sha = str::from_utf8(sha.as_bytes().unwrap()).unwrap();

@@ -3,7 +3,7 @@
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
 
-use tanist_admin::client::Client;
+use tanist_client::Client;
 use tanist_lab::process::{Identity, Process, Signal};
 use tanist_lab::{TIMEOUT, ports, wait_until};
 

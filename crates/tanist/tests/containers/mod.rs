@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
-use tanist_admin::client::{self, Client};
+use tanist_client::Client;
 use tanist_lab::process::Process;
 use tanist_lab::{Directory, ports, wait_until};
 
@@ -84,7 +84,7 @@ impl Group {
         let address = ports::local(self.ports[member]);
         let password = if (3..6).contains(&member) { "s" } else { PASSWORD };
         let mut client = Client::login(address, Duration::from_secs(5), Some(password)).ok()?;
-        client.call(args).ok().as_ref().and_then(client::text)
+        client.call(args).ok().as_ref().and_then(tanist_client::text)
     }
 
     fn health(&self, member: usize, option: &[&str]) -> Output {

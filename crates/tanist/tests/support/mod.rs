@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use serde_json::Value;
-use tanist_admin::client::Client;
+use tanist_client::Client;
 use tanist_lab::{Directory, TIMEOUT, ports};
 use tanist_topology::TlsFiles;
 

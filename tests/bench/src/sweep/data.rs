@@ -1,7 +1,7 @@
 //! The data of the sweep, in two sizes.
 
 use anyhow::Result;
-use tanist_admin::client::Client;
+use tanist_client::Client;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Size {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use tanist_admin::client::{Client, Value, items, text};
+use tanist_client::{Client, Value, items, text};
 use tanist_lab::Server;
 
 use super::measurements::Columns;

@@ -1,7 +1,7 @@
 //! Restarts and elections of Tanist nodes, with the commands that sentinels send.
 
 use anyhow::{Context, Result, ensure};
-use tanist_admin::client::flat;
+use tanist_client::flat;
 use tanist_lab::{Server, TIMEOUT};
 
 use super::pair;

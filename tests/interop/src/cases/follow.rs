@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, ensure};
-use tanist_admin::client::Client;
+use tanist_client::Client;
 use tanist_lab::{Server, TIMEOUT};
 
 use super::pair;

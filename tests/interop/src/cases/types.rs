@@ -4,7 +4,7 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, ensure};
-use tanist_admin::client::{Client, Value};
+use tanist_client::{Client, Value};
 use tanist_lab::{Server, TIMEOUT, within};
 use tanist_types::Rng;
 

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use clap::Args;
-use tanist_admin::client::{Client, Value, text};
+use tanist_client::{Client, Value, text};
 use tanist_lab::disk::Fault;
 use tanist_lab::ports;
 

@@ -8,7 +8,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
-use tanist_admin::client::Client;
+use tanist_client::Client;
 use tanist_lab::TIMEOUT;
 use tanist_lab::disk::Disk;
 use tanist_lab::process::Process;

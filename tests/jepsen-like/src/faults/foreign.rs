@@ -4,7 +4,7 @@ use std::fs;
 use std::net::SocketAddr;
 
 use anyhow::{Context, Result, ensure};
-use tanist_admin::client::{Client, items, text};
+use tanist_client::{Client, items, text};
 use tanist_lab::group::LocalGroup;
 use tanist_lab::process::Process;
 use tanist_lab::within;

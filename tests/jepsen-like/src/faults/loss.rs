@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use histories::Loss;
-use tanist_admin::client::Client;
+use tanist_client::Client;
 use tanist_lab::drill::Fault;
 
 use super::GroupFault;

@@ -13,8 +13,7 @@ mod surroundings;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use tanist_admin::client::Client;
-use tanist_admin::sentinels;
+use tanist_client::{Client, sentinels};
 use tanist_lab::disk::Fault as DiskFault;
 use tanist_lab::drill::Fault;
 use tanist_lab::group::temporary::Throwaway;

@@ -4,7 +4,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use tanist_admin::client::Client;
+use tanist_client::Client;
 use tanist_lab::disk;
 use tanist_lab::drill::Fault;
 use tanist_lab::group::{Layout, LocalGroup};

@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
-use tanist_admin::client::{items, text};
+use tanist_client::{items, text};
 use tanist_lab::group::{Layout, Member};
 use tanist_lab::within;
 use tanist_topology::Kind;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use tanist_admin::client::{Client, Value, items, text};
+use tanist_client::{Client, Value, items, text};
 
 use super::load::{database, key_name, text_of};
 use super::writes::{Data, Effect, History, Key, ORDER};

@@ -7,7 +7,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use tanist_admin::client::{Client, Value};
+use tanist_client::{Client, Value};
 use tanist_lab::TIMEOUT;
 use tanist_lab::disk::Disk;
 use tanist_lab::process::Process;

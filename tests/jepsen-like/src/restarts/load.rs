@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use tanist_admin::client::{Client, Value, items, text};
+use tanist_client::{Client, Value, items, text};
 use tanist_lab::clients::events::timed_out;
 use tanist_lab::{Stop, Workers};
 use tanist_types::Rng;

@@ -6,7 +6,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use histories::{Action, Operation, Outcome, Step, Workload};
-use tanist_admin::client::Client;
+use tanist_client::Client;
 use tanist_lab::clients::finder::{Finder, PrimaryConnector};
 use tanist_lab::{Stop, Workers};
 use tanist_types::Rng;

@@ -9,7 +9,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use histories::{Action, Loss, Operation, Outcome};
-use tanist_admin::client::{Client, Value, items};
+use tanist_client::{Client, Value, items};
 use tanist_lab::clients::finder::{Finder, PrimaryConnector};
 use tanist_types::Rng;
 

@@ -6,7 +6,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use tanist_admin::client::{Client, Value};
+use tanist_client::{Client, Value};
 use tanist_lab::group::Layout;
 use tanist_types::Rng;
 

@@ -5,7 +5,7 @@
 //! the primary.
 
 use anyhow::{Result, bail};
-use tanist_admin::client::{Client, Value};
+use tanist_client::{Client, Value};
 use tanist_lab::group::{Layout, LocalGroup};
 
 use super::request::numbers;

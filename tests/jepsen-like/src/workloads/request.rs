@@ -3,7 +3,7 @@
 use std::io;
 
 use histories::{Action, Outcome, Step};
-use tanist_admin::client::{Client, Value, items, text};
+use tanist_client::{Client, Value, items, text};
 
 use crate::shard;
 

@@ -9,14 +9,13 @@ mod transfer;
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use tanist_advice::changes::succession::{differences, is_empty, require_files, require_same_time};
+use tanist_client::{Account, Client, text};
 use tanist_types::SlotSet;
 
 use super::checks::storing_node;
 use super::plan::{Named, Plan, Planner};
 use super::steps::{Step, Worker};
 use super::{Answer, BY_MEMORY, Run, carry_out, converge, creation, show};
-use crate::account::Account;
-use crate::client::{Client, text};
 use crate::cluster::{Cluster, Listed, Map, Survey};
 use crate::output::{print_progress, print_result};
 use crate::target::address::{Addresses, NODE, ONE_NODE};

@@ -6,10 +6,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use tanist_client::{Client, Value};
 use tanist_rdb::{Dumped, Dumps};
 use tanist_resp::{Batch, Limits};
-
-use crate::client::{Client, Value};
 
 /// Time for which a read from the source blocks.
 const POLL: Duration = Duration::from_millis(100);

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use tanist_client::Client;
 use tanist_observation::Info;
 
-use crate::client::Client;
 use crate::cluster::{Cluster, Listed, Map};
 use crate::output::print_stderr;
 

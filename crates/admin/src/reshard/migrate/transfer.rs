@@ -6,10 +6,10 @@ use std::thread::{self, ScopedJoinHandle, sleep};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use tanist_client::Client;
 
 use super::relay::{Progress, Relay};
 use super::source::{Source, key_counts};
-use crate::client::Client;
 use crate::cluster::{Listed, Map};
 use crate::output::{confirm, print_progress, print_stderr};
 use crate::reshard::steps::{POLL, REPORT, Worker};

@@ -3,8 +3,6 @@
 use std::fs;
 use std::path::PathBuf;
 
-use tanist_admin::client;
-
 use super::restore::FLUSHALL;
 use super::{Group, tanist, text};
 
@@ -190,7 +188,7 @@ fn member_with_an_edited_file_has_no_position_and_no_vote() {
     group.flush_between_writes(&[0, 1, 2]);
     [1, 2, 0].into_iter().for_each(|i| group.stop(i));
     let status = |group: &Group| {
-        let fields = client::fields(&group.connect(1).call(&["TANIST", "STATUS"]).unwrap());
+        let fields = tanist_client::fields(&group.connect(1).call(&["TANIST", "STATUS"]).unwrap());
         ["voting", "offset", "replid", "members"].map(|name| fields[name].clone())
     };
     group.start(1);

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use tanist_admin::client::{self, Client};
+use tanist_client::Client;
 use tanist_lab::process::Signal;
 
 use super::Group;
@@ -127,7 +127,7 @@ fn concurrent_changes_of_the_configuration_both_take_effect() {
     send(&mut other, &["CONFIG", "SET", "appendfsync", "always"]);
     group.signal(0, Signal::CONT);
     assert!(one.read().unwrap().is_ok() && other.read().unwrap().is_ok());
-    let now = client::fields(&one.call(&["CONFIG", "GET", "maxclients", "appendfsync"]).unwrap());
+    let now = tanist_client::fields(&one.call(&["CONFIG", "GET", "maxclients", "appendfsync"]).unwrap());
     assert_eq!([&now["maxclients"], &now["appendfsync"]], ["200", "always"]);
 }
 

@@ -10,7 +10,7 @@ mod set_aside;
 use std::fs;
 use std::path::PathBuf;
 
-use tanist_admin::client::{self, Client};
+use tanist_client::Client;
 use tanist_lab::group::{GroupSpec, LocalGroup};
 use tanist_lab::process::{Program, Signal};
 use tanist_lab::{Directory, TIMEOUT, ports};
@@ -125,7 +125,7 @@ impl Group {
         let words: Vec<&str> = line.split(' ').collect();
         let client = Client::login(ports::local(self.port(i)), TIMEOUT, Some(PASSWORD));
         match client.and_then(|mut client| client.call(&words)) {
-            Ok(reply) => client::text(&reply).unwrap_or_else(|| format!("{reply:?}")),
+            Ok(reply) => tanist_client::text(&reply).unwrap_or_else(|| format!("{reply:?}")),
             Err(error) => error.to_string(),
         }
     }

@@ -2,7 +2,6 @@
 
 use std::fs;
 
-use tanist_admin::client;
 use tanist_lab::process::Signal;
 
 use super::{Group, NEW_HOST, PASSWORD};
@@ -163,7 +162,7 @@ fn primary_waits_for_a_replica_that_is_loading() {
 }
 
 fn status(group: &Group, i: usize, field: &str) -> String {
-    client::fields(&group.connect(i).call(&["TANIST", "STATUS"]).unwrap())[field].clone()
+    tanist_client::fields(&group.connect(i).call(&["TANIST", "STATUS"]).unwrap())[field].clone()
 }
 
 /// Three members, and a node of another deployment with a longer log.

@@ -7,7 +7,6 @@ use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use tanist_admin::client;
 use tanist_replication::{PersistentState, decode_state, encode_state};
 use tanist_runtime::durable::Lock;
 use tanist_types::Rng;
@@ -373,7 +372,7 @@ fn member_with_a_repaired_file_has_no_vote() {
     group.cut_before(2, "*3\r\n$3\r\nSET\r\n$1\r\nk");
     for (i, vote) in [(1, "0"), (2, "0"), (0, "1")] {
         group.start(i);
-        let status = client::fields(&group.connect(i).call(&["TANIST", "STATUS"]).unwrap());
+        let status = tanist_client::fields(&group.connect(i).call(&["TANIST", "STATUS"]).unwrap());
         assert_eq!(status["voting"], vote, "{i}");
     }
 }

@@ -2,6 +2,11 @@
 //!
 //! It never reconnects or retries, because a drill records the outcome of every request.
 
+#![forbid(unsafe_code)]
+
+mod account;
+pub mod sentinels;
+
 use std::fmt::Debug;
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
@@ -23,10 +28,11 @@ use tanist_runtime::stream::blocking::BlockingStream;
 use tanist_runtime::tls::{self, ClientFiles};
 use tanist_topology::{Configuration, Endpoint, TlsFiles};
 
+pub use account::Account;
 pub use tanist_resp::Value;
 
 /// The heading of the options for users and TLS.
-pub(crate) const LOGIN: &str = "Login and TLS";
+pub const LOGIN: &str = "Login and TLS";
 
 /// Options to connect to servers with TLS.
 #[derive(Args, Clone, Debug, Default)]
@@ -198,7 +204,7 @@ impl Client {
     }
 
     /// Like [`Client::authenticated`], but the connection stays usable after a wrong password.
-    pub(crate) fn authenticate(&mut self, password: Option<&str>) -> io::Result<()> {
+    pub fn authenticate(&mut self, password: Option<&str>) -> io::Result<()> {
         if let Some(password) = password
             && let Value::Error(e) = self.call(&["AUTH", password])?
             && !e.starts_with(b"ERR AUTH <password> called without any password")
@@ -331,7 +337,7 @@ impl Client {
     }
 
     /// Returns the failovers that it has recorded; none if it does not report them.
-    pub(crate) fn failovers(&mut self) -> FailoverInfo {
+    pub fn failovers(&mut self) -> FailoverInfo {
         let fields = self.info("failovers").unwrap_or_default();
         FailoverInfo::read(|name| fields.get(name).map(String::as_str))
     }
@@ -438,7 +444,7 @@ pub fn items(value: &Value) -> &[Value] {
 }
 
 /// Returns the fields of a reply in the format of `INFO`.
-pub(crate) fn info_fields(value: &Value) -> Fields {
+pub fn info_fields(value: &Value) -> Fields {
     info::fields(&text(value).unwrap_or_default()).map(|(name, value)| (name.into(), value.into())).collect()
 }
 
@@ -449,9 +455,3 @@ pub fn fields(value: &Value) -> Fields {
         other => items(other).chunks_exact(2).filter_map(|kv| Some((text(&kv[0])?, text(&kv[1])?))).collect(),
     }
 }
-
-/// The fields that the `INFO` of every node has, with spaces between them.
-#[cfg(test)]
-pub(crate) const USUAL_INFO: &str = "run_id:r uptime_in_seconds:1 role:slave master_replid:a master_repl_offset:0 \
-    connected_slaves:0 connected_clients:1 used_memory:9 maxmemory:0 maxmemory_policy:noeviction evicted_keys:0 \
-    rdb_changes_since_last_save:0";
