@@ -38,8 +38,8 @@ use std::process::{Command, Output, Stdio};
 use std::time::Instant;
 
 use tanist_client::{Client, flat};
-use tanist_lab::process::{Process, Signal};
-use tanist_lab::{Directory, TIMEOUT, ports, wait_until};
+use tanist_local::process::{Process, Signal};
+use tanist_local::{Directory, TIMEOUT, ports, wait_until};
 use tanist_resp::{Value, encode_command};
 
 fn program() -> Command {
@@ -692,7 +692,7 @@ fn config_set_port_opens_the_port_or_fails() {
     assert!(server.dir.join("dump.rdb").exists(), "a refused change leaves the directory as it was");
     drop(taken);
     // A process that another test is starting holds a copy of the socket for a moment.
-    tanist_lab::wait_until("the port", || c.command(&format!("CONFIG SET port {port}")) == "OK");
+    tanist_local::wait_until("the port", || c.command(&format!("CONFIG SET port {port}")) == "OK");
     assert_eq!(Client::connect(ports::local(port), TIMEOUT).unwrap().call_line("PING").unwrap(), "PONG");
     assert!(c.command("INFO server").contains(&format!("tcp_port:{port}\r\n")));
 }

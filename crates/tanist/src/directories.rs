@@ -7,7 +7,7 @@ use anyhow::Result;
 use tanist_admin::suggest::Access;
 use tanist_admin::target::{Directories, Shape, Target, password_variable};
 use tanist_client::{Account, TlsOptions};
-use tanist_lab::group::Layout;
+use tanist_local::group::Layout;
 use tanist_topology::Kind;
 
 /// The directories on this host.

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use clap::{Args, ValueEnum};
 use tanist_admin::output;
-use tanist_lab::clients::writers::Load;
-use tanist_lab::drill::durability::{Outcome, Report};
-use tanist_lab::drill::settings::ExtraDirectives;
-use tanist_lab::drill::{Fault, Options, PHASES};
-use tanist_lab::group::temporary::abandon_on_stop;
+use tanist_local::clients::writers::Load;
+use tanist_local::drill::durability::{Outcome, Report};
+use tanist_local::drill::settings::ExtraDirectives;
+use tanist_local::drill::{Fault, Options, PHASES};
+use tanist_local::group::temporary::abandon_on_stop;
 
 use crate::cli::at_least_one;
 use crate::drill::options::GroupOptions;

@@ -15,9 +15,9 @@ use tanist_admin::cluster::Cluster;
 use tanist_admin::output::{ms, print_report, print_stderr};
 use tanist_admin::target::{Fallback, Reached, TargetOptions};
 use tanist_admin::{duration, signals};
-use tanist_lab::clients::checker::Tally;
-use tanist_lab::clients::remote::{Clients, Findings};
-use tanist_lab::clients::writers::{Load, WriterRecord};
+use tanist_local::clients::checker::Tally;
+use tanist_local::clients::remote::{Clients, Findings};
+use tanist_local::clients::writers::{Load, WriterRecord};
 
 use crate::cli::at_least_one;
 use crate::directories::Local;

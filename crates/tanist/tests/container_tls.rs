@@ -6,8 +6,8 @@ mod support;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use tanist_lab::process::Process;
-use tanist_lab::{TIMEOUT, wait_until};
+use tanist_local::process::Process;
+use tanist_local::{TIMEOUT, wait_until};
 
 use containers::{Group, check_restarts};
 use support::{certificates, fails, tanist};

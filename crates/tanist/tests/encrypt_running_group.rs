@@ -6,9 +6,9 @@ mod support;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tanist_client::Value;
-use tanist_lab::group::Layout;
-use tanist_lab::process::Process;
-use tanist_lab::{TIMEOUT, wait_until};
+use tanist_local::group::Layout;
+use tanist_local::process::Process;
+use tanist_local::{TIMEOUT, wait_until};
 use tanist_topology::{Configuration, TlsFiles};
 
 use support::{GroupDir, call, certificates, command, connect, succeeds, tanist};

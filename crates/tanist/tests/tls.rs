@@ -6,7 +6,7 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
 use tanist_client::{Client, Value};
-use tanist_lab::{Server, TIMEOUT, ports, wait_until};
+use tanist_local::{Server, TIMEOUT, ports, wait_until};
 use tanist_runtime::tls::{self, ClientFiles};
 
 use support::{GroupDir, command, connect, directory, fails, succeeds, tanist, text};
@@ -120,7 +120,7 @@ fn node_on_localhost(name: &str, options: &[&str]) -> (Server, String) {
 fn bus_without_a_password_requires_a_certificate_although_clients_need_none() {
     let (dir, bus) = (directory("tls-bus"), ports::free_block(1).unwrap());
     let authority =
-        tanist_lab::certificates::create(&dir, "bus", vec!["localhost".to_owned()]).unwrap().authority;
+        tanist_local::certificates::create(&dir, "bus", vec!["localhost".to_owned()]).unwrap().authority;
     let options = ["--cluster-enabled", "yes", "--tls-cluster", "yes", "--cluster-port", &bus.to_string()];
     let (server, file) =
         node_on_localhost("tls-bus", &[&options[..], &["--tls-ca-cert-file", &authority]].concat());

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 use tanist_client::flat;
-use tanist_lab::Server;
+use tanist_local::Server;
 use xtask::shell::{output, root, target_dir};
 
 use super::load::{Form, Load, Reply, Runner, Word};

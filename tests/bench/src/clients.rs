@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use tanist_lab::Server;
+use tanist_local::Server;
 
 use super::load::{self, Form, Load, Runner};
 use super::measurements::Columns;

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use tanist_admin::cluster::SLOTS;
-use tanist_lab::Server;
+use tanist_local::Server;
 
 use super::load::{self, Load, Runner};
 use super::{Contender, Sample, Setting, cpu, machine, memory};

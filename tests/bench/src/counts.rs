@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
-use tanist_lab::{Directory, Server};
+use tanist_local::{Directory, Server};
 use xtask::shell::output;
 
 use super::load::{self, Form, Load, Runner};

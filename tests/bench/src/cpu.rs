@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use tanist_lab::Server;
+use tanist_local::Server;
 
 use super::load::{self, Form, Load, Runner};
 use super::{Contender, Sample, Setting};

@@ -4,7 +4,7 @@ use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
-use tanist_lab::Server;
+use tanist_local::Server;
 
 use super::cpu::per_command;
 use super::load::{self, KEY, Load, Runner};

@@ -5,7 +5,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use tanist_lab::{Stop, Workers};
+use tanist_local::{Stop, Workers};
 
 use super::load::{self, KEY, Load, Runner};
 use super::probe::{Probe, Prober};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use tanist_client::Client;
-use tanist_lab::Server;
+use tanist_local::Server;
 
 use super::{Contender, Sample, Setting};
 

@@ -4,7 +4,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::Result;
-use tanist_lab::Server;
+use tanist_local::Server;
 
 use super::load::{self, KEY, Runner};
 use super::probe::{Probe, Prober};

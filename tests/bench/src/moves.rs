@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use tanist_admin::output::ms;
 use tanist_client::Client;
-use tanist_lab::Server;
-use tanist_lab::clients::slots::hash_tag;
+use tanist_local::Server;
+use tanist_local::clients::slots::hash_tag;
 
 use super::cluster::{ENABLED, await_all, form, whole_cluster};
 use super::{Contender, Sample, Setting, machine};
@@ -123,7 +123,7 @@ pub(super) fn sparse(setting: &Setting, contender: &Contender) -> Result<Vec<Sam
         client.request_line(&format!("SET {} 1", hash_tag("move", slot)))?;
     }
     for node in &nodes {
-        tanist_lab::within(TIMEOUT, "all nodes list the replicas", || {
+        tanist_local::within(TIMEOUT, "all nodes list the replicas", || {
             Ok(node.request("CLUSTER NODES")?.matches("slave").count() == 3)
         })?;
     }

@@ -6,8 +6,8 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use tanist_lab::process::Signal;
-use tanist_lab::{Directory, Server, within};
+use tanist_local::process::Signal;
+use tanist_local::{Directory, Server, within};
 
 use super::{Contender, Sample, Setting, cluster, machine};
 

@@ -5,7 +5,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use tanist_lab::{Directory, Server};
+use tanist_local::{Directory, Server};
 
 use super::load::{self, Load, Runner};
 use super::{Contender, Sample, Setting, quorum};

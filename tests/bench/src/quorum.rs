@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use tanist_lab::Server;
+use tanist_local::Server;
 
 use super::load::{self, Load, Runner};
 use super::{Contender, Sample, Setting, machine};
@@ -63,7 +63,7 @@ pub(super) fn quorum(setting: &Setting, contender: &Contender) -> Result<Vec<Sam
 pub(super) fn commit_by_quorum(primary: &Server) -> Result<()> {
     primary.request("CONFIG SET quorum-commit yes")?;
     let members = || primary.info("replication", "tanist_quorum_members");
-    tanist_lab::within(Duration::from_secs(10), "all nodes count", || Ok(members()? == "3"))
+    tanist_local::within(Duration::from_secs(10), "all nodes count", || Ok(members()? == "3"))
 }
 
 /// Starts a primary with data in the slot `first`, and two replicas.

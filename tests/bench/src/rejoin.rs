@@ -6,8 +6,8 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
-use tanist_lab::process::Signal;
-use tanist_lab::{Server, Stop, Workers, within};
+use tanist_local::process::Signal;
+use tanist_local::{Server, Stop, Workers, within};
 
 use super::load::{self, Load, Runner};
 use super::{Contender, Sample, Setting, machine, outages, quorum};

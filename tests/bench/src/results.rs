@@ -157,7 +157,7 @@ pub(super) mod tests {
 
     #[test]
     fn saved_results_load_unchanged() {
-        let dir = tanist_lab::Directory::new("results").unwrap();
+        let dir = tanist_local::Directory::new("results").unwrap();
         let path = dir.join("results.json");
         example().save(&path).unwrap();
         assert_eq!(Results::load(&path).unwrap(), example());

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Result, bail};
-use tanist_lab::{Directory, Server, ports};
+use tanist_local::{Directory, Server, ports};
 use xtask::shell::output;
 
 use super::{Contender, Setting, machine};

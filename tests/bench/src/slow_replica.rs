@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use clap::Args;
-use tanist_lab::{Server, ports};
+use tanist_local::{Server, ports};
 
 use super::load::{self, Load, Runner};
 use super::{Contender, Setting};
@@ -82,7 +82,7 @@ impl SlowReplica {
             "the replica has needed a full resync"
         );
         let end = offset(&primary)?;
-        tanist_lab::within(Duration::from_secs(60), "the replica catches up", || {
+        tanist_local::within(Duration::from_secs(60), "the replica catches up", || {
             Ok(offset(&replica)? >= end)
         })?;
         println!("The replica has caught up without a full resync.");

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
-use tanist_lab::Server;
+use tanist_local::Server;
 
 use super::load::{self, Form, Runner};
 use super::{Contender, Sample, Setting};

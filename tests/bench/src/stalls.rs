@@ -4,7 +4,7 @@ use std::thread::sleep;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Result, bail};
-use tanist_lab::Server;
+use tanist_local::Server;
 
 use super::load::{self, Runner};
 use super::probe::{Probe, Prober, Worst};

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use tanist_lab::Server;
+use tanist_local::Server;
 
 use super::{Contender, Setting, machine};
 

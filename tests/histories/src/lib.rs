@@ -22,7 +22,7 @@ mod set;
 
 pub use findings::{Anomaly, Findings};
 pub use operation::{Action, Operation, Step};
-pub use tanist_lab::clients::checker::Outcome;
+pub use tanist_local::clients::checker::Outcome;
 
 /// The acknowledged writes that the faults of a run may have lost.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -1,7 +1,7 @@
 //! Operations and their results.
 
 use serde::{Deserialize, Serialize};
-use tanist_lab::clients::checker::Outcome;
+use tanist_local::clients::checker::Outcome;
 
 /// What one client did, from the request to the reply.
 #[derive(Clone, PartialEq, Eq, Debug, Deserialize, Serialize)]

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use tanist_client::{Value, flat};
-use tanist_lab::{Directory, Server, within};
+use tanist_local::{Directory, Server, within};
 use tanist_topology::{Configuration, Endpoint};
 
 /// Keys by database, each with its value and expiry time.

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use histories::Loss;
 use serde::Serialize;
-use tanist_lab::clients::checker::{Outcome, Tally};
+use tanist_local::clients::checker::{Outcome, Tally};
 
 /// An operation on a register. A register's values are 1, 2, 3, ... in the order in which its only writer
 /// sends them.

@@ -6,8 +6,8 @@ use std::fs;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::Result;
-use tanist_lab::clients::events::EventLog;
-use tanist_lab::group::Layout;
+use tanist_local::clients::events::EventLog;
+use tanist_local::group::Layout;
 
 use crate::faults::GroupFault;
 

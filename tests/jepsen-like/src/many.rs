@@ -12,7 +12,7 @@ use clap::Args;
 use serde_json::Value;
 use tanist_admin::output::to_json;
 use tanist_admin::signals;
-use tanist_lab::process::{Identity, Signal};
+use tanist_local::process::{Identity, Signal};
 
 use crate::plans::{PLANS, Plan, STORAGE};
 use crate::report::{self, Summary, Totals};

@@ -5,9 +5,9 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use tanist_client::{Client, Value, text};
-use tanist_lab::clients::checker::Outcome;
-use tanist_lab::clients::finder::{Finder, PrimaryConnector};
-use tanist_lab::{Stop, Workers};
+use tanist_local::clients::checker::Outcome;
+use tanist_local::clients::finder::{Finder, PrimaryConnector};
+use tanist_local::{Stop, Workers};
 
 use crate::checker::{Operation, What};
 use crate::shard;

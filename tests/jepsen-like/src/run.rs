@@ -8,9 +8,9 @@ use anyhow::{Context, Result};
 use serde::Serialize;
 use tanist_admin::output::to_json;
 use tanist_client::Client;
-use tanist_lab::clients::events::{EventLog, Listeners};
-use tanist_lab::clients::finder::Finder;
-use tanist_lab::group::temporary::abandon_on_stop;
+use tanist_local::clients::events::{EventLog, Listeners};
+use tanist_local::clients::finder::Finder;
+use tanist_local::group::temporary::abandon_on_stop;
 
 use crate::Options;
 use crate::checker::{Findings, check};

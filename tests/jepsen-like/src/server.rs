@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
-use tanist_lab::disk::Disk;
-use tanist_lab::ports;
-use tanist_lab::process::{Process, Program, log_to};
+use tanist_local::disk::Disk;
+use tanist_local::ports;
+use tanist_local::process::{Process, Program, log_to};
 use tanist_topology::Kind;
 
 /// How to start a server.

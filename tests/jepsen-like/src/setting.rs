@@ -8,10 +8,10 @@ use anyhow::{Context, Result, ensure};
 use clap::Args;
 use histories::Loss;
 use tanist_admin::environment::read_topology;
-use tanist_lab::drill::settings::{ExtraDirectives, Settings};
-use tanist_lab::group::{GroupSpec, Layout, temporary};
-use tanist_lab::ports;
-use tanist_lab::process::Program;
+use tanist_local::drill::settings::{ExtraDirectives, Settings};
+use tanist_local::group::{GroupSpec, Layout, temporary};
+use tanist_local::ports;
+use tanist_local::process::Program;
 use tanist_topology::{Directives, Network, Topology};
 
 use crate::events::Counts;

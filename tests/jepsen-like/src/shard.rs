@@ -1,11 +1,11 @@
-//! The part of a cluster that the clients use: a slot in the shard of the [`tanist_lab::group::DRILLED_SLOT`].
+//! The part of a cluster that the clients use: a slot in the shard of the [`tanist_local::group::DRILLED_SLOT`].
 //!
 //! The faults hit that shard. The clients' slot is another one, so that an operator can move it away and back meanwhile.
 
 use std::fmt::Display;
 
-use tanist_lab::clients::finder::Finder;
-use tanist_lab::group::Layout;
+use tanist_local::clients::finder::Finder;
+use tanist_local::group::Layout;
 
 /// The slot of the clients' keys.
 pub(crate) const SLOT: u16 = 6;
@@ -34,7 +34,7 @@ mod tests {
         let slot = |key: &str| tanist_types::HashSlot::of(key.as_bytes()).number();
         assert_eq!(
             [slot(&super::key("list:1")), slot(super::FILLER)],
-            [super::SLOT, tanist_lab::group::DRILLED_SLOT]
+            [super::SLOT, tanist_local::group::DRILLED_SLOT]
         );
     }
 }

@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 
 use anyhow::Result;
 use tanist_client::{Client, Value};
-use tanist_lab::{Directory, Server, TIMEOUT, ports, within};
+use tanist_local::{Directory, Server, TIMEOUT, ports, within};
 
 use super::{PROGRAM, start, start_with};
 

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::Result;
-use tanist_lab::{Directory, Server, ports};
+use tanist_local::{Directory, Server, ports};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_tanist-sentinel");
 

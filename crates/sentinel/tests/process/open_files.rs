@@ -8,7 +8,7 @@ use std::{fs, io};
 
 use anyhow::Result;
 use tanist_client::Client;
-use tanist_lab::{Directory, Server, TIMEOUT, within};
+use tanist_local::{Directory, Server, TIMEOUT, within};
 
 use super::{PROGRAM, start, start_with};
 

@@ -5,8 +5,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Stdio};
 
 use anyhow::Result;
-use tanist_lab::process::Process;
-use tanist_lab::{Directory, ports};
+use tanist_local::process::Process;
+use tanist_local::{Directory, ports};
 
 use super::{PROGRAM, configure};
 

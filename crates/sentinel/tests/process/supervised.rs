@@ -7,8 +7,8 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::Result;
-use tanist_lab::process::Signal;
-use tanist_lab::{Directory, Server, TIMEOUT, within};
+use tanist_local::process::Signal;
+use tanist_local::{Directory, Server, TIMEOUT, within};
 
 use super::{PROGRAM, configure, start_with};
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use tanist_lab::{Directory, wait_until};
+use tanist_local::{Directory, wait_until};
 
 use super::{Server, path, program, refused_start};
 

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Output;
 
-use tanist_lab::process::{Identity, Signal};
-use tanist_lab::wait_until;
+use tanist_local::process::{Identity, Signal};
+use tanist_local::wait_until;
 
 use super::{Session, directory, path, run};
 

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tanist_client::flat;
-use tanist_lab::wait_until;
+use tanist_local::wait_until;
 
 use super::{Server, Session};
 

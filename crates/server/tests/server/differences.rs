@@ -1,6 +1,6 @@
 //! D5: the append-only file of a node that has rejoined by a difference.
 
-use tanist_lab::{Server, TIMEOUT};
+use tanist_local::{Server, TIMEOUT};
 
 use super::{directory, ports, program, wait_until};
 

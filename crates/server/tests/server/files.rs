@@ -5,7 +5,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
 
-use tanist_lab::{Directory, ports, wait_until};
+use tanist_local::{Directory, ports, wait_until};
 
 use super::{Server, directory, path, program, refused_start};
 
@@ -413,7 +413,7 @@ fn save_of_an_aborted_shutdown_does_not_count_for_the_next_one() {
     let mut server = Server::start("aborted", &["--rdb-key-save-delay", "10000000"]);
     let mut client = server.connect();
     assert_eq!(client.command("SET a 1"), "OK");
-    server.process.signal(tanist_lab::process::Signal::TERM);
+    server.process.signal(tanist_local::process::Signal::TERM);
     server.wait_for_log("The shutdown saves a snapshot first");
     for command in ["SHUTDOWN ABORT", "SET b 2", "CONFIG SET rdb-key-save-delay 500000"] {
         assert_eq!(client.command(command), "OK");

@@ -16,7 +16,7 @@ fn heartbeats_are_answered_while_a_command_or_script_blocks_the_node() {
         };
         assert_eq!(busy(), 0);
         client.send(command);
-        tanist_lab::wait_until("a report of a busy node", || busy() >= 200);
+        tanist_local::wait_until("a report of a busy node", || busy() >= 200);
         assert!(beats.command("PING").contains("only TANIST HEARTBEAT"));
     }
 }

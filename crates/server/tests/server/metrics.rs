@@ -7,7 +7,7 @@ use super::Server;
 
 #[test]
 fn metrics_are_served_without_a_password() {
-    let port = tanist_lab::ports::free_block(1).unwrap();
+    let port = tanist_local::ports::free_block(1).unwrap();
     let options = ["--metrics-port", &port.to_string(), "--requirepass", "secret", "--bind", "127.0.0.1"];
     let _server = Server::start("metrics", &options);
     let ask = |path: &str| {
@@ -25,7 +25,7 @@ fn metrics_are_served_without_a_password() {
 
 #[test]
 fn port_follows_a_change_of_bind() {
-    let port = tanist_lab::ports::free_block(1).unwrap();
+    let port = tanist_local::ports::free_block(1).unwrap();
     let server = Server::start("metrics-bind", &["--metrics-port", &port.to_string(), "--bind", "127.0.0.1"]);
     let mut client = server.connect();
     let are_open = || ["127.0.0.1", "127.0.0.2"].map(|ip| TcpStream::connect((ip, port)).is_ok());

@@ -5,8 +5,8 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use tanist_client::{Client, flat};
-use tanist_lab::process::Signal;
-use tanist_lab::{TIMEOUT, ports};
+use tanist_local::process::Signal;
+use tanist_local::{TIMEOUT, ports};
 
 use super::shards::Cluster;
 use super::{directory, wait_until};

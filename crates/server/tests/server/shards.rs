@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use tanist_lab::process::Signal;
+use tanist_local::process::Signal;
 
 use super::foreign::start_empty_redis;
 use super::{Server, Session, directory, ports, refused_start, wait_until};
@@ -76,7 +76,7 @@ impl Cluster {
         cluster
     }
 
-    pub(super) fn spawn(&self, i: usize, dir: tanist_lab::Directory) -> Server {
+    pub(super) fn spawn(&self, i: usize, dir: tanist_local::Directory) -> Server {
         let port = self.port_of(i);
         let options = format!(
             "--cluster-enabled yes --bind 127.0.0.1 --port {port} --cluster-port {} --cluster-node-timeout 60000 \
@@ -346,7 +346,7 @@ fn voters_reach_a_restarted_node_although_clients_have_all_its_connections() {
 #[test]
 fn no_votes_stay_behind_in_a_former_directory() {
     let (cluster, new) = (Cluster::start("--enable-protected-configs yes"), directory("shards"));
-    let has_votes = |dir: &tanist_lab::Directory| dir.join("nodes.conf.votes").exists();
+    let has_votes = |dir: &tanist_local::Directory| dir.join("nodes.conf.votes").exists();
     assert_eq!(cluster.call(3, "CLUSTER FAILOVER"), "OK");
     cluster.await_roles(3, 0);
     assert!(has_votes(&cluster.nodes[3].dir));

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
-use tanist_lab::group::{Layout, Member};
-use tanist_lab::process::Program;
+use tanist_local::group::{Layout, Member};
+use tanist_local::process::Program;
 use tanist_runtime::durable;
 use tanist_topology::Kind;
 

@@ -118,7 +118,7 @@ mod tests {
 
     #[test]
     fn group_that_cannot_fail_over_gets_a_warning() {
-        let dir = tanist_lab::Directory::new("topology").unwrap();
+        let dir = tanist_local::Directory::new("topology").unwrap();
         let warnings = |lines: &str| {
             std::fs::write(dir.join("t"), lines.replace("abc", "node a; node b; node c").replace("; ", "\n"))
                 .unwrap();

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use anyhow::{Context, Result, bail};
 use tanist_admin::output::print_stderr;
 use tanist_config::file::ConfigFile;
-use tanist_lab::group::layout::Layout;
-use tanist_lab::process::Program;
+use tanist_local::group::layout::Layout;
+use tanist_local::process::Program;
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_topology::directives::words;
 use tanist_topology::{Directives, Kind};
@@ -229,7 +229,7 @@ mod tests {
 
     #[test]
     fn included_files_must_not_lead_to_a_real_deployment_with_any_program() {
-        let dir = tanist_lab::Directory::new("includes").unwrap();
+        let dir = tanist_local::Directory::new("includes").unwrap();
         let include = |name: &str| format!("include {}", dir.join(name).display());
         std::fs::write(dir.join("outer.conf"), include("a.conf")).unwrap();
         for program in [Program::Own, Program::Path("redis-server".into())] {

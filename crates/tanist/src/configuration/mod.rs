@@ -6,9 +6,9 @@ pub(crate) mod mistakes;
 use std::path::Path;
 
 use anyhow::{Context, Result, anyhow, bail};
-use tanist_lab::group::config::{self, read_node};
-use tanist_lab::group::{GroupSpec, Layout, Member};
-use tanist_lab::process::Program;
+use tanist_local::group::config::{self, read_node};
+use tanist_local::group::{GroupSpec, Layout, Member};
+use tanist_local::process::Program;
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_sentinel_core::{BadConfig, Config};
 use tanist_text::lossless;

@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn each_set_of_files_is_kept_once() {
-        let dir = tanist_lab::Directory::new("former-data").unwrap();
+        let dir = tanist_local::Directory::new("former-data").unwrap();
         let config = ServerConfig { dir: dir.join("").display().to_string(), ..ServerConfig::default() };
         assert_eq!(link_all(&config).unwrap(), None);
         fs::create_dir(dir.join("appendonlydir")).unwrap();

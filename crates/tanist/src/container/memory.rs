@@ -69,7 +69,7 @@ mod tests {
     #[test]
     fn only_a_node_that_had_a_limit_before_the_variable_stays_without_maxmemory() {
         let starts = |starts: &[(&str, bool)]| {
-            let dir = tanist_lab::Directory::new("memory").unwrap();
+            let dir = tanist_local::Directory::new("memory").unwrap();
             let config = ServerConfig { dir: dir.join("").display().to_string(), ..ServerConfig::default() };
             let start = |(value, has_run): &(&str, bool)| choose((*value).into(), &config, || *has_run);
             Vec::from_iter(starts.iter().map(|each| start(each).unwrap_or("-".into()))).join(" ")

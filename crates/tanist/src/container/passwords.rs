@@ -216,7 +216,7 @@ mod tests {
 
     #[test]
     fn sentinel_forgets_only_the_passwords_that_were_added_for_it() {
-        let dir = tanist_lab::Directory::new("passwords").unwrap();
+        let dir = tanist_local::Directory::new("passwords").unwrap();
         let config = dir.join("sentinel.conf");
         let text = "user default on #ab ~* +@all\nuser other on\nsentinel sentinel-pass x\nport 1\n";
         for (is_marked, left) in [(false, text), (true, "user other on\nport 1\n"), (false, text)] {

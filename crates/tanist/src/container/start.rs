@@ -384,7 +384,7 @@ mod tests {
 
     #[test]
     fn node_of_a_cluster_does_not_join_a_group() {
-        let dir = tanist_lab::Directory::new("container").unwrap();
+        let dir = tanist_local::Directory::new("container").unwrap();
         let (mut group, args) = (group("b"), ["--dir".to_owned(), dir.display().to_string()]);
         assert!(require_same_kind(&group, &args).is_ok());
         std::fs::write(dir.join("nodes.conf"), "vars currentEpoch 0\n").unwrap();
@@ -404,7 +404,7 @@ mod tests {
 
     #[test]
     fn restarted_node_keeps_its_role() {
-        let dir = tanist_lab::Directory::new("container").unwrap();
+        let dir = tanist_local::Directory::new("container").unwrap();
         std::fs::write(dir.join("tanist-6379.state"), "").unwrap();
         let options = options("b", &["--dir", dir.to_str().unwrap()]);
         assert!(!options.iter().any(|option| option.starts_with("--replicaof")), "{options:?}");
@@ -417,7 +417,7 @@ mod tests {
 
     #[test]
     fn first_node_that_has_only_waited_still_begins_with_replicated_users() {
-        let dir = tanist_lab::Directory::new("container").unwrap();
+        let dir = tanist_local::Directory::new("container").unwrap();
         let mut state = PersistentState::fresh(&mut tanist_types::Rng::from_seed(1));
         state.role = tanist_replication::DurableRole::Idle;
         std::fs::write(dir.join("tanist-6379.state"), tanist_replication::encode_state(&state)).unwrap();
@@ -461,7 +461,7 @@ mod tests {
 
     #[test]
     fn port_is_that_of_the_file_unless_the_user_sets_one() {
-        let dir = tanist_lab::Directory::new("container").unwrap();
+        let dir = tanist_local::Directory::new("container").unwrap();
         let [topology, own] = ["topology.conf", "own.conf"].map(|name| dir.join(name).display().to_string());
         std::fs::write(&topology, "node a 7000\nsentinel a 7001\nnode-directive maxclients 9\n").unwrap();
         std::fs::write(&own, "port 7002\nslaveof b 1\n").unwrap();

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use tanist_advice::{Capacity, Requirements};
 use tanist_client::Client;
-use tanist_lab::process::Program;
-use tanist_lab::{Directory, Server, ports};
+use tanist_local::process::Program;
+use tanist_local::{Directory, Server, ports};
 use tanist_topology::Kind;
 
 /// The node gets this much data, or this many keys if that is less.

@@ -68,7 +68,7 @@ impl Designer {
         if let Some(address) = &self.serve {
             return page::serve(address, &self.requirements.0);
         }
-        let can_cut_links = self.prove && tanist_lab::links::isolate()?;
+        let can_cut_links = self.prove && tanist_local::links::isolate()?;
         let is_bare = std::env::args_os().count() == 2 && stdin().is_terminal() && stdout().is_terminal();
         let needs = if is_bare { requirements::ask()? } else { self.requirements.0.clone() };
         let capacity = if self.measure { measure::capacity(&needs)? } else { Capacity::estimate(&needs) };

@@ -7,9 +7,9 @@ use serde::Serialize;
 use tanist_advice::deployment::{Member, Program, Sentinel};
 use tanist_advice::units::count;
 use tanist_advice::{Capacity, Deployment, Downtime, Fault, Loss, Prediction, Requirements, examine, text};
-use tanist_lab::drill::trial::{Blow, Measured, Trial};
-use tanist_lab::group::temporary::{self, Own};
-use tanist_lab::ports;
+use tanist_local::drill::trial::{Blow, Measured, Trial};
+use tanist_local::group::temporary::{self, Own};
+use tanist_local::ports;
 use tanist_topology::{Directives, Endpoint, Kind, Network, Topology, majority};
 
 /// Maximum number of members of a deployment that is started.

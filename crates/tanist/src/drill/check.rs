@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use tanist_lab::drill::{Fault, STABLE_TIME};
+use tanist_local::drill::{Fault, STABLE_TIME};
 
 use super::Drill;
 

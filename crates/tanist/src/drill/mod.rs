@@ -17,12 +17,12 @@ use tanist_admin::duration::{millis, seconds, within};
 use tanist_admin::target::{Fallback, Reached, Shape, Target, TargetOptions};
 use tanist_admin::{output, signals};
 use tanist_client::Account;
-use tanist_lab::clients::writers::Load;
-use tanist_lab::drill::existing::{Running, replace_primary};
-use tanist_lab::drill::report::{Report, Run};
-use tanist_lab::drill::{Fault, Options, PHASES, own_data, run, stopped};
-use tanist_lab::group::temporary::{abandon_on_stop, version};
-use tanist_lab::group::{LocalGroup, view};
+use tanist_local::clients::writers::Load;
+use tanist_local::drill::existing::{Running, replace_primary};
+use tanist_local::drill::report::{Report, Run};
+use tanist_local::drill::{Fault, Options, PHASES, own_data, run, stopped};
+use tanist_local::group::temporary::{abandon_on_stop, version};
+use tanist_local::group::{LocalGroup, view};
 
 use crate::cli::at_least_one;
 use crate::directories::Local;

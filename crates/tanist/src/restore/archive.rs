@@ -8,7 +8,7 @@ use clap::Args;
 use tanist_admin::output::print_result;
 use tanist_admin::target::{Fallback, TargetOptions};
 use tanist_backup::{Location, RecoveryOptions};
-use tanist_lab::group::LocalGroup;
+use tanist_local::group::LocalGroup;
 
 use crate::directories::Local;
 use crate::up::{UNFILLED, Up};

@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use tanist_admin::observe::Depth;
 use tanist_admin::target::Target;
 use tanist_advice::{Capacity, Report, Requirements, examine};
-use tanist_lab::group::{Layout, View};
+use tanist_local::group::{Layout, View};
 use tanist_metrics::status::{GroupStatus, NodeStatus, SentinelStatus};
 use tanist_topology::Kind;
 

@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde_json::Value;
 use tanist_admin::cluster::Survey;
 use tanist_admin::output::to_json;
-use tanist_lab::group::{Layout, NodeView, SentinelView, View};
+use tanist_local::group::{Layout, NodeView, SentinelView, View};
 
 /// Returns one line that says whether all members agree.
 pub(crate) fn verdict(view: &View) -> String {

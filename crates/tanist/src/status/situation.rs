@@ -9,7 +9,7 @@ use tanist_admin::suggest::command;
 use tanist_admin::target::Target;
 use tanist_advice::Deployment;
 use tanist_advice::health::{Disagreement, Health, group_status};
-use tanist_lab::group::{Layout, Watcher};
+use tanist_local::group::{Layout, Watcher};
 use tanist_metrics::status::GroupStatus;
 
 use crate::directories;
@@ -23,7 +23,7 @@ pub(crate) struct Situation {
     pub(crate) source: String,
     pub(crate) deployment: Deployment,
     /// For a directory, its members and their processes.
-    pub(crate) local: Option<(Layout, tanist_lab::group::View)>,
+    pub(crate) local: Option<(Layout, tanist_local::group::View)>,
     pub(crate) agrees: bool,
     pub(crate) health: Health,
 }

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use tanist_admin::suggest::{command, for_shell};
-use tanist_lab::group::Layout;
+use tanist_local::group::Layout;
 use tanist_topology::Kind;
 
 /// Returns commands and code to connect to the group, ready to be copied.

@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Result, ensure};
 use tanist_config::ServerConfig;
-use tanist_lab::group::{Layout, Member, config};
+use tanist_local::group::{Layout, Member, config};
 use tanist_runtime::durable;
 
 /// A node that stops writes its last snapshot and closes its append-only file within this time.

@@ -13,8 +13,8 @@ use anstream::adapter::strip_str;
 use anyhow::Result;
 use rustix::termios::tcgetwinsize;
 use tanist_admin::output::{coloured, print_progress, wrap};
-use tanist_lab::clients::events::{Event, EventLog, Listeners};
-use tanist_lab::group::{Layout, LocalGroup, Member, View, Watcher};
+use tanist_local::clients::events::{Event, EventLog, Listeners};
+use tanist_local::group::{Layout, LocalGroup, Member, View, Watcher};
 
 use crate::status::{table, verdict};
 

@@ -19,9 +19,9 @@ use tanist_admin::environment::read_topology;
 use tanist_admin::output::{print_progress, print_stderr, print_verbatim};
 use tanist_admin::signals;
 use tanist_admin::suggest::DEFAULT_DIR;
-use tanist_lab::group::{GroupSpec, Layout, LocalGroup, View};
-use tanist_lab::ports;
-use tanist_lab::process::{Identity, Program, Signal};
+use tanist_local::group::{GroupSpec, Layout, LocalGroup, View};
+use tanist_local::ports;
+use tanist_local::process::{Identity, Program, Signal};
 use tanist_topology::hosts::loopback_addresses;
 use tanist_topology::{Directives, Network, Topology};
 

@@ -7,8 +7,8 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use tanist_config::file::{ConfigFile, Line, Statement};
-use tanist_lab::group::layout::{Layout, Member};
-use tanist_lab::process::Program;
+use tanist_local::group::layout::{Layout, Member};
+use tanist_local::process::Program;
 use tanist_text::words::{quote, quote_if_needed};
 use tanist_topology::RELATIVE_PATHS;
 
@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     fn data_directory_outside_the_group_is_kept() {
-        let parent = tanist_lab::Directory::new("chosen").unwrap();
+        let parent = tanist_local::Directory::new("chosen").unwrap();
         let chosen = parent.join("node-1");
         std::fs::create_dir_all(&chosen).unwrap();
         let line = format!("dir {}\n", quote(chosen.as_os_str().as_bytes()));

@@ -4,9 +4,9 @@
 use anyhow::{Context, Result, bail};
 use tanist_admin::suggest::command;
 use tanist_config::file::{ConfigFile, Statement};
-use tanist_lab::group::{Layout, LocalGroup, Member, config};
-use tanist_lab::ports;
-use tanist_lab::process::Identity;
+use tanist_local::group::{Layout, LocalGroup, Member, config};
+use tanist_local::ports;
+use tanist_local::process::Identity;
 use tanist_runtime::durable;
 use tanist_text::lossless;
 use tanist_text::words::quote;
@@ -173,7 +173,7 @@ fn with_line_break(text: &[u8], addition: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use tanist_lab::group::config::{first, read_node};
+    use tanist_local::group::config::{first, read_node};
 
     use super::*;
 

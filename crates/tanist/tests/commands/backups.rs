@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Output;
 
 use serde_json::Value;
-use tanist_lab::process::Process;
-use tanist_lab::{TIMEOUT, within};
+use tanist_local::process::Process;
+use tanist_local::{TIMEOUT, within};
 
 use crate::support::{GroupDir, SINGLE, call, command, connect, fails, json_of, succeeds, text};
 

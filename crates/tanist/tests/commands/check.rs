@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use tanist_client::Value;
-use tanist_lab::group::{GroupSpec, LocalGroup};
-use tanist_lab::ports;
+use tanist_local::group::{GroupSpec, LocalGroup};
+use tanist_local::ports;
 use tanist_topology::{Directives, Topology};
 
 use crate::support::{GroupDir, PROGRAM, connect, directory, succeeds, tanist, text};
@@ -399,7 +399,7 @@ fn base_of_commands_that_has_lost_bytes_is_refused_until_that_is_accepted() {
     let log = group.path.join("node-1/appendonlydir");
     let has_size =
         || std::fs::read_to_string(log.join("appendonly.aof.manifest")).unwrap().contains("tanist-size");
-    tanist_lab::wait_until("the rewrite", has_size);
+    tanist_local::wait_until("the rewrite", has_size);
     group.down();
     let path = log.to_str().unwrap();
     for _ in 0..2 {

@@ -4,7 +4,7 @@ use std::fs;
 use std::net::SocketAddr;
 
 use tanist_client::{Client, fields};
-use tanist_lab::{TIMEOUT, wait_until};
+use tanist_local::{TIMEOUT, wait_until};
 
 use crate::containers::{Group, PASSWORD, check_restarts};
 

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 
 use tanist_client::Client;
-use tanist_lab::{Directory, Server, TIMEOUT, ports, wait_until};
+use tanist_local::{Directory, Server, TIMEOUT, ports, wait_until};
 use tanist_runtime::tls::{self, ClientFiles};
 
 use crate::support::{PROGRAM, command, directory};

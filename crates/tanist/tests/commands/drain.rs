@@ -1,7 +1,7 @@
 //! Tests `TANIST_DRAIN_SECONDS` with a node, a sentinel and the proxy in front of them.
 
-use tanist_lab::process::Signal;
-use tanist_lab::{Server, ports, wait_until};
+use tanist_local::process::Signal;
+use tanist_local::{Server, ports, wait_until};
 
 use crate::support::{call, command, directory};
 

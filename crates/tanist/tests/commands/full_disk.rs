@@ -2,10 +2,10 @@
 
 use std::fs::File;
 
-use tanist_lab::drill::Fault;
-use tanist_lab::group::LocalGroup;
-use tanist_lab::process::Signal;
-use tanist_lab::{TIMEOUT, wait_until};
+use tanist_local::drill::Fault;
+use tanist_local::group::LocalGroup;
+use tanist_local::process::Signal;
+use tanist_local::{TIMEOUT, wait_until};
 
 use crate::support::{GroupDir, call, json_of, succeeds, tanist};
 

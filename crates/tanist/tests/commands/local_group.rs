@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 use tanist_client::{Client, Value as Reply};
-use tanist_lab::process::{Identity, Signal};
-use tanist_lab::{TIMEOUT, ports, wait_until};
+use tanist_local::process::{Identity, Signal};
+use tanist_local::{TIMEOUT, ports, wait_until};
 
 use crate::support::{
     GroupDir, PROGRAM, SINGLE, call, command, connect, directory, fails, json_of, succeeds, tanist, text,

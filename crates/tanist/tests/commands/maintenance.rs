@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 
 use serde_json::Value;
-use tanist_lab::ports;
-use tanist_lab::process::{Identity, Process, Signal};
+use tanist_local::ports;
+use tanist_local::process::{Identity, Process, Signal};
 
 use crate::support::{GroupDir, command, text};
 
@@ -98,7 +98,7 @@ fn status_names_what_is_missing_and_the_remedy_helps() {
 
     let statuses = ["status".to_owned(), format!("status --sentinel {}", group.sentinel(0))];
     assert_eq!(call(&primary, "ACL SETUSER shared on >secret"), "OK");
-    tanist_lab::wait_until("a new group replicates users", || {
+    tanist_local::wait_until("a new group replicates users", || {
         call(&group.node(1), "AUTH shared secret") == "OK"
     });
     assert_eq!(call(&primary, "CONFIG SET replicate-users no"), "OK");
@@ -126,7 +126,7 @@ fn status_finds_logins_and_permissions_that_only_the_next_failover_needs() {
         |members: &[String], line| members.iter().for_each(|at| assert_eq!(call(at, line), "OK", "{line}"));
     let status = format!("status --sentinel {} --user admin", sentinels[0]);
     let finds = |finding: &str| {
-        tanist_lab::wait_until(finding, || {
+        tanist_local::wait_until(finding, || {
             let output = group.command(&status).output().unwrap();
             !output.status.success() && text(&output).contains(finding)
         })
@@ -226,7 +226,7 @@ fn members_that_leave_stop_counting() {
         let dir = call(&group.node(node), "CONFIG GET dir").replacen("dir ", "", 1);
         let state = format!("{dir}/tanist-{}.state", group.port + node);
         let sentinels = || std::fs::read_to_string(&state).unwrap().matches(",shop,").count();
-        tanist_lab::wait_until("the node lists only the sentinels that stay", || sentinels() == 3);
+        tanist_local::wait_until("the node lists only the sentinels that stay", || sentinels() == 3);
     }
     call(&group.node(3), "SHUTDOWN");
     assert_eq!(call(&group.node(1), "APPEND k w"), "2", "two of three members are a majority");
@@ -264,11 +264,11 @@ fn removed_hosts_that_return_and_elect_a_primary_do_not_replace_the_data() {
         process
     };
     let _returned: Vec<Process> = gone.iter().zip(&files).map(start).collect();
-    tanist_lab::wait_until("the removed hosts have a primary", || {
+    tanist_local::wait_until("the removed hosts have a primary", || {
         (2..5).any(|i| call(&group.node(i), "SET k stale") == "OK")
     });
     assert!(frozen.iter().all(|process| process.signal(Signal::CONT)));
-    tanist_lab::wait_until("the removed sentinels have left", || {
+    tanist_local::wait_until("the removed sentinels have left", || {
         (2..5).all(|i| !call(&group.sentinel(i), "SENTINEL MASTERS").contains("shop"))
     });
     group.expect(&format!("status --agree --wait 60 --sentinel {}", group.sentinel(0)), 0, "");
@@ -289,7 +289,7 @@ fn sentinel_that_never_met_the_removed_hosts_excludes_them_too() {
     let forget = |member: &String| {
         call(&group.sentinel(1), &format!("SENTINEL FORGET shop {}", member.replace(':', " ")))
     };
-    tanist_lab::wait_until("the sentinel is like a new one", || {
+    tanist_local::wait_until("the sentinel is like a new one", || {
         gone.iter().all(|member| forget(member) == "0")
     });
     let leave = format!("leave --sentinel {} {}", group.sentinel(1), gone.join(" "));
@@ -319,7 +319,7 @@ fn failover_that_the_last_sentinel_forces_is_reported() {
         call(&address, "SHUTDOWN NOSAVE");
     }
     let named = || call(&group.sentinel(2), "SENTINEL GET-MASTER-ADDR-BY-NAME shop");
-    tanist_lab::wait_until("the sentinel names no primary", || !named().contains("127.0.0.1"));
+    tanist_local::wait_until("the sentinel names no primary", || !named().contains("127.0.0.1"));
     let failover = format!("failover --allow-lost-writes --sentinel {}", group.sentinel(2));
     group.expect(&failover, 0, &format!("{} is the primary", group.node(2)));
 }
@@ -330,7 +330,7 @@ fn sentinel_that_leaves_is_no_witness() {
     let dir = GroupDir::started("witness", &options);
     let group = Group { port: dir.port, dir };
     let has = |field: &str| call(&group.node(0), "INFO replication").contains(field);
-    tanist_lab::wait_until("the witnesses", || has("tanist_quorum_witnesses:3"));
+    tanist_local::wait_until("the witnesses", || has("tanist_quorum_witnesses:3"));
     call(&group.sentinel(2), "SHUTDOWN");
     group.expect(
         &format!("leave --sentinel {} {}", group.sentinel(0), group.sentinel(2)),
@@ -366,7 +366,7 @@ fn host_with_the_only_working_disk_neither_leaves_nor_steps_down() {
         let path = format!("{dir}/{file}");
         _ = std::fs::remove_file(&path);
         std::fs::create_dir(path).unwrap();
-        tanist_lab::wait_until("a save has failed", || {
+        tanist_local::wait_until("a save has failed", || {
             call(&node, "BGSAVE");
             call(&node, "INFO persistence").contains("rdb_last_bgsave_status:err")
         });
@@ -398,7 +398,7 @@ fn host_leaves_under_all_names_of_its_group_and_an_unsaved_removal_is_reported()
         call(&group.sentinel(0), &format!("SENTINEL {kind} second")).contains(&format!("port {port}"))
     };
     let lists_host = || [lists("REPLICAS", group.port + 3), lists("SENTINELS", group.dir.sentinel_port + 3)];
-    tanist_lab::wait_until("the second name has the host", || lists_host() == [true; 2]);
+    tanist_local::wait_until("the second name has the host", || lists_host() == [true; 2]);
     let info = call(&group.sentinel(1), "INFO server");
     let file = info.lines().find_map(|line| line.strip_prefix("config_file:")).unwrap().trim();
     std::fs::remove_file(file).unwrap();
@@ -451,7 +451,7 @@ fn cloned_host_leaves_without_the_original() {
         let peers = text(&group.command(&format!("status --sentinel {clone}")).output().unwrap());
         (0..2).all(|i| peers.contains(&group.sentinel(i))) && (0..3).all(|i| lists_node(&group.sentinel(i)))
     };
-    tanist_lab::wait_until("the clone is a member", is_known);
+    tanist_local::wait_until("the clone is a member", is_known);
     let removed = format!("removed from shop: {}\n", group.node(3));
     group.expect(&format!("leave --port {port} --sentinel {clone}"), 0, &removed);
     assert!(!lists_node(&original));

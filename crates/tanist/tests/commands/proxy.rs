@@ -4,8 +4,8 @@ use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
 
 use tanist_client::Client;
-use tanist_lab::process::{Identity, Process, Signal};
-use tanist_lab::{TIMEOUT, ports, wait_until};
+use tanist_local::process::{Identity, Process, Signal};
+use tanist_local::{TIMEOUT, ports, wait_until};
 
 use crate::support::{GroupDir, call, command, connect, json_of, text};
 

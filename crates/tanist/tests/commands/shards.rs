@@ -4,7 +4,7 @@ use std::io::{Read as _, Write as _};
 use std::process::Stdio;
 
 use serde_json::Value;
-use tanist_lab::{Directory, Server, ports};
+use tanist_local::{Directory, Server, ports};
 
 use crate::support::{call, command, text};
 
@@ -311,7 +311,7 @@ fn restored_ledger_takes_no_slot_from_a_shard_whose_generations_have_begun_again
     );
     for node in [&own, &other] {
         let _ = node.request("SHUTDOWN SAVE");
-        tanist_lab::wait_until("the end", || std::net::TcpStream::connect(node.addr).is_err());
+        tanist_local::wait_until("the end", || std::net::TcpStream::connect(node.addr).is_err());
     }
     // Only the backup has the move now.
     std::fs::rename(dir.join("dump.rdb"), dir.join("backup")).unwrap();
@@ -321,21 +321,21 @@ fn restored_ledger_takes_no_slot_from_a_shard_whose_generations_have_begun_again
         .zip(maps)
         .for_each(|(node, map)| std::fs::write(node.dir.join("nodes.conf"), map).unwrap());
     let restore = format!("restore backup -- --port {port} --cluster-enabled yes");
-    tanist_lab::wait_until("the restore", || {
+    tanist_local::wait_until("the restore", || {
         command().args(restore.split(' ')).current_dir(&dir).output().unwrap().status.success()
     });
     [&mut own, &mut other]
         .into_iter()
         .for_each(|node| node.restart(std::time::Duration::from_secs(60)).unwrap());
-    tanist_lab::wait_until("the cluster", || own.request("SET b 1").is_ok());
+    tanist_local::wait_until("the cluster", || own.request("SET b 1").is_ok());
     assert!(call(port, "GET a").contains("MOVED"));
     assert_eq!(own.info("replication", "repl_backlog_active").unwrap(), "0");
     // A crash before the next snapshot brings the backup back.
     let _ = own.request("SHUTDOWN NOSAVE");
-    tanist_lab::wait_until("the end", || std::net::TcpStream::connect(own.addr).is_err());
+    tanist_local::wait_until("the end", || std::net::TcpStream::connect(own.addr).is_err());
     std::fs::copy(dir.join("backup"), dir.join("dump.rdb")).unwrap();
     own.restart(std::time::Duration::from_secs(60)).unwrap();
-    tanist_lab::wait_until("the cluster", || own.request("SET b 1").is_ok());
+    tanist_local::wait_until("the cluster", || own.request("SET b 1").is_ok());
     assert!(call(port, "GET a").contains("MOVED"));
 }
 
@@ -344,7 +344,7 @@ fn restored_data_replaces_the_former_snapshots_at_once() {
     let cluster = Cluster::start("node-directive appendonly no\nnode-directive save 3600 1\n");
     assert_eq!(["SET {b}key 1", "TANIST RESTORE"].map(|line| call(cluster.port, line)), ["OK", "OK"]);
     for port in [cluster.port, cluster.port + 2] {
-        tanist_lab::wait_until("a snapshot", || !call(port, "INFO persistence").contains("rdb_saves:0"));
+        tanist_local::wait_until("a snapshot", || !call(port, "INFO persistence").contains("rdb_saves:0"));
     }
 }
 
@@ -385,7 +385,7 @@ fn restore_keeps_the_slots_that_its_backup_lacks() {
         };
         let stop = || {
             let _ = crate::support::connect(port).request(&["SHUTDOWN", "SAVE"]);
-            tanist_lab::wait_until("the end", || !text(&restore("absent.rdb ")).contains("running"));
+            tanist_local::wait_until("the end", || !text(&restore("absent.rdb ")).contains("running"));
         };
 
         stop();
@@ -401,8 +401,8 @@ fn restore_keeps_the_slots_that_its_backup_lacks() {
         stop();
         crate::support::succeeds(restore(backup), "Now start");
         own.restart(std::time::Duration::from_secs(60)).unwrap();
-        tanist_lab::wait_until("the backup", || own.call("GET b").is_ok_and(|value| value == "saved"));
-        tanist_lab::wait_until("the other key", || other.call("GET a").is_ok_and(|value| value == "live"));
+        tanist_local::wait_until("the backup", || own.call("GET b").is_ok_and(|value| value == "saved"));
+        tanist_local::wait_until("the other key", || other.call("GET a").is_ok_and(|value| value == "live"));
 
         done(format!("move 15495 --to {address}"));
         stop();
@@ -441,7 +441,7 @@ fn files_of_replicas_count_if_their_primaries_have_none() {
     assert_eq!(call(cluster.port, "SETRANGE {b}large 3000000 x"), "3000001");
     let shift = format!("cluster move 3300 --to {}", ports::local(cluster.port + 1));
     cluster.expect(&format!("{shift} --yes"), 0, "are on no disk until");
-    tanist_lab::wait_until("a snapshot", || {
+    tanist_local::wait_until("a snapshot", || {
         !call(cluster.port + 3, "INFO persistence").contains("rdb_saves:0")
     });
     crate::support::connect(cluster.port + 2).request(&["CONFIG", "SET", "save", ""]).unwrap();
@@ -462,7 +462,7 @@ fn primary_stays_if_its_successor_would_evict_keys() {
     let cluster = Cluster::start("");
     assert_eq!(call(cluster.port, "SETRANGE {b}large 30000000 x"), "30000001");
     cluster.expect("status --wait 60", 0, "");
-    tanist_lab::wait_until("the copy", || call(cluster.port + 2, "DBSIZE") == "1");
+    tanist_local::wait_until("the copy", || call(cluster.port + 2, "DBSIZE") == "1");
     let remove = format!("cluster remove {} --cluster NODE --dry-run", ports::local(cluster.port));
     for (limit, status, text) in [("20mb", 2, "would evict keys"), ("200mb", 0, "plan:")] {
         let limits = format!("CONFIG SET maxmemory {limit} maxmemory-policy volatile-lru");
@@ -485,7 +485,7 @@ fn replica_that_does_not_reply_stays_while_the_other_one_is_outdated() {
     nodes[1].request("CLIENT KILL TYPE master").unwrap();
     nodes[0].request("SET key 1").unwrap();
     drop(nodes.pop());
-    tanist_lab::wait_until("a suspicion", || nodes[0].request("CLUSTER NODES").unwrap().contains("fail"));
+    tanist_local::wait_until("a suspicion", || nodes[0].request("CLUSTER NODES").unwrap().contains("fail"));
     let remove = |leaving| {
         command().args(["cluster", "remove", "--yes", "--cluster", &names[0]]).args(leaving).output()
     };
@@ -578,7 +578,7 @@ fn node_that_was_reset_and_reused_is_reported_and_does_not_link_its_clusters() {
     let (kept, reset) = (first.port + 2, first.port + 3);
     assert_eq!(call(reset, "CLUSTER RESET"), "OK");
     let entry = ports::local(first.port).to_string();
-    tanist_lab::wait_until("the note", || {
+    tanist_local::wait_until("the note", || {
         text(&command().args(["status", "--cluster", &entry]).output().unwrap()).contains("was reset")
     });
     second.expect(&format!("cluster add {} --cluster NODE --yes", ports::local(reset)), 0, "done after");
@@ -642,6 +642,6 @@ fn cluster_is_created_and_wait_ends_only_when_it_has_no_other_nodes() {
         node.request("CONFIG SET cluster-announce-hostname localhost").unwrap();
     }
     let is_named = || spares[0].request("CLUSTER NODES").unwrap().matches(",localhost").count() == 4;
-    tanist_lab::wait_until("the names", is_named);
+    tanist_local::wait_until("the names", is_named);
     crate::support::fails(wait(1), "is still in the cluster");
 }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use tanist_lab::{Directory, Server, TIMEOUT, ports, wait_until};
+use tanist_local::{Directory, Server, TIMEOUT, ports, wait_until};
 
 use crate::support::{command, directory, fails, tanist};
 

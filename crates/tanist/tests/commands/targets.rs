@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::process::Output;
 use std::time::Duration;
 
-use tanist_lab::{Server, ports};
+use tanist_local::{Server, ports};
 
 use crate::support::{GroupDir, call, command, directory, fails, json_of, succeeds, text};
 

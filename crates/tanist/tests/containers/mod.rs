@@ -6,8 +6,8 @@ use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
 use tanist_client::Client;
-use tanist_lab::process::Process;
-use tanist_lab::{Directory, ports, wait_until};
+use tanist_local::process::Process;
+use tanist_local::{Directory, ports, wait_until};
 
 use crate::support::{command, directory};
 

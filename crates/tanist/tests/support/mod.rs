@@ -7,7 +7,7 @@ use std::process::{Command, Output};
 
 use serde_json::Value;
 use tanist_client::Client;
-use tanist_lab::{Directory, TIMEOUT, ports};
+use tanist_local::{Directory, TIMEOUT, ports};
 use tanist_topology::TlsFiles;
 
 pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_tanist");
@@ -52,7 +52,7 @@ pub(crate) fn directory(name: &str) -> Directory {
 
 /// Creates an authority, and a certificate that is for none of the hosts.
 pub(crate) fn certificates(dir: &Path) -> TlsFiles {
-    tanist_lab::certificates::create(dir, "test", vec!["node.example".to_owned()]).unwrap()
+    tanist_local::certificates::create(dir, "test", vec!["node.example".to_owned()]).unwrap()
 }
 
 pub(crate) fn connect(port: u16) -> Client {

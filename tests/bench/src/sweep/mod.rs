@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use tanist_client::{Client, Value, items, text};
-use tanist_lab::Server;
+use tanist_local::Server;
 
 use super::measurements::Columns;
 use super::results::{Results, number};

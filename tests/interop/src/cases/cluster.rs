@@ -1,7 +1,7 @@
 //! Clusters of Tanist nodes, with the tools and the files of Redis and Valkey.
 
 use anyhow::{Result, ensure};
-use tanist_lab::{Directory, Server, TIMEOUT};
+use tanist_local::{Directory, Server, TIMEOUT};
 
 use super::tools::{run, tool};
 use crate::server::{Kind, eventually, free_port, start};

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use tanist_client::flat;
-use tanist_lab::{Server, TIMEOUT};
+use tanist_local::{Server, TIMEOUT};
 
 use super::pair;
 use crate::server::{Kind, eventually, same_data, start};

@@ -1,7 +1,7 @@
 //! One server continues with the append-only file of another.
 
 use anyhow::{Result, anyhow};
-use tanist_lab::{Server, TIMEOUT};
+use tanist_local::{Server, TIMEOUT};
 
 use crate::server::{Kind, eventually, start};
 

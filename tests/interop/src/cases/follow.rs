@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow, ensure};
 use tanist_client::Client;
-use tanist_lab::{Server, TIMEOUT};
+use tanist_local::{Server, TIMEOUT};
 
 use super::pair;
 use crate::server::{Kind, data, eventually, same_data, start};

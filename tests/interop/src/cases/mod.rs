@@ -11,7 +11,7 @@ mod tools;
 mod types;
 
 use anyhow::Result;
-use tanist_lab::Server;
+use tanist_local::Server;
 
 use crate::server::{Kind, start};
 

@@ -1,7 +1,7 @@
 //! A replica of Redis or Valkey in a group with quorum commit.
 
 use anyhow::{Result, ensure};
-use tanist_lab::TIMEOUT;
+use tanist_local::TIMEOUT;
 
 use super::pair;
 use crate::server::{Kind, eventually, named_port, same_data, start, start_sentinels};

@@ -1,7 +1,7 @@
 //! Restarts of a Tanist primary without Tanist sentinels.
 
 use anyhow::{Result, anyhow, ensure};
-use tanist_lab::{Server, TIMEOUT};
+use tanist_local::{Server, TIMEOUT};
 
 use super::pair;
 use crate::server::{Kind, eventually, named_port, same_data, start_sentinels};

@@ -1,7 +1,7 @@
 //! Replication over TLS. Both sides show a certificate, and check that of the other.
 
 use anyhow::Result;
-use tanist_lab::{Directory, Server, certificates};
+use tanist_local::{Directory, Server, certificates};
 use tanist_topology::TlsFiles;
 
 use super::follow::fill;

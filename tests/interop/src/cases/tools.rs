@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Result, anyhow, ensure};
-use tanist_lab::TIMEOUT;
+use tanist_local::TIMEOUT;
 
 use super::pair;
 use crate::server::{Kind, same_data, start};

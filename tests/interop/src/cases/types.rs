@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow, ensure};
 use tanist_client::{Client, Value};
-use tanist_lab::{Server, TIMEOUT, within};
+use tanist_local::{Server, TIMEOUT, within};
 use tanist_types::Rng;
 
 use crate::server::{Kind, eventually, start};
@@ -158,7 +158,7 @@ fn command(rng: &mut Rng) -> Vec<String> {
 
 /// Sends random commands, some in transactions. Returns how many succeeded.
 fn write(port: u16, seed: u64) -> Result<usize> {
-    let mut client = Client::connect(tanist_lab::ports::local(port), TIMEOUT)?;
+    let mut client = Client::connect(tanist_local::ports::local(port), TIMEOUT)?;
     let mut rng = Rng::from_seed(seed);
     let mut succeeded = 0;
     for _ in 0..COMMANDS / 50 {
@@ -188,7 +188,7 @@ fn write(port: u16, seed: u64) -> Result<usize> {
 
 /// Blocks for list elements, so that some writes serve a blocked client.
 fn wait_for_elements(port: u16, times: usize) -> Result<usize> {
-    let mut client = Client::connect(tanist_lab::ports::local(port), TIMEOUT)?;
+    let mut client = Client::connect(tanist_local::ports::local(port), TIMEOUT)?;
     for at in 0..times {
         let line = match at % 3 {
             0 => "BLPOP list:1 list:2 0.05",

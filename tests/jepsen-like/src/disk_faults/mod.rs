@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use clap::Args;
 use tanist_client::{Client, Value, text};
-use tanist_lab::disk::Fault;
-use tanist_lab::ports;
+use tanist_local::disk::Fault;
+use tanist_local::ports;
 
 use self::session::Session;
 use self::small_disk::SmallDisk;

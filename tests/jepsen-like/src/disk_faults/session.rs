@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use tanist_client::Client;
-use tanist_lab::TIMEOUT;
-use tanist_lab::disk::Disk;
-use tanist_lab::process::Process;
+use tanist_local::TIMEOUT;
+use tanist_local::disk::Disk;
+use tanist_local::process::Process;
 use tanist_types::Rng;
 
 use super::small_disk::SmallDisk;

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Result, ensure};
-use tanist_lab::process::Process;
+use tanist_local::process::Process;
 
 /// A mounted file system. It disappears when this is dropped.
 #[derive(Debug)]

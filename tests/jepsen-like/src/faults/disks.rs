@@ -6,9 +6,9 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use tanist_lab::disk::{Disk, Fault};
-use tanist_lab::group::{Layout, LocalGroup};
-use tanist_lab::process::Launcher;
+use tanist_local::disk::{Disk, Fault};
+use tanist_local::group::{Layout, LocalGroup};
+use tanist_local::process::Launcher;
 use tanist_types::Rng;
 
 use super::Rig;

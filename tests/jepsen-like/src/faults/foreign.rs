@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 
 use anyhow::{Context, Result, ensure};
 use tanist_client::{Client, items, text};
-use tanist_lab::group::LocalGroup;
-use tanist_lab::process::Process;
-use tanist_lab::within;
+use tanist_local::group::LocalGroup;
+use tanist_local::process::Process;
+use tanist_local::within;
 use tanist_topology::{Configuration, Endpoint, Host, Kind};
 
 use super::RECOVERY_TIMEOUT;

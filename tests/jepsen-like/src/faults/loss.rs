@@ -3,7 +3,7 @@
 use anyhow::Result;
 use histories::Loss;
 use tanist_client::Client;
-use tanist_lab::drill::Fault;
+use tanist_local::drill::Fault;
 
 use super::GroupFault;
 use super::resync::Sequel;

@@ -14,12 +14,12 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use tanist_client::{Client, sentinels};
-use tanist_lab::disk::Fault as DiskFault;
-use tanist_lab::drill::Fault;
-use tanist_lab::group::temporary::Throwaway;
-use tanist_lab::group::{GroupSpec, Layout, LocalGroup};
-use tanist_lab::links::{can_lose_packets, isolate};
-use tanist_lab::within;
+use tanist_local::disk::Fault as DiskFault;
+use tanist_local::drill::Fault;
+use tanist_local::group::temporary::Throwaway;
+use tanist_local::group::{GroupSpec, Layout, LocalGroup};
+use tanist_local::links::{can_lose_packets, isolate};
+use tanist_local::within;
 use tanist_topology::{Directives, Network};
 
 pub(crate) use self::disks::Disks;

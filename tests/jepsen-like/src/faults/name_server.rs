@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::{fs, thread};
 
 use anyhow::{Context, Result, ensure};
-use tanist_lab::group::Layout;
-use tanist_lab::links::OBSERVER;
+use tanist_local::group::Layout;
+use tanist_local::links::OBSERVER;
 
 /// Where programs find the name server.
 const CONFIGURATION: &str = "/etc/resolv.conf";

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, Result};
-use tanist_lab::group::LocalGroup;
-use tanist_lab::links::Trouble;
+use tanist_local::group::LocalGroup;
+use tanist_local::links::Trouble;
 use tanist_topology::Host;
 use tanist_types::Rng;
 

@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use tanist_client::Client;
-use tanist_lab::disk;
-use tanist_lab::drill::Fault;
-use tanist_lab::group::{Layout, LocalGroup};
-use tanist_lab::process::Signal;
+use tanist_local::disk;
+use tanist_local::drill::Fault;
+use tanist_local::group::{Layout, LocalGroup};
+use tanist_local::process::Signal;
 use tanist_types::Rng;
 
 use super::strike::power_outage;

@@ -4,7 +4,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use tanist_lab::group::{Layout, LocalGroup};
+use tanist_local::group::{Layout, LocalGroup};
 use tanist_types::Rng;
 
 use super::{GroupFault, RECOVERY_TIMEOUT, Rig, primary, strike};

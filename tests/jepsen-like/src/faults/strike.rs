@@ -8,11 +8,11 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
-use tanist_lab::clients::events::EventLog;
-use tanist_lab::disk;
-use tanist_lab::drill::Fault;
-use tanist_lab::group::{Layout, LocalGroup, Member, config};
-use tanist_lab::process::Signal;
+use tanist_local::clients::events::EventLog;
+use tanist_local::disk;
+use tanist_local::drill::Fault;
+use tanist_local::group::{Layout, LocalGroup, Member, config};
+use tanist_local::process::Signal;
 
 use tanist_types::Rng;
 

@@ -7,8 +7,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
 use tanist_client::{items, text};
-use tanist_lab::group::{Layout, Member};
-use tanist_lab::within;
+use tanist_local::group::{Layout, Member};
+use tanist_local::within;
 use tanist_topology::Kind;
 
 /// Commands that a shell runs before it starts a member.

@@ -10,7 +10,7 @@ use histories::{Operation, Outcome};
 use serde::Serialize;
 use serde_json::Value;
 use tanist_admin::output::to_json;
-use tanist_lab::clients::events::{Event, EventLog};
+use tanist_local::clients::events::{Event, EventLog};
 
 pub(crate) use self::sampler::{NodeStates, Sampler};
 pub(crate) use self::totals::{Summary, Totals};

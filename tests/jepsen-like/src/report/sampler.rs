@@ -5,9 +5,9 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
-use tanist_lab::group::view::NodeView;
-use tanist_lab::group::{Layout, Watcher};
-use tanist_lab::{Stop, Workers};
+use tanist_local::group::view::NodeView;
+use tanist_local::group::{Layout, Watcher};
+use tanist_local::{Stop, Workers};
 use tanist_topology::Kind;
 
 /// Time between two requests, and how long to wait for a reply.

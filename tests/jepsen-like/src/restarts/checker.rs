@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tanist_lab::clients::checker::{Outcome, Tally};
+use tanist_local::clients::checker::{Outcome, Tally};
 
 use super::writes::{Data, Effect, History, Key, ORDER, Write};
 

@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use tanist_client::{Client, Value};
-use tanist_lab::TIMEOUT;
-use tanist_lab::disk::Disk;
-use tanist_lab::process::Process;
+use tanist_local::TIMEOUT;
+use tanist_local::disk::Disk;
+use tanist_local::process::Process;
 use tanist_types::Rng;
 
 use super::checker::{Findings, check};

@@ -8,8 +8,8 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use tanist_client::{Client, Value, items, text};
-use tanist_lab::clients::events::timed_out;
-use tanist_lab::{Stop, Workers};
+use tanist_local::clients::events::timed_out;
+use tanist_local::{Stop, Workers};
 use tanist_types::Rng;
 
 use super::writes::{Effect, Key, ORDER, Write};

@@ -17,7 +17,7 @@ use std::{fmt, fs, thread};
 
 use anyhow::{Result, ensure};
 use clap::{Args, ValueEnum};
-use tanist_lab::ports;
+use tanist_local::ports;
 use tanist_types::Rng;
 
 use self::checker::Findings;

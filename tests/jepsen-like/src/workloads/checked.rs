@@ -9,7 +9,7 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 use histories::{Findings, Loss, Operation, Workload};
 use serde::Serialize;
-use tanist_lab::clients::checker::Tally;
+use tanist_local::clients::checker::Tally;
 
 use crate::events::{Counts, describe};
 

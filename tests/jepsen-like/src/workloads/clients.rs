@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use histories::{Action, Operation, Outcome, Step, Workload};
 use tanist_client::Client;
-use tanist_lab::clients::finder::{Finder, PrimaryConnector};
-use tanist_lab::{Stop, Workers};
+use tanist_local::clients::finder::{Finder, PrimaryConnector};
+use tanist_local::{Stop, Workers};
 use tanist_types::Rng;
 
 use super::request::{self, ACCOUNTS};

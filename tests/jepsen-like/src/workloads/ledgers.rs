@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use histories::{Action, Loss, Operation, Outcome};
 use tanist_client::{Client, Value, items};
-use tanist_lab::clients::finder::{Finder, PrimaryConnector};
+use tanist_local::clients::finder::{Finder, PrimaryConnector};
 use tanist_types::Rng;
 
 use super::request::{known, numbers, transaction};

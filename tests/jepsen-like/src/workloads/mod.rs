@@ -21,10 +21,10 @@ use histories::{Loss, Operation, Workload};
 use serde::Serialize;
 use tanist_admin::output::to_json;
 use tanist_client::{Client, Value as Reply, items};
-use tanist_lab::clients::events::{EventLog, Listeners};
-use tanist_lab::clients::finder::Finder;
-use tanist_lab::group::temporary::abandon_on_stop;
-use tanist_lab::group::{LocalGroup, content};
+use tanist_local::clients::events::{EventLog, Listeners};
+use tanist_local::clients::finder::Finder;
+use tanist_local::group::temporary::abandon_on_stop;
+use tanist_local::group::{LocalGroup, content};
 use tanist_types::Rng;
 
 pub(crate) use self::checked::Check;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use tanist_client::{Client, Value};
-use tanist_lab::group::Layout;
+use tanist_local::group::Layout;
 use tanist_types::Rng;
 
 use crate::events::{Event, Events};

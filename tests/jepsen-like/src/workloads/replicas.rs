@@ -6,7 +6,7 @@
 
 use anyhow::{Result, bail};
 use tanist_client::{Client, Value};
-use tanist_lab::group::{Layout, LocalGroup};
+use tanist_local::group::{Layout, LocalGroup};
 
 use super::request::numbers;
 use crate::faults::{Observer, RECOVERY_TIMEOUT, login};

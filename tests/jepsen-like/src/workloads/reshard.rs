@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use tanist_admin::cluster::{Listed, Map};
-use tanist_lab::group::{DRILLED_SLOT, Layout, Member};
+use tanist_local::group::{DRILLED_SLOT, Layout, Member};
 use tanist_types::Rng;
 
 use crate::events::{Event, Events};

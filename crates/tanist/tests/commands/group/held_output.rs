@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tanist_client::Client;
-use tanist_lab::process::Signal;
+use tanist_local::process::Signal;
 
 use super::Group;
 

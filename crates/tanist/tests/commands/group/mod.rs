@@ -11,9 +11,9 @@ use std::fs;
 use std::path::PathBuf;
 
 use tanist_client::Client;
-use tanist_lab::group::{GroupSpec, LocalGroup};
-use tanist_lab::process::{Program, Signal};
-use tanist_lab::{Directory, TIMEOUT, ports};
+use tanist_local::group::{GroupSpec, LocalGroup};
+use tanist_local::process::{Program, Signal};
+use tanist_local::{Directory, TIMEOUT, ports};
 use tanist_topology::{Directives, Kind, Topology};
 
 use crate::support::{command as tanist, text};
@@ -132,7 +132,7 @@ impl Group {
 
     #[track_caller]
     fn wait_until(&self, what: &str, condition: impl FnMut() -> bool) {
-        tanist_lab::wait_until(what, condition);
+        tanist_local::wait_until(what, condition);
     }
 
     /// Waits until `i` is the primary of that many nodes, all of which are members if the group uses quorum commit.

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use tanist_lab::process::Signal;
+use tanist_local::process::Signal;
 
 use super::{Group, NEW_HOST, PASSWORD};
 

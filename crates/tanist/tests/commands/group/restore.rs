@@ -220,7 +220,7 @@ fn restore_names_the_group_whose_data_it_replaces() {
         let files = fs::read_dir(group.file(1, "")).unwrap().map(|file| file.unwrap().path());
         files.into_iter().find(|path| path.extension().is_some_and(|end| end == "state")).unwrap()
     };
-    tanist_lab::wait_until("the node has stored a sentinel", || {
+    tanist_local::wait_until("the node has stored a sentinel", || {
         decode_state(&fs::read(state(&group)).unwrap()).is_ok_and(|state| !state.peers.sentinels().is_empty())
     });
     group.stop(1);
@@ -242,10 +242,10 @@ fn node_that_has_crashed_during_its_restore_starts_only_after_another_one() {
     let backup = group.back_up(&[0, 1, 2]);
     let path = group.file(0, &format!("tanist-{}.state", group.port(0)));
     let state = || decode_state(&fs::read(&path).unwrap()).unwrap();
-    tanist_lab::wait_until("the node has stored a sentinel", || !state().peers.sentinels().is_empty());
+    tanist_local::wait_until("the node has stored a sentinel", || !state().peers.sentinels().is_empty());
     SENTINELS.into_iter().chain([1, 2, 0]).for_each(|i| group.kill(i));
     group.restore(0, Some(&backup));
-    tanist_lab::wait_until("the restore is stored", || state().former_members.is_some());
+    tanist_local::wait_until("the restore is stored", || state().former_members.is_some());
     group.kill(0);
     group.spawn(0);
     group.await_log(0, "has ended during a restore");
@@ -254,7 +254,7 @@ fn node_that_has_crashed_during_its_restore_starts_only_after_another_one() {
     assert!(group.run_restore(0, Some(&backup)).status.success());
     fs::remove_file(group.file(0, "dump.rdb")).unwrap();
     group.spawn(0);
-    tanist_lab::wait_until("the node has refused again", || {
+    tanist_local::wait_until("the node has refused again", || {
         fs::read_to_string(group.file(0, "log")).unwrap().matches("has ended during a restore").count() == 2
     });
     assert!(!group.members.wait_member(0).unwrap().success());
