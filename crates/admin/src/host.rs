@@ -37,11 +37,6 @@ pub(crate) fn source_towards(member: &Endpoint) -> Option<IpAddr> {
     Some(socket.local_addr().ok()?.ip())
 }
 
-/// Whether this is a loopback address, also with the `-` of `bind`.
-pub(crate) fn is_loopback(address: &str) -> bool {
-    address.trim_start_matches('-').parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
-}
-
 /// Whether two names or addresses have an address in common.
 pub(crate) fn is_same(a: &str, b: &str) -> bool {
     if a.eq_ignore_ascii_case(b) {
@@ -117,12 +112,6 @@ mod tests {
             assert!([&member.to_string(), &format!("[fd00::4]:{port}"), "fd00::4"].into_iter().all(is_named));
             assert!(!["fd00::4:6380", "fd00::4:26380", "fd00::5"].into_iter().any(is_named));
         }
-    }
-
-    #[test]
-    fn loopback_addresses_of_bind_are_recognized() {
-        assert!(["127.0.0.1", "-::1"].into_iter().all(is_loopback));
-        assert!(!["*", "-::*", "10.0.0.1"].into_iter().any(is_loopback));
     }
 
     #[test]

@@ -19,8 +19,6 @@ pub mod leave;
 pub mod local_node;
 pub mod observe;
 pub mod output;
-pub mod proxy;
-
 pub mod reshard;
 mod sentinel_file;
 pub mod signals;

@@ -12,9 +12,8 @@ use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::durable;
 use tanist_sentinel_core::Config;
 use tanist_text::lossless;
+use tanist_topology::hosts::is_loopback;
 use tanist_topology::{Endpoint, Kind};
-
-use crate::host;
 
 /// The file of the Debian package and the release archive.
 pub(crate) const PATH: &str = "/etc/tanist/sentinel.conf";
@@ -37,7 +36,7 @@ const FOR_CLIENTS: [&str; 10] = [
 
 /// Whether a group is the example in the packages, which monitors the node beside the sentinel.
 pub(crate) fn is_example(group: &Monitored) -> bool {
-    host::is_loopback(&group.primary.address.host)
+    is_loopback(&group.primary.address.host)
 }
 
 pub(crate) struct SentinelFile {
@@ -232,7 +231,7 @@ fn known_replicas(text: &[u8]) -> Vec<Endpoint> {
 /// Returns the group of a line `sentinel monitor`, unless it is the example in the packages.
 fn monitored(line: &Statement) -> Option<String> {
     let [word, name, ip, port, _] = &line.text_args()[..] else { return None };
-    let is_example = host::is_loopback(ip) && port == "6379";
+    let is_example = is_loopback(ip) && port == "6379";
     (line.name == "sentinel" && word == "monitor" && !is_example).then(|| name.clone())
 }
 

@@ -15,6 +15,7 @@ mod directories;
 mod doctor;
 mod drill;
 mod durability;
+mod proxy;
 mod requirements;
 mod restore;
 pub mod roles;

@@ -44,6 +44,11 @@ pub enum Network {
     Namespaces,
 }
 
+/// Whether this is a loopback address, also with the `-` of `bind`.
+pub fn is_loopback(address: &str) -> bool {
+    address.trim_start_matches('-').parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+}
+
 /// Returns the same name for all spellings of a host. [`loopback_addresses`] lists it under that name.
 pub fn canonical(host: &str) -> String {
     let name = host.strip_suffix('.').unwrap_or(host).to_ascii_lowercase();
@@ -103,5 +108,11 @@ mod tests {
             hosts(&["a", "localhost", "127.0.0.3", "b", "::1"]),
             ["127.0.0.2", "127.0.0.1", "127.0.0.3", "127.0.0.4", "127.0.0.5"]
         );
+    }
+
+    #[test]
+    fn loopback_addresses_of_bind_are_recognized() {
+        assert!(["127.0.0.1", "-::1"].into_iter().all(is_loopback));
+        assert!(!["*", "-::*", "10.0.0.1"].into_iter().any(is_loopback));
     }
 }

@@ -63,7 +63,7 @@ impl Group {
     /// Reads the variables for a command that connects to members. The variable of `redis-cli` has the passwords that are not
     /// set otherwise. It must not become the password of a server. Without either, sentinels get the password of the nodes, as
     /// `tanist join` sets it.
-    pub(crate) fn for_client() -> Result<Group> {
+    pub fn for_client() -> Result<Group> {
         Group::read_for_client(&|name| std::env::var(name).ok())
     }
 

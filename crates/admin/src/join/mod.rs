@@ -23,6 +23,7 @@ use anyhow::{Context, Result, bail};
 use clap::Args;
 use tanist_advice::changes::arrival::{self, Origin, Past, Plan};
 use tanist_client::TlsOptions;
+use tanist_topology::hosts::is_loopback;
 use tanist_topology::{Endpoint, Kind, Topology, VALID_NAME, is_valid_name};
 
 use self::login::{Login, Logins};
@@ -270,7 +271,7 @@ fn this_host(topology: &Topology) -> Result<Endpoint> {
             bail!("{} and {} are the same host; list each host once", same.host, node.host);
         }
     }
-    let is_mixed = |node: &&Endpoint| host::is_loopback(&node.host) || node.host == "localhost";
+    let is_mixed = |node: &&Endpoint| is_loopback(&node.host) || node.host == "localhost";
     if let Some(node) = nodes.iter().find(is_mixed).filter(|_| nodes.iter().any(|n| !host::is_local(&n.host)))
     {
         bail!(

@@ -14,6 +14,7 @@ use tanist_client::{Client, fields};
 use tanist_observation::Info;
 use tanist_protocol::MAX_MEMBERS;
 use tanist_protocol::{Address, NodeStatus, Request};
+use tanist_topology::hosts::is_loopback;
 use tanist_topology::{Configuration, DEFAULT_NAME, Endpoint, Kind};
 
 use super::login::{self, Login, Logins};
@@ -62,7 +63,7 @@ pub(super) fn setting(node: &mut Client, name: &str) -> Result<String> {
 
 /// Whether a value of `bind` keeps other hosts out. The command then replaces it.
 pub(super) fn binds_only_loopback(bind: &str) -> bool {
-    bind.split(' ').all(host::is_loopback)
+    bind.split(' ').all(is_loopback)
 }
 
 fn save(node: &mut Client) -> Result<()> {

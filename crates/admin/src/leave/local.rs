@@ -9,6 +9,7 @@ use tanist_client::{Account, Client, Value, sentinels};
 use tanist_observation::Listing;
 use tanist_protocol::Address;
 use tanist_topology::Endpoint;
+use tanist_topology::hosts::is_loopback;
 
 use super::removal::Remaining;
 use crate::host;
@@ -67,7 +68,7 @@ impl Local {
         match run_id {
             Some(id) if *id == self.listed_id => true,
             // Members on loopback addresses can share a host and a port.
-            Some(_) if host::is_loopback(&address.host) => false,
+            Some(_) if is_loopback(&address.host) => false,
             _ => address.port == self.port && host::is_local(&address.host),
         }
     }

@@ -14,11 +14,10 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::time::timeout;
 
-use super::counts::Share;
-use super::dialer::{Dialer, is_loopback};
-use super::reasons::TOO_MANY;
-use super::{Shared, plain, session};
-use crate::output::print_progress;
+use crate::counts::Share;
+use crate::dialer::{Dialer, is_loopback};
+use crate::reasons::TOO_MANY;
+use crate::{Shared, plain, session};
 
 /// Idle time before the first probe of a connection. A lost client is dropped after twice as long.
 const KEEPALIVE: Duration = Duration::from_secs(15);
@@ -26,7 +25,7 @@ const KEEPALIVE: Duration = Duration::from_secs(15);
 const NODE_KEEPALIVE: Duration = Duration::from_secs(6);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(super) async fn serve_tcp(client: TcpStream, shared: Arc<Shared>) -> io::Result<()> {
+pub(crate) async fn serve_tcp(client: TcpStream, shared: Arc<Shared>) -> io::Result<()> {
     let _counted = admit(&client, &shared)?;
     let is_remote = !is_loopback(client.peer_addr()?.ip());
     let entry = is_remote.then_some(client.local_addr()?.ip().to_canonical());
@@ -40,7 +39,7 @@ pub(super) async fn serve_tcp(client: TcpStream, shared: Arc<Shared>) -> io::Res
     serve(client, &Dialer { connector: connector(&shared), entry }, &shared).await
 }
 
-pub(super) async fn serve_unix(client: UnixStream, shared: Arc<Shared>) -> io::Result<()> {
+pub(crate) async fn serve_unix(client: UnixStream, shared: Arc<Shared>) -> io::Result<()> {
     let _counted = admit(&client, &shared)?;
     serve(Stream::Unix(client), &Dialer { connector: connector(&shared), entry: None }, &shared).await
 }
@@ -56,7 +55,7 @@ async fn serve(mut client: Stream, dialer: &Dialer, shared: &Shared) -> io::Resu
 }
 
 /// Serves a client that asks for the primary. Without a host in `announced`, the reply has the one that it has reached.
-pub(super) async fn serve_discovery(
+pub(crate) async fn serve_discovery(
     client: TcpStream,
     mut announced: Address,
     shared: Arc<Shared>,
@@ -87,7 +86,7 @@ fn admit(client: impl AsFd, shared: &Shared) -> io::Result<Share<'_>> {
         return Ok(shared.counts.clients.enter());
     }
     if shared.counts.note_closed(TOO_MANY).is_power_of_two() {
-        print_progress(format_args!(
+        shared.follower.log(format_args!(
             "refused a client. For more than {} clients, raise `ulimit -n`",
             shared.capacity
         ));
@@ -104,7 +103,7 @@ async fn accept(client: TcpStream, shared: &Shared) -> io::Result<Stream> {
     Ok(client)
 }
 
-pub(super) fn connector(shared: &Shared) -> Connector {
+pub(crate) fn connector(shared: &Shared) -> Connector {
     Connector { tls: shared.encryption.clone(), keepalive: NODE_KEEPALIVE, source: None }
 }
 

@@ -1,5 +1,6 @@
 //! Asks all sentinels of the route at once, each in a thread of its own, so that a lost one delays nothing.
 
+use std::fmt::Display;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread::{self, Thread};
@@ -12,15 +13,11 @@ use tanist_observation::{Listing, Monitored};
 use tanist_protocol::Address;
 use tanist_proxy_core::{Route, SentinelId, View};
 use tanist_runtime::clock::Clock;
-use tanist_topology::{DEFAULT_NAME, Endpoint, Kind};
+use tanist_topology::{DEFAULT_NAME, Endpoint, hosts};
 use tanist_types::Mono;
 use tokio::sync::watch;
 
-use super::{RETRY, reasons};
-use crate::environment::Group;
-use crate::host;
-use crate::output::print_progress;
-use crate::target::Target;
+use crate::{Log, RETRY, reasons};
 
 /// Maximum time between two requests to a sentinel.
 const POLL: Duration = Duration::from_millis(50);
@@ -33,37 +30,52 @@ const LISTEN_RETRY: Duration = Duration::from_secs(1);
 /// A subscription without events is renewed after this time, because its host may have been lost.
 const LISTEN_TIMEOUT: Duration = Duration::from_secs(300);
 
+/// The sentinels that name the primary.
+#[derive(Debug)]
+pub struct Sentinels {
+    /// Their addresses as `HOST:PORT`. The proxy finds the others of their group.
+    pub addresses: Vec<String>,
+    /// The name of the group, if it is known.
+    pub name: Option<String>,
+    /// The login on them.
+    pub account: Account,
+    /// Reads their password again, whose file may have changed since the start.
+    pub current_password: fn() -> Option<String>,
+}
+
 /// What the threads and the connections share.
-pub(super) struct Follower {
-    pub(super) route: watch::Sender<Route>,
+pub(crate) struct Follower {
+    pub(crate) route: watch::Sender<Route>,
     /// The primary of the route. Open connections watch this, because the route changes with each reply.
-    pub(super) primary: watch::Sender<Option<Address>>,
-    pub(super) clock: Clock,
+    pub(crate) primary: watch::Sender<Option<Address>>,
+    pub(crate) clock: Clock,
     /// The name of the group: the given one, or the one that a sentinel has listed.
     name: OnceLock<String>,
-    account: Account,
-    /// Number of the sentinels that the operator has named.
-    given: usize,
+    /// The sentinels that the operator has named.
+    given: Sentinels,
+    log: Log,
     /// The thread that asks each sentinel. It ends when the route has dropped that.
     threads: Mutex<Vec<(Address, Thread)>>,
 }
 
 impl Follower {
-    pub(super) fn start(target: &Target) -> Result<Arc<Follower>> {
-        let sentinels = target.addresses(Kind::Sentinel).map(|address| Endpoint::parse(address, 0));
-        let sentinels = sentinels.collect::<Result<Vec<_>>>()?;
-        let name = target.name.clone().or(target.preferred_name.clone());
+    pub(crate) fn start(given: Sentinels, log: Log) -> Result<Arc<Follower>> {
+        let sentinels = given.addresses.iter().map(|text| Endpoint::parse(text, 0).map(address));
         let follower = Arc::new(Follower {
-            route: watch::Sender::new(Route::new(sentinels.iter().cloned().map(address))),
+            route: watch::Sender::new(Route::new(sentinels.collect::<Result<Vec<_>>>()?)),
             primary: watch::Sender::new(None),
             clock: Clock::start(),
-            name: name.map_or_else(OnceLock::new, OnceLock::from),
-            account: target.sentinel_account.clone(),
-            given: sentinels.len(),
+            name: given.name.clone().map_or_else(OnceLock::new, OnceLock::from),
+            given,
+            log,
             threads: Mutex::default(),
         });
         follower.start_threads();
         Ok(follower)
+    }
+
+    pub(crate) fn log(&self, message: impl Display) {
+        (self.log)(&message);
     }
 
     /// Starts the threads for the sentinels of the route that have none.
@@ -89,21 +101,21 @@ impl Follower {
     }
 
     /// Returns the name of the group, once a sentinel has reported on it. Without a primary, its clients wait in the proxy.
-    pub(super) fn served_group(&self) -> Option<&str> {
+    pub(crate) fn served_group(&self) -> Option<&str> {
         self.route.borrow().has_views().then(|| self.name.get().map_or(DEFAULT_NAME, String::as_str))
     }
 
-    pub(super) fn sentinels(&self) -> usize {
-        self.given.max(self.route.borrow().replying(self.clock.mono()))
+    pub(crate) fn sentinels(&self) -> usize {
+        self.given.addresses.len().max(self.route.borrow().replying(self.clock.mono()))
     }
 
     /// Requests new views, because a client waits for them.
-    pub(super) fn refresh(&self) {
+    pub(crate) fn refresh(&self) {
         self.threads().iter().for_each(|(_, thread)| thread.unpark());
     }
 
     /// Records an event of a connection, without a wakeup of the clients that wait.
-    pub(super) fn record(&self, event: impl FnOnce(&mut Route)) {
+    pub(crate) fn record(&self, event: impl FnOnce(&mut Route)) {
         self.route.send_if_modified(|route| {
             event(route);
             false
@@ -132,7 +144,7 @@ impl Follower {
                 None => format!("{error:#}"),
             };
             if failure != reported {
-                print_progress(format_args!("sentinel {sentinel}: {failure}"));
+                self.log(format_args!("sentinel {sentinel}: {failure}"));
             }
             reported = failure;
             thread::sleep(RETRY);
@@ -140,14 +152,13 @@ impl Follower {
     }
 
     fn connect(&self, sentinel: &Endpoint) -> Result<Client> {
+        let Sentinels { account, current_password, .. } = &self.given;
         let mut client = sentinel.login(None)?;
-        sentinels::log_in(&mut client, &self.account).or_else(|error| {
-            // The file with the password may have changed since the start.
-            let now = Group::for_client().ok().and_then(|group| group.sentinel_password);
-            let Some(now) = now.filter(|now| Some(now) != self.account.password.as_ref()) else {
+        sentinels::log_in(&mut client, account).or_else(|error| {
+            let Some(now) = current_password().filter(|now| Some(now) != account.password.as_ref()) else {
                 return Err(error);
             };
-            sentinels::log_in(&mut client, &Account { password: Some(now), ..self.account.clone() })
+            sentinels::log_in(&mut client, &Account { password: Some(now), ..account.clone() })
         })?;
         Ok(client)
     }
@@ -176,7 +187,7 @@ impl Follower {
                 name = self.choose_name(&mut client)?;
             }
             if may_describe && list_at.is_some_and(|at| at <= asked_at) {
-                let listed = list_others(&mut client, &name)?;
+                let listed = list_others(&mut client, &name, self.log)?;
                 (list_at, others) =
                     (listed.as_ref().map(|_| asked_at + LIST_POLL), listed.unwrap_or_default());
             }
@@ -200,7 +211,7 @@ impl Follower {
         let is_example = name == DEFAULT_NAME
             && groups
                 .iter()
-                .any(|group| group.name == name && host::is_loopback(&group.primary.address.host));
+                .any(|group| group.name == name && hosts::is_loopback(&group.primary.address.host));
         Ok(if is_example { name } else { self.name.get_or_init(|| name).clone() })
     }
 
@@ -211,9 +222,9 @@ impl Follower {
                 self.primary.send_replace(route.primary().cloned());
                 match route.primary() {
                     Some(Address { host, port }) => {
-                        print_progress(format_args!("the primary is {}", Endpoint::new(host, *port)))
+                        self.log(format_args!("the primary is {}", Endpoint::new(host, *port)))
                     }
-                    None => print_progress("the sentinels do not know the primary"),
+                    None => self.log("the sentinels do not know the primary"),
                 }
             }
         });
@@ -226,10 +237,10 @@ fn address(Endpoint { host, port }: Endpoint) -> Address {
 }
 
 /// Requests the other sentinels of a group. Returns `None` if the user lacks `SENTINEL SENTINELS`.
-fn list_others(client: &mut Client, name: &str) -> Result<Option<Vec<(SentinelId, Address)>>> {
+fn list_others(client: &mut Client, name: &str, log: Log) -> Result<Option<Vec<(SentinelId, Address)>>> {
     let reply = client.call(&["SENTINEL", "SENTINELS", name])?;
     if reply.as_error().is_some_and(|error| error.starts_with(b"NOPERM")) {
-        print_progress("the proxy cannot learn of new sentinels, because its user lacks +sentinel|sentinels");
+        log(&"the proxy cannot learn of new sentinels, because its user lacks +sentinel|sentinels");
         return Ok(None);
     }
     let listed = items(&reply).iter().filter_map(|item| Listing::read(&fields(item)).ok());

@@ -7,11 +7,11 @@ use tanist_proxy_core::End;
 
 /// Why the proxy closes a connection.
 #[derive(Clone, Copy)]
-pub(super) struct Reason {
+pub(crate) struct Reason {
     /// The label in the metrics.
-    pub(super) label: &'static str,
+    pub(crate) label: &'static str,
     /// Continues "closed a connection because".
-    pub(super) cause: &'static str,
+    pub(crate) cause: &'static str,
 }
 
 const NO_PRIMARY: Reason = Reason {
@@ -22,18 +22,18 @@ const FATAL_REQUEST: Reason = Reason {
     label: "fatal_request",
     cause: "its request has stalled or crashed a primary, and must not reach the next one. Look for a slow script or command",
 };
-pub(super) const TOO_MANY: Reason =
+pub(crate) const TOO_MANY: Reason =
     Reason { label: "too_many_clients", cause: "the limit of open files allows no further client" };
 
 /// Returns all reasons.
-pub(super) fn all() -> impl Iterator<Item = Reason> {
+pub(crate) fn all() -> impl Iterator<Item = Reason> {
     use Rejection::{Closed, LostState, LostWrites, UnknownOutcome, Unsupported};
     let rejections = [Unsupported, LostWrites, UnknownOutcome, LostState, Closed].map(of_rejection);
     rejections.into_iter().chain([NO_PRIMARY, FATAL_REQUEST, TOO_MANY])
 }
 
 /// Returns the reason for the end of a session, unless that is its normal end.
-pub(super) fn of_end(end: End) -> Option<Reason> {
+pub(crate) fn of_end(end: End) -> Option<Reason> {
     match end {
         End::Finished | End::NeedsPlain => None,
         End::NoPrimary => Some(NO_PRIMARY),
@@ -63,7 +63,7 @@ fn of_rejection(why: Rejection) -> Reason {
 }
 
 /// Describes the failure of a connection to a node or a sentinel.
-pub(super) fn of_failure(error: &io::Error) -> String {
+pub(crate) fn of_failure(error: &io::Error) -> String {
     match error.kind() {
         // An expired timeout of a socket has this kind.
         ErrorKind::WouldBlock | ErrorKind::TimedOut => {

@@ -8,15 +8,15 @@ use tanist_runtime::stream::{Connector, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::lookup_host;
 
-pub(super) struct Dialer {
-    pub(super) connector: Connector,
+pub(crate) struct Dialer {
+    pub(crate) connector: Connector,
     /// For a client on another host, the address at which it has reached the proxy.
-    pub(super) entry: Option<IpAddr>,
+    pub(crate) entry: Option<IpAddr>,
 }
 
 impl Dialer {
     /// Connects to a node. That trusts a loopback address, as in protected mode, so the connection of a remote client comes from `entry`.
-    pub(super) async fn open(&self, node: &Address) -> io::Result<Stream> {
+    pub(crate) async fn open(&self, node: &Address) -> io::Result<Stream> {
         let (connector, host, port) = (&self.connector, node.host.as_str(), node.port);
         let Some(entry) = self.entry else { return connector.connect(host, port).await };
         let local: Vec<IpAddr> =
@@ -32,7 +32,7 @@ impl Dialer {
     }
 }
 
-pub(super) fn is_loopback(ip: IpAddr) -> bool {
+pub(crate) fn is_loopback(ip: IpAddr) -> bool {
     ip.to_canonical().is_loopback() || ip.is_unspecified()
 }
 

@@ -11,9 +11,9 @@ use tokio::io::{AsyncWriteExt, copy, split};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::dialer::Dialer;
-use super::follower::Follower;
-use super::{RETRY, Shared, close};
+use crate::dialer::Dialer;
+use crate::follower::Follower;
+use crate::{RETRY, Shared, close};
 
 /// How long a new connection waits for a primary.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -23,7 +23,7 @@ const FAILOVER_TIMEOUT: Duration = Duration::from_secs(3);
 const EAGER_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Serves a client until it or the primary closes the connection, or the primary changes. `first` is what was read of it already.
-pub(super) async fn serve(
+pub(crate) async fn serve(
     mut client: Stream,
     first: Vec<u8>,
     dialer: &Dialer,

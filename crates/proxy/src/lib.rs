@@ -4,6 +4,8 @@
 //! client uses TLS with the node itself, or that keeps no sessions, the task only copies bytes (`plain`). The proxy has
 //! two `links` of its own to the primary.
 
+#![forbid(unsafe_code)]
+
 mod clients;
 mod counts;
 mod dialer;
@@ -15,6 +17,7 @@ mod reasons;
 mod session;
 
 use std::convert::Infallible;
+use std::fmt::Display;
 use std::io;
 use std::os::unix::fs::FileTypeExt;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -29,18 +32,17 @@ use tanist_runtime::http::{self, Page};
 use tanist_runtime::signals::Signals;
 use tanist_runtime::stream::Stream;
 use tanist_runtime::{listen, tls};
-use tanist_topology::{Endpoint, Kind};
+use tanist_topology::Endpoint;
 use tokio::io::{AsyncWriteExt, copy, sink};
 use tokio::net::{TcpListener, TcpSocket, UnixListener};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use crate::output::print_progress;
-use crate::target::{Directories, Fallback, Shape, Target};
 use counts::Counts;
 use follower::Follower;
+pub use follower::Sentinels;
 use links::Links;
-pub use options::Proxy;
+pub use options::Options;
 
 /// The limit of open files is raised for this many clients.
 const MIN_CLIENTS: u32 = 10_000;
@@ -52,6 +54,9 @@ const RETRY: Duration = Duration::from_millis(50);
 const LINGER_TIMEOUT: Duration = Duration::from_secs(2);
 /// For how long running commands may delay the exit.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Prints a log message.
+pub type Log = fn(&dyn Display);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
@@ -78,24 +83,13 @@ struct Shared {
     failure: Mutex<String>,
 }
 
-impl Proxy {
-    /// Runs until the process ends.
-    pub fn execute(&self, directories: &dyn Directories) -> Result<()> {
-        let mut target = self.target.find(Fallback::Service, directories)?;
-        ensure!(
-            target.shape != Shape::Cluster,
-            "a cluster has no single primary; its clients must support clusters"
-        );
-        if target.shape == Shape::Unknown {
-            let mut group = target.group()?;
-            target.members =
-                group.sentinels()?.into_iter().map(|address| (Kind::Sentinel, address)).collect();
-            target.name = Some(group.name);
-        }
+impl Options {
+    /// Runs the proxy until the process ends.
+    pub fn run(&self, sentinels: Sentinels, log: Log) -> Result<()> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         runtime.block_on(async {
             let mut signals = Signals::listen()?;
-            let shared = self.serve(&target, &mut signals).await?;
+            let shared = self.serve(sentinels, log, &mut signals).await?;
             shared.phase.send_replace(Phase::Draining);
             let began = Instant::now();
             while shared.counts.sessions.get() + shared.counts.plain.get() > 0
@@ -108,7 +102,7 @@ impl Proxy {
     }
 
     /// Accepts clients until a signal arrives.
-    async fn serve(&self, target: &Target, signals: &mut Signals) -> Result<Arc<Shared>> {
+    async fn serve(&self, sentinels: Sentinels, log: Log, signals: &mut Signals) -> Result<Arc<Shared>> {
         let encryption = tanist_client::tls().filter(|_| self.encrypt);
         ensure!(
             encryption.is_some() == self.encrypt,
@@ -118,8 +112,8 @@ impl Proxy {
         certificate
             .set(tls::load(&config).context("cannot use --server-cert, --server-key or --client-cacert")?);
         if certificate.get().is_some() && tanist_client::tls().is_some() && !self.encrypt {
-            print_progress(
-                "warning: only the connections to the primary are plain text. If the nodes use TLS, add --encrypt",
+            log(
+                &"warning: only the connections to the primary are plain text. If the nodes use TLS, add --encrypt",
             );
         }
         let capacity = capacity();
@@ -133,10 +127,10 @@ impl Proxy {
             None => Endpoint::new("", own.port()),
         };
         let unix = self.unixsocket.as_ref().map(|_| listen_on_socket(&config)).transpose()?;
-        print_progress(format_args!("listening on {own}"));
+        log(&format_args!("listening on {own}"));
 
         let shared = Arc::new(Shared {
-            follower: Follower::start(target)?,
+            follower: Follower::start(sentinels, log)?,
             links: Links::default(),
             counts: Counts::default(),
             capacity,
@@ -153,9 +147,9 @@ impl Proxy {
         let (announced, linked) = (Address { host, port }, Arc::clone(&shared));
         tokio::spawn(async move { links::run(&linked).await });
         tokio::select! {
-            _ = accept_all(Some(tcp), async |port| Ok(clients::serve_tcp(port.accept().await?.0, shared.clone()))) => {}
-            _ = accept_all(unix, async |socket| Ok(clients::serve_unix(socket.accept().await?.0, shared.clone()))) => {}
-            _ = accept_all(discovery, async |port| {
+            _ = accept_all(Some(tcp), log, async |port| Ok(clients::serve_tcp(port.accept().await?.0, shared.clone()))) => {}
+            _ = accept_all(unix, log, async |socket| Ok(clients::serve_unix(socket.accept().await?.0, shared.clone()))) => {}
+            _ = accept_all(discovery, log, async |port| {
                 Ok(clients::serve_discovery(port.accept().await?.0, announced.clone(), shared.clone()))
             }) => {}
             _ = follow_certificate(&config, &shared.certificate) => {}
@@ -187,7 +181,7 @@ impl Shared {
             && *last != reasons::of_failure(error)
         {
             *last = reasons::of_failure(error);
-            print_progress(format_args!("a connection to the primary has failed: {last}"));
+            self.follower.log(format_args!("a connection to the primary has failed: {last}"));
         }
     }
 
@@ -233,7 +227,11 @@ fn listen_on_socket(config: &ServerConfig) -> Result<UnixListener> {
 }
 
 /// Spawns a task for each client of a listener.
-async fn accept_all<L, T>(listener: Option<L>, accept: impl AsyncFn(&L) -> io::Result<T>) -> Infallible
+async fn accept_all<L, T>(
+    listener: Option<L>,
+    log: Log,
+    accept: impl AsyncFn(&L) -> io::Result<T>,
+) -> Infallible
 where
     T: Future<Output = io::Result<()>> + Send + 'static,
 {
@@ -242,7 +240,7 @@ where
     loop {
         let Err(error) = accept(&listener).await.map(tokio::spawn) else { continue };
         if last_failure.replace(error.kind()) != Some(error.kind()) {
-            print_progress(format_args!("cannot accept a client: {error}"));
+            log(&format_args!("cannot accept a client: {error}"));
         }
         sleep(RETRY).await;
     }

@@ -6,41 +6,41 @@ use std::sync::{Mutex, PoisonError};
 
 use tanist_metrics::ProxyCounts;
 
-use super::reasons::{self, Reason};
+use crate::reasons::{self, Reason};
 
 /// A number that the thread for metrics can read.
 #[derive(Default)]
-pub(super) struct Count(AtomicUsize);
+pub(crate) struct Count(AtomicUsize);
 
 impl Count {
-    pub(super) fn get(&self) -> usize {
+    pub(crate) fn get(&self) -> usize {
         self.0.load(Relaxed)
     }
 
-    pub(super) fn increment(&self) {
+    pub(crate) fn increment(&self) {
         self.add(1);
     }
 
     /// Returns the new number.
-    pub(super) fn add(&self, more: usize) -> usize {
+    pub(crate) fn add(&self, more: usize) -> usize {
         self.0.fetch_add(more, Relaxed) + more
     }
 
     /// Adds one until the result is dropped.
-    pub(super) fn enter(&self) -> Share<'_> {
+    pub(crate) fn enter(&self) -> Share<'_> {
         self.increment();
         Share { of: self, value: 1 }
     }
 }
 
 /// One connection's part of a count.
-pub(super) struct Share<'a> {
+pub(crate) struct Share<'a> {
     of: &'a Count,
     value: usize,
 }
 
 impl Share<'_> {
-    pub(super) fn set(&mut self, value: usize) {
+    pub(crate) fn set(&mut self, value: usize) {
         if value != self.value {
             self.of.0.fetch_add(value.wrapping_sub(self.value), Relaxed);
         }
@@ -56,24 +56,24 @@ impl Drop for Share<'_> {
 
 /// See [`ProxyCounts`].
 #[derive(Default)]
-pub(super) struct Counts {
-    pub(super) clients: Count,
+pub(crate) struct Counts {
+    pub(crate) clients: Count,
     /// All sessions until their sockets are closed, and those of them that a primary serves.
-    pub(super) sessions: Count,
-    pub(super) served: Count,
-    pub(super) plain: Count,
-    pub(super) held: Count,
-    pub(super) buffered: Count,
+    pub(crate) sessions: Count,
+    pub(crate) served: Count,
+    pub(crate) plain: Count,
+    pub(crate) held: Count,
+    pub(crate) buffered: Count,
     /// The sessions that buffer more than a little.
-    pub(super) large: Count,
-    pub(super) resumed: Count,
-    pub(super) abandoned: Count,
+    pub(crate) large: Count,
+    pub(crate) resumed: Count,
+    pub(crate) abandoned: Count,
     closed: Mutex<BTreeMap<&'static str, usize>>,
 }
 
 impl Counts {
     /// Counts a session that cannot continue. Returns how many have had this reason.
-    pub(super) fn note_closed(&self, reason: Reason) -> usize {
+    pub(crate) fn note_closed(&self, reason: Reason) -> usize {
         *self
             .closed
             .lock()
@@ -83,7 +83,7 @@ impl Counts {
             .or_insert(1)
     }
 
-    pub(super) fn read(&self, has_primary: bool, sentinels: usize) -> ProxyCounts {
+    pub(crate) fn read(&self, has_primary: bool, sentinels: usize) -> ProxyCounts {
         // An alert on an increase misses a series that begins with 1.
         let mut closed: BTreeMap<&str, usize> = reasons::all().map(|reason| (reason.label, 0)).collect();
         closed.extend(self.closed.lock().unwrap_or_else(PoisonError::into_inner).iter());

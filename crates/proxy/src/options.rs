@@ -7,41 +7,36 @@ use clap::Args;
 use tanist_config::ServerConfig;
 use tanist_config::choice::TlsAuthClients;
 
-use crate::target::TargetOptions;
-
 /// Seconds between two checks for a renewed certificate.
 const RELOAD_SECONDS: u32 = 10;
 
-/// Give applications one address, and keep their connections through failovers
-///
-/// Without a target, the sentinels are taken from TANIST_SENTINELS, or the one on this host is asked.
-/// TANIST_SENTINEL_PASSWORD is their password, if clients need one.
+/// The ports of the proxy, and how it connects clients to the primary.
 #[derive(Args, Debug)]
-pub struct Proxy {
+pub struct Options {
     /// Port to listen on
     #[arg(long, default_value_t = 6380)]
-    pub(super) port: u16,
+    pub(crate) port: u16,
     /// Address to listen on
     #[arg(long, default_value_t = Ipv4Addr::UNSPECIFIED.into())]
-    pub(super) bind: IpAddr,
+    pub(crate) bind: IpAddr,
     /// Also listen on this Unix socket
     #[arg(long, value_name = "FILE")]
-    pub(super) unixsocket: Option<String>,
+    pub(crate) unixsocket: Option<String>,
     /// Permissions of that socket, such as 660 [default: by the umask]
     #[arg(long, value_name = "MODE", requires = "unixsocket", value_parser = octal)]
     unixsocketperm: Option<u32>,
     /// Port on which clients that are configured for sentinels get the address of this proxy
     #[arg(long, value_name = "PORT")]
-    pub(super) sentinel_port: Option<u16>,
+    pub(crate) sentinel_port: Option<u16>,
     /// The address that they get, as HOST or HOST:PORT [default: the host that they have reached]
     #[arg(long, value_name = "ADDRESS", requires = "sentinel_port")]
-    pub(super) announce: Option<String>,
+    pub(crate) announce: Option<String>,
     /// Port for /metrics and /health over HTTP
     #[arg(long, value_name = "PORT")]
-    pub(super) metrics_port: Option<u16>,
+    pub(crate) metrics_port: Option<u16>,
     /// Only copy bytes: nodes log no replies, and a failover closes the connections
     #[arg(long)]
-    pub(super) no_sessions: bool,
+    pub(crate) no_sessions: bool,
     /// Require TLS of clients, with this certificate. Without it, their TLS is passed through, and a failover closes it
     #[arg(long, value_name = "FILE", requires = "server_key")]
     server_cert: Option<String>,
@@ -53,14 +48,12 @@ pub struct Proxy {
     client_cacert: Option<String>,
     /// Connect to the primary with TLS. Clients then need no certificate: use it with --bind 127.0.0.1 or --client-cacert
     #[arg(long)]
-    pub(super) encrypt: bool,
-    #[command(flatten)]
-    pub(super) target: TargetOptions,
+    pub(crate) encrypt: bool,
 }
 
-impl Proxy {
+impl Options {
     /// Returns the options for the Unix socket and for TLS as the directives of a server.
-    pub(super) fn as_server(&self) -> ServerConfig {
+    pub(crate) fn as_server(&self) -> ServerConfig {
         ServerConfig {
             unixsocket: self.unixsocket.clone().unwrap_or_default(),
             unixsocketperm: self.unixsocketperm.unwrap_or_default(),

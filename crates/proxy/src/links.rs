@@ -14,10 +14,10 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use super::Shared;
-use super::clients::connector;
-use super::counts::Count;
-use super::session::{DIAL_TIMEOUT, MAX_PAUSE, MIN_PAUSE, replacement};
+use crate::Shared;
+use crate::clients::connector;
+use crate::counts::Count;
+use crate::session::{DIAL_TIMEOUT, MAX_PAUSE, MIN_PAUSE, replacement};
 
 /// A confirmation for which no write waits is sent together with those of this time.
 const BATCH_TIME: Duration = Duration::from_millis(10);
@@ -28,7 +28,7 @@ const MAX_BATCH: usize = 1000;
 
 /// What the sessions share with these connections.
 #[derive(Default)]
-pub(super) struct Links {
+pub(crate) struct Links {
     suspects: Mutex<Suspects>,
     queue: Mutex<Vec<Confirm>>,
     has_queued: Notify,
@@ -38,7 +38,7 @@ pub(super) struct Links {
 }
 
 impl Links {
-    pub(super) fn suspects(&self) -> MutexGuard<'_, Suspects> {
+    pub(crate) fn suspects(&self) -> MutexGuard<'_, Suspects> {
         self.suspects.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -46,12 +46,12 @@ impl Links {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn can_confirm(&self) -> bool {
+    pub(crate) fn can_confirm(&self) -> bool {
         self.open.get() > 0
     }
 
     /// Queues a confirmation. It is sent at once if a write awaits it.
-    pub(super) fn confirm(&self, confirmation: Confirm, is_awaited: bool) {
+    pub(crate) fn confirm(&self, confirmation: Confirm, is_awaited: bool) {
         let mut queue = self.queue();
         if is_awaited || queue.len() < MAX_QUEUED {
             queue.push(confirmation);
@@ -73,7 +73,7 @@ impl Links {
 }
 
 /// Keeps both connections to whichever node is the primary.
-pub(super) async fn run(shared: &Shared) -> Infallible {
+pub(crate) async fn run(shared: &Shared) -> Infallible {
     let mut primary = shared.follower.primary.subscribe();
     loop {
         let address = primary.borrow_and_update().clone();

@@ -16,19 +16,18 @@ use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::sync::watch;
 use tokio::time::{Sleep, sleep, timeout};
 
-use super::counts::Share;
-use super::dialer::Dialer;
-use super::{Shared, close, reasons};
-use crate::output::print_progress;
+use crate::counts::Share;
+use crate::dialer::Dialer;
+use crate::{Shared, close, reasons};
 
 /// With so many bytes in all sessions, those with more than [`SMALL`] and than their equal share stop keeping what is on its way.
 const MAX_BUFFERED: usize = 64 << 20;
 const SMALL: usize = 16 << 10;
 /// The pause between two attempts grows by a tenth, within these limits. A new primary ends it.
-pub(super) const MIN_PAUSE: Duration = Duration::from_millis(3);
-pub(super) const MAX_PAUSE: Duration = Duration::from_millis(500);
+pub(crate) const MIN_PAUSE: Duration = Duration::from_millis(3);
+pub(crate) const MAX_PAUSE: Duration = Duration::from_millis(500);
 /// Time for one attempt to connect. The kernel would repeat it ever more rarely.
-pub(super) const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
 
 thread_local! {
     /// All connections read into one buffer, so that an idle one needs none.
@@ -59,7 +58,7 @@ struct Relay<'a> {
 }
 
 /// Serves a client until its session ends. If the primary keeps no sessions, returns the bytes that were read of the client.
-pub(super) async fn serve(
+pub(crate) async fn serve(
     client: &mut Stream,
     dialer: &Dialer,
     shared: &Shared,
@@ -84,12 +83,12 @@ pub(super) async fn serve(
 impl Relay<'_> {
     /// Reports the end of the session to the primary and to the operator. Of many equal messages, only a few are printed.
     fn report(&self, end: End) {
-        let Shared { counts, links, .. } = self.shared;
+        let Shared { counts, follower, links, .. } = self.shared;
         self.session.last_confirmation().into_iter().for_each(|last| links.confirm(last, false));
         if let Some((reason, count)) = reasons::of_end(end).map(|reason| (reason, counts.note_closed(reason)))
             && count.is_power_of_two()
         {
-            print_progress(format_args!(
+            follower.log(format_args!(
                 "closed a connection because {} ({}, {count} so far)",
                 reason.cause, reason.label
             ));
@@ -97,7 +96,7 @@ impl Relay<'_> {
         let abandoned = self.session.abandoned_replies();
         let total = counts.abandoned.add(abandoned);
         if total.checked_ilog2() != (total - abandoned).checked_ilog2() {
-            print_progress(format_args!(
+            follower.log(format_args!(
                 "a client has left before the replies to {abandoned} of its commands, which have run ({total} so far). An element \
                  that they have popped is lost; set the timeout of its library above the time of a failover"
             ));
@@ -287,7 +286,7 @@ impl Relay<'_> {
 }
 
 /// Returns when the sentinels name another primary. While they name none, a session stays with a node that serves it.
-pub(super) async fn replacement(primary: &mut watch::Receiver<Option<Address>>, current: Option<&Address>) {
+pub(crate) async fn replacement(primary: &mut watch::Receiver<Option<Address>>, current: Option<&Address>) {
     drop(primary.wait_for(|named| named.is_some() && named.as_ref() != current).await);
 }
 
