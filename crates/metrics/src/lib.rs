@@ -6,28 +6,25 @@
 #![forbid(unsafe_code)]
 
 mod backup;
-mod failover;
 mod info;
 mod names;
 mod node;
 mod proxy;
-mod quorum;
 mod sentinel;
 pub mod status;
 mod text;
 
 pub use backup::{BackupCounts, backup};
-pub use failover::{FailoverInfo, PastFailover, Step};
 pub use node::{Config, SlowLog, node};
 pub use proxy::{ProxyCounts, proxy};
-pub use quorum::{QuorumMember, QuorumStatus};
-pub use sentinel::{Failovers, Group, sentinel};
+pub use sentinel::sentinel;
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use std::collections::BTreeSet;
     use std::time::Duration;
+    use tanist_protocol::report::{Failovers, GroupMetrics};
 
     /// The names of metrics in a text: words with one of our prefixes.
     fn names(text: &str) -> BTreeSet<&str> {
@@ -51,7 +48,7 @@ mod tests {
         let config = Config { databases: 1, ..Config::default() };
         let (counts, steps) = (vec![("a", "b", 1)], vec![("a", Duration::ZERO)]);
         let failovers = Failovers { counts, steps, ..Failovers::default() };
-        let group = Group { candidate: Some(String::new()), failovers, ..Group::default() };
+        let group = GroupMetrics { candidate: Some(String::new()), failovers, ..GroupMetrics::default() };
         let all = replica + &node(&info, config, SlowLog::default()) + &sentinel(&info, &[group]);
         let all =
             all + &backup(&BackupCounts { last_gap_age: Some(Duration::ZERO), ..BackupCounts::default() });

@@ -1,64 +1,15 @@
 //! The metrics of a sentinel.
 
-use crate::PastFailover;
 use crate::info::{common, number};
 use crate::text::{Text, counter, gauge};
 use std::collections::HashMap;
-use std::time::Duration;
+use tanist_protocol::report::GroupMetrics;
 
-/// A group as a sentinel sees it.
-#[derive(Clone, PartialEq, Debug, Default)]
-#[allow(missing_docs)]
-pub struct Group {
-    pub name: String,
-    /// Address of the primary.
-    pub address: String,
-    /// `ok`, `sdown` or `odown`.
-    pub status: &'static str,
-    /// Number of known replicas, and of those that can be reached.
-    pub replicas: usize,
-    pub ok_replicas: usize,
-    /// Number of sentinels, this one included, and of those that can be reached.
-    pub sentinels: usize,
-    pub ok_sentinels: usize,
-    /// Whether enough sentinels can be reached for a failover.
-    pub can_elect: bool,
-    pub quorum: u32,
-    pub failover_timeout: Duration,
-    pub parallel_syncs: u32,
-    pub down_after: Duration,
-    pub config_epoch: u64,
-    /// Time since the last valid reply of the primary.
-    pub last_reply: Duration,
-    /// The replica that a planned failover would promote.
-    pub candidate: Option<String>,
-    pub failovers: Failovers,
-}
-
-/// The failovers that this sentinel has led.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Failovers {
-    /// Number of failovers for each reason and result.
-    pub counts: Vec<(&'static str, &'static str, u64)>,
-    /// Duration of each step of the last one that succeeded.
-    pub steps: Vec<(&'static str, Duration)>,
-    /// The last ones, oldest first.
-    pub recent: Vec<PastFailover>,
-}
-
-impl Failovers {
-    /// Adds a record to the recent ones.
-    pub fn add(&mut self, record: PastFailover) {
-        self.recent.push(record);
-        PastFailover::trim(&mut self.recent);
-    }
-}
-
-type Value = fn(&Group) -> f64;
+type Value = fn(&GroupMetrics) -> f64;
 
 /// Returns the metrics for a sentinel's reply to `INFO`, and for its groups.
 #[must_use]
-pub fn sentinel(info: &str, groups: &[Group]) -> String {
+pub fn sentinel(info: &str, groups: &[GroupMetrics]) -> String {
     let fields: HashMap<&str, &str> = tanist_protocol::info::fields(info).collect();
     let mut text = Text::default();
     common(&fields, &mut text);
@@ -146,10 +97,12 @@ pub fn sentinel(info: &str, groups: &[Group]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::time::Duration;
+    use tanist_protocol::report::Failovers;
 
     #[test]
     fn groups_become_metrics() {
-        let group = Group {
+        let group = GroupMetrics {
             name: "a\"b".to_owned(),
             address: "10.0.0.1:6379".to_owned(),
             status: "sdown",
@@ -160,9 +113,9 @@ mod tests {
                 steps: vec![("election", Duration::from_millis(3))],
                 recent: Vec::new(),
             },
-            ..Group::default()
+            ..GroupMetrics::default()
         };
-        let other = Group { name: "other".to_owned(), ..group.clone() };
+        let other = GroupMetrics { name: "other".to_owned(), ..group.clone() };
         let text = sentinel("sentinel_masters:2\r\nsentinel_total_tilt:4\r\n", &[group, other]);
         for line in [
             "redis_sentinel_masters 2",

@@ -1,97 +1,19 @@
 //! The status page: a group's nodes, its sentinels and its last failovers.
 
 use crate::node::part;
-use crate::{FailoverInfo, PastFailover, QuorumStatus};
-use serde::Serialize;
 use std::collections::HashMap;
 use tanist_protocol::info::{self, is_replica};
+use tanist_protocol::report::{FailoverInfo, GroupStatus, NodeStatus, QuorumStatus, Status};
 
 /// The page. It needs no other file, and reads the state every second from `status.json` beside it.
 pub const PAGE: &str =
     concat!(include_str!("page.html"), "<script>\n", include_str!("page.js"), "</script>\n</html>\n");
 
-/// What the page shows.
-#[derive(Clone, PartialEq, Debug, Default, Serialize)]
-pub struct Status {
-    /// Who reports this, such as `sentinel 10.0.0.1:26379`.
-    pub source: String,
-    #[allow(missing_docs)]
-    pub groups: Vec<GroupStatus>,
-}
-
-/// A primary, its replicas and its sentinels.
-#[derive(Clone, PartialEq, Debug, Default, Serialize)]
-#[allow(missing_docs)]
-pub struct GroupStatus {
-    pub name: String,
-    /// Address of the primary, if there is one.
-    pub primary: Option<String>,
-    /// What is wrong; empty if nothing is.
-    pub trouble: String,
-    /// Quorum commit, if the group uses it.
-    pub quorum: Option<QuorumStatus>,
-    pub nodes: Vec<NodeStatus>,
-    pub sentinels: Vec<SentinelStatus>,
-    /// Oldest first.
-    pub failovers: Vec<PastFailover>,
-    /// For a shard, the first and the last slot of each of its ranges.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub slots: Vec<[u16; 2]>,
-    /// For a shard, its running moves to other ones.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub moves: Vec<MoveStatus>,
-}
-
-/// A running move of slots.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
-pub struct MoveStatus {
-    /// Address of the primary that gets them.
-    pub to: String,
-    /// Their number.
-    pub slots: usize,
-    /// The number of those that have arrived.
-    pub moved: usize,
-}
-
-impl std::fmt::Display for MoveStatus {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "moving to {}: {} of {} slots", self.to, self.moved, self.slots)
-    }
-}
-
-/// A data node.
-#[derive(Clone, PartialEq, Debug, Default, Serialize)]
-#[allow(missing_docs)]
-pub struct NodeStatus {
-    pub address: String,
-    /// `primary` or `replica`.
-    pub role: String,
-    #[serde(rename = "up")]
-    pub is_up: bool,
-    /// Bytes behind the primary.
-    pub lag: Option<u64>,
-    /// What is unusual about it; empty if nothing is.
-    pub note: String,
-}
-
-/// A sentinel.
-#[derive(Clone, PartialEq, Debug, Default, Serialize)]
-#[allow(missing_docs)]
-pub struct SentinelStatus {
-    pub address: String,
-    #[serde(rename = "up")]
-    pub is_up: bool,
-    /// What it reports about the primary.
-    pub view: String,
-}
-
-impl Status {
-    /// Returns the text of `status.json`.
-    #[must_use]
-    pub fn json(&self) -> String {
-        // A `Value` sorts the fields by name.
-        serde_json::to_value(self).unwrap_or_default().to_string()
-    }
+/// Returns the text of `status.json`.
+#[must_use]
+pub fn json(status: &Status) -> String {
+    // A `Value` sorts the fields by name.
+    serde_json::to_value(status).unwrap_or_default().to_string()
 }
 
 /// Returns the status that a data node can report: its own, and that of its replicas or its primary.
@@ -164,7 +86,7 @@ mod tests {
         assert_eq!(replica.groups[0].primary.as_deref(), Some("a:1"));
         assert!(!replica.groups[0].trouble.is_empty() && !replica.groups[0].nodes[0].is_up);
         assert!(
-            replica.json().starts_with(r#"{"groups":[{"failovers":[],"name":"","nodes":[{"address":"a:1""#)
+            json(&replica).starts_with(r#"{"groups":[{"failovers":[],"name":"","nodes":[{"address":"a:1""#)
         );
     }
 }

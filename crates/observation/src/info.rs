@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use tanist_metrics::QuorumStatus;
 use tanist_protocol::info::{self, MemberState, part};
+use tanist_protocol::report::QuorumStatus;
 use tanist_protocol::{Identity, LinkState, NodeRole, Objection};
 use tanist_topology::Endpoint;
 

@@ -35,6 +35,7 @@ mod identity;
 pub mod info;
 mod push;
 mod reply;
+pub mod report;
 mod request;
 pub mod session;
 mod standing;

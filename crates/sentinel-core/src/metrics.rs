@@ -4,9 +4,8 @@ use crate::Sentinel;
 use crate::group::{DataNode, Group, Peer};
 use crate::links::Addr;
 use std::collections::BTreeMap;
-use tanist_metrics::QuorumStatus;
-use tanist_metrics::status::{GroupStatus, NodeStatus, SentinelStatus, Status};
 use tanist_protocol::DiskCondition;
+use tanist_protocol::report::{GroupMetrics, GroupStatus, NodeStatus, QuorumStatus, SentinelStatus, Status};
 
 impl Sentinel {
     /// Returns an address as clients receive it.
@@ -73,17 +72,16 @@ impl Sentinel {
         }
     }
 
-    /// Returns all metrics in the text format of Prometheus.
+    /// Returns the measurements of all groups.
     #[must_use]
-    pub fn metrics(&self) -> String {
-        let groups: Vec<_> = self.groups.values().map(|group| self.group_metrics(group)).collect();
-        tanist_metrics::sentinel(&self.info(), &groups)
+    pub fn metrics(&self) -> Vec<GroupMetrics> {
+        self.groups.values().map(|group| self.group_metrics(group)).collect()
     }
 
-    fn group_metrics(&self, g: &Group) -> tanist_metrics::Group {
+    fn group_metrics(&self, g: &Group) -> GroupMetrics {
         let primary = g.primary();
         let candidate = self.planned_target(g).and_then(|ix| g.nodes.get(&ix));
-        tanist_metrics::Group {
+        GroupMetrics {
             name: g.name.clone(),
             address: self.address(&primary.addr),
             status: g.status(),

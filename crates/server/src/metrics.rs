@@ -17,7 +17,7 @@ pub(crate) fn start(shared: &Arc<SharedNode>, config: &ServerConfig) -> Result<h
         "/metrics" => Some(metrics(&shared)),
         "/status.json" => {
             let info = shared.with_node(|node, now, _| node.info(now));
-            Some(Page::json(status::node(&info).json()))
+            Some(Page::json(status::json(&status::node(&info))))
         }
         _ => None,
     })

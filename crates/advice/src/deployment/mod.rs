@@ -16,8 +16,8 @@ use std::time::Duration;
 
 use tanist_config::ServerConfig;
 use tanist_config::choice::{AppendFsync, MaxmemoryPolicy};
-use tanist_metrics::FailoverInfo;
 use tanist_observation::{Absence, Cause, Info};
+use tanist_protocol::report::FailoverInfo;
 
 use crate::{Invocation, Survey};
 

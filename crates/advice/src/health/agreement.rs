@@ -1,7 +1,7 @@
 //! Whether the members of a group agree on its primary, as the sentinel that was asked lists them.
 
-use tanist_metrics::status::{GroupStatus, NodeStatus, SentinelStatus};
 use tanist_observation::{Cause, Info};
+use tanist_protocol::report::{GroupStatus, NodeStatus, SentinelStatus};
 
 use super::Disagreement;
 use crate::deployment::{Deployment, Node, Sentinel, SentinelState};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use tanist_metrics::QuorumStatus;
 use tanist_observation::{Absence, Cause, Database, Info, Monitored, QuorumMember, SentinelInfo};
+use tanist_protocol::report::QuorumStatus;
 use tanist_protocol::{DiskCondition, LinkState, NodeRole, NodeStatus, Readiness, Standing};
 use tanist_resp::Value;
 use tanist_topology::Endpoint;

@@ -8,9 +8,9 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tanist_metrics::QuorumStatus;
 use tanist_observation::{Absence, Cause, ClusterState, Info, Listed, Map};
 use tanist_protocol::MAX_MEMBERS;
+use tanist_protocol::report::QuorumStatus;
 
 use crate::deployment::NodeState;
 

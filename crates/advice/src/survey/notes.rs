@@ -1,7 +1,7 @@
 //! The sentences about the nodes and shards of a [`Survey`]: what differs from a steady state, and what a change waits for.
 
-use tanist_metrics::status::{GroupStatus, MoveStatus, NodeStatus};
 use tanist_observation::{Listed, MoveJob};
+use tanist_protocol::report::{GroupStatus, MoveStatus, NodeStatus};
 use tanist_protocol::{DiskCondition, MAX_MEMBERS, MAX_WITNESSES};
 
 use super::{Files, Reading, Survey};

@@ -12,7 +12,7 @@ use tanist_admin::switchover::Request;
 use tanist_admin::target::Group;
 use tanist_advice::health::group_status;
 use tanist_client::resolve;
-use tanist_metrics::status::{GroupStatus, NodeStatus};
+use tanist_protocol::report::{GroupStatus, NodeStatus};
 
 use super::report::Run;
 use super::settings::Settings;

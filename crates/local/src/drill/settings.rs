@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde::{Serialize, Serializer};
 use tanist_client::{Account, Client, fields};
 use tanist_config::{Directive, ServerConfig};
-use tanist_metrics::status::GroupStatus;
+use tanist_protocol::report::GroupStatus;
 use tanist_topology::Kind;
 
 use crate::group::{Layout, Member};

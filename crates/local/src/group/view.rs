@@ -11,8 +11,8 @@ use tanist_admin::observe::node_state;
 use tanist_admin::suggest::command;
 use tanist_advice::deployment::NodeState;
 use tanist_client::{Client, connect, fields, items, sentinels, text};
-use tanist_metrics::QuorumStatus;
 use tanist_observation::{Absence, Cause, Info, Listing, Monitored, Process};
+use tanist_protocol::report::QuorumStatus;
 use tanist_protocol::{LinkState, MAX_WITNESSES, NodeRole};
 use tanist_topology::Kind;
 

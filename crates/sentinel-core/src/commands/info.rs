@@ -25,8 +25,9 @@ impl Sentinel {
         Ok(Done::Now)
     }
 
-    /// Returns all sections.
-    pub(crate) fn info(&self) -> String {
+    /// Returns all sections of `INFO`.
+    #[must_use]
+    pub fn info(&self) -> String {
         self.info_sections(|_| true)
     }
 

@@ -6,7 +6,7 @@ use crate::group::{DataNode, Group, NodeIx};
 use crate::links::Addr;
 use crate::monitor::Evidence;
 use std::time::Duration;
-use tanist_metrics::{PastFailover, Step};
+use tanist_protocol::report::{PastFailover, Step};
 use tanist_types::Mono;
 
 /// How the outage of a primary began.

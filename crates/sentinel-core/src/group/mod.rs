@@ -27,7 +27,7 @@ use crate::peers::{Exclusions, Majorities};
 use crate::timing;
 use std::collections::BTreeMap;
 
-use tanist_metrics::Failovers;
+use tanist_protocol::report::Failovers;
 use tanist_protocol::{NodeRole, NodeStatus, PickPolicy};
 use tanist_types::{ConfigEpoch, LogEnd, Mono, RunId};
 

@@ -3,7 +3,7 @@
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use tanist_config::ServerConfig;
-use tanist_metrics::status::PAGE;
+use tanist_metrics::status::{self, PAGE};
 use tanist_runtime::http::{self, Page};
 use tanist_runtime::tls;
 use tanist_sentinel_core::Sentinel;
@@ -36,8 +36,10 @@ pub(super) fn start(
     let (requests, receiver) = unbounded_channel();
     http::open(server, tls, move |path| match path {
         "/" => Some(Page::html(PAGE.to_owned())),
-        "/metrics" => ask(&requests, |core| Page::metrics(core.metrics())),
-        "/status.json" => ask(&requests, |core| Page::json(core.status().json())),
+        "/metrics" => {
+            ask(&requests, |core| Page::metrics(tanist_metrics::sentinel(&core.info(), &core.metrics())))
+        }
+        "/status.json" => ask(&requests, |core| Page::json(status::json(&core.status()))),
         _ => None,
     })?;
     Ok(receiver)

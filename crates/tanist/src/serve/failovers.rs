@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tanist_metrics::PastFailover;
-use tanist_metrics::status::GroupStatus;
+use tanist_protocol::report::{GroupStatus, PastFailover};
 
 use super::observation::Observation;
 

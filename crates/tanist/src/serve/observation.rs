@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use tanist_advice::health::Health;
-use tanist_metrics::FailoverInfo;
-use tanist_metrics::status::{GroupStatus, NodeStatus};
 use tanist_observation::Info;
+use tanist_protocol::report::{FailoverInfo, GroupStatus, NodeStatus};
 
 /// The result of asking all members once.
 #[derive(Clone, Debug, Default)]

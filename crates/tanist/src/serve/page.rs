@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use tanist_advice::Report;
-use tanist_metrics::status::{GroupStatus, NodeStatus};
+use tanist_protocol::report::{GroupStatus, NodeStatus};
 
 use super::charts::{self, Charts};
 use super::failovers::Failovers;

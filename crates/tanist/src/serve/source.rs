@@ -7,7 +7,7 @@ use tanist_admin::observe::Depth;
 use tanist_admin::target::Target;
 use tanist_advice::{Capacity, Report, Requirements, examine};
 use tanist_local::group::{Layout, View};
-use tanist_metrics::status::{GroupStatus, NodeStatus, SentinelStatus};
+use tanist_protocol::report::{GroupStatus, NodeStatus, SentinelStatus};
 use tanist_topology::Kind;
 
 use super::observation::{Observation, Reading};

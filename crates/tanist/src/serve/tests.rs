@@ -1,10 +1,9 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tanist_metrics::status::{GroupStatus, NodeStatus};
-use tanist_metrics::{FailoverInfo, PastFailover};
 use tanist_observation::Info;
 use tanist_protocol::NodeRole;
+use tanist_protocol::report::{FailoverInfo, GroupStatus, NodeStatus, PastFailover};
 
 use super::charts::SPAN;
 use super::observation::{Observation, Reading};

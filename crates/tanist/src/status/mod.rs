@@ -79,7 +79,7 @@ fn json(situation: &Situation) -> String {
     let mut json = match local {
         Some((layout, view)) => local::as_json(layout, view),
         None => {
-            to_json(tanist_metrics::status::Status { source: source.clone(), groups: situation.groups() })
+            to_json(tanist_protocol::report::Status { source: source.clone(), groups: situation.groups() })
         }
     };
     (json["healthy"], json["missing"], json["warnings"]) =

@@ -10,7 +10,7 @@ use tanist_admin::target::Target;
 use tanist_advice::Deployment;
 use tanist_advice::health::{Disagreement, Health, group_status};
 use tanist_local::group::{Layout, Watcher};
-use tanist_metrics::status::GroupStatus;
+use tanist_protocol::report::GroupStatus;
 
 use crate::directories;
 

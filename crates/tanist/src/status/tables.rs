@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use tanist_metrics::status::{GroupStatus, NodeStatus};
+use tanist_protocol::report::{GroupStatus, NodeStatus};
 
 fn heading(width: usize) -> String {
     format!("{:<width$}  {:<8} {:>9}\n", "node", "role", "lag")

@@ -1,7 +1,8 @@
 //! The state of quorum commit, as a primary reports it in `INFO`.
 
 use serde::Serialize;
-use tanist_protocol::info::{Member, MemberState};
+
+use crate::info::{Member, MemberState};
 
 /// The members of a group, and which part of the log they have.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]

@@ -3,7 +3,8 @@
 use serde::{Serialize, Serializer};
 use std::fmt;
 use std::time::Duration;
-use tanist_protocol::info::part;
+
+use crate::info::part;
 
 /// Maximum number of records that are kept for a group.
 const MAX_RECORDS: usize = 20;
