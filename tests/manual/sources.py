@@ -18,7 +18,7 @@ SUGGESTIONS = [
 # A call of `suggest::command` or `Access::suggest`, which put the name of the program before their argument.
 BUILT = re.compile(r'(?:(?<![\w.])command|\.suggest(?:_local)?)\(\s*(?:&format!\()?"([a-z][^"]+)"[,)]')
 # The crates with such calls.
-TOOLS = ("admin", "advice", "local", "tanist")
+TOOLS = ("admin", "advice", "check", "local", "tanist")
 # What stands for a value: `{name}` in the source code, `<name>` in a message.
 PLACEHOLDER = re.compile(r"\{[^}]*\}|<[^>]*>")
 

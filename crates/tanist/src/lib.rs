@@ -1,8 +1,7 @@
 //! The command line of `tanist`, and the entry point of containers.
 //!
-//! Commands that read configurations or data files are here, because they use the code of the node and the sentinel.
-//! The others call `tanist-admin` and `tanist-local`. It is also a library, since the long-running checkers start their
-//! members from their own binary.
+//! The commands combine the other tools and the shells. It is also a library, since the long-running checkers start
+//! their members from their own binary.
 
 #![forbid(unsafe_code)]
 

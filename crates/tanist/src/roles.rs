@@ -8,9 +8,9 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 use std::process::ExitCode;
 
+use tanist_check::{redis_check_aof, redis_check_rdb};
 use tanist_text::lossless;
 
-use crate::check::{redis_check_aof, redis_check_rdb};
 use crate::container;
 
 /// A program other than the `tanist` command.

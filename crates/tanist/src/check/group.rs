@@ -3,13 +3,12 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
+use tanist_check::{Repair, append_only, print, report};
 use tanist_local::group::{Layout, Member};
 use tanist_local::process::Program;
 use tanist_runtime::durable;
 use tanist_topology::Kind;
 
-use super::repair::Repair;
-use super::{append_only, print, report};
 use crate::up::restart;
 
 /// Prints the result for each file of each member.

@@ -4,15 +4,13 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, bail};
 use tanist_admin::output::print_stderr;
+use tanist_check::mistakes::{Line, check_each};
 use tanist_config::file::ConfigFile;
 use tanist_local::group::layout::Layout;
 use tanist_local::process::Program;
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_topology::directives::words;
 use tanist_topology::{Directives, Kind};
-
-use super::mistakes::check_each;
-use crate::configuration::mistakes::Line;
 
 /// Rejects directives that are invalid or that `tanist up` sets itself. Returns the warnings.
 pub(crate) fn check(directives: &Directives, layout: &Layout) -> Result<Vec<String>> {

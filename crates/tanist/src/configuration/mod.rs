@@ -1,7 +1,6 @@
 //! Checks the configuration of a group with the parsers of the node and the sentinel, before any member is started.
 
 pub(crate) mod directives;
-pub(crate) mod mistakes;
 
 use std::path::Path;
 

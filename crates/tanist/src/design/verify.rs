@@ -62,7 +62,7 @@ impl Files {
                     "{} has too many members",
                     file.path
                 );
-                crate::check::topology::check(path).map_err(|error| without_line(&error))?;
+                tanist_check::topology::check(path).map_err(|error| without_line(&error))?;
                 require_absolute_includes(&topology.directives)?;
                 let dir = ConfigDir::at(path.parent().unwrap_or(Path::new("")).to_owned());
                 Deployment::of_topology_with(&topology, &mut |pattern| dir.include(pattern))

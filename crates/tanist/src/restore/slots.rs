@@ -8,6 +8,7 @@ use anyhow::{Context, Error, Result, ensure};
 use tanist_admin::cluster::slots_of_stopped_node;
 use tanist_admin::output::print_stderr;
 use tanist_aof::Item;
+use tanist_check::scan;
 use tanist_client::TlsOptions;
 use tanist_cluster::{Coverage, MAX_FILE_SIZE, Mismatch, count_nodes, shard_of_group};
 use tanist_config::ServerConfig;
@@ -15,8 +16,6 @@ use tanist_replication::PersistentState;
 use tanist_runtime::durable;
 use tanist_text::lossless;
 use tanist_types::SlotSet;
-
-use crate::check::scan;
 
 /// The commands of a log whose first argument is no key that they write.
 const WITHOUT_NEW_KEY: [&str; 13] = [

@@ -17,20 +17,20 @@ use tanist_replication::Lineage;
 use tanist_runtime::durable::{Access, AtomicFile, Os, run_blocking, temporary_beside};
 use tanist_types::{Epoch, LogPos, ReplId, Rng};
 
-use super::{repair, rest, scan};
+use crate::{repair, rest, scan};
 
 /// Size in bytes from which a new block begins.
 const BLOCK_BYTES: usize = 64 << 10;
 
 /// What to do after an edit was accepted.
-pub(super) const NEXT_STEP: &str = "A standalone node can start now. In a group or a cluster, run `tanist restore \
+pub(crate) const NEXT_STEP: &str = "A standalone node can start now. In a group or a cluster, run `tanist restore \
                                     --config FILE` first; otherwise the node copies the data of the others again";
 
 /// Accepts the commands in `path` as they are. Returns the findings.
 ///
 /// # Errors
 /// If a file of the same manifest is in use, or its commands cannot be read; nothing is changed then.
-pub(super) fn accept(path: &Path, config: &ServerConfig) -> Result<Vec<String>> {
+pub(crate) fn accept(path: &Path, config: &ServerConfig) -> Result<Vec<String>> {
     let (manifest_path, files) = repair::find_manifest(path)?.unzip();
     let files = files.unwrap_or_else(|| vec![path.to_owned()]);
     let mut manifest = match &manifest_path {

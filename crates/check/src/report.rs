@@ -8,7 +8,8 @@ use anyhow::{Context, Error, Result, bail};
 use tanist_replication::{DurableRole, decode_state};
 use tanist_server::Census;
 
-pub(super) fn node(path: &Path, text: &[u8]) -> Result<Vec<String>> {
+/// Checks a node's configuration.
+pub fn node(path: &Path, text: &[u8]) -> Result<Vec<String>> {
     let loaded = tanist_server::check_config(path, text).map_err(Error::msg)?;
     let mut out = vec![format!("configuration, {} directives set, good", loaded.seen.len())];
     out.extend(loaded.warnings.iter().map(|warning| format!("warning: {warning}")));
@@ -24,7 +25,8 @@ pub(super) fn node(path: &Path, text: &[u8]) -> Result<Vec<String>> {
     Ok(out)
 }
 
-pub(super) fn sentinel(path: &Path, text: &[u8]) -> Result<Vec<String>> {
+/// Checks a sentinel's configuration.
+pub fn sentinel(path: &Path, text: &[u8]) -> Result<Vec<String>> {
     let config = tanist_sentinel::check_config(path, text).map_err(Error::msg)?;
     let mut out =
         vec![format!("sentinel configuration, {} lines, good", text.split(|b| *b == b'\n').count() - 1)];
@@ -36,7 +38,7 @@ pub(super) fn sentinel(path: &Path, text: &[u8]) -> Result<Vec<String>> {
 }
 
 /// Nodes and sentinels have different commands, so the file only needs to be valid for one of them.
-pub(super) fn users(path: &Path) -> Result<Vec<String>> {
+pub(crate) fn users(path: &Path) -> Result<Vec<String>> {
     let Err(of_nodes) = tanist_server::check_users(path) else {
         return Ok(vec!["ACL file, good".to_owned()]);
     };
@@ -46,11 +48,12 @@ pub(super) fn users(path: &Path) -> Result<Vec<String>> {
     }
 }
 
-pub(super) fn cluster_map(text: &[u8]) -> Result<Vec<String>> {
+pub(crate) fn cluster_map(text: &[u8]) -> Result<Vec<String>> {
     Ok(vec![format!("cluster-config-file with {} nodes, good", tanist_cluster::count_nodes(text)?)])
 }
 
-pub(super) fn state(bytes: &[u8]) -> Result<Vec<String>> {
+/// Checks a state file.
+pub fn state(bytes: &[u8]) -> Result<Vec<String>> {
     let state = decode_state(bytes)?;
     let role = match &state.role {
         DurableRole::Primary => "primary".to_owned(),
@@ -67,7 +70,8 @@ pub(super) fn state(bytes: &[u8]) -> Result<Vec<String>> {
     ])
 }
 
-pub(super) fn snapshot(path: &Path) -> Result<Vec<String>> {
+/// Checks a snapshot, and counts its keys.
+pub fn snapshot(path: &Path) -> Result<Vec<String>> {
     let file = File::open(path).context("cannot be opened")?;
     let size = file.metadata()?.len();
     let census = tanist_server::check_snapshot(file).map_err(Error::msg)?;
@@ -78,7 +82,7 @@ pub(super) fn snapshot(path: &Path) -> Result<Vec<String>> {
     Ok(out)
 }
 
-pub(super) fn contents(census: &Census) -> Vec<String> {
+pub(crate) fn contents(census: &Census) -> Vec<String> {
     let version = census.version.map_or(0, |version| version.number());
     let mut out = vec![format!("snapshot, of RDB version {version}, complete")];
     if census.version.is_some_and(|version| version.is_newer()) {

@@ -14,12 +14,12 @@ use tanist_config::ServerConfig;
 use tanist_runtime::listen::describe;
 use tanist_text::lossless;
 
-use super::rest::{Cause, Rest};
-use super::scan::{self, Scanned};
-use super::{edit, redis_check_rdb, repair};
+use crate::rest::{Cause, Rest};
+use crate::scan::{self, Scanned};
+use crate::{edit, redis_check_rdb, repair};
 
 /// Runs the program. The first argument is its name.
-pub(crate) fn main(args: &[OsString]) -> ExitCode {
+pub fn main(args: &[OsString]) -> ExitCode {
     match run(args) {
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => {
@@ -30,7 +30,7 @@ pub(crate) fn main(args: &[OsString]) -> ExitCode {
 }
 
 /// The line for `--version`.
-pub(super) fn version(program: &OsStr) -> String {
+pub(crate) fn version(program: &OsStr) -> String {
     let name = Path::new(program).file_name().unwrap_or(program);
     format!("{} v={} (Tanist)", name.display(), env!("CARGO_PKG_VERSION"))
 }

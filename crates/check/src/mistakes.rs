@@ -13,7 +13,7 @@ use tanist_topology::{Directives, Kind};
 
 /// How the directives of nodes and of sentinels are introduced where a line was given.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Origin {
+pub enum Origin {
     /// The command line.
     Option,
     /// A topology file.
@@ -22,7 +22,7 @@ pub(crate) enum Origin {
 
 impl Origin {
     /// Returns the word before a directive for all members of this kind.
-    pub(crate) fn word(self, kind: Kind) -> &'static str {
+    pub fn word(self, kind: Kind) -> &'static str {
         match (self, kind) {
             (Origin::Option, Kind::Node) => "--directive",
             (Origin::Option, Kind::Sentinel) => "--sentinel-directive",
@@ -34,18 +34,21 @@ impl Origin {
 
 /// A directive for a member of a group.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Line<'a> {
-    pub(crate) text: &'a str,
-    pub(crate) kind: Kind,
-    pub(crate) origin: Origin,
+pub struct Line<'a> {
+    /// The directive with its arguments.
+    pub text: &'a str,
+    /// The kind of the member.
+    pub kind: Kind,
+    /// Where the line was given.
+    pub origin: Origin,
     /// Name of the group.
-    pub(crate) group: &'a str,
+    pub group: &'a str,
     /// The valid lines before it. That of a sentinel can depend on them.
-    pub(crate) earlier: &'a [String],
+    pub earlier: &'a [String],
 }
 
 /// Calls `check` with each line and a description of its place, until one fails.
-pub(crate) fn check_each(
+pub fn check_each(
     directives: &Directives,
     group: &str,
     mut check: impl FnMut(Line<'_>, &str) -> Result<()>,
@@ -68,7 +71,7 @@ pub(crate) fn check_each(
 
 impl Line<'_> {
     /// Checks that the member accepts the line. Returns the warnings.
-    pub(crate) fn check(&self, includes: &mut IncludeReader<'_>) -> Result<Vec<String>> {
+    pub fn check(&self, includes: &mut IncludeReader<'_>) -> Result<Vec<String>> {
         let checked = match self.kind {
             Kind::Node => self.check_for_node(includes),
             Kind::Sentinel => self.check_for_sentinel(includes),

@@ -13,14 +13,14 @@ use tanist_runtime::{Clock, listen};
 use tanist_server::Census;
 use tanist_types::UnixMs;
 
-use super::statistics::Format;
+use crate::statistics::Format;
 
 /// Runs the program. The first argument is its name.
-pub(crate) fn main(args: &[OsString]) -> ExitCode {
+pub fn main(args: &[OsString]) -> ExitCode {
     if let [program, option] = args
         && (option == "-v" || option == "--version")
     {
-        print(super::redis_check_aof::version(program));
+        print(crate::redis_check_aof::version(program));
         return ExitCode::SUCCESS;
     }
     match Options::parse(&args[1..]).and_then(|options| options.run()) {
@@ -98,7 +98,7 @@ impl<'a> Options<'a> {
 }
 
 /// Checks the snapshot at the beginning of a file. Returns its length and its time, if it is good.
-pub(super) fn check(path: &Path) -> Option<(u64, Option<u64>)> {
+pub(crate) fn check(path: &Path) -> Option<(u64, Option<u64>)> {
     check_with(path, tanist_server::check_snapshot).map(|(census, created)| (census.bytes, created))
 }
 

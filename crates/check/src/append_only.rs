@@ -8,12 +8,12 @@ use tanist_aof::{Fault, Manifest};
 use tanist_config::ServerConfig;
 use tanist_text::lossless;
 
-use super::repair::{self, Removed, Repair};
-use super::rest::{Cause, Rest};
-use super::{edit, print, report, scan};
+use crate::repair::{self, Removed, Repair};
+use crate::rest::{Cause, Rest};
+use crate::{edit, print, report, scan};
 
 /// Returns the manifest in a directory, if there is one.
-pub(super) fn find_manifest(dir: &Path) -> Result<Option<PathBuf>> {
+pub fn find_manifest(dir: &Path) -> Result<Option<PathBuf>> {
     let mut found = None;
     for entry in fs::read_dir(dir).context("cannot be read")? {
         let path = entry?.path();
@@ -28,13 +28,13 @@ pub(super) fn find_manifest(dir: &Path) -> Result<Option<PathBuf>> {
 }
 
 /// Whether a file has the name of a manifest, and not that of an interrupted write.
-pub(super) fn is_manifest(path: &Path) -> bool {
+pub(crate) fn is_manifest(path: &Path) -> bool {
     path.extension().is_some_and(|e| e == "manifest")
         && !path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"temp-"))
 }
 
 /// Checks a manifest and prints the result for each of its files.
-pub(super) fn check(path: &Path, repair: Repair, config: &ServerConfig) -> Result<Vec<String>> {
+pub fn check(path: &Path, repair: Repair, config: &ServerConfig) -> Result<Vec<String>> {
     let manifest = Manifest::parse(&fs::read(path).context("cannot be read")?)?;
     let files: Vec<_> = manifest.files().map(|f| path.with_file_name(lossless::path(&f.name))).collect();
     if let (Repair::AcceptEdit, Some(file)) = (repair, files.last()) {
@@ -57,7 +57,7 @@ pub(super) fn check(path: &Path, repair: Repair, config: &ServerConfig) -> Resul
 }
 
 /// Checks a file with a snapshot, commands or both. Only the last file of a manifest with entries may be incomplete.
-pub(super) fn check_file(
+pub(crate) fn check_file(
     path: &Path,
     is_last: bool,
     repair: Repair,

@@ -35,7 +35,7 @@ fn mean(sum: u64, count: u64) -> String {
 
 /// The value of `--format`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Format {
+pub(crate) enum Format {
     /// Aligned columns, one for each type.
     Table,
     /// The same with commas.
@@ -45,13 +45,13 @@ pub(super) enum Format {
 }
 
 impl Format {
-    pub(super) fn parse(name: &str) -> Option<Format> {
+    pub(crate) fn parse(name: &str) -> Option<Format> {
         let all = [("table", Format::Table), ("csv", Format::Csv), ("info", Format::Info)];
         all.into_iter().find(|(word, _)| word.eq_ignore_ascii_case(name)).map(|(_, format)| format)
     }
 
     /// Returns the lines for all databases up to the last one with keys.
-    pub(super) fn render(self, statistics: &Statistics) -> String {
+    pub(crate) fn render(self, statistics: &Statistics) -> String {
         let (mut out, empty) = (String::new(), TypeStatistics::default());
         let last = statistics.types.keys().next_back().map_or(0, |(db, _)| db.0);
         for db in 0..=last {

@@ -15,10 +15,10 @@ use tanist_topology::directives::words;
 use tanist_topology::hosts::canonical;
 use tanist_topology::{Kind, Topology};
 
-use crate::configuration::mistakes::{Line, check_each};
+use crate::mistakes::{Line, check_each};
 
 /// Whether a file has lines that only a topology file can have. `sentinel` also begins those of a sentinel's configuration.
-pub(super) fn is_topology(file: &ConfigFile) -> bool {
+pub(crate) fn is_topology(file: &ConfigFile) -> bool {
     let has = |names: &[&str]| file.statements().any(|line| names.contains(&line.name.as_str()));
     let has_only = |names: &[&str]| file.statements().all(|line| names.contains(&line.name.as_str()));
     has(&["node", "node-directive", "sentinel-directive", "member-directive"])
@@ -26,7 +26,7 @@ pub(super) fn is_topology(file: &ConfigFile) -> bool {
 }
 
 /// Returns the findings, the most important first.
-pub(crate) fn check(path: &Path) -> Result<Vec<String>> {
+pub fn check(path: &Path) -> Result<Vec<String>> {
     let topology = read_topology(path)?;
     let (nodes, sentinels) = (topology.nodes.len(), topology.sentinels.len());
     let counted = |n: usize, noun: &str| format!("{n} {noun}{}", if n == 1 { "" } else { "s" });

@@ -8,7 +8,7 @@ use std::ops::ControlFlow;
 
 use tanist_aof::{Fault, Item, ScanError, block_length};
 
-use super::scan;
+use crate::scan;
 
 /// No block is shorter, in bytes. So a block that begins less late does not follow one whose first line was destroyed.
 const MIN_BLOCK: u64 = 19;
@@ -18,7 +18,7 @@ const SECTOR: u64 = 512;
 
 /// Why the rest cannot be loaded.
 #[derive(Debug)]
-pub(super) enum Cause {
+pub(crate) enum Cause {
     /// Commands or blank lines were removed or added, and all commands can be read.
     Edit,
     /// An edit has left a command that cannot be read. The text names the place.
@@ -29,15 +29,15 @@ pub(super) enum Cause {
 
 /// What follows the good part of a file.
 #[derive(Debug)]
-pub(super) struct Rest {
-    pub(super) cause: Cause,
+pub(crate) struct Rest {
+    pub(crate) cause: Cause,
     /// Number of its commands. Those after damage are counted by their first lines.
     commands: u64,
 }
 
 impl Rest {
     /// Examines the file from offset `from` on, where the check has found `fault`.
-    pub(super) fn read(file: &mut File, from: u64, fault: ScanError) -> io::Result<Rest> {
+    pub(crate) fn read(file: &mut File, from: u64, fault: ScanError) -> io::Result<Rest> {
         // The stated end of the first block, and the beginning of the second.
         let (mut end, mut next) = (None, None);
         let (mut commands, mut blank_end, mut read) = (0, None, from);
@@ -93,7 +93,7 @@ impl Rest {
     }
 
     /// Returns the words that follow the number of removed bytes, if they contain complete commands.
-    pub(super) fn loss(&self) -> String {
+    pub(crate) fn loss(&self) -> String {
         match self.commands {
             0 => String::new(),
             1 => " with 1 complete command".to_owned(),
@@ -104,7 +104,7 @@ impl Rest {
 
 /// Describes a fault in an edited file. Returns `None` if it only cuts the last command short: a wrong length or a missing
 /// `EXEC` also looks like an incomplete end, but hides other commands.
-pub(super) fn mistake(file: &mut File, fault: ScanError) -> io::Result<Option<String>> {
+pub(crate) fn mistake(file: &mut File, fault: ScanError) -> io::Result<Option<String>> {
     if fault.is_incomplete_end() {
         let rest = Lines::read(file, fault.at)?;
         if rest.commands <= 1 && rest.blocks.iter().all(|&at| at == fault.at) {
@@ -115,7 +115,7 @@ pub(super) fn mistake(file: &mut File, fault: ScanError) -> io::Result<Option<St
 }
 
 /// Names the line of a fault in an edited file, and the remedy.
-pub(super) fn describe(file: &mut File, fault: ScanError) -> io::Result<String> {
+pub(crate) fn describe(file: &mut File, fault: ScanError) -> io::Result<String> {
     file.rewind()?;
     let mut line = 1;
     for byte in BufReader::new(file.take(fault.at)).bytes() {

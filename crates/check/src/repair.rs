@@ -15,11 +15,13 @@ use tanist_types::Rng;
 
 /// Whether files are repaired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Repair {
+pub enum Repair {
+    /// Files are only checked.
     No,
     /// After a question on the terminal. Without a terminal, only an incomplete end is removed: it was never
     /// acknowledged as durable.
     Ask,
+    /// Without a question.
     Yes,
     /// The files were edited by hand; their commands are accepted as they are.
     AcceptEdit,
@@ -29,7 +31,7 @@ pub(super) enum Repair {
 
 impl Repair {
     /// Whether the last `rest` of `size` bytes are to be removed. `loss` names the commands in them.
-    pub(super) fn permits(self, path: &Path, rest: u64, size: u64, loss: &str, is_incomplete: bool) -> bool {
+    pub(crate) fn permits(self, path: &Path, rest: u64, size: u64, loss: &str, is_incomplete: bool) -> bool {
         match self {
             Repair::No | Repair::AcceptEdit | Repair::Done => false,
             Repair::Yes => true,
@@ -42,7 +44,7 @@ impl Repair {
     }
 
     /// Whether a file with the signs of an edit is to be accepted.
-    pub(super) fn accepts_edit(self, path: &Path) -> bool {
+    pub(crate) fn accepts_edit(self, path: &Path) -> bool {
         match self {
             Repair::No | Repair::Done => false,
             Repair::Yes | Repair::AcceptEdit => true,
@@ -53,7 +55,7 @@ impl Repair {
 
 /// What a cut removes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Removed {
+pub(crate) enum Removed {
     /// An end that was never durable.
     IncompleteEnd,
     /// Entries that may have been committed.
@@ -62,7 +64,7 @@ pub(super) enum Removed {
 
 impl Removed {
     /// What a cut before this fault removes.
-    pub(super) fn at(fault: Option<ScanError>) -> Removed {
+    pub(crate) fn at(fault: Option<ScanError>) -> Removed {
         if fault.is_some_and(|fault| fault.is_incomplete_end()) {
             Removed::IncompleteEnd
         } else {
@@ -75,7 +77,7 @@ impl Removed {
 ///
 /// # Errors
 /// If another process has it open: a server would continue to write after the removed part.
-pub(super) fn cut(path: &Path, length: u64, removed: Removed) -> Result<()> {
+pub(crate) fn cut(path: &Path, length: u64, removed: Removed) -> Result<()> {
     let file = File::options().write(true).open(path).context("cannot be changed")?;
     require_unused(&file, path)?;
     if removed == Removed::Entries {
@@ -85,7 +87,7 @@ pub(super) fn cut(path: &Path, length: u64, removed: Removed) -> Result<()> {
 }
 
 /// B3: keeps a member of quorum commit from voting with this file of its append-only directory, until it has caught up.
-pub(super) fn withdraw_votes(file: &Path) -> Result<()> {
+pub(crate) fn withdraw_votes(file: &Path) -> Result<()> {
     let mut rng = Rng::from_seed(tanist_runtime::seed::seed()?);
     // The directory may be a link, and the path may lead through it or around it.
     for file in [std::path::absolute(file)?, file.canonicalize()?] {
@@ -104,7 +106,7 @@ pub(super) fn withdraw_votes(file: &Path) -> Result<()> {
 }
 
 /// Asks whether an edit is to be accepted.
-pub(super) fn confirm_edit(path: &Path) -> bool {
+pub(crate) fn confirm_edit(path: &Path) -> bool {
     output::confirm(format_args!(
         "{} was edited by hand. The later writes will run against the edited data, where they may fail or have another \
          result. Accept the edit and keep all later writes?",
@@ -114,7 +116,7 @@ pub(super) fn confirm_edit(path: &Path) -> bool {
 
 /// Fails if another process has the file open, or a node has locked it. The lock also shows a node of another user or in
 /// another container.
-pub(super) fn require_unused(file: &File, path: &Path) -> Result<()> {
+pub(crate) fn require_unused(file: &File, path: &Path) -> Result<()> {
     if let Some(process) = find_user(&file.metadata()?) {
         bail!("cannot be changed while process {process} has it open");
     }
@@ -130,10 +132,10 @@ pub(super) fn require_unused(file: &File, path: &Path) -> Result<()> {
 }
 
 /// Returns the manifest beside `path` that lists it, and all of its files.
-pub(super) fn find_manifest(path: &Path) -> Result<Option<(PathBuf, Vec<PathBuf>)>> {
+pub(crate) fn find_manifest(path: &Path) -> Result<Option<(PathBuf, Vec<PathBuf>)>> {
     for entry in read_dir(directory_of(path))? {
         let found = entry?.path();
-        if super::append_only::is_manifest(&found)
+        if crate::append_only::is_manifest(&found)
             && let Ok(manifest) = Manifest::parse(&read(&found)?)
         {
             let files: Vec<_> =
@@ -147,7 +149,7 @@ pub(super) fn find_manifest(path: &Path) -> Result<Option<(PathBuf, Vec<PathBuf>
 }
 
 /// Fails if an editor has converted the file. Continues at the beginning.
-pub(super) fn require_bytes_as_written(file: &mut File) -> Result<()> {
+pub(crate) fn require_bytes_as_written(file: &mut File) -> Result<()> {
     let mut head = Vec::new();
     file.rewind()?;
     file.by_ref().take(FIRST_LINE.len() as u64 + 1).read_to_end(&mut head)?;

@@ -10,21 +10,17 @@ use tanist_config::ServerConfig;
 use tanist_resp::Args;
 
 /// How much of a file is good.
-pub(crate) struct Scanned {
+pub struct Scanned {
     /// Offset after the last whole command or transaction.
-    pub(super) whole: u64,
+    pub(crate) whole: u64,
     /// What follows instead of the end of the file.
-    pub(super) fault: Option<ScanError>,
+    pub(crate) fault: Option<ScanError>,
     /// Number of line ends in the command with the fault, before it.
-    pub(super) lines: usize,
+    pub(crate) lines: usize,
 }
 
 /// Passes everything after offset `from` to `visit`, which can stop the scan.
-pub(crate) fn scan(
-    file: &mut File,
-    from: u64,
-    visit: impl FnMut(&Item<'_>) -> ControlFlow<()>,
-) -> Result<Scanned> {
+pub fn scan(file: &mut File, from: u64, visit: impl FnMut(&Item<'_>) -> ControlFlow<()>) -> Result<Scanned> {
     scan_with(Scanner::new(from), file, visit)
 }
 
@@ -40,7 +36,7 @@ fn scan_with(
 
 /// Like [`scan`], for a file that may have been edited: checksums are ignored, blank lines are empty annotations, and a
 /// last command that lacks only its line end is complete. So [`Scanned::whole`] may lie after the end of the file.
-pub(super) fn scan_edited(
+pub(crate) fn scan_edited(
     file: &mut File,
     from: u64,
     visit: impl FnMut(&Item<'_>) -> ControlFlow<()>,
@@ -110,7 +106,7 @@ fn visit_all(
 type Check = dyn Fn(Args<'_, '_>) -> std::result::Result<(), String>;
 
 /// Counts commands, and finds those that a node cannot run.
-pub(super) struct CommandCheck {
+pub(crate) struct CommandCheck {
     check: Box<Check>,
     commands: u64,
     /// Offset and error of the first command with an unknown name, and of the first one with another fault.
@@ -119,7 +115,7 @@ pub(super) struct CommandCheck {
 }
 
 impl CommandCheck {
-    pub(super) fn new(config: &ServerConfig) -> CommandCheck {
+    pub(crate) fn new(config: &ServerConfig) -> CommandCheck {
         CommandCheck {
             check: Box::new(tanist_server::command_check(config)),
             commands: 0,
@@ -128,7 +124,7 @@ impl CommandCheck {
         }
     }
 
-    pub(super) fn visit(&mut self, item: &Item<'_>) -> ControlFlow<()> {
+    pub(crate) fn visit(&mut self, item: &Item<'_>) -> ControlFlow<()> {
         if let Item::Commands { batch, bytes, at } = item {
             for i in 0..batch.len() {
                 if let Err(why) = (self.check)(batch.args(i, bytes)) {
@@ -147,12 +143,12 @@ impl CommandCheck {
     }
 
     /// The number of commands so far.
-    pub(super) fn commands(&self) -> u64 {
+    pub(crate) fn commands(&self) -> u64 {
         self.commands
     }
 
     /// Fails if a node with the configuration cannot run one of the commands.
-    pub(super) fn finish(self) -> anyhow::Result<()> {
+    pub(crate) fn finish(self) -> anyhow::Result<()> {
         match self.finish_for_repair()? {
             Some(unknown) => anyhow::bail!(
                 "{unknown}\nIf 'rename-command' has given it that name, check the node's configuration file together \
@@ -164,13 +160,13 @@ impl CommandCheck {
 
     /// Like [`CommandCheck::finish`], but returns the first unknown command instead of failing. It may have been renamed,
     /// and a repair keeps it as it is.
-    pub(super) fn finish_for_repair(self) -> anyhow::Result<Option<String>> {
+    pub(crate) fn finish_for_repair(self) -> anyhow::Result<Option<String>> {
         self.invalid.map_or(Ok(self.unknown), |why| Err(anyhow::Error::msg(why)))
     }
 }
 
 /// Whether the file begins with a snapshot. Continues at the beginning.
-pub(crate) fn begins_with_snapshot(file: &mut File) -> Result<bool> {
+pub fn begins_with_snapshot(file: &mut File) -> Result<bool> {
     let mut head = Vec::new();
     file.by_ref().take(6).read_to_end(&mut head)?;
     file.rewind()?;
