@@ -5,6 +5,7 @@
 #![forbid(unsafe_code)]
 
 mod account;
+pub mod psync;
 pub mod sentinels;
 
 use std::fmt::Debug;

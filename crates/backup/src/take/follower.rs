@@ -7,16 +7,16 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use tanist_client::Account;
+use tanist_client::psync::{Link, PsyncReply, PsyncRequest};
 use tanist_observation::Position;
-use tanist_replication::{Ack, Observer, PsyncReply, PsyncRequest, put_ack};
+use tanist_replication::{Ack, Observer, put_ack};
 use tanist_types::LogPos;
 
 use super::cutter::{Cut, Cutter, Fed};
 use super::follow::Shared;
 use super::health::log;
 use super::schedule::Snapshots;
-use super::snapshot::{Fetch, donors};
-use super::wire::Link;
+use super::snapshot::{Fetch, connect, donors};
 use super::writer::Writer;
 use crate::archive::{Gap, Manifest, Trailer, unique_name};
 use crate::source::Shard;
@@ -201,14 +201,14 @@ impl Follower<'_> {
     /// Reads the log from the primary, until another connection is needed. Returns the reason if it cannot continue.
     fn read_connection(&self, shard: &Shard, cutter: &mut Cutter, writer: &Writer) -> Result<Option<String>> {
         let (Shared { health, account, .. }, primary) = (self.shared, &shard.primary);
-        let mut link = Link::connect(account, primary, REPLY_TIMEOUT)?;
+        let mut link = connect(account, primary, REPLY_TIMEOUT)?;
         observe(&mut link, primary)?;
         let Trailer { replication_id, end, .. } = cutter.end();
         let request = PsyncRequest::From {
             id: replication_id.parse().ok().context("invalid replication id")?,
             pos: LogPos(*end),
         };
-        let mut new_id = match link.psync(request)? {
+        let mut new_id = match link.psync(request)?.reply()? {
             PsyncReply::Continue { id, .. } => id.map(|id| id.to_string()),
             PsyncReply::Refused(why) | PsyncReply::NotNow(why) => match why.split_once(' ') {
                 Some((code, why)) if code[1..] == *Observer::NO_LOG => {
@@ -222,7 +222,7 @@ impl Follower<'_> {
         let [mut received, mut acknowledged, mut checked] = [Instant::now(); 3];
         let mut is_urgent = true;
         loop {
-            match link.input.fill_buf() {
+            match link.input().fill_buf() {
                 Ok([]) => bail!("{primary} has closed the connection"),
                 Ok(bytes) => {
                     // With quorum commit, the first byte shows that the promotion of this primary is committed.
@@ -240,7 +240,7 @@ impl Follower<'_> {
                             )));
                         }
                     }
-                    link.input.consume(length);
+                    link.input().consume(length);
                     received = Instant::now();
                 }
                 Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => {
@@ -282,11 +282,11 @@ fn observe(link: &mut Link, primary: &str) -> Result<()> {
 
 /// Fails if the primary will never send its log to this process, which must then not replace a working one.
 pub(super) fn require_log(shard: &Shard, account: &Account) -> Result<()> {
-    let (Shard { primary, info, .. }, mut link) = (shard, Link::connect(account, &shard.primary, SILENCE)?);
+    let (Shard { primary, info, .. }, mut link) = (shard, connect(account, &shard.primary, SILENCE)?);
     observe(&mut link, primary)?;
     let id = info.log.end.id.parse().ok().context("invalid replication id")?;
-    match link.psync(PsyncRequest::From { id, pos: LogPos(info.log.end.offset) }) {
-        Ok(PsyncReply::Refused(why) | PsyncReply::NotNow(why)) if why.starts_with("-NOPERM") => {
+    match link.psync(PsyncRequest::From { id, pos: LogPos(info.log.end.offset) }).map(Link::reply) {
+        Ok(Ok(PsyncReply::Refused(why) | PsyncReply::NotNow(why))) if why.starts_with("-NOPERM") => {
             bail!("{primary} replies {why}")
         }
         _ => Ok(()),

@@ -11,5 +11,4 @@ mod health;
 pub(crate) mod once;
 mod schedule;
 mod snapshot;
-mod wire;
 mod writer;

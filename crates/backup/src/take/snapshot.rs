@@ -10,12 +10,11 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use sha2::{Digest as _, Sha256};
 use tanist_client::Account;
+use tanist_client::psync::{Link, PsyncReply, PsyncRequest};
 use tanist_observation::{Position, Program};
 use tanist_rdb::{Item, Limits, Reader};
-use tanist_replication::{PsyncReply, PsyncRequest};
 use tanist_types::SlotSet;
 
-use super::wire::Link;
 use crate::archive::{Archive, COMPRESSION, SnapshotFile};
 use crate::progress::{self, Unit};
 use crate::scratch::Scratch;
@@ -24,8 +23,6 @@ use crate::time::Second;
 
 /// Time limit of each read. Redis sends nothing while it forks.
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// The length of the mark after a snapshot whose size was not announced.
-const MARK: usize = 40;
 
 /// A snapshot that a node has announced.
 pub(super) struct Fetch {
@@ -73,11 +70,18 @@ pub(super) fn donors(shard: &Shard, account: &Account) -> impl Iterator<Item = S
     shard.replicas.iter().filter(is_faithful).take(1).chain([&shard.primary]).cloned()
 }
 
+/// Logs in, and sets the time limit of each read.
+pub(super) fn connect(account: &Account, address: &str, timeout: Duration) -> Result<Link> {
+    let client = account.connect(address)?;
+    client.set_timeout(Some(timeout))?;
+    Ok(Link::new(client))
+}
+
 impl Fetch {
     /// Returns when the node has begun the snapshot.
     pub(super) fn begin(account: &Account, address: &str) -> Result<Fetch> {
         let attempt = || {
-            let mut link = Link::connect(account, address, TIMEOUT)?;
+            let mut link = connect(account, address, TIMEOUT)?;
             let mut count = |name: &str| link.client().setting(name).map(|text| text.parse().unwrap_or(0));
             let databases = count("databases")?.max(count("cluster-databases")?);
             // Redis before 6.2 lacks an option. It then sends the log too, which is not read.
@@ -87,7 +91,7 @@ impl Fetch {
             if link.client().process()?.program() == Program::Valkey {
                 link.client().call(&["REPLCONF", "version", "9.0.0"])?;
             }
-            match link.psync(PsyncRequest::Full)? {
+            match link.psync(PsyncRequest::Full)?.reply()? {
                 PsyncReply::FullSync { id, pos, .. } => {
                     let position = Position { id: id.to_string(), offset: pos.0 };
                     Ok(Fetch { link, address: address.to_owned(), databases, position })
@@ -118,14 +122,12 @@ impl Fetch {
 
     /// Passes on the bytes of the snapshot. Its own end shows where they end.
     fn receive(&mut self, mut store: impl FnMut(&[u8]) -> Result<()>) -> Result<Contents> {
-        let head = self.link.line()?;
-        let size = std::str::from_utf8(&head).ok().and_then(|text| text.strip_prefix('$')?.parse().ok());
-        ensure!(size.is_some() || head.len() == "$EOF:".len() + MARK, "{}", String::from_utf8_lossy(&head));
+        let size = self.link.snapshot_size()?;
         let bar = progress::bar(format!("reading from {}", self.address), Unit::Bytes, size);
         let (mut reader, mut contents) = (Reader::new(Limits::ANY), Contents::default());
         reader.skip_unsupported();
         while !reader.done() {
-            let piece = self.link.input.fill_buf()?;
+            let piece = self.link.input().fill_buf()?;
             ensure!(!piece.is_empty(), "the connection was closed");
             reader.feed(piece);
             while let Some(item) = reader.next_item()? {
@@ -133,7 +135,7 @@ impl Fetch {
             }
             let length = piece.len() - if reader.done() { reader.rest().len() } else { 0 };
             store(&piece[..length])?;
-            self.link.input.consume(length);
+            self.link.input().consume(length);
             bar.inc(length as u64);
         }
         Ok(contents)

@@ -1,11 +1,12 @@
 //! Copies one shard: receives the snapshot and the log of its primary like a replica, and sends both to the new primary as
 //! commands. So the new shard replicates and commits them like any other writes.
 
-use std::io::ErrorKind;
+use std::io::{self, BufRead, ErrorKind};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use tanist_client::psync::{DELIMITER, Link, PsyncReply, PsyncRequest};
 use tanist_client::{Client, Value};
 use tanist_rdb::{Dumped, Dumps};
 use tanist_resp::{Batch, Limits};
@@ -14,19 +15,17 @@ use tanist_resp::{Batch, Limits};
 const POLL: Duration = Duration::from_millis(100);
 /// Time between two signs of life.
 const HEARTBEAT: Duration = Duration::from_millis(500);
-const CHUNK: usize = 256 * 1024;
-/// Length of the mark that ends a snapshot of unknown size.
-const MARK: usize = 40;
-/// Maximum length in bytes of a line before the snapshot.
-const MAX_LINE: usize = 4096;
 const LIMITS: Limits = Limits {
     max_multibulk: i32::MAX as usize,
     max_bulk: Limits::MAX_COMMAND,
-    max_inline: MAX_LINE,
+    max_inline: 4096,
     unauthenticated: false,
 };
 /// Entries that change no data. A transaction may span slots, and no client sees the copy before it is complete.
 const SKIPPED: [&[u8]; 6] = [b"PING", b"REPLCONF", b"MULTI", b"EXEC", b"PUBLISH", b"SPUBLISH"];
+/// The error after the source has closed the connection.
+const CLOSED: &str = "it has closed the connection. Its log has the reason, such as a failover or its \
+    client-output-buffer-limit for replicas";
 
 /// What the thread of a relay shares with the command.
 #[derive(Debug, Default)]
@@ -47,7 +46,7 @@ impl Progress {
 
 /// The connections to the old and the new primary of a shard.
 pub(super) struct Relay<'a> {
-    source: Client,
+    source: Link,
     target: Client,
     progress: &'a Progress,
     /// Bytes from the source that are not used yet.
@@ -58,24 +57,22 @@ pub(super) struct Relay<'a> {
 
 impl<'a> Relay<'a> {
     pub(super) fn new(source: Client, target: Client, progress: &'a Progress) -> Relay<'a> {
-        Relay { source, target, progress, input: Vec::new(), queued: Vec::new() }
+        Relay { source: Link::new(source), target, progress, input: Vec::new(), queued: Vec::new() }
     }
 
     /// Runs until it is stopped. Returns the connection to the target, on which `WAIT` covers all that was sent.
     pub(super) fn run(mut self) -> Result<Client> {
         // Only the source's log removes expired data then.
         self.target.request(&["CLIENT", "IMPORT-SOURCE", "ON"])?;
-        self.source.request(&["REPLCONF", "capa", "eof", "capa", "psync2"])?;
+        self.source.client().request(&["REPLCONF", "capa", "eof", "capa", "psync2"])?;
         // Valkey otherwise chooses a format without expiring fields. Redis refuses the option.
-        self.source.call(&["REPLCONF", "version", "9.1.0"])?;
-        self.source.queue(&[b"PSYNC", b"?", b"-1"]);
-        self.source.flush()?;
-        self.source.set_timeout(Some(POLL))?;
-        let reply = self.line()?;
-        let start = reply.strip_prefix("+FULLRESYNC ").and_then(|rest| rest.split(' ').nth(1)?.parse().ok());
-        let start = start.with_context(|| format!("it refuses PSYNC: {}", reply.trim_start_matches('-')))?;
+        self.source.client().call(&["REPLCONF", "version", "9.1.0"])?;
+        self.source.psync(PsyncRequest::Full)?.client().set_timeout(Some(POLL))?;
+        let PsyncReply::FullSync { pos, .. } = self.wait_for(Link::reply)? else {
+            bail!("it refuses PSYNC: {}", self.source.last_line().trim_start_matches('-'));
+        };
         self.copy_snapshot()?;
-        self.copy_log(start)?;
+        self.copy_log(pos.0)?;
         Ok(self.target)
     }
 
@@ -83,45 +80,32 @@ impl<'a> Relay<'a> {
         self.progress.stop.load(Ordering::Relaxed)
     }
 
-    /// Adds the bytes that arrive within a short time to the input.
-    fn receive(&mut self) -> Result<()> {
-        let known = self.input.len();
-        self.input.resize(known + CHUNK, 0);
-        let result = self.source.stream().read(&mut self.input[known..]);
-        self.input.truncate(known + result.as_ref().map_or(0, |count| *count));
-        match result {
-            Ok(0) => bail!(
-                "it has closed the connection. Its log has the reason, such as a failover or its \
-                 client-output-buffer-limit for replicas"
-            ),
-            Err(e) if !matches!(e.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => Err(e.into()),
-            _ => Ok(()),
-        }
-    }
-
-    /// Like [`Relay::receive`], for input without which the copy is incomplete.
-    fn receive_more(&mut self) -> Result<()> {
-        ensure!(!self.is_stopped(), "stopped");
-        self.receive()
-    }
-
-    /// Returns the next line that is not empty. The source sends empty ones while it prepares the snapshot.
-    fn line(&mut self) -> Result<String> {
+    /// Repeats a read without which the copy is incomplete, until it succeeds.
+    fn wait_for<T>(&mut self, read: impl Fn(&mut Link) -> Result<T>) -> Result<T> {
         loop {
-            let Some(end) = self.input.iter().position(|byte| *byte == b'\n') else {
-                ensure!(self.input.len() <= MAX_LINE, "its reply to PSYNC is invalid");
-                self.receive_more()?;
-                continue;
-            };
-            let line = String::from_utf8_lossy(self.input.drain(..=end).as_slice()).trim().to_owned();
-            if !line.is_empty() {
-                return Ok(line);
+            ensure!(!self.is_stopped(), "stopped");
+            match read(&mut self.source) {
+                Ok(value) => return Ok(value),
+                Err(error) => ignore_timeout(error.downcast()?)?,
             }
         }
     }
 
+    /// Adds the bytes that arrive within a short time to the input.
+    fn receive(&mut self) -> Result<()> {
+        let bytes = match self.source.input().fill_buf() {
+            Ok([]) => bail!(CLOSED),
+            Ok(bytes) => bytes,
+            Err(error) => return ignore_timeout(error),
+        };
+        let length = bytes.len();
+        self.input.extend_from_slice(bytes);
+        self.source.input().consume(length);
+        Ok(())
+    }
+
     fn copy_snapshot(&mut self) -> Result<()> {
-        let mark = if self.line()?.starts_with("$EOF:") { MARK } else { 0 };
+        let delimiter = if self.wait_for(Link::snapshot_size)?.is_none() { DELIMITER } else { 0 };
         let mut dumps = Dumps::default();
         loop {
             dumps.feed(&self.input);
@@ -133,11 +117,12 @@ impl<'a> Relay<'a> {
             }
             self.complete()?;
             self.progress.keys.fetch_add(keys, Ordering::Relaxed);
-            if let Some(rest) = dumps.rest().and_then(|rest| rest.get(mark..)) {
+            if let Some(rest) = dumps.rest().and_then(|rest| rest.get(delimiter..)) {
                 self.input = rest.to_vec();
                 return Ok(());
             }
-            self.receive_more()?;
+            ensure!(!self.is_stopped(), "stopped");
+            self.receive()?;
         }
     }
 
@@ -172,8 +157,8 @@ impl<'a> Relay<'a> {
             self.progress.next.store(offset + 1, Ordering::Release);
             if greeted.is_none_or(|at| at.elapsed() >= HEARTBEAT) {
                 // The offset stays that of the snapshot, so that `WAIT` on the source does not count this copy.
-                self.source.queue(&[b"REPLCONF", b"ACK", start.to_string().as_bytes()]);
-                self.source.flush()?;
+                self.source.client().queue(&[b"REPLCONF", b"ACK", start.to_string().as_bytes()]);
+                self.source.client().flush()?;
                 // The target may close idle connections.
                 self.queue(&[b"PING"]);
                 self.complete()?;
@@ -203,5 +188,13 @@ impl<'a> Relay<'a> {
             }
         }
         Ok(sent?)
+    }
+}
+
+fn ignore_timeout(error: io::Error) -> Result<()> {
+    match error.kind() {
+        ErrorKind::WouldBlock | ErrorKind::Interrupted => Ok(()),
+        ErrorKind::UnexpectedEof => bail!(CLOSED),
+        _ => Err(error.into()),
     }
 }
