@@ -6,6 +6,7 @@
 
 mod ci;
 mod comparison;
+mod crates;
 mod durability;
 mod failover_times;
 mod layers;
@@ -31,7 +32,7 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Task {
-    /// Check the format, lints, core crates, stray paths and links
+    /// Check the format, lints, layers, core crates, stray paths and links
     Verify {
         /// Skip clippy
         #[arg(long)]

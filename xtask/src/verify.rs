@@ -7,31 +7,6 @@ use std::process::Command;
 use anyhow::{Context, Result, bail};
 use xtask::shell::{cargo, output, root, step};
 
-/// Core crates: they make decisions and do no I/O.
-const CORES: [&str; 21] = [
-    "text",
-    "types",
-    "acl",
-    "config",
-    "resp",
-    "protocol",
-    "topology",
-    "observation",
-    "advice",
-    "collections",
-    "keyspace",
-    "rdb",
-    "aof",
-    "recovery",
-    "replication",
-    "cluster",
-    "scripting",
-    "commands",
-    "node",
-    "sentinel-core",
-    "proxy-core",
-];
-
 /// Crates for I/O, clocks and randomness. No core may depend on them, directly or indirectly.
 const IMPURE: [&str; 6] = ["tokio", "mio", "getrandom", "socket2", "rustix", "tracing"];
 
@@ -43,6 +18,7 @@ pub(crate) fn verify(lints: bool) -> Result<()> {
         check_dependencies(),
         if lints { clippy() } else { Ok(()) },
         cores_are_pure(),
+        crate::crates::check(),
         crate::layers::check(),
         text_is_clean(),
         versions_agree(),
@@ -112,7 +88,7 @@ fn tool(variable: &str, program: &str) -> Result<Command> {
 /// and hash maps with random order.
 fn cores_are_pure() -> Result<()> {
     let lints = fs::read_to_string(root().join("xtask/core-clippy.toml"))?;
-    for core in CORES {
+    for core in crate::crates::pure()? {
         tree_is_pure(&format!("tanist-{core}"))?;
         let path = root().join("crates").join(core).join("clippy.toml");
         let own = fs::read_to_string(&path).unwrap_or_default();
