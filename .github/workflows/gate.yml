@@ -35,5 +35,5 @@ jobs:
           path: |
             ~/.cache/tanist
             ~/.cargo/registry
-          key: gate-${{ env.RUSTUP_TOOLCHAIN }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'ruff.toml', '.cargo/*', '.ci/*') }}
+          key: gate-${{ env.RUSTUP_TOOLCHAIN }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'ruff.toml', 'tests/requirements.txt', '.cargo/*', '.ci/*') }}
       - run: .ci/run

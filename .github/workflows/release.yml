@@ -76,8 +76,10 @@ jobs:
         if: runner.arch == 'ARM64'
         run: |
           apt-get update -q
-          apt-get install -qy --no-install-recommends python3 qemu-user
-          tests/deploy/page_sizes.py target/dist/tanist
+          apt-get install -qy --no-install-recommends python3-venv qemu-user
+          python3 -m venv target/venv
+          target/venv/bin/pip install --quiet --requirement tests/requirements.txt
+          target/venv/bin/pytest tests/deploy/test_page_sizes.py --tanist=target/dist/tanist
       - uses: actions/upload-artifact@v6
         with:
           name: packages-${{ runner.arch }}

@@ -11,20 +11,16 @@ An application makes one numbered call at a time, and never repeats one itself. 
 The kinds of events are `accepted` and `received` with a number, `error` with a text, and `skipped` at the end of a scan.
 """
 
-import contextlib
 import dataclasses
 import functools
 import os
-import shutil
-import signal
-import subprocess
 
-import pages
-from deployments import CLIENT_HOST, GROUP_PATHS, TAG
-from lab import ROOT
-from lab.cache import cached, virtual_environment
-from lab.processes import start as start_process
-from outcomes import Observer
+from tests.lab import ROOT
+from tests.lab.cache import node_packages, virtual_environment
+from tests.lab.pages import Sections
+
+from .deployments import CLIENT_HOST, GROUP_PATHS, TAG
+from .outcomes import Observer
 
 PATHS = (*GROUP_PATHS, "cluster")
 PROGRAMS = ROOT / "tests/applications/programs"
@@ -102,8 +98,7 @@ def connecting_code(library, path, hosts, is_tuned):
         return code.replace(":26379", ":26379/2").replace("redis://mymaster", "redis://mymaster/2")
     code = DEFAULTS[library][path]
     if is_tuned and path != "proxy":
-        page = pages.parse(PAGE, (ROOT / "docs" / PAGE).read_text())
-        code = [block.text for block in page.blocks if block.heading == library][path == "cluster"]
+        code = [block.text for block in Sections(PAGE).unused if block.heading == library][path == "cluster"]
     for shown, host in zip(HOSTS, hosts):
         code = code.replace(shown, host)
     return code
@@ -112,15 +107,7 @@ def connecting_code(library, path, hosts, is_tuned):
 @functools.cache
 def install():
     """Installs the pinned libraries. Returns the paths of Python and of Node's packages."""
-    files = sorted(PROGRAMS.glob("package*.json"))
-
-    def fill(directory):
-        for file in files:
-            shutil.copy(file, directory)
-        subprocess.run(["npm", "ci", "--silent", "--ignore-scripts", "--no-audit", "--no-fund"], cwd=directory, check=True)
-
-    packages = cached("npm", [file.read_text() for file in files], fill)
-    return virtual_environment(PROGRAMS / "requirements.txt") / "bin/python", packages / "node_modules"
+    return virtual_environment(PROGRAMS / "requirements.txt") / "bin/python", node_packages(PROGRAMS) / "node_modules"
 
 
 def commands(library, names):
@@ -141,35 +128,26 @@ def commands(library, names):
             return {"caller": ["ruby", script], "worker": ["sidekiq", "--require", script]}
 
 
-def kill_with_children(process):
-    with contextlib.suppress(ProcessLookupError):
-        os.killpg(process.pid, signal.SIGKILL)
-    process.wait()
-
-
-def start(machine, cleanup, path, hosts, options):
-    """Starts the selected applications on one path, until the `ExitStack` `cleanup` ends. Yields an observer for each."""
-    events, prefix = machine.directory / f"{path}-events", f"{TAG}:{path}:"
+def start(site, path, hosts, names, is_tuned):
+    """Starts the applications on one path; only the named ones, if there are `names`. Yields an observer for each."""
+    events, prefix = site.directory / f"{path}-events", f"{TAG}:{path}:"
     events.mkdir()
-    selected = [one for one in APPLICATIONS if one.name in options.applications and path in one.paths]
+    selected = [one for one in APPLICATIONS if path in one.paths and (one.name in names or not names)]
     for library in dict.fromkeys(one.library for one in selected):
         own = [one for one in selected if one.library == library]
         environment = {
             "PATH": os.environ["PATH"],
             "PYTHONPATH": PROGRAMS,
             "NODE_PATH": install()[1],
-            "CONNECT": connecting_code(library, path, hosts, options.tuned),
+            "CONNECT": connecting_code(library, path, hosts, is_tuned),
             "PREFIX": prefix,
-            "PAUSE": str(1 / options.rate),
-            "SIGNALS": machine.directory,
+            "PAUSE": "0.2",
+            "SIGNALS": site.directory,
             "EVENTS": events,
         }
         processes = {}
         for role, command in commands(library, [one.name for one in own]).items():
-            directory = machine.directory / f"{path}-{library.lower()}-{role}"
-            directory.mkdir()
-            log = directory / "log"
-            processes[log] = start_process(command, log, cwd=directory, env=environment, process_group=0)
-            cleanup.callback(kill_with_children, processes[log])
+            directory = site.directory / f"{path}-{library.lower()}-{role}"
+            processes[directory / "log"] = site.start(directory, command, env=environment)
         for one in own:
             yield Observer(one.name, path, [prefix + one.name + suffix for suffix in one.lists], events / one.name, processes)

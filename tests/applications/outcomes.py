@@ -6,6 +6,8 @@ import itertools
 import json
 import math
 
+from tests.lab.writes import lost
+
 # An application works if so many calls have succeeded, and their numbers have reached its consumer.
 MIN_CALLS = 5
 # Error replies, and the exceptions of redis-py whose text omits the reply's first word.
@@ -82,7 +84,7 @@ class Observer:
         """Adds the stall to an outcome, and compares the accepted calls with their effects."""
         accepted = set(self.values("accepted"))
         effects = [list(map(int, primary.call("LRANGE", key, 0, -1))) for key in self.lists] or [self.values("received")]
-        absent = len(accepted - accepted.intersection(*effects))
+        absent = len({number for numbers in effects for number in lost(accepted, numbers)})
         outcome.duplicates = max(len(numbers) - len(set(numbers)) for numbers in effects)
         if self.lists:
             outcome.lost = absent
@@ -107,7 +109,8 @@ def cell(outcomes):
     return " ".join([*words, *sorted({word for one in outcomes for word in one.refusals})])
 
 
-def table(outcomes, applications, paths, faults):
+def table(outcomes):
+    applications, paths, faults = (list(dict.fromkeys(getattr(one, name) for one in outcomes)) for name in ("application", "path", "fault"))
     rows = [["application", "path", *faults]]
     for names in itertools.product(applications, paths):
         if own := [one for one in outcomes if (one.application, one.path) == names]:

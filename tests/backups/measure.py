@@ -1,26 +1,22 @@
-#!/usr/bin/env python3
 """Measures backups and restores: the median and the range of several runs. It needs an idle machine.
 
-Usage: measure.py PROGRAM VALKEY [--keys N] [--runs N]
-
 The group has three nodes with quorum commit and without files. The load is `redis-benchmark -t set` with 50 clients and no
-pipeline. The archive is a directory. It runs in a network of its own, with only loopback.
+pipeline. The archive is a directory.
 """
 
-import argparse
 import contextlib
 import pathlib
 import re
 import shutil
 import statistics
-import subprocess
 import threading
 import time
-import urllib.request
 
-from lab.processes import Machine, Member, isolate_network, wait
-from lab.resp import info_fields
-from places import Site, call
+from tests.lab.namespaces import isolate
+from tests.lab.processes import run, wait
+from tests.lab.resp import call, info_fields
+
+from .places import Backups
 
 WRITES = 200_000
 WITHOUT_FILES = ["--directive", "appendonly no", "--directive", 'save ""', "--down-after", "30s"]
@@ -39,17 +35,15 @@ def time_per_write(port):
         return sum(float(info(port)[f"used_cpu_{kind}"]) for kind in ("sys", "user"))
 
     before = used()
-    load = ["redis-benchmark", "-p", str(port), "-t", "set", "-r", "100000", "-n", str(WRITES), "-q"]
-    subprocess.run(load, check=True, capture_output=True)
+    run("redis-benchmark", "-p", port, "-t", "set", "-r", 100000, "-n", WRITES, "-q")
     return (used() - before) / WRITES * 1e6
 
 
 @contextlib.contextmanager
-def sampled_age(ages):
+def sampled_age(backup, ages):
     def sample():
         while not done.wait(0.05):
-            with urllib.request.urlopen("http://127.0.0.1:9124/metrics", timeout=20) as page:
-                found.append(float(re.search(rb"^tanist_backup_newest_point_age_seconds (.*)$", page.read(), re.MULTILINE)[1]))
+            found.append(backup.metric("tanist_backup_newest_point_age_seconds"))
 
     done, found = threading.Event(), []
     # An idle backup stores its log only every ten seconds, and the first write ends that within a second.
@@ -62,16 +56,16 @@ def sampled_age(ages):
 
 
 def under_load(site, runs):
-    site.up("group", 7000, "--quorum-commit", *WITHOUT_FILES)
+    site.up_at("group", 7000, "--quorum-commit", *WITHOUT_FILES)
     with_backup, with_replica, ages = [], [], []
-    for run in range(runs):
-        archive = site.machine.directory / f"archive{run}"
-        backup = site.follow(archive, "group", "--listen", "127.0.0.1:9124")
+    for number in range(runs):
+        archive = site.directory / f"archive{number}"
+        backup = site.follow(archive, "group")
         site.await_point(archive, 1)
-        with sampled_age(ages):
+        with sampled_age(backup, ages):
             with_backup.append(time_per_write(7000))
         backup.kill()
-        replica = Member(site.machine, [site.program, "server"], "replicaof 127.0.0.1 7000", 'save ""', port=7009)
+        replica = site.node("replicaof 127.0.0.1 7000", 'save ""', port=7009)
         wait("the replica", lambda: info(7000)["tanist_quorum_members"] == "4")
         with_replica.append(time_per_write(7000))
         node = next(line for name, line in info(7000).items() if name.startswith("tanist_member") and ":7009" in line)
@@ -84,11 +78,10 @@ def under_load(site, runs):
 
 
 def peak_memory(site, node, archive):
-    backup = site.machine.start(site.machine.directory / "backup", [site.program, "backup", "--follow", "--to", archive, "--url", f"127.0.0.1:{node.port}"], site.environment)
+    backup = site.backup(archive, "--url", node)
     site.await_point(archive, 1)
-    kilobytes = int(re.search(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{backup.pid}/status").read_text())[1])
-    backup.terminate()
-    backup.wait()
+    kilobytes = int(re.search(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{backup.process.pid}/status").read_text())[1])
+    backup.stop()
     return kilobytes / 1024
 
 
@@ -99,9 +92,8 @@ def timed(action):
 
 
 def large_data(site, valkey, keys, runs):
-    node = Member(site.machine, [site.program, "server"], 'save ""', "enable-debug-command yes")
-    node.await_start()
-    archive = site.machine.directory / "large"
+    node = site.node('save ""', "enable-debug-command yes")
+    archive = site.directory / "large"
     for count in (keys // 10, keys):
         call(node.port, "DEBUG", "POPULATE", count, "key", 100)
         peaks = []
@@ -112,33 +104,23 @@ def large_data(site, valkey, keys, runs):
         show(f"peak memory of the backup with {count:,} keys, in a snapshot of {size:.1f} MB", peaks, "MB")
     node.kill()
     [compressed], own, peer = archive.glob("snapshots/*.zst"), [], []
-    subprocess.run(["zstd", "-qd", compressed, "-o", site.machine.directory / "dump.rdb"], check=True)
+    run("zstd", "-qd", compressed, "-o", site.directory / "dump.rdb")
     for _ in range(runs):
         own.append(timed(lambda: site.tanist("restore", archive, "--into", "restored")))
-        assert int(call(site.nodes("restored")[0]["port"], "DBSIZE")) == keys
+        assert int(call(site.nodes_of("restored")[0]["port"], "DBSIZE")) == keys
         site.tanist("down", "--force", "--dir", "restored")
-        shutil.rmtree(site.machine.directory / "restored")
-        member = Member(site.machine, [valkey], 'save ""', f"dir {site.machine.directory}")
-        peer.append(timed(member.await_start))
+        shutil.rmtree(site.directory / "restored")
+        peer.append(timed(lambda: site.node('save ""', f"dir {site.directory}", command=[valkey])))
+        member = site.members[-1]
         assert int(call(member.port, "DBSIZE")) == keys
         member.kill()
     show(f"restoring {keys:,} keys into a new local group", own, "s")
     show("Valkey loading the same snapshot", peer, "s")
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("program")
-    parser.add_argument("valkey")
-    parser.add_argument("--keys", type=int, default=10_000_000)
-    parser.add_argument("--runs", type=int, default=3)
-    options = parser.parse_args()
-    isolate_network()
-    with Machine() as machine, Site(machine, options.program) as site:
-        site.callback(site.attempt, "down", "--force", "--dir", "restored")
-        under_load(site, options.runs)
-        large_data(site, options.valkey, options.keys, options.runs)
-
-
-if __name__ == "__main__":
-    main()
+def measure_backups(program: pathlib.Path, valkey: pathlib.Path, keys: int = 10_000_000, runs: int = 3):
+    """Measures backups and restores, next to a Valkey that loads the same snapshot."""
+    isolate()
+    with Backups(program) as site:
+        under_load(site, runs)
+        large_data(site, valkey, keys, runs)

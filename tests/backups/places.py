@@ -4,13 +4,11 @@ import contextlib
 import datetime
 import json
 import os
-import pathlib
 import signal
-import subprocess
 import urllib.request
 
-from lab.processes import wait
-from lab.resp import Link
+from tests.lab.processes import run, wait
+from tests.lab.site import Site
 
 KEY, SECRET = "backup-test", "backup-test-secret"
 
@@ -19,28 +17,21 @@ def time_text(second):
     return datetime.datetime.fromtimestamp(second, datetime.UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-def call(port, *words):
-    link = Link(port, timeout=120)
-    with link.sock:
-        return link.call(*words)
-
-
 class S3:
     """SeaweedFS with the bucket `bucket`."""
 
     def __init__(self, site, program):
-        self.site, self.program, self.directory = site, program, site.machine.directory / "s3"
+        self.site, self.program, self.directory = site, program, site.directory / "s3"
         self.directory.mkdir()
         login = {"name": "test", "credentials": [{"accessKey": KEY, "secretKey": SECRET}], "actions": ["Admin"]}
         (self.directory / "users.json").write_text(json.dumps({"identities": [login]}))
         self.start()
-        shell = [program, "shell", "-master", "127.0.0.1:9333"]
-        subprocess.run(shell, input="s3.bucket.create -name bucket\n", text=True, check=True, capture_output=True)
-        site.environment.update(AWS_ACCESS_KEY_ID=KEY, AWS_SECRET_ACCESS_KEY=SECRET, AWS_ENDPOINT_URL="http://127.0.0.1:8333")
+        run(program, "shell", "-master", "127.0.0.1:9333", input="s3.bucket.create -name bucket\n")
+        os.environ.update(AWS_ACCESS_KEY_ID=KEY, AWS_SECRET_ACCESS_KEY=SECRET, AWS_ENDPOINT_URL="http://127.0.0.1:8333")
 
     def start(self):
         options = ["-ip=127.0.0.1", "-dir=.", "-s3", "-s3.config=users.json", "-volume.max=100", "-master.volumeSizeLimitMB=256"]
-        self.process = self.site.machine.start(self.directory, [self.program, "server", *options, "-master.telemetry=false"])
+        self.process = self.site.start(self.directory, [self.program, "server", *options, "-master.telemetry=false"])
 
         def replies():
             with contextlib.suppress(OSError), urllib.request.urlopen("http://127.0.0.1:8333/healthz", timeout=5):
@@ -54,51 +45,32 @@ class S3:
         self.process.wait()
 
 
-class Site(contextlib.ExitStack):
-    """Runs `tanist` in the directory of a machine, and stops the groups that it has started."""
+class Backups(Site):
+    """Its programs find no login or address of S3 other than those of the test."""
 
-    def __init__(self, machine, program):
-        super().__init__()
-        self.machine, self.program = machine, os.path.abspath(program)
-        own = {"HOME": str(machine.directory), "TMPDIR": str(machine.directory), "AWS_EC2_METADATA_DISABLED": "true"}
-        self.environment = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")} | own
+    lines = ()
 
-    def attempt(self, *words, **environment):
-        command = [self.program, *map(str, words)]
-        options = {"cwd": self.machine.directory, "env": self.environment | environment, "stdin": subprocess.DEVNULL}
-        return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False, **options)
+    def __enter__(self):
+        for name in [name for name in os.environ if name.startswith("AWS_")]:
+            del os.environ[name]
+        os.environ.update(HOME=str(self.directory), TMPDIR=str(self.directory), AWS_EC2_METADATA_DISABLED="true")
+        return self
 
-    def tanist(self, *words, status=0, **environment):
-        result = self.attempt(*words, **environment)
-        assert result.returncode == status, f"tanist {' '.join(map(str, words))}: {result.returncode}\n{result.stdout}"
-        return result.stdout
-
-    def up(self, name, port, *options):
-        """Starts a group or, with `--shards`, a cluster."""
-        ports = ["--port", port] + ([] if "--shards" in options else ["--sentinel-port", port + 20000])
-        self.tanist("up", "--detach", "--dir", name, *ports, *options)
-        self.callback(self.attempt, "down", "--force", "--dir", name)
-
-    def nodes(self, name):
-        return json.loads(self.attempt("status", "--json", "--dir", name).stdout)["nodes"]
+    def up_at(self, name, port, *options):
+        """Starts a group or, with `--shards`, a cluster, whose first node has this port."""
+        self.up(name, "--port", port, *([] if "--shards" in options else ["--sentinel-port", port + 20000]), *options)
 
     def primaries(self, name):
-        return [node for node in self.nodes(name) if node["role"] == "primary"]
+        return [node for node in self.nodes_of(name) if node["role"] == "primary"]
 
     def crash_a_primary(self, name, choose):
         os.kill(choose(self.primaries(name))["pid"], signal.SIGKILL)
 
-    def follow(self, archive, name, *options, log="backup"):
-        """Starts a backup. Returns its process."""
-        command = [self.program, "backup", "--follow", "--to", archive, "--dir", self.machine.directory / name, *options]
-        return self.machine.start(self.machine.directory / log, command, self.environment)
-
-    def log(self, name="backup"):
-        return pathlib.Path(self.machine.directory, name, "log").read_text()
+    def follow(self, archive, name, *options):
+        return self.backup(archive, "--dir", self.directory / name, *options)
 
     def listing(self, archive):
-        result = self.attempt("backup", "list", "--json", archive)
-        return json.loads(result.stdout) if result.returncode < 2 else {"newest": None}
+        return self.report("backup", "list", archive) or {}
 
     def await_point(self, archive, second):
-        wait(f"the point {second}", lambda: (self.listing(archive)["newest"] or 0) >= second, interval=0.5)
+        wait(f"the point {second}", lambda: (self.listing(archive).get("newest") or 0) >= second, interval=0.5)

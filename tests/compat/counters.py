@@ -1,24 +1,19 @@
-#!/usr/bin/env python3
 """Compares the counters in INFO of two servers after each of many random commands, valid and invalid, from
 several connections.
 
-    counters.py OURS THEIRS [--seed N] [--steps N] [--port PORT]
-
-OURS and THEIRS are server programs; each is started in a new directory, on ports from PORT on. Both get the
+Both get the
 same commands, one at a time: in transactions, scripts and subscriptions, without permission, with wrong types
 and numbers of arguments, blocking, on expired keys, out of memory, or without replicas. (SCRIPT FLUSH is left
 out: Valkey's Lua engine is a module that calls CONFIG GET, which counts.) After each command, the counters of
 INFO must have changed alike, including those of each command and error. KNOWN lists the known differences
-with reasons. Exits with 1 and prints the last steps at the first difference.
+with reasons. A failure prints the last steps at the first difference.
 """
 import random
-import sys
 import time
 
-import differential
-import tracking
-from lab.resp import Link, arrived, info_fields, text
-from settings import compare
+from tests.lab.resp import Link, arrived, info_fields, text
+
+from . import differential, tracking
 
 CONNECTIONS = 5
 WAITING = {"WAIT", "BLPOP", "BRPOPLPUSH", "BLMOVE"}
@@ -128,9 +123,7 @@ class Play:
             return
         for step in self.history[-100:]:
             print("   ", *step)
-        for n in names:
-            print(n, "ours:", ours.get(n), "theirs:", theirs.get(n))
-        sys.exit(1)
+        raise AssertionError("\n".join(f"{n}: ours {ours.get(n)}, theirs {theirs.get(n)}" for n in names))
 
     def agree(self, name, ours, theirs):
         """Returns whether a field is equal, or differs by a known difference."""
@@ -210,7 +203,3 @@ class Play:
             ["HRANDFIELD", k()], ["SRANDMEMBER", k()], ["SPOP", k()], ["ZRANDMEMBER", k()], ["HSCAN", k(), "0"], ["SSCAN", k(), "0"], ["ZSCAN", k(), "0"], ["MIGRATE", "127.0.0.1", "1", "nokey", "0", "10"],
             ["HSETEX", "he", "PX", "1", "FIELDS", "1", "f", "v"], ["HGET", "he", "f"], ["HEXPIRE", "he", "100", "FIELDS", "1", "f"], ["HLEN", "he"],
         ])
-
-
-if __name__ == "__main__":
-    compare(Play, __doc__, 26200, "all counters agree")

@@ -1,22 +1,15 @@
-#!/usr/bin/env python3
 """Sends the same random commands on collections to two servers and compares replies and events byte by byte.
 
-    data_types.py OURS THEIRS TYPE [--seed N] [--commands N] [--resp3] [--limit N] [--encodings] [--payloads] [--effects]
-
-OURS and THEIRS are local ports. Both servers are flushed first and must allow DEBUG. TYPE is one of those
-below. The compact encodings are limited to few elements (--limit), so that both encodings of a collection are
-tested. If the order is undefined, replies are sorted first; random picks are checked for plausibility. With
---effects, the replication streams are compared too, command by command. Exits with 1 and prints the last
-commands at the first difference.
+The compact encodings are limited to few elements, so that both encodings of a collection are tested. If the order is
+undefined, replies are sorted first; random picks are checked for plausibility.
 """
-import argparse
 import random
-import sys
 
-from effects import agree, canonical, without_own
-from lab.resp import Link, Stream
-from picks import pick
-from ties import settle
+from tests.lab.resp import Link, Stream
+
+from .effects import agree, canonical, without_own
+from .picks import pick
+from .ties import settle
 
 KEYS = ["a", "b", "c", "str", "none"]
 MEMBERS = [str(n) for n in range(12)] + ["", "x", "y", "member", "-1", "007", "a" * 70, "\x00\xff", "9223372036854775807"]
@@ -446,37 +439,21 @@ def shape(words, reply):
     return reply
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("ours", type=int)
-    parser.add_argument("theirs", type=int)
-    parser.add_argument("type", choices=sorted(TYPES))
-    parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--commands", type=int, default=20000)
-    parser.add_argument("--limit", default="8")
-    parser.add_argument("--resp3", action="store_true")
-    parser.add_argument("--encodings", action="store_true", help="compare encodings after every command")
-    parser.add_argument("--payloads", action="store_true", help="compare the DUMP payloads of lists, and so their nodes")
-    parser.add_argument("--effects", action="store_true", help="also compare the replication streams")
-    parser.add_argument("--without", default="", help="comma-separated commands to leave out")
-    parser.add_argument("--digests", action="store_true", help="also compare digests: Redis 7 hashes scores like Tanist, Valkey 9 does not")
-    o = parser.parse_args()
-    rng = random.Random(o.seed)
-    links = [Link(o.ours), Link(o.theirs)]
-    listeners = [Link(o.ours), Link(o.theirs)]
+def compare_type(ports, seed, count, name, resp3=False, encodings=False, payloads=False, effects=False):
+    """The options also compare the encodings, the payloads of lists and so their nodes, and the replication streams."""
+    rng, links, listeners = random.Random(seed), [Link(port) for port in ports], [Link(port) for port in ports]
     for link, listener in zip(links, listeners):
-        link.ask("FLUSHALL")
         for kind in ("zset", "hash", "set"):
-            link.ask("CONFIG", "SET", f"{kind}-max-listpack-entries", o.limit)
-        link.ask("CONFIG", "SET", "set-max-intset-entries", o.limit)
-        link.ask("CONFIG", "SET", "list-max-listpack-size", o.limit)
-        link.ask("CONFIG", "SET", "stream-node-max-entries", o.limit)
+            link.ask("CONFIG", "SET", f"{kind}-max-listpack-entries", 8)
+        link.ask("CONFIG", "SET", "set-max-intset-entries", 8)
+        link.ask("CONFIG", "SET", "list-max-listpack-size", 8)
+        link.ask("CONFIG", "SET", "stream-node-max-entries", 8)
         link.ask("CONFIG", "SET", "rdbcompression", "no")
         link.ask("CONFIG", "SET", "notify-keyspace-events", "KEA")
         listener.ask("PSUBSCRIBE", "__keyevent*")
-        if o.resp3:
+        if resp3:
             link.ask("HELLO", "3")
-    streams = [Stream(port) for port in (o.ours, o.theirs)] if o.effects else []
+    streams = [Stream(port) for port in ports] if effects else []
     for link, stream in zip(links, streams):
         # Ignore events before the first command.
         link.ask("PUBLISH", "mark", "start")
@@ -487,14 +464,12 @@ def main():
         if one != two:
             for line in history[-12:]:
                 print("   ", line)
-            sys.exit(f"{what} differ after {len(history)} commands (seed {o.seed}):\n    ours   {one}\n    theirs {two}")
+            raise AssertionError(f"{what} differ after {len(history)} commands (seed {seed}):\n    ours   {one}\n    theirs {two}")
 
-    for n in range(o.commands):
-        words = TYPES[o.type](rng) if rng.random() < 0.9 else general(rng)
+    for n in range(count):
+        words = TYPES[name](rng) if rng.random() < 0.9 else general(rng)
         if rng.random() < 0.01:
             words = words[:-1] if rng.random() < 0.5 else words + ["x"]
-        if words[0].upper() in o.without.upper().split(","):
-            continue
         history.append(words)
         picked = pick(words, links, 0)
         if picked:
@@ -510,9 +485,9 @@ def main():
                 if len({link.ask("STRLEN", words[1]) for link in links}) > 1:
                     for link in links:
                         link.ask("SET", words[1], "x")
-        for key in KEYS if o.payloads else []:
+        for key in KEYS if payloads else []:
             compare(f"payloads of {key}", *[payload(link, key) for link in links])
-        for key in KEYS if o.encodings else []:
+        for key in KEYS if encodings else []:
             asked = ["OBJECT", "ENCODING", key]
             compare(f"encodings of {key}", *[shape(asked, link.ask(*asked)) for link in links])
         if streams:
@@ -522,8 +497,6 @@ def main():
             ours = without_own(words, ours, theirs)
             compare("effects", *([True, True] if agree(ours, theirs) else [ours, theirs]))
         if n % 50 == 49:
-            if o.digests:
-                compare("digests", *[link.ask("DEBUG", "DIGEST") for link in links])
             events = []
             for link, listener in zip(links, listeners):
                 link.ask("PUBLISH", "__keyevent-mark", "mark")
@@ -535,7 +508,3 @@ def main():
                     seen.append(b" ".join(m.split(b"\r\n", 1)[-1] for m in message[3:]))
                 events.append(seen)
             compare("events", *events)
-    print(f"{o.commands} commands on {o.type}: replies and events agree")
-
-
-main()

@@ -1,22 +1,15 @@
-#!/usr/bin/env python3
 """Sends the same random commands to two servers and compares their replies byte by byte.
 
-    differential.py OURS THEIRS [--seed N] [--commands N] [--resp3] [--effects] [--notifications] [--users]
-
-OURS and THEIRS are local ports. Both servers are flushed first and should allow DEBUG. Numbers that depend on
-the clock may differ slightly; lists without a defined order are sorted first. KNOWN lists the known
-differences with reasons. With --effects, the replication streams are compared too, after conversion to a
-canonical form. With --users, the commands manage users and permissions. Exits with 1 and prints the shortest
-context at the first difference.
+Numbers that depend on the clock may differ slightly; lists without a defined order are sorted first. KNOWN lists the known
+differences with reasons. A failure prints the shortest context of the first difference.
 """
-import argparse
 import random
-import sys
 
-from effects import agree, canonical, near
-from lab.resp import Link, Stream, content
-from picks import pick
-from users import Users, without_obsolete_rules
+from tests.lab.resp import Link, Stream, content
+
+from .effects import agree, canonical, near
+from .picks import pick
+from .users import Users, without_obsolete_rules
 
 KEYS = ["a", "b", "c", "d", "key:5", "", "\x00bin\r\n", "long" * 30]
 NUMBERS = ["0", "1", "-1", "5", "10", "100", "007", "+3", " 7", "9223372036854775807", "-9223372036854775808",
@@ -271,13 +264,12 @@ def command(rng):
     return words
 
 
-def compare_users(o, rng, links):
-    users = Users(rng, links)
-    links = [Link(o.ours), Link(o.theirs)]
-    for link in links:
-        link.ask("ACL", "DELUSER", *Users.NAMES)
+def compare_users(ports, seed, count):
+    """The commands manage users and permissions."""
+    links = [Link(port) for port in ports]
+    users = Users(random.Random(seed), links)
     history = []
-    for n in range(o.commands):
+    for n in range(count):
         words = users.command()
         history.append(words)
         for asked in [words, ["ACL", "LIST"]]:
@@ -285,38 +277,22 @@ def compare_users(o, rng, links):
             theirs = without_obsolete_rules(theirs)
             if ours != theirs:
                 fail(history, n, ours, theirs, lambda _: True)
-    for link in links:
-        link.ask("ACL", "DELUSER", *Users.NAMES)
-    print(f"{o.commands} commands about users of seed {o.seed}: all replies agree")
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("ours", type=int)
-    parser.add_argument("theirs", type=int)
-    parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--commands", type=int, default=20000)
-    parser.add_argument("--resp3", action="store_true")
-    parser.add_argument("--effects", action="store_true")
-    parser.add_argument("--notifications", action="store_true")
-    parser.add_argument("--users", action="store_true")
-    o = parser.parse_args()
-    rng = random.Random(o.seed)
-    links = [Link(o.ours), Link(o.theirs)]
-    if o.users:
-        return compare_users(o, rng, links)
-    streams = [Stream(p) for p in (o.ours, o.theirs)] if o.effects else []
+def compare(ports, seed, count, resp3=False, effects=False, notifications=False):
+    """With `effects`, the replication streams are compared too, after conversion to a canonical form."""
+    rng, links = random.Random(seed), [Link(port) for port in ports]
+    streams = [Stream(port) for port in ports] if effects else []
     listeners = []
     for link in links:
-        link.ask("FLUSHALL")
         # Disable active expiry, so that both servers delete expired keys at the same command.
         link.ask("DEBUG", "SET-ACTIVE-EXPIRE", "0")
-        if o.resp3:
+        if resp3:
             link.ask("HELLO", "3")
-        if o.notifications:
+        if notifications:
             link.ask("CONFIG", "SET", "notify-keyspace-events", "KEAmn")
-    if o.notifications:
-        listeners = [Link(p) for p in (o.ours, o.theirs)]
+    if notifications:
+        listeners = [Link(p) for p in ports]
         for listener in listeners:
             listener.ask("PSUBSCRIBE", "__key*")
     for s in streams:
@@ -324,7 +300,7 @@ def main():
         links[streams.index(s)].ask("PUBLISH", "mark", "start")
         s.until(b"start")
     history = []
-    for n in range(o.commands):
+    for n in range(count):
         words = command(rng)
         if words[0].upper() in ("SCAN", "RANDOMKEY"):
             # One server may delete an expired key where the other only ignores it: let both delete it first.
@@ -352,7 +328,6 @@ def main():
                 a, b = [[(c.replace(b":spop", b":srem"), p.replace(b"spop", b"srem")) for c, p in seen] for seen in (a, b)]
             if a != b:
                 fail(history, n, a, b)
-    print(f"{o.commands} commands of seed {o.seed}: all replies agree")
 
 
 def events(listener, mark):
@@ -372,10 +347,4 @@ def fail(history, n, ours, theirs, matters=lambda words: False):
     for words in history[-400:]:
         if matters(words) or words is history[-1] or words[0].upper() in ("SELECT", "SWAPDB", "FLUSHALL", "FLUSHDB") or keys & set(words[1:]):
             print("   ", words)
-    print("ours:  ", ours)
-    print("theirs:", theirs)
-    sys.exit(1)
-
-
-if __name__ == "__main__":
-    main()
+    raise AssertionError(f"ours:   {ours}\ntheirs: {theirs}")

@@ -1,7 +1,7 @@
 """Values for CONFIG SET: for each directive that both servers know, valid, boundary and invalid ones."""
 import re
 
-from lab.resp import text
+from tests.lab.resp import text
 
 TEXTS = ["", "a", "some words", "\"quoted\"", "it's", "back\\slash", "no", "0", "-", "x" * 300]
 # Valid and invalid notations of numbers.

@@ -9,7 +9,7 @@ import concurrent.futures
 import random
 import time
 
-from lab.resp import Link, readable, value
+from tests.lab.resp import Link, readable, value
 
 # A node suspends a script after 1,000 calls. The script runs the command in ARGV[4] and later after the number of calls in
 # ARGV[2], makes those in ARGV[3], and returns ARGV[1].
@@ -19,9 +19,7 @@ redis.call(unpack(ARGV, 4))
 for i = 1, tonumber(ARGV[3]) do redis.call('EXISTS', 'none') end
 return ARGV[1]
 """
-LIBRARY = (
-    f"#!lua name=own\nredis.register_function('own', function(KEYS, ARGV) {SCRIPT} end)"
-)
+LIBRARY = f"#!lua name=own\nredis.register_function('own', function(KEYS, ARGV) {SCRIPT} end)"
 CALL_COUNTS = [0, 0, 1100, 5000]
 # Seconds after which a reply or a push counts as lost.
 REPLY_TIMEOUT = 30
@@ -29,15 +27,7 @@ REPLY_TIMEOUT = 30
 
 def script_call(rng, mark, command):
     """Returns a call of a script that runs `command` in its first, a middle or its last slice, and returns `mark`."""
-    return [
-        "EVAL",
-        SCRIPT,
-        "0",
-        mark,
-        str(rng.choice(CALL_COUNTS)),
-        str(rng.choice(CALL_COUNTS)),
-        *command,
-    ]
+    return ["EVAL", SCRIPT, "0", mark, str(rng.choice(CALL_COUNTS)), str(rng.choice(CALL_COUNTS)), *command]
 
 
 class Client:
@@ -90,21 +80,14 @@ class Client:
                 assert content in self.pushes, self.describe(f"the push {content}")
                 self.pushes.remove(content)
             else:
-                assert self.replies[:1] == [content], self.describe(
-                    f"the reply {content!r}"
-                )
+                assert self.replies[:1] == [content], self.describe(f"the reply {content!r}")
                 del self.replies[0]
         self.commands.clear()
 
     def describe(self, received):
-        sent = [
-            ["SCRIPT" if word == SCRIPT else word for word in command]
-            for command in self.commands
-        ]
+        sent = [["SCRIPT" if word == SCRIPT else word for word in command] for command in self.commands]
         expected = f"the replies {self.replies} and the pushes {self.pushes}"
-        return (
-            f"client {self.name} got {received}, but expected {expected}, after {sent}"
-        )
+        return f"client {self.name} got {received}, but expected {expected}, after {sent}"
 
 
 class Subscriber(Client):
@@ -153,19 +136,10 @@ class Subscriber(Client):
 def check(server, count, seconds, seed):
     """Runs `count` clients of each kind. Returns the numbers of replies and pushes; a wrong one fails an assertion."""
     assert server.call("FUNCTION", "LOAD", "REPLACE", LIBRARY) == "own"
-    clients = [
-        kind(server.port, number, seed)
-        for number, kind in enumerate([Client, Subscriber] * count)
-    ]
+    clients = [kind(server.port, number, seed) for number, kind in enumerate([Client, Subscriber] * count)]
     until = time.monotonic() + seconds
     with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool:
         runs = [pool.submit(client.run, until) for client in clients]
-    problems = [
-        f"{type(error).__name__}: {error}"[:1000]
-        for run in runs
-        if (error := run.exception())
-    ]
+    problems = [f"{type(error).__name__}: {error}"[:1000] for run in runs if (error := run.exception())]
     assert not problems, "\n".join(problems)
-    return sum(client.checked_replies for client in clients), sum(
-        client.checked_pushes for client in clients
-    )
+    return sum(client.checked_replies for client in clients), sum(client.checked_pushes for client in clients)

@@ -5,7 +5,7 @@ Picks must be elements of the collection, in the requested number, and distinct 
 requested. If the picks are removed, one server chooses, and the other one removes the same elements.
 """
 
-from lab.resp import content
+from tests.lab.resp import content
 
 WHOLE = {"SPOP": ["SMEMBERS"], "SRANDMEMBER": ["SMEMBERS"], "HRANDFIELD": ["HGETALL"], "ZRANDMEMBER": ["ZRANGE", "0", "-1", "WITHSCORES"]}
 

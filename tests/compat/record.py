@@ -1,7 +1,4 @@
-#!/usr/bin/env python3
 """Updates a trace: sends its commands to a server and prints them with the server's replies.
-
-    record.py PORT < old.trace > new.trace
 
 A trace has lines starting with `> ` with a command: words separated by spaces, bytes as \\xNN, an empty word as "".
 The next line is the exact reply, escaped the same way. Lines with `#` and empty lines are kept; old replies are
@@ -10,7 +7,7 @@ replaced.
 import re
 import sys
 
-from lab.resp import Link
+from tests.lab.resp import Link
 
 
 def word(text):
@@ -30,8 +27,9 @@ def shown(data):
     return "".join(chr(b) if 32 <= b < 127 else f"\\x{b:02x}" for b in text)
 
 
-def main():
-    link = Link(int(sys.argv[1]))
+def record_trace(port: int):
+    """Prints the trace of the standard input with the replies of the server on this port."""
+    link = Link(port)
     for line in sys.stdin:
         line = line.rstrip("\n")
         if line.startswith("> "):
@@ -39,7 +37,3 @@ def main():
             print(shown(flat(link.ask(*[word(w) for w in line[2:].split(" ")]))))
         elif line.startswith("#") or not line:
             print(line)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,6 +1,6 @@
 """Random commands of Redis 8.2 to 8.8, and the data of a server in a form that can be compared."""
 
-from lab.resp import readable
+from tests.lab.resp import readable
 
 # The numbers in these fields of `XINFO STREAM` depend on the server, or on its clock.
 UNCOMPARED = {"radix-tree-keys", "radix-tree-nodes", "max-deleted-entry-id", "iids-duplicates", "entries-read", "lag"}

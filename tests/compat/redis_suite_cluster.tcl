@@ -1,5 +1,5 @@
 # Runs one unit of tests/cluster in Redis' suite, instead of the suite's run.tcl, which cannot skip a test.
-# Prints the results as the suite's test_helper.tcl does, so that redis_suite.py reads both alike.
+# Prints the results as the suite's test_helper.tcl does, so that tcl.py reads both alike.
 #
 #     tclsh redis_suite_cluster.tcl UNIT FIRST_PORT NODES [DIRECTIVE...]
 #

@@ -1,4 +1,4 @@
-# Puts `tanist proxy` between the clients of Redis' suite and each of its servers. redis_suite_proxy.py loads this file
+# Puts `tanist proxy` between the clients of Redis' suite and each of its servers. test_redis_suite.py loads this file
 # before a unit.
 #
 # A node keeps sessions once it has had a replica, and the proxy needs a sentinel to find it. Both run only until the first

@@ -1,9 +1,6 @@
-#!/usr/bin/env python3
 """Prints which commands a server rejects in each state.
 
-    refusals.py SERVER [--port PORT]
-
-SERVER is a server program; it is started in a new directory. In each state, each command is sent alone, in a
+In each state, each command is sent alone, in a
 transaction, and in a transaction that was queued before the state began. The output groups commands with
 equal results. It shows four results for each (alone, when queued, by EXEC, by EXEC of an older transaction:
 `ok`, `queued`, or the first word of the error) and their states: P primary, R replica, W writable replica; s
@@ -11,11 +8,12 @@ cannot save, f too few replicas, m out of memory, o stale data. Valkey's results
 crates/node/src/tests/refusals.txt, and a test of the node compares them with Tanist's. PING is left out:
 Tanist answers it even if it cannot save.
 """
-import argparse
 import itertools
+import pathlib
 
-from lab.processes import Machine
-from settings import Server
+from tests.lab.site import Site
+
+from .settings import Server
 
 STATES = {
     "s": ["stop-writes-on-bgsave-error", "yes"],
@@ -82,13 +80,10 @@ def enter(ask, role, state):
         ask("CONFIG", "SET", *STATES[letter])
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("server")
-    parser.add_argument("--port", type=int, default=26400)
-    o = parser.parse_args()
-    with Machine() as machine:
-        show(Server(machine, o.server, o.port))
+def record_refusals(server: pathlib.Path):
+    """Prints which commands a server, such as `valkey-server`, rejects in each state."""
+    with Site(None) as site:
+        show(Server(site, [server]))
 
 
 def show(server):
@@ -141,7 +136,3 @@ def fail_to_save(server):
     ask("BGSAVE")
     while b"rdb_last_bgsave_status:err" not in ask("INFO", "persistence"):
         pass
-
-
-if __name__ == "__main__":
-    main()

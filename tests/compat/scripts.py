@@ -1,21 +1,13 @@
-#!/usr/bin/env python3
 """Runs the same scripts on two servers and compares their replies byte by byte.
 
-    scripts.py OURS THEIRS [--seed N] [--random N]
-
-OURS and THEIRS are local ports; both servers are flushed first. Runs the scripts of scripts.txt, which use no
-data type except strings, in both protocols, and N random ones that pass values through the libraries. KNOWN
-lists the known differences with reasons. Prints every difference and exits with 1 if there is one.
+Runs the scripts of scripts.txt, which use no data type except strings, in both protocols, and random ones that pass values
+through the libraries. KNOWN lists the known differences with reasons.
 """
-import argparse
+import pathlib
 import random
 import sys
 
-from lab.resp import Link
-
-# Some replies are nested as deeply as Lua allows.
-sys.setrecursionlimit(100_000)
-HERE = __file__.rsplit("/", 1)[0]
+from tests.lab.resp import Link
 
 # Known differences: (test on the script, reason).
 KNOWN = [
@@ -128,31 +120,19 @@ def scripts(rng, count):
             yield "local r={pcall(function() return %s end)} if not r[1] then return r[2] end return cjson.encode(r)" % call
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("ours", type=int)
-    parser.add_argument("theirs", type=int)
-    parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--random", type=int, default=1000)
-    o = parser.parse_args()
-    links = [Link(p) for p in (o.ours, o.theirs)]
-    for link in links:
-        link.ask("FLUSHALL")
-        link.ask("SCRIPT", "FLUSH")
-    rng = random.Random(o.seed)
-    fixed = [s.strip("\n") for s in open(f"{HERE}/scripts.txt").read().split("\n---\n")]
-    wrong = count = 0
+def compare_scripts(ports, seed, count):
+    # Some replies are nested as deeply as Lua allows.
+    sys.setrecursionlimit(100_000)
+    rng, links, wrong = random.Random(seed), [Link(port) for port in ports], []
+    fixed = [s.strip("\n") for s in pathlib.Path(__file__).with_suffix(".txt").read_text().split("\n---\n")]
 
     def compare(words):
-        nonlocal wrong, count
-        count += 1
         ours, theirs = [link.ask(*words) for link in links]
         if isinstance(theirs, bytes):
             # Tanist's error does not name the server.
             theirs = theirs.replace(b"-ERR This Valkey command", b"-ERR This command")
         if ours != theirs and not any(test(words[1]) for test, _ in KNOWN if len(words) > 1):
-            wrong += 1
-            print(f"{words}\n  ours:   {str(ours)[:600]}\n  theirs: {str(theirs)[:600]}")
+            wrong.append(f"{words}\n  ours:   {str(ours)[:600]}\n  theirs: {str(theirs)[:600]}")
 
     for words in COMMANDS:
         compare(words)
@@ -162,11 +142,6 @@ def main():
             link.ask("FLUSHALL")
         for script in fixed:
             compare(["EVAL", script, "1", "key", "argument"])
-    for script in scripts(rng, o.random):
+    for script in scripts(rng, count):
         compare(["EVAL", script, "0"])
-    print(f"{count} scripts and commands, {wrong} differences")
-    sys.exit(wrong > 0)
-
-
-if __name__ == "__main__":
-    main()
+    assert not wrong, "\n".join(wrong)

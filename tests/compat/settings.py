@@ -1,24 +1,20 @@
-#!/usr/bin/env python3
 """Compares how two servers accept, store and apply settings, in random order.
 
-    settings.py OURS THEIRS [--seed N] [--steps N] [--port PORT]
-
-OURS and THEIRS are server programs; each is started in a new directory, on ports from PORT on. Both get the
+Both get the
 same random CONFIG SET commands (valid, boundary and invalid values, several directives at once, the same one
 twice), alone, in pipelines and transactions, and between commands that depend on them. They also become
 replicas and primaries again, rewrite their configuration files and restart. Replies, CONFIG GET and messages
 on all connections must be the same. KNOWN lists the known differences, directives.LEFT_OUT the directives
-that are not set, both with reasons. Exits with 1 and prints all steps up to the first difference.
+that are not set, both with reasons. A failure prints all steps up to the first difference.
 """
-import argparse
 import random
-import sys
 import time
 
-from directives import LEFT_OUT, both_know, values
-from lab.processes import Machine, Member
-from lab.resp import Link, encoded, info_fields, text
-from users import without_obsolete_rules
+from tests.lab import members
+from tests.lab.resp import Link, encoded, info_fields, text
+
+from .directives import LEFT_OUT, both_know, values
+from .users import without_obsolete_rules
 
 CONNECTIONS = 3
 # INFO fields that depend on settings.
@@ -40,16 +36,16 @@ KNOWN = [
 ]
 
 
-class Server(Member):
-    """A server process with its connections and a control connection."""
+class Server(members.Server):
+    """A running node with its connections and a control connection."""
 
-    def __init__(self, machine, program, port):
+    def __init__(self, site, command):
         lines = ["dir .", 'save ""', "logfile log", "enable-debug-command yes", "enable-protected-configs yes", "# a comment"]
-        super().__init__(machine, [program], *lines, "repl-diskless-sync-delay 0", port=port)
+        super().__init__(site, command, [*lines, "repl-diskless-sync-delay 0"], "127.0.0.1", site.free_port())
+        self.start()
 
     def start(self):
         super().start()
-        self.await_start()
         self.control = self.connect()
         self.links = [self.connect() for _ in range(CONNECTIONS)]
         self.listener = self.connect()
@@ -140,8 +136,7 @@ class Play:
     def fail(self, words, ours, theirs):
         for step in self.history:
             print("   ", *step)
-        print(f"difference at {words}\nours:  ", ours, "\ntheirs:", theirs)
-        sys.exit(1)
+        raise AssertionError(f"difference at {words}\nours:   {ours}\ntheirs: {theirs}")
 
     def same(self, what, ours, theirs):
         if ours != theirs:
@@ -474,23 +469,3 @@ def entries(reply, kind):
     first = min([int(e[1][1:]) for e in reply[1:]], default=0)
     steady = lambda e: kind != "slow" and text(e[4][1]) in ("ECHO", "SET", "GET", "PING")
     return [[int(e[1][1:]) - first, steady(e) and e[3], e[4], e[6]] for e in reply[1:]]
-
-
-def compare(play_type, description, port, result):
-    """Starts the two servers of the command line and runs random steps on them. Prints `result` if none fails."""
-    parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("ours")
-    parser.add_argument("theirs")
-    parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--steps", type=int, default=1000)
-    parser.add_argument("--port", type=int, default=port)
-    o = parser.parse_args()
-    with Machine() as machine:
-        play = play_type(o.seed, [Server(machine, o.ours, o.port), Server(machine, o.theirs, o.port + 1)])
-        for _ in range(o.steps):
-            play.step()
-    print(f"{o.steps} steps of seed {o.seed}: {result}")
-
-
-if __name__ == "__main__":
-    compare(Play, __doc__, 26100, "settings and their effects agree")

@@ -2,7 +2,7 @@
 distance if COUNT omits some of them. Valkey sorts only as far as necessary, which determines the order of
 equal elements (docs/reference/compatibility.md).
 """
-from lab.resp import content
+from tests.lab.resp import content
 
 
 def settle(words, replies, links):

@@ -1,23 +1,18 @@
-#!/usr/bin/env python3
 """Compares client-side caching of two servers: everything that each connection receives, command by command.
 
-    tracking.py OURS THEIRS [--seed N] [--steps N]
-
-OURS and THEIRS are local ports; both servers are flushed first and must allow DEBUG. Several connections,
+Several connections,
 some with tracking in various modes and some as redirect targets, send the same random commands to both
 servers, one at a time. After each command, all connections must have received the same replies and
 invalidations in the same order. Two things have no defined order: the keys of an invalidation, and the
 invalidations that reach one connection on behalf of several others. Redirect targets are compared by name,
 since client ids differ. Which keys a server stops tracking above the limit is up to the server; here only the
-consistency of the client's reads, the invalidations and the server's count is checked. Exits with 1 and
+consistency of the client's reads, the invalidations and the server's count is checked. A failure
 prints all steps up to the first difference.
 """
-import argparse
 import random
-import sys
 import time
 
-from lab.resp import Link, arrived, info_fields, text
+from tests.lab.resp import Link, arrived, info_fields, text
 
 CHANNEL = "__redis__:invalidate"
 KEYS = ["a", "ab", "abc", "b", "ba", "", "k\r\n"]
@@ -140,8 +135,7 @@ class Play:
     def fail(self, where, ours, theirs):
         for step in self.history:
             print("   ", *step)
-        print(f"{where}\nours:  ", ours, "\ntheirs:", theirs)
-        sys.exit(1)
+        raise AssertionError(f"{where}\nours:   {ours}\ntheirs: {theirs}")
 
     def step(self):
         r = self.rng
@@ -277,14 +271,14 @@ def command(r):
     ])()
 
 
-def small_table(o):
+def small_table(ports, seed):
     """Runs a reader with more keys than may be tracked, and a writer. The keys that the reader still caches
     must match the server's count, and never exceed the limit."""
-    rng = random.Random(o.seed)
+    rng = random.Random(seed)
     told = []
     most = rng.randint(1, 5)
-    for port in (o.ours, o.theirs):
-        rng = random.Random(o.seed)
+    for port in ports:
+        rng = random.Random(seed)
         control, reader, writer = Link(port), Link(port), Link(port)
         control.ask("FLUSHALL")
         control.ask("CONFIG", "SET", "tracking-table-max-keys", str(most))
@@ -306,30 +300,12 @@ def small_table(o):
             while (message := reader.reply()) != b"+PONG":
                 for k in message[2][1:] if is_notice(message) else []:
                     if text(k) not in held:
-                        sys.exit(f"port {port}, step {n}: an invalidation for {k}, which the client does not cache")
+                        raise AssertionError(f"port {port}, step {n}: an invalidation for {k}, which the client does not cache")
                     held.discard(text(k))
                     gone += 1
             count = int(info_fields(text(control.ask("INFO", "stats")))["tracking_total_keys"])
             if count != len(held) or count > most:
-                sys.exit(f"port {port}, step {n}: the server counts {count} of at most {most} keys, the client caches {len(held)}")
+                raise AssertionError(f"port {port}, step {n}: the server counts {count} of at most {most} keys, the client caches {len(held)}")
         told.append(gone)
         control.ask("CONFIG", "SET", "tracking-table-max-keys", "0")
-    print(f"at most {most} keys of seed {o.seed}: cached and counted keys agree; {told[0]} and {told[1]} invalidations")
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("ours", type=int)
-    parser.add_argument("theirs", type=int)
-    parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--steps", type=int, default=1000)
-    o = parser.parse_args()
-    play = Play(o.seed, [o.ours, o.theirs])
-    for _ in range(o.steps):
-        play.step()
-    print(f"{o.steps} steps of seed {o.seed}: all connections received the same")
-    small_table(o)
-
-
-if __name__ == "__main__":
-    main()
+    print(f"at most {most} keys of seed {seed}: cached and counted keys agree; {told[0]} and {told[1]} invalidations")

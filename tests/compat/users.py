@@ -1,5 +1,5 @@
 """Random commands for users and their permissions."""
-from lab.resp import content, text
+from tests.lab.resp import content, text
 
 
 def without_obsolete_rules(reply):
@@ -14,7 +14,7 @@ def without_obsolete_rules(reply):
 
 
 class Users:
-    """Generates commands for users and permissions (`--users`), using only commands that both servers know."""
+    """Generates commands for users and permissions, using only commands that both servers know."""
 
     NAMES = ["t", "u", "default2"]
     PATTERNS = ["a", "b", "k*", "*", "[ab]", "", "a b"]

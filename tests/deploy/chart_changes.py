@@ -1,4 +1,4 @@
-"""Changes of a release that must not interrupt it, for a group and for a cluster. chart_cluster.py runs them in Kubernetes."""
+"""Changes of a release that must not interrupt it, for a group and for a cluster. test_chart_cluster.py runs them in Kubernetes."""
 
 import base64
 import contextlib
@@ -8,15 +8,17 @@ import pathlib
 import shutil
 import signal
 import subprocess
-import threading
 import time
 
-import kubernetes
-from chart_tools import CHART
-from hosts import Page
-from lab import ROOT
-from lab.processes import wait
-from lab.resp import Link
+from tests.lab import ROOT
+from tests.lab.pages import Sections
+from tests.lab.processes import poll
+from tests.lab.resp import Link
+from tests.lab.writes import Client, Writer
+
+from . import kubernetes
+from .chart_tools import CHART
+from .kubernetes import wait
 
 SELECTOR = "--selector=app.kubernetes.io/name=tanist"
 # The release whose chart ignored the values of `from_earlier_chart`.
@@ -25,85 +27,21 @@ EARLIER = "d5c4a2f"
 OUTAGE = 8
 
 
-class Application:
-    """Writes through a service, with a new connection for every few keys."""
+class Application(Writer):
+    """Writes through a service, with a new connection for every few keys. No login may be refused, and there may be no outage."""
 
     def __init__(self, service, password):
-        # It tries `fallback` when a pod refuses the password.
-        self.service, self.password, self.fallback = service, password, None
-        self.link, self.acknowledged, self.refusals = None, [], []
-
-    def call(self, *words):
-        host = self.service
-        for _ in range(5):
-            if not self.link:
-                self.link = Link(6379, 3, host=host)
-                passwords = filter(None, [self.password, self.fallback])
-                if all(self.link.call("AUTH", each).startswith(b"-WRONGPASS") for each in passwords):
-                    self.refusals.append(host)
-            reply = self.link.call(*words)
-            if not reply.startswith(b"-MOVED"):
-                break
-            self.link, host = None, reply.split()[2].decode().rpartition(":")[0]
-        return reply
-
-    def attempt(self, *words):
-        try:
-            reply = self.call(*words)
-        except (OSError, EOFError) as error:
-            reply = f"-{error}".encode()
-        if reply.startswith(b"-"):
-            self.link = None
-        return reply
-
-    def write(self):
-        """Returns the reply to the next write."""
-        key = f"key-{time.monotonic_ns()}"
-        if len(self.acknowledged) % 5 == 0:
-            self.link = None
-        reply = self.attempt("SET", key, key)
-        if reply == b"OK":
-            self.acknowledged.append(key)
-        return reply
-
-    def require_data(self):
-        def read(key):
-            reply = self.attempt("GET", key)
-            assert reply != b"-1", f"{key} was acknowledged, and is lost"
-            return reply == key.encode()
-
-        for key in self.acknowledged:
-            wait(f"a reply for {key}", lambda key=key: read(key), timeout=90)
+        super().__init__(Client([(service, 6379)], password, timeout=3), interval=0.1, writes_per_connection=5)
 
     @contextlib.contextmanager
     def writing(self, what):
-        """Writes during the block. No write may be lost, no login be refused, and there may be no outage."""
-        wait("the first write", lambda: self.write() == b"OK")
-        times, errors, is_done = [time.monotonic()], set(), threading.Event()
-
-        def run():
-            while not is_done.wait(0.1):
-                if (reply := self.write()) == b"OK":
-                    times.append(time.monotonic())
-                else:
-                    errors.add(reply[:60])
-
-        thread = threading.Thread(target=run)
-        thread.start()
-        try:
+        with super().writing(what, max_gap=OUTAGE):
             yield
-        finally:
-            is_done.set()
-            thread.join()
-        times.append(time.monotonic())
-        gap = max(later - earlier for earlier, later in zip(times, times[1:]))
-        print(f"{what}: {times[-1] - times[0]:.0f} s, {len(times) - 2} writes, longest gap {gap:.1f} s", flush=True)
-        assert gap < OUTAGE and not self.refusals, (errors, self.refusals)
-        self.require_data()
+            assert not self.client.refusals
 
 
 class Changes:
-    """The scenarios. Each begins and ends without a release."""
+    """The scenarios. Each begins without a release."""
 
     def __init__(self, cluster, is_sharded, password_steps):
         self.cluster, self.is_sharded, self.password_steps = cluster, is_sharded, password_steps
@@ -123,8 +61,8 @@ class Changes:
     def password(self):
         return base64.b64decode(self.get("secret/tanist")["data"]["redis-password"]).decode()
 
-    def application(self):
-        return Application("tanist" if self.is_sharded else "tanist-master", self.password())
+    def application(self, service="tanist-master"):
+        return Application("tanist" if self.is_sharded else service, self.password())
 
     def settle(self):
         self.cluster.kubectl("rollout", "status", "statefulset/tanist", f"--timeout={2 * kubernetes.TIMEOUT - 10}s")
@@ -155,13 +93,6 @@ class Changes:
         sent = lambda: {reply[1] for reply in self.ask_all(password, "CONFIG", "GET", "masterauth")}
         wait("logins with the new password", lambda: sent() == {password.encode()}, interval=1)
 
-    def remove(self):
-        self.cluster.command("helm", "uninstall", "tanist", "--ignore-not-found")
-        kinds = "statefulset,deployment,job,service,configmap,secret,networkpolicy,poddisruptionbudget"
-        self.cluster.kubectl("delete", kinds, "--selector=app.kubernetes.io/instance=tanist")
-        wait("the end of all pods", lambda: not self.get("pods")["items"], interval=1)
-        self.cluster.kubectl("delete", "persistentvolumeclaim,persistentvolume", "--all")
-
     def rendered(self):
         """Uses the values of other charts, and renders the chart without Kubernetes each time, as Argo CD does."""
         self.cluster.volumes(4, "fast")
@@ -186,7 +117,7 @@ class Changes:
         application = self.application()
         with application.writing("rendered twice"):
             sync()
-            assert self.password() != application.password
+            assert self.password() not in application.client.passwords
             self.deliver(self.password())
             self.await_login(self.password())
             # Long enough for the readiness probes to fail three times.
@@ -199,15 +130,15 @@ class Changes:
             with contextlib.suppress(OSError):
                 if "Uid:\t1000680000" in (path / "status").read_text() and b"pause" not in (path / "cmdline").read_bytes():
                     os.kill(int(path.name), signal.SIGKILL)
-        application.password, application.link = self.password(), None
+        application.client.passwords = [self.password()]
         wait("restarts", lambda: all(pod["status"]["containerStatuses"][-1]["restartCount"] for pod in self.pods()), interval=1)
-        application.require_data()
+        application.check()
         print("all processes were killed, and no write is lost", flush=True)
 
         self.settle()
         with application.writing("rendered again, with a rolling update"):
             sync("--set=replica.podAnnotations.restart=now")
-            application.fallback = self.password()
+            application.client.passwords.append(self.password())
             self.settle()
 
     def new_password(self):
@@ -217,10 +148,7 @@ class Changes:
         backup = "--set=backup.archive=volume,backup.persistence.size=8Gi,backup.persistence.storageClass=archive"
         self.helm("install", backup, *["--set=proxy.enabled=true"] * (not self.is_sharded))
         self.settle()
-        application, new = self.application(), "new-secret"
-        old = application.password
-        if not self.is_sharded:
-            application.service = "tanist-proxy"
+        application, old, new = self.application("tanist-proxy"), self.password(), "new-secret"
         add, swap, end = ([*"bash -eu -c".split(), f"cd {ROOT}\n{step}"] for step in self.password_steps)
         with application.writing("change the password"):
             self.cluster.command(*add)
@@ -231,11 +159,11 @@ class Changes:
             self.deliver(new)
             self.await_login(new)
             assert self.accept(old) == {True}
-            application.password = new
+            application.client.passwords = [new]
             self.cluster.command(*end)
             self.settle()
         assert (self.accept(old), self.accept(new)) == ({False}, {True})
-        wait("a write with the new password", lambda: application.attempt("SET", "archived", "1") == b"OK")
+        wait("a write with the new password", lambda: application.client.call("SET", "archived", "1") == "OK")
         search = ["exec", "deployment/tanist-backup", "--", "tanist", "backup", "search", "/backup/archive", "--key=archived"]
         wait("its backup", lambda: "SET" in self.cluster.kubectl(*search, check=False), interval=2)
 
@@ -264,9 +192,9 @@ class Changes:
         def volumes():
             return {claim["spec"].get("volumeName") for claim in self.get("persistentvolumeclaim")["items"]} - {None}
 
-        [upgrade] = Page("operate/upgrades.md").blocks("Upgrade containers", 1)
-        [replace] = Page("operate/lost-host.md").blocks("In Kubernetes", 1)
-        [accept_loss] = Page("operate/lost-majority.md").blocks("In Kubernetes", 1)
+        [upgrade] = Sections("operate/upgrades.md").blocks("Upgrade containers", 1)
+        [replace] = Sections("operate/lost-host.md").blocks("In Kubernetes", 1)
+        [accept_loss] = Sections("operate/lost-majority.md").blocks("In Kubernetes", 1)
         self.cluster.volumes(6)
         # Another version of the chart changes all pods.
         former = shutil.copytree(CHART, self.cluster.directory / "former")
@@ -291,9 +219,13 @@ class Changes:
         wait("all copies", has_all_keys, interval=1)
         follow(replace.replace("pod/tanist-2", "pod/tanist-2 pvc/data-tanist-1 pod/tanist-1"))
         wait("new pods", lambda: [pod["status"]["phase"] for pod in self.pods()] == ["Running"] * 3, interval=1)
-        wait("a write after ACCEPT-LOSS", lambda: follow(accept_loss) or time.sleep(5) or application.write() == b"OK")
+        login = ["env", f"REDISCLI_AUTH={self.password()}"]
+        status = ["exec", "tanist-0", "--container=sentinel", "--", *login, "tanist", "status", "--sentinel=127.0.0.1"]
+        poll(lambda: "ACCEPT-LOSS" in self.cluster.kubectl(*status, check=False), 60, 1)
+        follow(accept_loss)
+        wait("a write after ACCEPT-LOSS", application.write, interval=1)
         self.settle()
-        application.require_data()
+        application.check()
         print("the group has continued with the data of its last volume", flush=True)
 
     def from_earlier_chart(self):
@@ -312,8 +244,8 @@ class Changes:
 
         def write():
             self.settle()
-            wait("a write", lambda: application.write() == b"OK")
-            application.require_data()
+            wait("a write", application.write)
+            application.check()
 
         write()
         values.append("--set=commonConfiguration=maxclients 500")

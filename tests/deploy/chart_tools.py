@@ -1,39 +1,34 @@
-"""Helm, an imitation of the Kubernetes API for it, and the Python packages that the tests of the chart need."""
+"""Helm, and an imitation of the Kubernetes API for it."""
 
 import contextlib
 import http.server
 import json
 import os
-import pathlib
-import shutil
 import subprocess
-import sys
 import threading
 
-from lab import ROOT
-from lab.cache import virtual_environment
-from lab.processes import skip
+import pytest
+
+from tests.lab import ROOT
 
 CHART = ROOT / "deploy/helm/tanist"
 HELM = os.environ.get("HELM", "helm")
-REQUIREMENTS = pathlib.Path(__file__).with_name("requirements.txt")
 
 
-def require_tools():
-    """Runs this program again with the packages that it needs. Returns there. Skips the test if Helm is missing."""
-    if not shutil.which(HELM):
-        skip(f"needs the program '{HELM}'. Install Helm, or set HELM to its path")
-    venv = virtual_environment(REQUIREMENTS)
-    if pathlib.Path(sys.prefix) != venv:
-        os.execv(venv / "bin/python", [venv / "bin/python", *sys.argv])
+def library(name):
+    """Imports a package that only the tests of the chart need."""
+    return pytest.importorskip(name, reason="needs the packages of tests/deploy/requirements.txt")
+
+
+def objects_of(text):
+    return list(filter(None, library("yaml").safe_load_all(text)))
 
 
 def helm(*arguments, values, fails=False):
     """Runs Helm with the values as its input, and returns its output, or its error if it is meant to fail."""
     command = [HELM, *arguments, "--values", "-"]
     run = subprocess.run(command, input=json.dumps(values), capture_output=True, text=True)
-    if (run.returncode != 0) != fails:
-        sys.exit(f"{' '.join(map(str, command))} with {values}:\n{run.stdout}{run.stderr}")
+    assert (run.returncode != 0) == fails, f"{' '.join(map(str, command))} with {values}:\n{run.stdout}{run.stderr}"
     return run.stderr if fails else run.stdout
 
 

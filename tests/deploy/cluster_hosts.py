@@ -1,20 +1,20 @@
 """The procedures of the manual for a cluster of hosts."""
 
-from group import PASSWORD
-from hosts import Page
-from lab.watch import shards
-from procedures import APP, USERS, expect, refused
+from tests.lab.pages import Sections
+from tests.lab.site import healthy
+
+from .procedures import APP, USERS, expect, refused
 
 KEYS = 30
 
 
 def cluster_hosts(group):
     """Creates a cluster of two shards, adds a third one, and reinstalls a host."""
-    create, grow = Page("start/cluster.md").blocks("On hosts", 2)
+    create, grow = Sections("start/cluster.md").blocks("On hosts", 2)
     hosts = group.all
 
     def require_shards(count):
-        assert [(len(shard["nodes"]), bool(shard["quorum"])) for shard in shards(group.program, "10.0.0.2:6379", PASSWORD)] == [(2, True)] * count
+        assert [(len(shard["nodes"]), bool(shard["quorum"])) for shard in healthy(group.program, "--cluster", "10.0.0.2:6379")] == [(2, True)] * count
         values = group.run(hosts[1], f"for key in $(seq {KEYS}); do redis-cli -c GET $key; done")
         assert values.split() == [str(key + 1) for key in range(KEYS)], values
 

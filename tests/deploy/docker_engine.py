@@ -1,11 +1,13 @@
-"""A Docker engine of the test's own. Call `hosts.isolate` first."""
+"""A Docker engine of the test's own. Call `hosts.add_bridge` first."""
 
 import pathlib
 import re
 import subprocess
 import tempfile
 
-from lab.processes import skip, start, wait
+import pytest
+
+from tests.lab.processes import start, wait
 
 
 class Engine:
@@ -22,7 +24,7 @@ class Engine:
             log = (directory / "log").read_text().strip()
             reason = log.rpartition("\n")[2]
             assert re.search("not permitted|permission denied|not supported", reason, re.IGNORECASE), log
-            skip(f"this machine refuses a Docker engine: {reason}")
+            pytest.skip(f"this machine refuses a Docker engine: {reason}")
 
     def replies(self):
         return subprocess.run(["docker", "--host", self.url, "ps"], capture_output=True).returncode == 0

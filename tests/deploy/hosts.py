@@ -1,32 +1,24 @@
-"""Debian systems as the hosts of a test, and the commands of the documentation that run on them.
+"""Debian systems as the hosts of a test.
 
-Each host has a root directory and a network of its own, with the address 10.0.0.1 and so on, and runs systemd. All of them,
-and the test itself, are in new namespaces, so the network of the machine is not changed, and no process is left when the
-test ends or is killed.
-
-Needs root, mmdebstrap, iproute2 and unshare.
+Each host has a root directory and a network of its own, with the address 10.0.0.1 and so on, and runs systemd. All of them
+are inside the namespaces of the test.
 """
 
 import os
 import pathlib
 import shutil
-import signal
-import subprocess
-import sys
-import tempfile
-import time
 
-from lab import ROOT, TARGET
-from lab.cache import cached
-from lab.processes import UNSHARE, skip, start, wait
+import pytest
+
+from tests.lab import TARGET
+from tests.lab.cache import cached
+from tests.lab.namespaces import require_isolation
+from tests.lab.processes import TIMEOUT, output, run, start, wait
 
 # What the documented commands need in addition to a minimal system, and what the test needs.
 PACKAGES = "systemd,redis-tools,python3,ca-certificates"
 # Packages that a host can install later, without a network.
 LATER = "valkey-server valkey-sentinel"
-INSIDE = "TANIST_TEST_NAMESPACES"
-# Time limit of each command, in seconds.
-TIMEOUT = 120
 # Where the control groups of the machine are mounted for the test.
 CGROUPS = pathlib.Path("/run/cgroup")
 # Starts systemd with the root directory $1, the control group $2 and the host name $3. It must not change the settings of the
@@ -56,35 +48,24 @@ exec env -i container=test /usr/lib/systemd/systemd
 """
 
 
-def isolate():
-    """Runs this program again in namespaces of its own. Returns there. Skips the test where there can be none."""
-    if os.environ.get(INSIDE):
-        # The first process of a namespace ignores signals that it does not handle.
-        for number in (signal.SIGINT, signal.SIGTERM):
-            signal.signal(number, lambda number, _: sys.exit(128 + number))
-        subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/run"], check=True)
-        CGROUPS.mkdir()
-        subprocess.run(["mount", "-t", "cgroup2", "cgroup2", CGROUPS], check=True)
-        ip("link set lo up", "link add hosts type bridge", "address add 10.0.0.254/24 dev hosts", "link set hosts up")
-        return
-    trial = subprocess.run([*UNSHARE, "true"], capture_output=True, text=True)
-    if os.geteuid() != 0 or trial.returncode != 0:
-        skip(f"needs root and namespaces. {trial.stderr}")
-    TARGET.mkdir(exist_ok=True)
-    # The new network has no way out.
-    base()
-    os.execvpe("unshare", [*UNSHARE, sys.executable, *sys.argv], {**os.environ, INSIDE: "1"})
+def add_bridge():
+    """Prepares the namespaces of the test for hosts, which find it at 10.0.0.254."""
+    require_isolation()
+    run("mount", "-t", "tmpfs", "tmpfs", "/run")
+    CGROUPS.mkdir()
+    run("mount", "-t", "cgroup2", "cgroup2", CGROUPS)
+    ip("link add hosts type bridge", "address add 10.0.0.254/24 dev hosts", "link set hosts up")
 
 
 def ip(*commands):
-    subprocess.run(["ip", "-batch", "-"], input="\n".join(commands) + "\n", text=True, check=True)
+    run("ip", "-batch", "-", input="\n".join(commands) + "\n")
 
 
 def add_network(name, address):
     """Creates the network namespace of a host, and connects it to the other hosts."""
     ip(f"netns add {name}", f"link add {name} type veth peer name eth0 netns {name}", f"link set {name} master hosts up")
     for command in ("link set lo up", f"address add {address}/24 dev eth0", "link set eth0 up"):
-        subprocess.run(["ip", "-n", name, *command.split()], check=True)
+        run("ip", "-n", name, *command.split())
 
 
 def base():
@@ -95,9 +76,13 @@ def base():
 
     def create(directory):
         # In a namespace, an interrupted run leaves no mounts in the cache.
-        subprocess.run(["unshare", "--mount", *command, directory / "root"], check=True, stdout=subprocess.DEVNULL)
+        run("unshare", "--mount", *command, directory / "root", timeout=None)
 
     return cached("debian", command, create) / "root"
+
+
+# The marks of a test that uses the minimal system, whose copies are too large for a temporary directory in memory.
+MARKS = [pytest.mark.needs("root", "mmdebstrap", download=base), pytest.mark.site(parent=TARGET)]
 
 
 def overlay(directory, name):
@@ -106,7 +91,7 @@ def overlay(directory, name):
     for path in (root, changed, work):
         path.mkdir()
     options = f"lowerdir={base()},upperdir={changed},workdir={work}"
-    subprocess.run(["mount", "-t", "overlay", "overlay", root, "-o", options], check=True)
+    run("mount", "-t", "overlay", "overlay", root, "-o", options)
     return root
 
 
@@ -140,14 +125,7 @@ class Host:
         """Runs a script as root, like a user who logs in and answers yes. It must end with this status. Returns its output."""
         enter = ["nsenter", "--target", self.init, "--all", "--root", "--wd"]
         environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LC_ALL": "C.UTF-8"}
-        result = subprocess.run(
-            [*enter, "bash", "-eu", "-c", "cd\n" + script], capture_output=True, text=True, timeout=TIMEOUT, env=environment,
-            input="y\n",
-        )
-        if result.returncode != status:
-            where = f"on {self.name}, with exit status {result.returncode}"
-            raise AssertionError(f"{where}:\n{script}\n{result.stdout}{result.stderr}")
-        return result.stdout
+        return output(*enter, "bash", "-eu", "-c", "cd\n" + script, status=status, timeout=TIMEOUT, env=environment, input="y\n")
 
     def connect(self, is_connected):
         """Connects the host to the network, or disconnects it."""
@@ -163,67 +141,22 @@ class Host:
         shutil.copy(file, self.root / "root")
 
     def stop(self):
-        """Kills all processes, and removes the root directory, the network and the control groups."""
+        """Kills all processes, and removes the control groups, which belong to the machine."""
         self.boot.kill()
         self.boot.wait()
         # The orphan of a command that has timed out keeps the host from ending.
-        deadline = time.monotonic() + TIMEOUT
-        while "populated 1" in (self.group / "cgroup.events").read_text():
-            assert time.monotonic() < deadline, f"{self.name} does not stop"
-            time.sleep(0.01)
-        subprocess.run(["umount", "--lazy", self.root], check=True)
-        ip(f"netns delete {self.name}")
+        wait(f"the end of {self.name}", lambda: "populated 1" not in (self.group / "cgroup.events").read_text())
         for path, _, _ in os.walk(self.group, topdown=False):
             os.rmdir(path)
 
 
-class Hosts:
-    """The hosts of one test: `with Hosts(3) as hosts`."""
-
-    def __init__(self, count):
-        self.count = count
-
-    def __enter__(self):
-        self.directory = pathlib.Path(tempfile.mkdtemp(prefix="hosts-", dir=TARGET))
-        self.all = [Host(self.directory, number) for number in range(1, self.count + 1)]
-        for host in self.all:
-            host.await_start()
-        return self.all
-
-    def __exit__(self, kind, error, trace):
-        if kind and issubclass(kind, AssertionError) and not os.environ.get("CI"):
-            print(f"the changed files of the hosts are in {self.directory}/*-files", file=sys.stderr)
-            return
-        for host in self.all:
-            host.stop()
-        shutil.rmtree(self.directory, ignore_errors=True)
-
-
-class Page:
-    """The commands of a page of the documentation, by section."""
-
-    def __init__(self, name):
-        self.name = name
-        self.sections = {}
-        title, code = None, None
-        for line in (ROOT / "docs" / name).read_text().splitlines():
-            if line.lstrip().startswith("```"):
-                if code is not None:
-                    self.sections[title].append("\n".join(code) + "\n")
-                code = [] if code is None else None
-            elif code is not None:
-                code.append(line)
-            elif line.startswith("#"):
-                title = line.lstrip("# ")
-                self.sections[title] = []
-
-    def blocks(self, title, count):
-        """Returns the code blocks of a section. A change of their number needs a look at the test."""
-        blocks = self.sections.pop(title)
-        assert len(blocks) == count, f"{self.name}, {title}: {len(blocks)} code blocks instead of {count}"
-        return blocks
-
-    def require_complete(self):
-        """Fails if a section was not asked for."""
-        rest = [title for title, blocks in self.sections.items() if blocks]
-        assert not rest, f"{self.name}: the commands of {rest} are not tested"
+def boot(site, count):
+    """Starts hosts, which end with the site. Returns them."""
+    add_bridge()
+    hosts = []
+    for number in range(1, count + 1):
+        hosts.append(Host(site.directory, number))
+        site.callback(hosts[-1].stop)
+    for host in hosts:
+        host.await_start()
+    return hosts

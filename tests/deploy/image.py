@@ -7,11 +7,12 @@ instructions that this file uses are supported.
 import hashlib
 import json
 import re
-import subprocess
 import tarfile
 
-from hosts import overlay
-from lab import ROOT
+from tests.lab import ROOT
+from tests.lab.processes import run
+
+from .hosts import overlay
 
 DOCKERFILE = ROOT / "deploy/docker/Dockerfile"
 
@@ -31,14 +32,13 @@ def build(archive, directory, name):
             pattern, target = value.split()
             assert archive.match(pattern), f"{archive} is not {pattern}"
             (root / target[1:]).mkdir()
-            subprocess.run(["tar", "-xzf", archive, "-C", root / target[1:]], check=True)
+            run("tar", "-xzf", archive, "-C", root / target[1:])
         elif word == "RUN":
             # The packages are in the minimal system. Without a network, apt-get only warns.
-            run = subprocess.run(["chroot", root, "sh", "-c", value], capture_output=True, text=True)
-            assert run.returncode == 0, run.stdout + run.stderr
+            run("chroot", root, "sh", "-c", value)
         elif word == "COPY":
             assert value == "--from=files /image /", line
-            subprocess.run(["tar", "--numeric-owner", "-C", root / "image", "-cf", layer, "."], check=True)
+            run("tar", "--numeric-owner", "-C", root / "image", "-cf", layer, ".")
         elif word == "ENV":
             config.setdefault("Env", []).append(value)
         elif word in ("VOLUME", "EXPOSE"):
@@ -50,7 +50,7 @@ def build(archive, directory, name):
         else:
             key = {"USER": "User", "WORKDIR": "WorkingDir", "ENTRYPOINT": "Entrypoint", "CMD": "Cmd"}[word]
             config[key] = value
-    subprocess.run(["umount", root], check=True)
+    run("umount", root)
     return pack(layer, config, directory, name)
 
 
@@ -73,6 +73,6 @@ def pause(directory):
     work = directory / "pause"
     work.mkdir()
     source = "#include <unistd.h>\nint main(void) { for (;;) pause(); }\n"
-    subprocess.run(["cc", "-static", "-x", "c", "-o", work / "pause", "-"], input=source, text=True, check=True)
-    subprocess.run(["tar", "-C", work, "-cf", work / "layer.tar", "pause"], check=True)
+    run("cc", "-static", "-x", "c", "-o", work / "pause", "-", input=source)
+    run("tar", "-C", work, "-cf", work / "layer.tar", "pause")
     return pack(work / "layer.tar", {"Entrypoint": ["/pause"]}, work, "docker.io/library/pause:latest")

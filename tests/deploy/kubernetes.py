@@ -4,17 +4,20 @@ Images are imported, since there is no network. Pods get their addresses from th
 directories of the node.
 """
 
+import contextlib
+import functools
 import json
 import os
 import pathlib
-import shutil
 import signal
-import subprocess
 import time
 import uuid
 
-from hosts import ip
-from lab.processes import start, wait
+from tests.lab import processes
+from tests.lab.namespaces import require_isolation
+from tests.lab.processes import output, run, start
+
+from .hosts import add_bridge, ip
 
 # conda-forge has these in kubernetes-server, kubernetes-node, kubernetes-client, kubernetes-helm, etcd and coredns.
 PROGRAMS = [
@@ -29,12 +32,8 @@ CGROUPS = pathlib.Path("/sys/fs/cgroup")
 # The kernel settings that the kubelet wants to change.
 KERNEL = {"vm/overcommit_memory": 1, "kernel/panic": 10, "kernel/panic_on_oops": 1}
 TIMEOUT = 300
-
-
-def missing():
-    """Returns what this machine lacks."""
-    lacks = [name for name in PROGRAMS if not shutil.which(name)]
-    return lacks + [str(PLUGINS / name) for name in ("ptp", "host-local", "loopback") if not (PLUGINS / name).exists()]
+NEEDS = [*PROGRAMS, *(str(PLUGINS / name) for name in ("ptp", "host-local", "loopback"))]
+wait = functools.partial(processes.wait, timeout=TIMEOUT)
 
 
 class Cluster:
@@ -42,7 +41,7 @@ class Cluster:
 
     def __init__(self, directory):
         self.directory = directory
-        # Cgroups belong to the whole machine, and each test is process 1 of its own namespace.
+        # Cgroups belong to the whole machine.
         self.group = f"tanist-{uuid.uuid4().hex}"
         self.kubeconfig = directory / "kubeconfig"
 
@@ -55,19 +54,12 @@ class Cluster:
         return self
 
     def __exit__(self, *_):
-        """Kills all processes, also those of the pods, and removes their mounts and cgroups."""
-        own = os.getpid()
+        """Kills all processes of the test's namespace, also those of the pods, and removes their cgroups."""
+        require_isolation()
         for _ in range(2):
-            for path in pathlib.Path("/proc").iterdir():
-                if path.name.isdigit() and int(path.name) != own:
-                    try:
-                        os.kill(int(path.name), signal.SIGKILL)
-                    except ProcessLookupError:
-                        pass
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(-1, signal.SIGKILL)
             time.sleep(0.2)
-        mounts = [line.split()[4] for line in pathlib.Path("/proc/self/mountinfo").read_text().splitlines()]
-        for path in reversed([path for path in mounts if path.startswith(f"{self.directory}/")]):
-            subprocess.run(["umount", "--lazy", path], check=True)
         for controller in self.controllers():
             for path, _, _ in os.walk(controller / self.group, topdown=False):
                 os.rmdir(path)
@@ -91,16 +83,17 @@ class Cluster:
     def start(self):
         directory = self.directory
         directory.mkdir()
+        add_bridge()
         # Where the node would leave files: the logs of the pods, and their addresses.
         for path in ("/var/log", "/var/lib/cni"):
             pathlib.Path(path).mkdir(exist_ok=True)
-            subprocess.run(["mount", "-t", "tmpfs", "tmpfs", path], check=True)
-        subprocess.run(["mount", "--make-rshared", "/"], check=True)
+            run("mount", "-t", "tmpfs", "tmpfs", path)
+        run("mount", "--make-rshared", "/")
         # The addresses of services need a route, although no packet takes it.
         ip(f"route add {SERVICES} dev hosts")
         for name, value in KERNEL.items():
             path = self.write(name, str(value))
-            subprocess.run(["mount", "--bind", path, pathlib.Path("/proc/sys", name)], check=True)
+            run("mount", "--bind", path, pathlib.Path("/proc/sys", name))
         for controller in self.controllers():
             (controller / self.group).mkdir()
         token = "operator"
@@ -112,7 +105,7 @@ class Cluster:
         self.write("kubeconfig", config | {"current-context": "test"})
         os.environ["KUBECONFIG"] = str(self.kubeconfig)
         key = directory / "key.pem"
-        subprocess.run(["openssl", "genrsa", "-out", key, "2048"], check=True, capture_output=True)
+        run("openssl", "genrsa", "-out", key, "2048")
 
         self.run("etcd", ("data-dir", directory / "etcd"), ("log-level", "warn"))
         self.run(
@@ -140,7 +133,7 @@ class Cluster:
         corefile = self.write("Corefile", f".:53 {{\n bind {ADDRESS}\n errors\n {zone}\n}}\n")
         self.run("coredns", ("conf", corefile))
         names = self.write("resolv.conf", f"nameserver {ADDRESS}\nsearch default.svc.cluster.local svc.cluster.local\noptions ndots:5\n")
-        subprocess.run(["mount", "--bind", names, "/etc/resolv.conf"], check=True)
+        run("mount", "--bind", names, "/etc/resolv.conf")
 
     def node(self, config):
         directory = self.directory
@@ -193,7 +186,7 @@ runtime_type = "io.containerd.runc.v2"
     def load(self, images):
         """Imports archives of images."""
         for path in images:
-            subprocess.run(["ctr", "--namespace", "k8s.io", "images", "import", path], check=True, stdout=subprocess.DEVNULL)
+            run("ctr", "--namespace", "k8s.io", "images", "import", path)
 
     def volumes(self, count, storage_class=""):
         """Creates volumes, which are directories of the node."""
@@ -220,9 +213,6 @@ runtime_type = "io.containerd.runc.v2"
     def kubectl(self, *arguments, **options):
         return self.command("kubectl", *arguments, **options)
 
-    def command(self, *command, check=True, input=None):
+    def command(self, *command, check=True, input=""):
         """Runs a program of an operator, and returns its output."""
-        command = [str(word) for word in command]
-        result = subprocess.run(command, capture_output=True, text=True, input=input, timeout=2 * TIMEOUT)
-        assert not check or result.returncode == 0, f"{' '.join(command)}:\n{result.stdout}{result.stderr}"
-        return result.stdout
+        return output(*command, status=0 if check else None, input=input, timeout=2 * TIMEOUT)

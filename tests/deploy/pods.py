@@ -12,9 +12,10 @@ import shlex
 import shutil
 import subprocess
 
-from chart_tools import CHART, HELM
-from hosts import TIMEOUT, ip, overlay
-from lab.processes import start, wait
+from tests.lab.processes import TIMEOUT, output, run, start, wait
+
+from .chart_tools import CHART, HELM, objects_of
+from .hosts import add_bridge, add_network, ip, overlay
 
 DOMAIN = "tanist-headless.default.svc.cluster.local"
 MAX_PODS = 6
@@ -33,6 +34,7 @@ class System:
     """The image, the networks and the names that all pods share."""
 
     def __init__(self, directory, program):
+        add_bridge()
         self.root, self.program = overlay(directory, "image"), program
         (self.root / "etc/nsswitch.conf").write_text("hosts: files\n")
         (self.root / "usr/bin/tanist").touch()
@@ -42,12 +44,10 @@ class System:
         inside = [(program, "usr/bin/tanist"), ("/proc", "proc"), ("/dev", "dev")]
         outside = [(self.root / path, f"/{path}") for path in ("etc/hosts", "etc/nsswitch.conf")]
         for source, target in [(source, self.root / path) for source, path in inside] + outside:
-            subprocess.run(["mount", "--bind", source, target], check=True)
+            run("mount", "--bind", source, target)
         for number in range(MAX_PODS):
-            name = f"tanist-{number}"
-            ip(f"netns add {name}", f"link add {name} type veth peer name eth0 netns {name}", f"link set {name} up")
-            for command in ("link set lo up", f"address add 10.0.0.{number + 1}/24 dev eth0", "link set eth0 up"):
-                subprocess.run(["ip", "-n", name, *command.split()], check=True)
+            add_network(f"tanist-{number}", f"10.0.0.{number + 1}")
+            ip(f"link set tanist-{number} nomaster")
 
     def publish(self, numbers):
         """Lets only the names of these pods resolve. The file keeps its length, so that no reader finds it empty."""
@@ -141,13 +141,11 @@ class Release:
 
     def render(self, values):
         """Changes values. `None` returns to the default."""
-        import yaml
-
         self.values = {name: value for name, value in (self.values | values).items() if value is not None}
         options = [f"--set-json={name}={json.dumps(value)}" for name, value in self.values.items()]
         command = [HELM, "template", "tanist", CHART, "--namespace=default", "--kube-version=1.37"]
-        items = yaml.safe_load_all(subprocess.run([*command, *options], check=True, stdout=subprocess.PIPE).stdout)
-        self.objects = {(item["kind"], item["metadata"]["name"]): item for item in items if item}
+        items = objects_of(output(*command, *options))
+        self.objects = {(item["kind"], item["metadata"]["name"]): item for item in items}
         self.is_changed = bool(self.pods)
         self.count = self.objects["StatefulSet", "tanist"]["spec"]["replicas"]
 
@@ -182,7 +180,7 @@ class Release:
         self.system.publish(self.pods)
 
     def await_ready(self):
-        wait("ready pods", lambda: all(pod.is_ready() for pod in self.pods.values()), TIMEOUT, interval=0.5)
+        wait("ready pods", lambda: all(pod.is_ready() for pod in self.pods.values()), interval=0.5)
 
     def run_hooks(self):
         """Does what Helm does before it changes a cluster. The job runs on this host."""
@@ -194,7 +192,7 @@ class Release:
         file.write_text(self.objects["ConfigMap", "tanist-cluster"]["data"]["topology.conf"])
         variables = {**os.environ, "TANIST_TOPOLOGY": str(file), "TANIST_PASSWORD": self.values["auth.password"]}
         command = [self.system.program, *job["args"][1:]]
-        subprocess.run(command, env=variables, check=True, stdout=subprocess.DEVNULL, timeout=TIMEOUT)
+        run(*command, env=variables, timeout=TIMEOUT)
 
     def settle(self):
         """Does what the controller does with `podManagementPolicy: Parallel`. Running pods receive their files last."""

@@ -1,10 +1,12 @@
 """The procedures of the manual for a group, each with the result that it promises."""
 
-import subprocess
 import time
 
-from group import PASSWORD, commands
-from hosts import Page
+from tests.lab.pages import Sections
+from tests.lab.processes import run
+from tests.lab.site import PASSWORD
+
+from .installation import commands
 
 APP = "redis-cli --user app --pass app-secret --no-auth-warning"
 USERS = "app on '>app-secret' '~app:*' +@all -@dangerous '(~shared +get)'"
@@ -58,7 +60,7 @@ def install(group):
         # As with keepalived: every host can bind every address.
         for host in group.all:
             setting = "echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind"
-            subprocess.run(["ip", "netns", "exec", host.name, "sh", "-c", setting], check=True)
+            run("ip", "netns", "exec", host.name, "sh", "-c", setting)
     # Any order is possible, and only the host that begins needs the name. A mistake there can be corrected.
     named = block.replace("tanist join", "tanist join --name mymaster" if group.kind.named else "tanist join")
     two_hosts = named.replace(f"={PASSWORD}", "=mistyped").replace(f" {third.address}", "")
@@ -117,11 +119,11 @@ def lose_a_host(group):
 
 
 def change_version(group):
-    page = Page("operate/upgrades.md")
+    page = Sections("operate/upgrades.md")
     [to_old] = page.blocks("Go back from 0.3.0 to 0.2.0", 1)
     [to_early] = page.blocks("Go back from 0.2.0 to 0.1.0", 1)
     [upgrade] = page.blocks("Upgrade a group", 1)
-    # chart_changes.py and docker_hosts.py run these sections.
+    # chart_changes.py and test_docker_hosts.py run these sections.
     page.blocks("Upgrade containers", 1)
     page.blocks("With Docker", 1)
     page.require_complete()
@@ -225,7 +227,7 @@ def change_password(group):
 
 
 def back_up_and_restore(group):
-    backups = Page("operate/restore-files.md")
+    backups = Sections("operate/restore-files.md")
     assert backups.blocks("Restore the files of a node", 1) == [group.profile]
     [backup] = backups.blocks("Copy the data of a node", 1)
     [restore] = backups.blocks("Restore", 1)
@@ -246,7 +248,7 @@ def back_up_and_restore(group):
 
 def encrypt(group):
     """Follows the four steps for a running group."""
-    [first_step] = Page("operate/security.md").blocks("Encrypt a running group", 1)
+    [first_step] = Sections("operate/security.md").blocks("Encrypt a running group", 1)
     primary, replicas = group.primary()
     group.run(primary, "redis-cli SET kept encrypted; redis-cli WAIT 2 0")
     for host in (primary, *replicas):
@@ -314,7 +316,7 @@ def join_after_running_alone(group, add):
     group.run(new, f"chown -R tanist /etc/tanist; tanist join {new.address}")
     group.wait(new, "sleep 2; systemctl restart tanist-server; sleep 2; grep 'config-epoch .* [1-9]' /etc/tanist/sentinel.conf")
     new.address = "10.0.0.15"
-    subprocess.run(["ip", "-n", new.name, "address", "add", f"{new.address}/24", "dev", "eth0"], check=True)
+    run("ip", "-n", new.name, "address", "add", f"{new.address}/24", "dev", "eth0")
     group.run(new, "redis-cli -p 26379 SENTINEL MONITOR trial 10.0.0.5 6379 2")
     with group.writing("add a host that has run alone"):
         expect("former group trial", group.run(new, f"{join} {new.address}"))
@@ -361,7 +363,7 @@ def maintenance(group, earlier):
     assert bool(group.status()["quorum"]) == group.kind.quorum
     keep_two_nodes(group)
     group.page.require_complete()
-    # units.py runs that section.
+    # test_units.py runs that section.
     group.tutorial.blocks("6. Back up", 1)
     group.tutorial.require_complete()
 
@@ -387,7 +389,7 @@ def start_valkey(group):
 
 def replace_valkey(group):
     start_valkey(group)
-    replace, move = Page("start/from-redis.md").blocks("Replace a group with sentinels", 2)
+    replace, move = Sections("start/from-redis.md").blocks("Replace a group with sentinels", 2)
     primary, replicas = group.primary()
     with group.writing("from Valkey"):
         for host in replicas:

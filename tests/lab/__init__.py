@@ -1,7 +1,7 @@
-"""Code that all Python tests share. Each directory of scripts has a link to this package, so a script needs no setup.
+"""Code that all tests share.
 
-`resp` is the client, `processes` starts servers, `group` and `cluster` build on them, `prometheus` observes a group, and
-`watch` checks for lost writes.
+`site` builds groups and clusters from the processes of `members`, `faults` breaks them, and `writes` checks that no
+acknowledged write is lost. `resp` is the connection to a server, and `namespaces` separates a test from the machine.
 """
 
 import os

@@ -2,11 +2,9 @@
 
 import base64
 import json
-import pathlib
 import subprocess
-import sys
 
-from .processes import wait
+from .processes import poll
 
 TIMEOUT = 60
 
@@ -14,12 +12,12 @@ TIMEOUT = 60
 class Browser:
     """One tab, controlled over Chromium's pipes 3 and 4."""
 
-    def __init__(self, machine):
-        options = f"--headless --no-sandbox --disable-gpu --no-first-run --remote-debugging-pipe --user-data-dir={machine.directory}/profile"
+    def __init__(self, directory):
+        options = f"--headless --no-sandbox --disable-gpu --no-first-run --remote-debugging-pipe --user-data-dir={directory}/profile"
         options += " --disable-background-networking --disable-component-update '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'"
         script = f"exec chromium {options} about:blank 3<&0 4>&1 >/dev/null 2>&1"
         self.process = subprocess.Popen(["sh", "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
-        self.number, self.received, self.session, self.errors = 0, b"", {}, []
+        self.number, self.received, self.session, self.errors, self.directory = 0, b"", {}, [], directory
         tab = self.call("Target.createTarget", url="about:blank")["targetId"]
         self.session = {"sessionId": self.call("Target.attachToTarget", targetId=tab, flatten=True)["sessionId"]}
         self.call("Runtime.enable")
@@ -29,7 +27,8 @@ class Browser:
         self.process.stdin.write(json.dumps({"id": self.number, "method": method, "params": params, **self.session}).encode() + b"\0")
         while True:
             while b"\0" not in self.received:
-                self.received += self.process.stdout.read(1 << 20) or sys.exit("the browser has ended")
+                self.received += (part := self.process.stdout.read(1 << 20))
+                assert part, "the browser has ended"
             text, self.received = self.received.split(b"\0", 1)
             message = json.loads(text)
             if message.get("method") == "Runtime.exceptionThrown":
@@ -42,7 +41,10 @@ class Browser:
         return self.call("Runtime.evaluate", expression=expression, returnByValue=True)["result"].get("value")
 
     def shows(self, text):
-        wait(f"'{text}' on the page", lambda: text in (self.value("document.body?.innerText") or ""), TIMEOUT)
+        def page():
+            return self.value("document.body?.innerText") or ""
+
+        assert poll(lambda: text in page(), TIMEOUT), f"'{text}' is not on the page:\n{page()}"
 
     def type(self, name, text):
         self.value(f"document.forms[0].elements['{name}'].select(); document.forms[0].elements['{name}'].focus()")
@@ -53,16 +55,19 @@ class Browser:
         self.call("Browser.close")
         self.process.wait(TIMEOUT)
 
+    def screenshot(self, name, **options):
+        (self.directory / f"{name}.png").write_bytes(base64.b64decode(self.call("Page.captureScreenshot", **options)["data"]))
 
-def look(browser, directory, name):
-    """Checks the page wide and as on a phone, light and dark. Writes screenshots if there is a directory."""
-    colours = set()
-    for width, scheme in [(1280, "light"), (1280, "dark"), (360, "light"), (360, "dark")]:
-        browser.call("Emulation.setDeviceMetricsOverride", width=width, height=800, deviceScaleFactor=1, mobile=width < 500)
-        browser.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
-        assert browser.value("document.documentElement.scrollWidth") <= width, f"the page is wider than {width}"
-        colours.add(browser.value("getComputedStyle(document.body).backgroundColor"))
-        if directory:
-            picture = browser.call("Page.captureScreenshot", captureBeyondViewport=True)["data"]
-            pathlib.Path(directory, f"{name}-{width}-{scheme}.png").write_bytes(base64.b64decode(picture))
-    assert len(colours) == 2, colours
+    def resize(self, width, height, scheme):
+        self.call("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=width < 500)
+        self.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
+
+    def look(self, name):
+        """Checks the page wide and as on a phone, light and dark, and takes screenshots."""
+        colours = set()
+        for width, scheme in [(1280, "light"), (1280, "dark"), (360, "light"), (360, "dark")]:
+            self.resize(width, 800, scheme)
+            assert self.value("document.documentElement.scrollWidth") <= width
+            colours.add(self.value("getComputedStyle(document.body).backgroundColor"))
+            self.screenshot(f"{name}-{width}-{scheme}", captureBeyondViewport=True)
+        assert len(colours) == 2

@@ -38,3 +38,22 @@ def virtual_environment(requirements):
         subprocess.run([directory / "bin/pip", "install", "--quiet", "-r", requirements], check=True)
 
     return cached("venv", [requirements.read_text(), sys.base_prefix, sys.version], install)
+
+
+def from_copies(name, base, patterns, *command):
+    """Returns a directory with copies of the matching files in `base`, in which the command has run."""
+    files = sorted(file for pattern in patterns for file in base.glob(pattern))
+
+    def fill(directory):
+        for file in files:
+            copy = directory / file.relative_to(base)
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(file, copy)
+        subprocess.run(command, cwd=directory, check=True)
+
+    return cached(name, [command, [(file.name, file.read_text()) for file in files]], fill)
+
+
+def node_packages(base):
+    """Returns a directory with the packages that `base` pins for Node, and with its scripts, beside which Node needs them."""
+    return from_copies("npm", base, ["package*.json", "*.js"], "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund")

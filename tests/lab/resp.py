@@ -12,7 +12,7 @@ class Link:
     """
 
     def __init__(self, port, timeout=20, on_timeout=None, host="127.0.0.1"):
-        self.sock = socket.create_connection((host, port), timeout=20)
+        self.sock = socket.create_connection((host, port), timeout=20 if on_timeout else timeout)
         self.sock.settimeout(timeout)
         self.on_timeout, self.buf, self.ended = on_timeout, bytearray(), False
 
@@ -91,6 +91,13 @@ class Link:
         except (EOFError, ConnectionError):
             return True
         return False
+
+
+def call(port, *words):
+    """Sends a command on a new connection to 127.0.0.1. Returns the `value` of its reply."""
+    link = Link(port, timeout=120)
+    with link.sock:
+        return link.call(*words)
 
 
 def arrived(control, links, least, timeout):

@@ -4,9 +4,10 @@ import ast
 import functools
 import re
 
-from lab import ROOT
-from pages import Block, Mistake, manual
-from sandbox import retry
+from tests.lab import ROOT
+from tests.lab.pages import Block, Mistake, manual
+
+from .sandbox import retry
 
 # Languages that the test can run. A block in any other one needs a `then` that checks the file $BLOCK.
 LANGUAGES = ("sh", "console", "python", "conf")
@@ -46,22 +47,20 @@ def require_run_by(block, test):
 
 
 def is_named(block: Block, texts: set[object]) -> bool:
-    """Returns whether the constants of a test have the page and the heading, as `Page` in tests/deploy/hosts.py needs them."""
-    # A test may put a heading together from two parts.
-    has_heading = any(block.heading[:cut] in texts and block.heading[cut:] in texts for cut in range(len(block.heading)))
-    return has_heading and block.page.removeprefix("docs/") in texts
+    """Returns whether the constants of a test have the page and the heading, as `Sections` needs them."""
+    return block.heading in texts and block.page.removeprefix("docs/") in texts
 
 
 @functools.cache
 def strings(path):
     """Returns the constants of a Python file, and those of the files beside it that it imports."""
-    result = {""}
+    result = set()
     for node in ast.walk(ast.parse(path.read_text())):
         if isinstance(node, ast.Constant):
             result.add(node.value)
-        elif isinstance(node, ast.Import | ast.ImportFrom):
-            names = [node.module] if isinstance(node, ast.ImportFrom) else [alias.name for alias in node.names]
-            result.update(*(strings(file) for name in names if (file := path.with_name(f"{name}.py")).exists()))
+        elif isinstance(node, ast.ImportFrom) and node.level == 1:
+            names = [node.module] if node.module else [alias.name for alias in node.names]
+            result.update(*(strings(path.with_name(f"{name}.py")) for name in names))
     return result
 
 

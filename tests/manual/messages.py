@@ -4,10 +4,11 @@ import dataclasses
 import re
 import shlex
 
-from lab import ROOT
-from pages import Mistake
-from sandbox import retry
-from sources import is_instance
+from tests.lab import ROOT
+from tests.lab.pages import Mistake
+
+from .sandbox import retry
+from .sources import is_instance
 
 
 @dataclasses.dataclass
@@ -28,7 +29,7 @@ class Remedy:
     client: str = "redis-cli"
 
     def __str__(self):
-        return f"the remedy `{self.commands[-1]}`"
+        return self.commands[-1]
 
     def run(self, sandbox):
         def read_message():
@@ -54,7 +55,7 @@ class ConnectHelp:
     options: str
 
     def __str__(self):
-        return f"the help of `tanist up {self.options}`"
+        return f"help of tanist up {self.options}"
 
     def run(self, sandbox):
         lines = printed_help(sandbox, self.options, ["primary", "sentinels"])
@@ -75,38 +76,22 @@ class ClusterHelp:
     options: str
 
     def __str__(self):
-        return f"the help of `tanist up --shards 2 {self.options}`"
+        return f"help of tanist up --shards 2 {self.options}"
 
     def run(self, sandbox):
         lines = printed_help(sandbox, f"--shards 2 {self.options}", ["any node"])
-        sandbox.run(
-            f"python3 -c {shlex.quote(lines['Python client'].replace('PASSWORD', 'secret'))}"
-        )
-        sandbox.run(
-            f"{'echo secret | ' if '--askpass' in lines['any node'] else ''}prints value {lines['any node']} GET key"
-        )
+        sandbox.run(f"python3 -c {shlex.quote(lines['Python client'].replace('PASSWORD', 'secret'))}")
+        sandbox.run(f"{'echo secret | ' if '--askpass' in lines['any node'] else ''}prints value {lines['any node']} GET key")
         sandbox.run(f"{lines['test failover']} --rate 100")
-        sandbox.run(
-            f"eventually {lines['show status']}; {lines['stop']}; fails {lines['show status']}"
-        )
+        sandbox.run(f"eventually {lines['show status']}; {lines['stop']}; fails {lines['show status']}")
 
 
 def printed_help(sandbox, options, first_labels):
     """Starts a group or a cluster, and returns the printed commands by their labels."""
     output = sandbox.run(f"tanist up --detach {options}")
-    parts = re.findall(
-        r"^(\w[\w ]+): +(.*(?:\n {16}.*)*)",
-        output[output.index(f"\n{first_labels[0]}:") :],
-        re.MULTILINE,
-    )
+    parts = re.findall(r"^(\w[\w ]+): +(.*(?:\n {16}.*)*)", output[output.index(f"\n{first_labels[0]}:") :], re.MULTILINE)
     lines = {label: text.replace("\n" + " " * 16, "\n") for label, text in parts}
-    if list(lines) != [
-        *first_labels,
-        "Python client",
-        "test failover",
-        "show status",
-        "stop",
-    ]:
+    if list(lines) != [*first_labels, "Python client", "test failover", "show status", "stop"]:
         raise Mistake(f"this test does not run all of these lines:\n{output}")
     return lines
 
@@ -470,14 +455,14 @@ CASES = [
         "tanist status --sentinel 127.0.0.1",
         ["SENTINEL FAILOVER mymaster ACCEPT-LOSS"],
         f"{HEALTHY}; prints value redis-cli -p 6381 GET key",
-        client="eventually redis-cli -p 26379",
+        client="redis-cli -p 26379",
     ),
     Remedy(
         "group --quorum-commit; redis-cli SET key value; crash node-1 node-2",
         "tanist status --sentinel 127.0.0.1",
         ["SENTINEL FAILOVER mymaster ACCEPT-LOSS"],
         "eventually redis-cli -p 6381 SET other value",
-        client="eventually redis-cli -p 26379",
+        client="redis-cli -p 26379",
     ),
     Remedy(
         # The primary is left without a majority.
@@ -485,7 +470,7 @@ CASES = [
         "tanist status --sentinel 127.0.0.1",
         ["SENTINEL FAILOVER mymaster ACCEPT-LOSS"],
         f"{ACCEPTS_WRITES}; prints value redis-cli GET key",
-        client="eventually redis-cli -p 26379",
+        client="redis-cli -p 26379",
     ),
     Remedy(
         "group --nodes 2 --quorum-commit",
@@ -519,7 +504,7 @@ CASES = [
 # Suggestions that another test runs: the beginning of the command, that test, and the text with which it runs it.
 ELSEWHERE = [
     ("tanist drill crash", "tests/manual/messages.py", "lines['test failover']"),
-    ("systemctl start tanist-server", "tests/deploy/operations.py", "systemctl start tanist-server"),
+    ("systemctl start tanist-server", "tests/deploy/test_operations.py", "systemctl start tanist-server"),
     ("openssl ", "crates/runtime/tests/tls/recipes.rs", "follow_advice(&files, &error.why)"),
     ("tanist join", "tests/deploy/procedures.py", '"Add a host"'),
     ("tanist leave", "tests/deploy/procedures.py", '"Remove a host"'),
@@ -527,41 +512,41 @@ ELSEWHERE = [
     ("CLUSTER DELSLOTS", "tests/manual/messages.py", "redis-cli CLUSTER DELSLOTS 5"),
     ("CLUSTER REPLICATE", "tests/manual/messages.py", "grep -o 'CLUSTER REPLICATE"),
     ("CLUSTER MEET", "crates/server/tests/server/shards.rs", "CLUSTER MEET 127.0.0.1"),
-    ("tanist cluster create", "tests/compat/cluster_disks.py", '"cluster", "create"'),
+    ("tanist cluster create", "tests/lab/site.py", '"cluster", "create"'),
     ("CLUSTER MIGRATESLOTS", "crates/server/tests/server/moves.rs", "CLUSTER MIGRATESLOTS SLOTSRANGE"),
-    ("tanist cluster migrate", "tests/compat/cluster_migration.py", '"Coming from Redis Cluster or Valkey"'),
-    ("CONFIG SET {MIN_REPLICAS} 0", "tests/compat/cluster_migration.py", '"min-replicas-to-write", 0'),
-    ("CONFIG SET import-mode no", "tests/compat/cluster_migration.py", '"SET", "import-mode", "no"'),
+    ("tanist cluster migrate", "tests/compat/test_cluster_migration.py", '"Coming from Redis Cluster or Valkey"'),
+    ("CONFIG SET {MIN_REPLICAS} 0", "tests/compat/test_cluster_migration.py", '"min-replicas-to-write", 0'),
+    ("CONFIG SET import-mode no", "tests/compat/test_cluster_migration.py", '"SET", "import-mode", "no"'),
     ("ACL SETUSER", "crates/tanist/tests/commands/maintenance.rs", "`ACL SETUSER member +psync +replconf +ping`"),
     ("ACL DELUSER", "tests/deploy/procedures.py", "redis-cli ACL DELUSER old"),
     ("CONFIG SET min-replicas-to-write", "crates/tanist/tests/commands/maintenance.rs", "`CONFIG SET min-replicas-to-write 0`"),
     ("SENTINEL FLUSHCONFIG", "crates/tanist/tests/commands/maintenance.rs", "SENTINEL FLUSHCONFIG"),
     ("SENTINEL RENEW", "crates/tanist/tests/commands/maintenance.rs", "SENTINEL RENEW shop"),
     ("tanist set-aside list", "crates/tanist/tests/commands/group/set_aside.rs", '"set-aside", "list"'),
-    ("tanist design", "tests/advice/designs.py", '"design", *requirements'),
-    ("tanist doctor", "tests/advice/doctor.py", '"doctor", *self.entry'),
-    ("tanist backup --to ARCHIVE --follow", "tests/advice/doctor.py", "def start_backup"),
-    ("tanist up --topology", "tests/advice/designs.py", '"--topology", file'),
+    ("tanist design", "tests/advice/test_designs.py", '"design", *requirements'),
+    ("tanist doctor", "tests/advice/test_doctor.py", '"doctor", *self.entry'),
+    ("tanist backup --to ARCHIVE --follow", "tests/advice/test_doctor.py", "def start_backup"),
+    ("tanist up --topology", "tests/advice/test_designs.py", '"--topology", out'),
     ("tanist cluster add", "crates/tanist/tests/commands/shards.rs", "cluster add {names}"),
     ("tanist cluster remove", "crates/tanist/tests/commands/shards.rs", "cluster remove {} --cluster NODE --yes"),
-    ("CONFIG RESETSTAT", "tests/compat/redis_8.py", '"CONFIG", "RESETSTAT"'),
+    ("CONFIG RESETSTAT", "tests/compat/test_redis_8.py", '"CONFIG", "RESETSTAT"'),
     ("tanist cluster move", "crates/tanist/tests/commands/shards.rs", "fn restore_keeps_the_slots_that_its_backup_lacks"),
-    ("redis-cli --cluster fix", "tests/compat/cluster_operators.py", 'cli("fix"'),
+    ("redis-cli --cluster fix", "tests/compat/test_cluster_operators.py", 'cli("fix"'),
     ("redis-cli --rdb", "tests/interop/src/cases/mod.rs", "tools::rdb"),
-    ("SENTINEL REMOVE", "tests/advice/doctor.py", "SENTINEL REMOVE g"),
-    ("redis-cli --cluster add-node", "tests/compat/cluster_operators.py", 'cli("add-node"'),
-    ("CONFIG SET appendonly yes", "tests/advice/doctor.py", 'setting("snapshots-only"'),
+    ("SENTINEL REMOVE", "tests/advice/test_doctor.py", "SENTINEL REMOVE g"),
+    ("redis-cli --cluster add-node", "tests/compat/test_cluster_operators.py", 'cli("add-node"'),
+    ("CONFIG SET appendonly yes", "tests/advice/test_doctor.py", 'setting("snapshots-only"'),
     ("CONFIG SET appendonly", "crates/tanist/tests/commands/local_group.rs", "fn change_of_appendonly"),
-    ("CONFIG SET maxmemory-policy", "tests/advice/doctor.py", "def keys_without_expiry"),
-    ("CONFIG SET maxmemory {limit} repl-backlog-size", "tests/advice/doctor.py", "def backlog_of_a_second"),
-    ("CONFIG SET repl-diskless-load", "tests/advice/doctor.py", "def resync_skips_the_snapshot"),
-    ("CONFIG SET masterauth", "tests/advice/doctor.py", "def no_password"),
-    ("CLUSTER SAVECONFIG", "tests/advice/doctor.py", "CLUSTER SAVECONFIG"),
-    ("CLIENT LIST", "tests/advice/doctor.py", "def forgotten_monitor"),
-    ("tanist backup --follow", "tests/backups/history.py", "site.follow("),
+    ("CONFIG SET maxmemory-policy", "tests/advice/test_doctor.py", "def keys_without_expiry"),
+    ("CONFIG SET maxmemory {limit} repl-backlog-size", "tests/advice/test_doctor.py", "def backlog_of_a_second"),
+    ("CONFIG SET repl-diskless-load", "tests/advice/test_doctor.py", "def resync_skips_the_snapshot"),
+    ("CONFIG SET masterauth", "tests/advice/test_doctor.py", "def no_password"),
+    ("CLUSTER SAVECONFIG", "tests/advice/test_doctor.py", "CLUSTER SAVECONFIG"),
+    ("CLIENT LIST", "tests/advice/test_doctor.py", "def forgotten_monitor"),
+    ("tanist backup --follow", "tests/backups/test_history.py", "site.follow("),
     ("tanist backup list", "crates/tanist/tests/commands/backups.rs", "backup list archive"),
     ("tanist backup search", "crates/tanist/tests/commands/backups.rs", "--since 2001"),
-    ("CLIENT KILL ID", "tests/advice/doctor.py", "def forgotten_monitor"),
+    ("CLIENT KILL ID", "tests/advice/test_doctor.py", "def forgotten_monitor"),
     ("TANIST FORGET", "crates/node/src/tests/quorum/mod.rs", "TANIST FORGET"),
     ("TANIST RESTORE FROM", "crates/tanist/tests/commands/group/restore.rs", "TANIST RESTORE FROM"),
 ]

@@ -8,7 +8,7 @@ import functools
 import re
 import subprocess
 
-from pages import Mistake
+from tests.lab.pages import Mistake
 
 # How the manual calls each program.
 CALLS = {

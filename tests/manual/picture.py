@@ -1,10 +1,5 @@
-#!/usr/bin/env python3
-"""Draws the README's picture of a failover from real runs. docs/internals/applications.md describes the method.
+"""Draws the README's picture of a failover from real runs. docs/internals/applications.md describes the method."""
 
-Usage: picture.py PROGRAM    # PROGRAM is target/PROFILE/tanist; the machine should be idle
-"""
-
-import argparse
 import dataclasses
 import html
 import itertools
@@ -14,11 +9,10 @@ import pathlib
 import signal
 import time
 
-from lab import ROOT
-from lab.cluster import run
-from lab.group import Group
-from lab.processes import Machine, isolate_network, wait
-from lab.resp import Link
+from tests.lab import ROOT
+from tests.lab.namespaces import isolate
+from tests.lab.processes import run
+from tests.lab.site import Site
 
 FAULTS = {"The primary crashes": signal.SIGKILL, "The primary falls silent, as when its host is lost": signal.SIGSTOP}
 RUNS = 5
@@ -49,18 +43,12 @@ class Trace:
         return end - start
 
 
-def measure(program: str, fault: signal.Signals) -> Trace:
+def measure(program: pathlib.Path, fault: signal.Signals) -> Trace:
     """Sends the signal to the primary of a new group while a client counts. Fails on an error, a loss or a duplicate."""
-    with Machine() as machine:
-        nodes, sentinels = Group(machine, program).start(3, 3, "appendonly yes", quorum_commit=True)
-        for sentinel in sentinels:
-            assert sentinel.call("SENTINEL", "SET", "mymaster", "silent-after-milliseconds", SILENT_AFTER) == "OK"
-        target = "--sentinel=" + ",".join(f"127.0.0.1:{sentinel.port}" for sentinel in sentinels)
-        run(program, "status", target, "--wait", 60)
-        port, directory = machine.free_port(), machine.directory / "proxy"
-        machine.start(directory, [program, "proxy", target, "--bind", "127.0.0.1", "--port", port])
-        wait("the proxy", lambda: str(nodes[0].port) in (directory / "log").read_text(), 60)
-        link = Link(port, 30)
+    with Site(program, timeouts=Site.timeouts | {"silent-after-milliseconds": SILENT_AFTER}) as site:
+        nodes, sentinels = site.group("appendonly yes", quorum_commit=True)
+        site.tanist("status", "--sentinel", sentinels[0], "--wait", 60)
+        link = site.proxy(sentinels).connect(30)
         replies: list[float] = []
 
         def count(duration: int) -> None:
@@ -72,7 +60,7 @@ def measure(program: str, fault: signal.Signals) -> Trace:
 
         with link.sock:
             count(10 * BEFORE)
-            assert "role:master" in nodes[0].call("INFO", "replication"), "the primary has changed before the fault"
+            assert nodes[0].is_primary(), "the primary has changed before the fault"
             fault_at = time.monotonic()
             nodes[0].process.send_signal(fault)
             count(2 * AFTER)
@@ -119,22 +107,15 @@ def draw(results: dict[str, list[Trace]], sources: list[str]) -> str:
     return "\n".join([*head, *parts, "</svg>\n"])
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(usage=__doc__)
-    parser.add_argument("program")
-    parser.add_argument("--out", type=pathlib.Path, default=ROOT / "docs/images/application.svg")
-    options = parser.parse_args()
-    isolate_network()
+def draw_picture(program: pathlib.Path, out: pathlib.Path = ROOT / "docs/images/application.svg"):
+    """Draws the README's picture of a failover. The program is target/PROFILE/tanist, and the machine should be idle."""
+    isolate()
     results = {}
     for name, fault in FAULTS.items():
-        results[name] = sorted((measure(options.program, fault) for _ in range(RUNS)), key=Trace.pause)
+        results[name] = sorted((measure(program, fault) for _ in range(RUNS)), key=Trace.pause)
         print(f"{name}: {[round(trace.pause()) for trace in results[name]]} ms", flush=True)
     settings = f"Three nodes, quorum commit, silent-after-milliseconds {SILENT_AFTER}, a write every {INTERVAL} ms"
-    version = run(options.program, "--version").strip()
-    profile = pathlib.Path(options.program).resolve().parent.name
+    version = run(program, "--version").strip()
+    profile = program.resolve().parent.name
     machine = f"{version}, {profile} build, on one machine with {os.cpu_count()} cores and a load of {os.getloadavg()[0]:.1f}"
-    options.out.write_text(draw(results, [settings, machine]))
-
-
-if __name__ == "__main__":
-    main()
+    out.write_text(draw(results, [settings, machine]))

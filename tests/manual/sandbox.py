@@ -1,11 +1,9 @@
 """A shell on a machine of its own, as far as commands can tell.
 
-A sandbox has its own processes, a network without a way out, and private copies of the directories that an installation
-changes. So commands can use the default ports and paths, and many sandboxes can run side by side. Everything in it ends
-when it is closed, or when the test is killed. Needs root, unshare, nsenter and iproute2.
+A sandbox adds private copies of the directories that an installation changes to the namespaces of a test. So commands can
+use the default ports and paths. Needs root.
 """
 
-import contextlib
 import os
 import pathlib
 import shutil
@@ -15,18 +13,17 @@ import sys
 import tempfile
 import time
 
-from lab import ROOT
-from lab.processes import UNSHARE
-from pages import Mistake
+from tests.lab import ROOT
+from tests.lab.namespaces import require_isolation
+from tests.lab.pages import Mistake
+from tests.lab.processes import run
 
-HERE = pathlib.Path(__file__).resolve().parent
 # Time limit of each command and of each wait, in seconds.
 TIMEOUT = 240
 RETRY_TIMEOUT = 60
-# The first process of the sandbox. It ends with its standard input.
 BOOT = r"""
 mount -t tmpfs tmpfs /run
-mkdir /run/session /run/scratch /run/bin
+mkdir /run/session /run/scratch /run/bin /run/output
 for directory in /etc /usr/bin /usr/local/bin /var/lib /var/log; do
     copy=/run/overlay$directory
     mkdir -p $copy/{files,work}
@@ -34,7 +31,6 @@ for directory in /etc /usr/bin /usr/local/bin /var/lib /var/log; do
 done
 echo "127.0.0.1 localhost" >/etc/hosts
 ip -batch - <<END
-link set lo up
 address add 10.0.0.1/32 dev lo
 address add 10.0.0.2/32 dev lo
 address add 10.0.0.3/32 dev lo
@@ -46,8 +42,6 @@ printf '#!/bin/sh\nexec %s -e $REPLY_FORMAT "$@"\n' "$2" >/run/bin/redis-cli
 chmod +x /run/bin/redis-cli
 ln -s "$3" /run/bin/python3
 : >/run/variables
-echo ready
-read -r || true
 """
 # Exported variables are kept from one script to the next.
 PROLOGUE = """set -eu -o pipefail
@@ -56,10 +50,6 @@ cd /run/session
 . "$REPOSITORY/tests/manual/scenes.sh"
 trap 'export -p >/run/variables.$$; mv /run/variables.$$ /run/variables' EXIT
 """
-
-
-def is_available():
-    return os.geteuid() == 0 and subprocess.run([*UNSHARE, "true"], capture_output=True).returncode == 0
 
 
 def retry(attempt):
@@ -79,7 +69,7 @@ class Process:
 
     def __init__(self, command, script, environment):
         self.script = script
-        self.file = tempfile.NamedTemporaryFile()
+        self.file = tempfile.NamedTemporaryFile(dir="/run/output")
         streams = {"stdin": subprocess.DEVNULL, "stdout": self.file, "stderr": self.file}
         self.child = subprocess.Popen(command, env=environment, start_new_session=True, **streams)
 
@@ -107,12 +97,10 @@ class Process:
         return self.wait()
 
 
-class Sandbox(contextlib.AbstractContextManager):
+class Sandbox:
     def __init__(self, program, python_path):
-        boot = [*UNSHARE, "bash", "-eu", "-c", BOOT, "-", program, shutil.which("redis-cli"), sys.executable]
-        self.boot = subprocess.Popen(boot, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        assert self.boot.stdout.readline() == "ready\n", "the sandbox does not start"
-        self.init = pathlib.Path(f"/proc/{self.boot.pid}/task/{self.boot.pid}/children").read_text().strip()
+        require_isolation()
+        run("bash", "-eu", "-c", BOOT, "-", program.resolve(), shutil.which("redis-cli"), os.path.realpath(sys.executable))
         self.environment = {
             "PATH": "/run/bin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
             "LC_ALL": "C.UTF-8",
@@ -121,17 +109,12 @@ class Sandbox(contextlib.AbstractContextManager):
             "PYTHONPATH": str(python_path),
         }
 
-    def __exit__(self, *_):
-        self.boot.communicate()
-
     def start(self, script):
-        # nsenter must survive Ctrl-C to report the exit status, but the script must not inherit that.
-        enter = ["env", "--ignore-signal=INT", "nsenter", "--target", self.init, "--net", "--mount", "--pid"]
-        return Process([*enter, "env", "--default-signal=INT", "bash", "-c", PROLOGUE + script], script, self.environment)
+        return Process(["env", "--default-signal=INT", "bash", "-c", PROLOGUE + script], script, self.environment)
 
     def run(self, script, check=True):
         """Runs a script, which must succeed if `check` is set. Returns its output."""
         return self.start(script).wait(check)
 
     def write(self, path, text):
-        pathlib.Path(f"/proc/{self.init}/root{path}").write_text(text)
+        pathlib.Path(path).write_text(text)

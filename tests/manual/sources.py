@@ -2,7 +2,7 @@
 
 import re
 
-from lab import ROOT
+from tests.lab import ROOT
 
 # Comments and character literals are matched too, so that their quotes do not begin a string.
 TOKEN = re.compile(r"""//[^\n]*|'(?:\\.|[^'\\])'|r#"(?P<raw>.*?)"\#|"(?P<text>(?:\\.|[^"\\])*)["]""", re.DOTALL)

@@ -15,7 +15,6 @@ These releases are named after their commits:
 import hashlib
 import pathlib
 import shutil
-import sys
 
 DATA = pathlib.Path(__file__).resolve().parent / "data"
 CHECKSUMS = DATA / "SHA256SUMS"
@@ -30,16 +29,14 @@ def checksums():
 
 
 def require_intact():
-    """Ends the program unless the files are exactly those that were recorded."""
+    """Fails unless the files are exactly those that were recorded."""
     lines = CHECKSUMS.read_text().splitlines() if CHECKSUMS.exists() else []
     listed, found = {name: checksum for checksum, name in map(str.split, lines)}, checksums()
-    if not listed:
-        sys.exit(f"{CHECKSUMS} is missing or empty; restore it from Git")
+    assert listed, f"{CHECKSUMS} is missing or empty; restore it from Git"
     faults = [f"{name} is missing" for name in listed if name not in found]
     faults += [f"{name} is not in {CHECKSUMS.name}" for name in found if name not in listed]
     faults += [f"{name} has changed" for name in found if name in listed and found[name] != listed[name]]
-    if faults:
-        sys.exit("\n".join([*faults, f"the released data is damaged; restore {DATA} from Git"]))
+    assert not faults, "\n".join([*faults, f"the released data is damaged; restore {DATA} from Git"])
 
 
 def unpack(part, directory):

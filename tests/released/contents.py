@@ -5,7 +5,7 @@ The checks run on the data of all releases, so a check of a new value must leave
 
 import itertools
 
-from lab.resp import readable, value
+from tests.lab.resp import readable, value
 
 YEAR_2100 = 4102444800
 # A collection of the first size has a compact encoding, and one of the second size does not.

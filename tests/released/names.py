@@ -1,14 +1,14 @@
 """Lists the names on which other programs depend: options, JSON fields, INFO fields, directives, commands and metrics."""
 
 import functools
-import http.client
 import re
 
-from contents import call
-from lab.cluster import TIMEOUT, run
-from lab.processes import Machine, Member
-from lab.resp import Link, info_fields
-from local import report, running
+from tests.lab.processes import TIMEOUT, run
+from tests.lab.resp import Link, info_fields
+from tests.lab.site import Site
+
+from .contents import call
+from .local import running
 
 PORTS, SENTINEL_PORTS = range(16420, 16423), range(26420, 26423)
 # These subcommands take directives instead of options, or have no help of their own.
@@ -21,13 +21,13 @@ VARYING_FIELDS = re.compile(r"cmdstat|errorstat|latency_percentiles|db\d|slave\d
 @functools.cache
 def public_names(program):
     """Returns the set of names. Each begins with its kind, as in `flag up --detach`."""
-    with Machine() as machine:
+    with Site(program, lines=(), has_metrics=True) as site:
         return {
             *options(program),
-            *json_paths(report(program, "drill", "crash", "--rate", 200), "json drill"),
-            *json_paths(report(program, "design", "--data", "1gb", "--max-loss", 0), "json design"),
-            *group_names(program, machine.directory / "group"),
-            *metrics(program, machine),
+            *json_paths(site.report("drill", "crash", "--rate", 200), "json drill"),
+            *json_paths(site.report("design", "--data", "1gb", "--max-loss", 0), "json design"),
+            *group_names(site),
+            *(f"metric {name}" for name in re.findall(r"^# TYPE (\S+)", site.node().metrics(), re.M)),
         }
 
 
@@ -53,10 +53,10 @@ def json_paths(item, path):
             yield from json_paths(inner, f"{path}[]")
 
 
-def group_names(program, directory):
+def group_names(site):
     settings = ["--quorum-commit", "--port", PORTS[0], "--sentinel-port", SENTINEL_PORTS[0]]
-    with running(program, directory, [*PORTS, *SENTINEL_PORTS], *settings):
-        names = list(json_paths(report(program, "status", "--dir", directory, "--wait", TIMEOUT), "json status"))
+    with running(site, "group", [*PORTS, *SENTINEL_PORTS], *settings) as directory:
+        names = list(json_paths(site.report("status", "--dir", directory, "--wait", TIMEOUT), "json status"))
         node, sentinel = Link(PORTS[0]), Link(SENTINEL_PORTS[0])
         for kind, link in [("node", node), ("sentinel", sentinel)]:
             fields = info_fields(call(link, "INFO", "everything"))
@@ -64,13 +64,3 @@ def group_names(program, directory):
         names += [f"directive {name}" for name in call(node, "CONFIG", "GET", "*")[::2]]
         names += [f"command {name}" for name in call(node, "COMMAND", "LIST")]
     return names
-
-
-def metrics(program, machine):
-    node = Member(machine, [program, "server"], metrics_port=machine.free_port())
-    node.await_start()
-    connection = http.client.HTTPConnection("127.0.0.1", node.metrics_port, timeout=TIMEOUT)
-    connection.request("GET", "/metrics")
-    response = connection.getresponse()
-    assert response.status == 200, f"/metrics has the status {response.status}"
-    return [f"metric {name}" for name in re.findall(r"^# TYPE (\S+)", response.read().decode(), re.M)]

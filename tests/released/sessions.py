@@ -6,16 +6,14 @@ thread, and the next wait of its `Proxy` raises the error.
 
 import concurrent.futures
 import contextlib
-import http.client
 import itertools
-import os
 import socket
 import threading
 
-from contents import call, decoded, expect, require
-from lab.cluster import TIMEOUT
-from lab.processes import wait
-from lab.resp import Link, encoded
+from tests.lab.processes import TIMEOUT, wait
+from tests.lab.resp import encoded
+
+from .contents import call, decoded, expect, require
 
 # The clients select this database, so a session that loses its state gets wrong replies.
 DATABASE = 3
@@ -33,17 +31,9 @@ class Proxy:
     `name` is the prefix of their keys and of their channel.
     """
 
-    def __init__(self, machine, program, sentinels, name):
+    def __init__(self, site, program, sentinels, name):
         self.name, self.stop = name, threading.Event()
-        self.port, self.metrics_port = machine.free_port(), machine.free_port()
-        addresses = ",".join(f"127.0.0.1:{sentinel.port}" for sentinel in sentinels)
-        command = [program, "proxy", "--bind=127.0.0.1", f"--sentinel={addresses}"]
-        command += [f"--port={self.port}", f"--metrics-port={self.metrics_port}"]
-        # The group has no password.
-        environment = {**os.environ}
-        environment.pop("REDISCLI_AUTH", None)
-        machine.start(machine.directory / f"proxy-{name}", command, environment)
-        wait(f"the start of the {name} proxy", self.has_primary, TIMEOUT)
+        self.member = site.proxy(sentinels, program=program)
         # The number of checked increments, jobs and messages.
         self.counts = {"increments": 0, "jobs": 0, "messages": 0}
 
@@ -53,10 +43,7 @@ class Proxy:
         subscriber, channel = self.links[self.listen], self.key("channel")
         expect(subscriber, ["SUBSCRIBE", channel], ["subscribe", channel, "1"])
         self.pool = concurrent.futures.ThreadPoolExecutor(len(clients))
-        self.runs = {
-            client.__name__: self.pool.submit(client, link)
-            for client, link in self.links.items()
-        }
+        self.runs = {client.__name__: self.pool.submit(client, link) for client, link in self.links.items()}
         return self
 
     def __exit__(self, error, *_):
@@ -152,29 +139,15 @@ class Proxy:
                     raise AssertionError(message) from error
             return result
 
-        wait(f"{what} of the clients of the {self.name} proxy", is_done, TIMEOUT)
+        wait(f"{what} of the clients of the {self.name} proxy", is_done)
 
     def key(self, suffix):
         return f"{self.name}:{suffix}"
 
     def connect(self):
-        link = Link(self.port, TIMEOUT)
+        link = self.member.connect(TIMEOUT)
         expect(link, ["SELECT", DATABASE], "OK")
         return link
 
     def resumed(self):
-        return self.metric("tanist_proxy_resumed_total")
-
-    def has_primary(self):
-        try:
-            return self.metric("tanist_proxy_primary_known") == 1
-        except ConnectionError:
-            return False
-
-    def metric(self, name):
-        connection = http.client.HTTPConnection("127.0.0.1", self.metrics_port, TIMEOUT)
-        connection.request("GET", "/metrics")
-        lines = connection.getresponse().read().decode().splitlines()
-        connection.close()
-        [value] = [line.split()[1] for line in lines if line.startswith(f"{name} ")]
-        return int(value)
+        return int(self.member.metric("tanist_proxy_resumed_total"))

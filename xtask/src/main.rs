@@ -91,9 +91,9 @@ enum Task {
         #[arg(long, default_value_t = 1)]
         seed: u32,
     },
-    /// Run Redis' own Tcl test suite: the named units, or all
+    /// Run Redis' own Tcl test suite
     TclSuite {
-        /// Units and options of tests/compat/redis_suite.py
+        /// Options of pytest, such as `-k "one_node and string"`
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         rest: Vec<String>,
     },
@@ -187,13 +187,18 @@ fn fuzz(seconds: u32, seed: Option<u32>) -> Result<()> {
 
 /// Sends random calls from the server's `COMMAND DOCS` to a primary and its replica.
 fn robustness(tanist: &Path, seconds: u32, seed: u32) -> Result<()> {
-    let mut run = Command::new(root().join("tests/compat/robustness.py"));
-    let options = ["--seconds".into(), seconds.to_string(), "--seed".into(), seed.to_string()];
-    step("robustness", run.arg(link_server(tanist)?).args(options))
+    let options = [format!("--seconds={seconds}"), format!("--seed={seed}")];
+    step("robustness", pytest("tests/compat/test_robustness.py", tanist).args(options))
 }
 
 /// Runs Redis' Tcl suite. The binary acts as the program under whose name the suite starts it.
 fn tcl_suite(tanist: &Path, rest: &[String]) -> Result<()> {
-    let mut run = Command::new(root().join("tests/compat/redis_suite.py"));
-    step("redis' suite", run.arg(tanist).args(rest))
+    step("redis' suite", pytest("tests/compat/test_redis_suite.py", tanist).args(rest))
+}
+
+/// Returns a command that runs a file of Python tests with `pytest`, or with the program in the variable `PYTEST`.
+fn pytest(file: &str, tanist: &Path) -> Command {
+    let mut pytest = Command::new(std::env::var_os("PYTEST").unwrap_or_else(|| "pytest".into()));
+    pytest.arg(root().join(file)).arg(format!("--tanist={}", tanist.display()));
+    pytest
 }

@@ -95,19 +95,19 @@ mod both {
     use super::{Step, isolated, listens};
 
     pub(super) const DRILLS: Step = listens("drills", "for fault in crash hang reboot planned; do $TESTED/tanist drill $fault; done");
-    pub(super) const STORED_DATA: Step = listens("stored data", "tests/released/open.py $TESTED/tanist");
+    pub(super) const STORED_DATA: Step = listens("stored data", "$PYTEST tests/released/test_open.py --tanist=$TESTED/tanist");
     pub(super) const REGISTERS: Step = listens("registers", "TANIST_PROGRAM=$TESTED/tanist $BUILT/debug/jepsen-like --seconds 20");
     pub(super) const ALL_PLANS: Step = listens("all plans", "TANIST_PROGRAM=$TESTED/tanist $BUILT/debug/jepsen-like plan --all --seconds 5 --side-by-side 2 -- --rate 250");
     pub(super) const QUORUM_PLANS: Step = listens("quorum commit", "TANIST_PROGRAM=$TESTED/tanist $BUILT/debug/jepsen-like plan --quorum-commit failovers partitions outages empty-primary");
     pub(super) const POWER_LOSS: Step = listens("power loss", "TANIST_PROGRAM=$TESTED/tanist $BUILT/debug/jepsen-like restarts --count 40 --power-loss");
     pub(super) const FAILING_DISKS: Step = listens("failing disks", "TANIST_PROGRAM=$TESTED/tanist $BUILT/debug/jepsen-like disk-faults");
-    pub(super) const RANDOM_CALLS: Step = listens("random calls", "tests/compat/robustness.py $TESTED/tanist-server --seconds 24 --seed 1");
-    pub(super) const TCL: Step = isolated("tcl of one node", "tests/compat/redis_suite.py $TESTED/tanist --jobs 4 --retry");
-    pub(super) const OPERATORS: Step = isolated("operators", "tests/compat/cluster_operators.py $TESTED/tanist");
-    pub(super) const HANGING_DISKS: Step = isolated("hanging disks", "tests/compat/cluster_disks.py $TESTED/tanist");
+    pub(super) const RANDOM_CALLS: Step = isolated("random calls", "$PYTEST tests/compat/test_robustness.py --tanist=$TESTED/tanist --seconds=24");
+    pub(super) const TCL: Step = isolated("tcl of one node", "$PYTEST tests/compat/test_redis_suite.py::test_one_node --tanist=$TESTED/tanist -n4");
+    pub(super) const OPERATORS: Step = isolated("operators", "$PYTEST tests/compat/test_cluster_operators.py --tanist=$TESTED/tanist -n3");
+    pub(super) const HANGING_DISKS: Step = isolated("hanging disks", "$PYTEST tests/compat/test_cluster_disks.py --tanist=$TESTED/tanist -n3");
     pub(super) const REPLICATION: Step = listens("replication", "TANIST_SERVER=$TESTED/tanist-server $BUILT/debug/interop --peer redis-server --peer $REDIS_8");
-    pub(super) const COMPARISON: Step = isolated("comparison with 8.8", "tests/compat/redis_8.py $TESTED/tanist $REDIS_8 --older /usr/bin/redis-server");
-    pub(super) const MIGRATION: Step = isolated("cluster migration", "tests/compat/cluster_migration.py $TESTED/tanist");
+    pub(super) const COMPARISON: Step = isolated("comparison with 8.8", "$PYTEST tests/compat/test_redis_8.py --tanist=$TESTED/tanist --peer=/usr/bin/redis-server");
+    pub(super) const MIGRATION: Step = isolated("cluster migration", "$PYTEST tests/compat/test_cluster_migration.py --tanist=$TESTED/tanist");
 }
 
 #[rustfmt::skip]
@@ -140,22 +140,22 @@ pub(super) const PARTS: &[Part] = &[
     full("jepsen", &[DRILLS, REGISTERS, ALL_PLANS, QUORUM_PLANS, POWER_LOSS, FAILING_DISKS, RANDOM_CALLS]),
     full("tcl", &[
         TCL,
-        isolated("proxy", "tests/compat/redis_suite.py $TESTED/tanist --proxy --jobs 3 --retry"),
-        isolated("cluster", "tests/compat/redis_suite.py $TESTED/tanist --cluster --jobs 2 --retry"),
-        isolated("damaged payloads", "tests/compat/corrupt_payloads.py $TESTED/tanist-server"),
+        isolated("proxy", "$PYTEST tests/compat/test_redis_suite.py::test_proxy --tanist=$TESTED/tanist -n3"),
+        isolated("cluster", "$PYTEST tests/compat/test_redis_suite.py::test_cluster --tanist=$TESTED/tanist -n2"),
+        isolated("damaged payloads", "$PYTEST tests/compat/test_corrupt_payloads.py --tanist=$TESTED/tanist"),
     ]),
     full("upgrade", &[
         STORED_DATA,
-        isolated("from e783a17", "tests/released/upgrade.py $BUILT/e783a17/tanist $TESTED/tanist"),
+        isolated("from e783a17", "$PYTEST tests/released/test_upgrade.py --tanist=$TESTED/tanist --previous=$BUILT/e783a17/tanist"),
     ]),
     full("losses", &[
-        isolated("mistakes of operators", "tests/losses/run.py $TESTED/tanist"),
+        isolated("mistakes of operators", "$PYTEST tests/losses --tanist=$TESTED/tanist -n4"),
     ]),
     // SeaweedFS has sockets in /tmp, so only one can run at a time.
     full("backups", &[
-        listens("group", "tests/backups/history.py $TESTED/tanist $SEAWEEDFS"),
-        listens("cluster", "tests/backups/history.py $TESTED/tanist $SEAWEEDFS --cluster"),
-        listens("stores and peers", "tests/backups/stores.py $TESTED/tanist $SEAWEEDFS $VALKEY"),
+        listens("group", "$PYTEST tests/backups/test_history.py --tanist=$TESTED/tanist -k group"),
+        listens("cluster", "$PYTEST tests/backups/test_history.py --tanist=$TESTED/tanist -k cluster"),
+        listens("stores and peers", "$PYTEST tests/backups/test_stores.py --tanist=$TESTED/tanist"),
     ]),
     full("cluster", &[OPERATORS, HANGING_DISKS]),
     full("redis", &[
@@ -164,57 +164,56 @@ pub(super) const PARTS: &[Part] = &[
     ]),
     full("valkey", &[
         listens("replication", "TANIST_SERVER=$TESTED/tanist-server $BUILT/debug/interop --peer $VALKEY"),
-        isolated("comparison", "tests/compat/valkey.py $TESTED/tanist $VALKEY"),
-        isolated("cluster migration", "tests/compat/cluster_migration.py $TESTED/tanist $VALKEY"),
+        isolated("comparison", "$PYTEST tests/compat/test_valkey.py --tanist=$TESTED/tanist"),
+        isolated("cluster migration", "$PYTEST tests/compat/test_cluster_migration.py --tanist=$TESTED/tanist --peer=$VALKEY"),
     ]),
     full("clients", &[
-        isolated("libraries", "tests/compat/clients/run.py $TESTED/tanist-server --tanist $TESTED/tanist"),
-        isolated("libraries with TLS", "tests/compat/clients/run.py $TESTED/tanist-server --tls"),
-        isolated("suite of redis-py", "tests/compat/clients/redis_py_suite.py $TESTED/tanist"),
+        isolated("libraries", "$PYTEST tests/compat/clients/test_libraries.py --tanist=$TESTED/tanist"),
+        isolated("suite of redis-py", "$PYTEST tests/compat/clients/test_redis_py_suite.py --tanist=$TESTED/tanist"),
     ]),
     full("applications", &[
-        isolated("default settings", "tests/applications/run.py $TESTED/tanist"),
-        isolated("proxy", "tests/applications/proxy.py $TESTED/tanist"),
-        isolated("mixed faults", "tests/applications/run.py $TESTED/tanist --paths proxy proxy-sentinel --faults mixed"),
-        isolated("settings of the manual", "tests/applications/run.py $TESTED/tanist --tuned --paths sentinel cluster --faults freeze lost --patience 0"),
+        isolated("default settings", "$PYTEST tests/applications/test_faults.py::test_default_settings --tanist=$TESTED/tanist -n2"),
+        isolated("proxy", "$PYTEST tests/applications/test_proxy.py --tanist=$TESTED/tanist"),
+        isolated("mixed faults", "$PYTEST tests/applications/test_faults.py::test_mixed_faults --tanist=$TESTED/tanist"),
+        isolated("settings of the manual", "$PYTEST tests/applications/test_faults.py::test_settings_of_the_manual --tanist=$TESTED/tanist -n2"),
     ]),
     full("manual", &[
         // It also checks the options of the programs for developers.
-        isolated("commands", "tests/manual/run.py $TESTED/tanist").after("debug"),
+        isolated("commands", "$PYTEST tests/manual --tanist=$TESTED/tanist -n8").after("debug"),
     ]),
     full("advice", &[
-        isolated("doctor", "tests/advice/doctor.py $TESTED/tanist"),
-        isolated("written designs", "tests/advice/designs.py $TESTED/tanist"),
-        isolated("proofs", "tests/advice/designs.py $TESTED/tanist --proofs 2 --untimed"),
+        isolated("doctor", "$PYTEST tests/advice/test_doctor.py --tanist=$TESTED/tanist -n4"),
+        isolated("written designs", "$PYTEST tests/advice/test_designs.py --tanist=$TESTED/tanist -k 'not proof'"),
+        isolated("proofs", "$PYTEST tests/advice/test_designs.py --tanist=$TESTED/tanist -k proof --seed=0 --runs=2"),
     ]),
     full("browser", &[
-        isolated("designer", "tests/advice/page.py $TESTED/tanist"),
-        isolated("status page", "tests/deploy/status_page.py $TESTED/tanist"),
+        isolated("designer", "$PYTEST tests/advice/test_page.py --tanist=$TESTED/tanist"),
+        isolated("status page", "$PYTEST tests/deploy/test_status_page.py --tanist=$TESTED/tanist"),
     ]),
     full("monitoring", &[
         isolated("rules", "promtool test rules deploy/prometheus/alerts_test.yml"),
-        listens("alerts", "tests/deploy/alerts.py $TESTED/tanist"),
-        listens("dashboard", "tests/deploy/dashboard.py $TESTED/tanist"),
+        isolated("alerts", "$PYTEST tests/deploy/test_alerts.py --tanist=$TESTED/tanist -n8"),
+        isolated("dashboard", "$PYTEST tests/deploy/test_dashboard.py --tanist=$TESTED/tanist"),
     ]),
     full("packages", &[
         isolated("installation", "tests/deploy/package.sh $BUILT/packages/*.deb"),
     ]),
     full("systemd", &[
-        isolated("units", "tests/deploy/units.py $BUILT/packages/*.deb 3cfcae8").after("3cfcae8"),
-        isolated("maintenance", "tests/deploy/operations.py $BUILT/packages/*.deb --old $BUILT/e783a17/tanist --early $BUILT/3cfcae8/tanist"),
-        isolated("designed hosts", "tests/deploy/designed_hosts.py $BUILT/packages/*.deb $TESTED/tanist"),
+        isolated("units", "$PYTEST tests/deploy/test_units.py --packages=$BUILT/packages/ -n2").after("3cfcae8"),
+        isolated("maintenance", "$PYTEST tests/deploy/test_operations.py --packages=$BUILT/packages/ --previous=$BUILT/e783a17/tanist --early=$BUILT/3cfcae8/tanist -n3"),
+        isolated("designed hosts", "$PYTEST tests/deploy/test_designed_hosts.py --tanist=$TESTED/tanist --packages=$BUILT/packages/"),
     ]),
     full("chart", &[
-        isolated("schemas", "tests/deploy/chart.py"),
-        isolated("imitated pods", "tests/deploy/chart_pods.py $TESTED/tanist"),
+        isolated("schemas", "$PYTEST tests/deploy/test_chart.py tests/deploy/test_chart_values.py"),
+        isolated("imitated pods", "$PYTEST tests/deploy/test_chart_pods.py --tanist=$TESTED/tanist"),
     ]),
     full("kubernetes", &[
-        isolated("group", "tests/deploy/chart_cluster.py $BUILT/packages/*.tar.gz"),
-        isolated("cluster", "tests/deploy/chart_cluster.py $BUILT/packages/*.tar.gz --shards"),
+        isolated("group", "$PYTEST tests/deploy/test_chart_cluster.py --packages=$BUILT/packages/ -k test_group"),
+        isolated("cluster", "$PYTEST tests/deploy/test_chart_cluster.py --packages=$BUILT/packages/ -k test_shards"),
     ]),
     full("compose", &[
-        isolated("group and cluster", "tests/deploy/compose.py $BUILT/packages/*.tar.gz"),
-        isolated("three hosts", "tests/deploy/docker_hosts.py $BUILT/packages/*.tar.gz $TESTED/tanist $BUILT/e783a17/tanist"),
+        isolated("group and cluster", "$PYTEST tests/deploy/test_compose.py --packages=$BUILT/packages/"),
+        isolated("three hosts", "$PYTEST tests/deploy/test_docker_hosts.py --tanist=$TESTED/tanist --packages=$BUILT/packages/ --previous=$BUILT/e783a17/tanist"),
     ]),
     // Only a debug build checks its invariants after each step, arithmetic overflows, and the stack of Lua.
     with_assertions(full("assertions", &[

@@ -1,0 +1,1 @@
+"""Tests `tanist doctor` and `tanist design` against real deployments."""

@@ -1,0 +1,1 @@
+"""Tests what applications with real client libraries see of faults."""

@@ -1,1 +1,0 @@
-../losses/checks.py

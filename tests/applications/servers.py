@@ -1,1 +1,0 @@
-../losses/servers.py

@@ -1,0 +1,1 @@
+"""Tests `tanist backup` and `tanist restore` with faults and a real S3 server."""

@@ -1,0 +1,1 @@
+"""Compares Tanist with Redis and Valkey, and runs their test suites and tools."""

@@ -1,0 +1,226 @@
+"""Scales, replaces and restarts imitated pods of the chart while a client writes. No step may need an operator or lose a write."""
+
+import contextlib
+import os
+import shutil
+import time
+
+import pytest
+
+from tests.lab.processes import TIMEOUT, certificate, output, run, wait
+from tests.lab.site import PASSWORD, healthy
+from tests.lab.writes import Client, Writer, writing
+
+from .chart_tools import HELM
+from .hosts import MARKS
+from .pods import DOMAIN, Release, System, host_name
+
+pytestmark = [*MARKS, pytest.mark.needs(HELM, "redis-cli", "openssl"), pytest.mark.site(password=PASSWORD)]
+COMMON = {"auth.password": PASSWORD, "replica.drainSeconds": 2}
+COUNT, SILENT_AFTER = "replica.replicaCount", "sentinel.silentAfterMilliseconds"
+SENTINEL = f"{host_name(0)}:26379"
+# Seconds in which a node that may found a group would have done so many times.
+FOUNDING_TIME = 4
+
+
+class Operator:
+    """Observes a release from outside."""
+
+    def __init__(self, program, release, tls=()):
+        self.program, self.release, self.tls = program, release, tls
+
+    def redis(self, number, *words, port=6379):
+        return output("redis-cli", "-h", host_name(number), "-p", port, *self.tls, *words, status=None, timeout=TIMEOUT).strip()
+
+    def view(self, number):
+        """Returns what the sentinel of a pod reports about the group."""
+        words = self.redis(number, "SENTINEL", "MASTER", "mymaster", port=26379).split("\n")
+        return dict(zip(words[::2], words[1::2]))
+
+    def primary(self):
+        return int(self.view(0)["ip"].split(".")[0].removeprefix("tanist-"))
+
+    def await_group(self):
+        """Waits until all sentinels and quorum commit count exactly the pods, and a group of three or more is healthy."""
+        pods = self.release.pods
+        others = str(len(pods) - 1)
+
+        def is_complete():
+            counts = [view.get(name) for view in map(self.view, pods) for name in ("num-slaves", "num-other-sentinels")]
+            if counts != [others] * len(counts):
+                return False
+            members = [line for line in self.redis(self.primary(), "INFO", "replication").split() if "quorum_members" in line]
+            return not self.release.values.get("quorumCommit") or members == [f"tanist_quorum_members:{len(pods)}"]
+
+        wait(f"a group of {len(pods)}", is_complete, interval=0.5)
+        if len(pods) > 2:
+            healthy(self.program, "--sentinel", SENTINEL)
+
+    @contextlib.contextmanager
+    def step(self, what):
+        """Lets clients write until the release has settled after the block."""
+        with writing(what, host_name(0), password=PASSWORD):
+            time.sleep(0.5)
+            yield
+            self.release.settle()
+            self.await_group()
+            assert self.redis(self.primary(), "SET", "step", what) == "OK"
+
+    def fail_over(self, number):
+        run(self.program, "failover", "--sentinel", SENTINEL, "--to", f"{host_name(number)}:6379")
+
+    def require_silent_after(self, value):
+        values = [self.view(number).get("silent-after-milliseconds") for number in self.release.pods]
+        assert values == [value] * len(values), values
+
+    def require_no_writes(self):
+        time.sleep(FOUNDING_TIME)
+        for number in self.release.pods:
+            reply = self.redis(number, "SET", "key", "value")
+            assert reply.startswith(("NOQUORUM", "READONLY", "MASTERDOWN")), f"pod {number}: {reply}"
+
+
+@pytest.fixture
+def install(site):
+    """Returns a function that renders a release with these values, and returns it with its operator."""
+
+    def install(values, secrets=None, tls=()):
+        release = Release(System(site.directory, site.program), site.directory / "release", COMMON | values, secrets)
+        site.callback(lambda: release.delete(release.pods, kill=True))
+        return release, Operator(site.program, release, tls)
+
+    return install
+
+
+def test_new_group(install):
+    release, operator = install({"quorumCommit": True})
+    # For all that these two can see, the third has the data of a group.
+    release.create([0, 1])
+    operator.require_no_writes()
+    release.settle()
+    operator.await_group()
+    operator.require_silent_after("300")
+    with operator.step("from three to five pods"):
+        release.render({COUNT: 5})
+    operator.require_silent_after("300")
+    operator.fail_over(4)
+    with operator.step("from five to three pods, without that of the primary"):
+        release.render({COUNT: 3})
+    with operator.step("replace the pod of the primary and its volume"):
+        release.delete([operator.primary()], with_volumes=True)
+    with operator.step("lose the first pod and its volume"):
+        release.delete([0], kill=True, with_volumes=True)
+    with operator.step("restart all pods"):
+        release.delete(release.pods)
+    with operator.step("kill all pods"):
+        release.delete(release.pods, kill=True)
+    with operator.step("to five pods again, with their old volumes"):
+        release.render({COUNT: 5})
+    # All nodes that the topology file lists lose their files.
+    release.delete([3, 4], kill=True)
+    release.delete([0, 1, 2], kill=True, with_volumes=True)
+    for numbers in ([0, 1, 2], [3, 4]):
+        release.create(numbers)
+        operator.require_no_writes()
+
+
+def test_small_group(install):
+    release, operator = install({"quorumCommit": True, COUNT: 1})
+    release.settle()
+    wait("a group of one", lambda: operator.redis(0, "SET", "key", "value") == "OK")
+    for before, count in ((1, 3), (3, 2), (2, 3)):
+        with operator.step(f"from {before} to {count} pods"):
+            release.render({COUNT: count})
+
+
+def test_grown_group(install):
+    """New pods join a group that is not converted yet, and must be able to take over from its primary."""
+    release, operator = install({COUNT: 1})
+    release.settle()
+    wait("a group of one", lambda: operator.redis(0, "SET", "key", "value") == "OK")
+    release.render({COUNT: 3, "quorumCommit": True})
+    release.create([1, 2])
+    for number in (1, 2):
+        wait(f"the vote of pod {number}", lambda n=number: "voting\n1" in operator.redis(n, "TANIST", "STATUS"))
+    release.settle()
+    operator.await_group()
+    assert operator.redis(operator.primary(), "GET", "key") == "value"
+
+
+def test_existing_group(site, install):
+    """The release has TLS, and at first neither heartbeats nor quorum commit."""
+    file, key = certificate(site.directory / "tls.crt", "-addext", f"subjectAltName=DNS:*.{DOMAIN}")
+    files = [file, key, authority := shutil.copy(file, site.directory / "ca.crt")]
+    os.environ.update({f"TANIST_TLS_{name}_FILE": str(path) for name, path in zip(("CERT", "KEY", "CA"), files)})
+    values = {SILENT_AFTER: 0, "tls.enabled": True, "tls.existingSecret": "certificates"}
+    release, operator = install(values, {"certificates": files}, ["--tls", "--cacert", authority, "--cert", file, "--key", key])
+    release.settle()
+    operator.await_group()
+    with operator.step("upgrade to the default values and five pods"):
+        release.render({SILENT_AFTER: None, COUNT: 5})
+    operator.require_silent_after(None)
+    with operator.step("from five to three pods, without quorum commit"):
+        release.render({COUNT: 3})
+    with operator.step("turn on quorum commit and heartbeats"):
+        release.render({"quorumCommit": True, SILENT_AFTER: 900})
+    operator.require_silent_after("900")
+
+
+def test_shrunk_group(install):
+    """An upgrade removes two of five pods and changes the rest. Kubernetes stops three pods at once, before any has the new list."""
+    release, operator = install({"quorumCommit": True, COUNT: 5})
+    release.settle()
+    operator.await_group()
+    operator.fail_over(4)
+    with operator.step("from five to three larger pods"):
+        release.render({COUNT: 3, "replica.resources.limits.memory": "1Gi"})
+        release.delete([2, 3, 4])
+        assert operator.redis(operator.primary(), "SET", "pods", "2") == "OK"
+
+
+def test_log_off_and_on(install):
+    """The volumes have append-only files from before a time without them, and all pods start with those at once."""
+    release, operator = install({"quorumCommit": True})
+    release.settle()
+    operator.await_group()
+    assert operator.redis(operator.primary(), "SET", "step", "the first") == "OK"
+    with operator.step("turn the append-only file off"):
+        release.render({"commonConfiguration": "appendonly no"})
+    release.delete(release.pods)
+    release.render({"commonConfiguration": "maxclients 500"})
+    release.settle()
+    operator.await_group()
+    assert operator.redis(operator.primary(), "GET", "step") == "turn the append-only file off"
+
+
+def test_sharded(tanist, install):
+    """A cluster, which gets quorum commit in its first upgrade."""
+    release, _ = install({"cluster.enabled": True, "cluster.shards": 2, "replica.drainSeconds": 0})
+    writer = Writer(Client([(f"10.0.0.{number + 1}", 6379) for number in range(4)], PASSWORD))
+
+    def settle(what, count, size):
+        start = time.monotonic()
+        release.settle()
+
+        def has_shape():
+            shards = healthy(tanist, "--cluster", f"{host_name(0)}:6379")
+            slots = [sum(last - first + 1 for first, last in shard["slots"]) for shard in shards]
+            assert all(bool(shard["quorum"]) == bool(release.values.get("quorumCommit")) for shard in shards), shards
+            return [len(shard["nodes"]) for shard in shards] == [size] * count and min(slots) * count > 15000
+
+        wait(f"{count} shards", has_shape, interval=0.5)
+        writer.check()
+        assert all(writer.write() for _ in range(200)), writer.errors
+        print(f"{what}: {time.monotonic() - start:.0f} s", flush=True)
+
+    settle("create a cluster", 2, 2)
+    release.render({"cluster.shards": 3, "quorumCommit": True})
+    settle("from two to three shards", 3, 2)
+    release.delete([0], kill=True, with_volumes=True)
+    settle("lose the first pod and its volume", 3, 2)
+    release.delete(release.pods, kill=True)
+    settle("kill all pods", 3, 2)
+    release.render({"cluster.shards": 2})
+    settle("from three to two shards", 2, 2)
+    release.render({"cluster.replicas": 2})
+    settle("a second replica in each shard, on the old volumes", 2, 3)

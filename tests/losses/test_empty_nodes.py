@@ -1,0 +1,107 @@
+"""A node without the data of its group looks like the founder of that group."""
+
+from tests.lab.faults import crash, cut, heal, start
+from tests.lab.processes import wait
+from tests.lab.site import agree, await_discovery, begin_quorum_commit
+
+from .checks import accept_loss, has, offer, prevented, recoverable, write
+from .scenario import MARKS, SNAPSHOTS
+
+pytestmark = MARKS
+
+
+def test_wiped_primary_accepts_writes_before_the_failover(site):
+    (a, b, c), sentinels, early = site.group()
+    crash(*sentinels)
+    a.wipe()
+    cut([a], [b, c])
+    a.start()
+    later = write(a, "later")
+    assert not has(a, early)
+    heal()
+    start(*sentinels)
+    prevented([a, b, c], sentinels, early)
+    recoverable([a, b, c], sentinels, later)
+
+
+def _reinstall(nodes, sentinels, quorum_commit):
+    """Begins a new group on these servers. Returns its keys."""
+    for server in (*nodes, *sentinels):
+        server.wipe()
+    start(*nodes)
+    assert agree(nodes).call("DBSIZE") == "0"
+    if quorum_commit:
+        begin_quorum_commit(nodes)
+    start(*sentinels)
+    await_discovery(nodes, sentinels)
+    if len(sentinels) > 1:
+        wait("a sealed group id", lambda: all(node.field("tanist_group_sealed") != "0" for node in nodes))
+    return write(nodes[0], "later", nodes)
+
+
+def _reinstall_two_hosts(site, quorum_commit):
+    (a, b, c), sentinels, early = site.group(quorum_commit=quorum_commit)
+    crash(*sentinels, a, b, c)
+    later = _reinstall([a, b], sentinels[:2], quorum_commit)
+    start(c, sentinels[2])
+    assert not offer([c], "third"), "the intact node is a second primary"
+    assert c.field("tanist_refusal") == "foreign", "the intact node does not refuse the new group"
+    prevented([a, b], sentinels[:2], later)
+    recoverable([a, b, c], sentinels[:2], early)
+
+
+def test_two_reinstalled_hosts_found_a_group(site):
+    _reinstall_two_hosts(site, quorum_commit=False)
+
+
+def test_two_reinstalled_hosts_found_quorum_commit(site):
+    _reinstall_two_hosts(site, quorum_commit=True)
+
+
+def test_quorum_commit_is_founded_again_on_two_wiped_nodes(site):
+    (a, b, c), sentinels, early = site.group(quorum_commit=True)
+    crash(*sentinels, a, b, c)
+    later = _reinstall([a, b], [], quorum_commit=True)
+    start(c, *sentinels)
+    assert not offer(sentinels, "third"), "the sentinels have sent a client to the second group"
+    accept_loss(sentinels[0], c)
+    prevented([c], sentinels, early)
+    prevented([a, b], [], later)
+
+
+def test_intact_majority_returns_to_a_reinstalled_host(site):
+    (a, b, c), sentinels, early = site.group(quorum_commit=True)
+    crash(*sentinels, a, b, c)
+    later = _reinstall([a], sentinels[:1], quorum_commit=False)
+    start(b, c, *sentinels[1:])
+    prevented([b, c], sentinels[1:], early)
+    recoverable([a, b, c], sentinels[1:], later)
+
+
+def test_replica_without_persistence_returns_first(site):
+    a, b = site.nodes(size=2)
+    _, cache = site.nodes("appendonly no", size=2, primary=a)
+    sentinels = site.sentinels([a, b, cache])
+    early = write(a, "early", [b, cache])
+    crash(*sentinels, a, b, cache)
+    start(cache, *sentinels)
+    assert "db0" not in cache.info()
+    later = offer(sentinels, "later")
+    start(a, b)
+    recoverable([a, b, cache], sentinels, early, later)
+
+
+def test_primary_with_a_read_only_directory_restarts(site):
+    a = site.node(*SNAPSHOTS)
+    early = write(a, "early")
+    a.shut_down()
+    a.data.chmod(0o555)
+    # With this capability, root could still write.
+    a.command = ["setpriv", "--bounding-set", "-dac_override", "--inh-caps", "-dac_override", *a.command]
+    a.start()
+    nodes = site.nodes(size=2, primary=a)
+    later = write(a, "later", nodes)
+    crash(a)
+    assert not list(a.data.glob("*.state"))
+    a.start()
+    recoverable(nodes, [], early, later)

@@ -1,0 +1,1 @@
+"""Runs the commands that the manual shows and that the program prints."""

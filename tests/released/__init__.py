@@ -1,0 +1,1 @@
+"""Tests the files, names and programs of earlier releases with the current program."""
