@@ -128,27 +128,6 @@ impl NodeStatus {
             && ends.any(|(id, end)| Some(id) == other.history && other.log_end.pos <= end)
     }
 
-    /// Whether quorum commit was turned off after the end of this log: a later generation continues it without, or half of
-    /// its members do.
-    #[must_use]
-    pub fn has_missed_end_of_quorum(&self, others: &[&NodeStatus]) -> bool {
-        let Some(members) = &self.members else { return false };
-        let without_quorum = || {
-            others.iter().filter(|other| {
-                // The ids of earlier epochs are not reported.
-                let is_later = !other.standing.is_blank() && other.log_end.epoch > self.log_end.epoch;
-                !other.quorum_commit && !other.readiness.is_loading() && (other.continues(self) || is_later)
-            })
-        };
-        let replaces = |it: Identity| {
-            self.identity.is_some_and(|own| it.group == own.group && it.replaces(own.generation))
-        };
-        let has_ended = |id: &&NodeId| without_quorum().any(|other| other.node_id == **id);
-        without_quorum()
-            .any(|other| other.standing == Standing::Regular && other.identity.is_some_and(replaces))
-            || 2 * members.iter().filter(has_ended).count() >= members.len()
-    }
-
     /// F5: whether this reply to a fence counts for no majority. A node that has not received the policy yet replies
     /// although its promise is not durable.
     #[must_use]

@@ -2,6 +2,14 @@
 
 #![forbid(unsafe_code)]
 
+mod choose;
+pub mod forks;
+pub mod guesses;
 mod reason;
+pub mod trust;
 
+pub use choose::{
+    Awaited, Cause, Choice, Elapsed, Guarantee, Health, Merit, Node, Obstacle, Policy, Replies, Reply,
+    Witnesses, choose,
+};
 pub use reason::Reason;

@@ -15,7 +15,6 @@ pub trait Reason: Copy + Debug + PartialEq + 'static {
 }
 
 /// Defines an enum of reasons. A variant is `Name: "message",` or `Name: "message" => "remedy",`.
-#[allow(unused_macros)]
 macro_rules! reasons {
     ($(#[$meta:meta])* $name:ident { $($variant:ident: $message:literal $(=> $remedy:literal)?,)* }) => {
         $(#[$meta])*
@@ -42,5 +41,4 @@ macro_rules! reasons {
     };
 }
 
-#[allow(unused_imports)]
 pub(crate) use reasons;

@@ -9,7 +9,6 @@
 //! | `group` | the state of a group, its nodes and its other sentinels |
 //! | `links` | outgoing connections, addresses and host names |
 //! | `monitor` | watches the nodes: failure detection, discovery, repairs outside of failovers |
-//! | `guesses` | indirect evidence of whether a node belongs to the group |
 //! | `peers` | the other sentinels: hello messages, agreement that a primary is down |
 //! | `election` | epochs, votes, and when this sentinel runs for leader |
 //! | `failover` | the steps of the leader, from the survey to the new primary |
@@ -31,7 +30,6 @@ mod embedded;
 mod events;
 mod failover;
 mod group;
-mod guesses;
 mod io;
 mod links;
 mod metrics;
@@ -46,7 +44,6 @@ mod witness;
 pub use conf::{BadConfig, Config};
 pub use election::is_private_epoch;
 pub use embedded::{AssignedNode, Assignment, LinkTarget, Promises, Report, Urgency, orphan_age};
-pub use failover::pick_by_majority;
 pub use io::{Input, Level, LinkId, LinkLoss, Output, PersistId, ScriptEnd, ScriptId, SessionId, Usage};
 
 pub use clients::Rate;

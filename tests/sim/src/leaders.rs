@@ -8,8 +8,8 @@ use crate::plan::FaultKind;
 use crate::world::{NODE_PORT, World};
 use std::collections::BTreeMap;
 use tanist_protocol::{Address, FenceRequest, FollowRequest, NodeStatus, PromoteRequest, Request};
+use tanist_recovery::{Cause, Choice, Guarantee, Node, Policy, Replies, Reply, Witnesses, choose};
 use tanist_resp::Decoder;
-use tanist_sentinel_core::pick_by_majority;
 use tanist_types::{Epoch, NodeId, RunId};
 
 /// All leaders, and their pending commands.
@@ -119,10 +119,16 @@ impl World {
 
     fn promote(&mut self, number: usize) {
         let Some(leader) = self.leaders.all.get_mut(number) else { return };
-        let answers: Vec<&NodeStatus> = leader.answers.iter().map(|(_, answer)| answer).collect();
         let has_members = self.plan.settings.commits && !self.plan.has(FaultKind::ChangeQuorum);
-        let nodes = (!has_members).then_some(self.plan.nodes);
-        let Some(index) = pick_by_majority(&answers, nodes) else { return };
+        let mut nodes: Vec<_> =
+            leader.answers.iter().map(|(_, answer)| Node::new(Reply::Fenced(answer))).collect();
+        nodes.resize(self.plan.nodes.max(nodes.len()), Node::new(Reply::Missing(None)));
+        let replies = Replies { nodes, witnesses: Witnesses::Replied(&[]) };
+        let policy = Policy::new(Guarantee::QuorumCommit, Cause::Forced);
+        let Choice::Promote { node: index, .. } = choose(&replies, &policy) else { return };
+        if has_members && leader.answers[index].1.members.is_none() {
+            return;
+        }
         let (host, NodeStatus { node_id: node, run_id: run, log_end, .. }) = leader.answers[index];
         leader.target = Some((host, node));
         let (group, epoch, leader) = (GROUP.into(), leader.epoch, leader.id);

@@ -3,7 +3,7 @@
 //! An empty line ends a case. A line that begins with `#` is a comment, one that begins with `=>` is the expected result, and
 //! all others are the input. The first comment of each file explains its input.
 
-#![allow(dead_code)]
+mod choose;
 
 use tanist_recovery::Reason;
 

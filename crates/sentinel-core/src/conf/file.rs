@@ -92,7 +92,7 @@ const MAX_LINES: usize = 1 << 16;
 /// Begins a line with state that only this version uses. Redis and earlier versions take it for a comment.
 pub(crate) const NOTE: &str = "#tanist ";
 
-/// Name of the note with the [`History`](crate::guesses::History) of a group.
+/// Name of the note with the [`History`](tanist_recovery::guesses::History) of a group.
 pub(crate) const KNOWN_LOG: &str = "known-log";
 /// Name of the note with the sealed identity of a group.
 pub(crate) const IDENTITY: &str = "identity";

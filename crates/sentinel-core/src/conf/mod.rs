@@ -16,7 +16,6 @@ pub(crate) use settings::{Globals, GroupSettings, STALE_VIEW};
 pub(crate) use users::{FileUsers, UserSource};
 
 use crate::group::{Group, GroupIx};
-use crate::guesses::History;
 use crate::links::Addr;
 use crate::monitor::KnownIdentity;
 use crate::peers::Exclusions;
@@ -25,6 +24,7 @@ use crate::{Level, Sentinel, Subject};
 use std::fmt;
 use tanist_config::IncludeReader;
 use tanist_protocol::{Identity, WitnessRecord};
+use tanist_recovery::guesses::History;
 use tanist_types::{ConfigEpoch, Epoch, RunId};
 
 /// An invalid line of the configuration.

@@ -3,6 +3,7 @@
 use super::Kind;
 use crate::group::Group;
 use crate::{Level, Sentinel, Subject, timing};
+use tanist_recovery::Obstacle;
 
 /// Why a failover is aborted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -17,7 +18,7 @@ pub(crate) enum Abort {
     /// A node has promised a later epoch.
     Fenced,
     /// No node can be promoted.
-    NoCandidate,
+    NoCandidate(Obstacle),
     /// The primary has refused to pause writes.
     NotPaused,
     /// A node that it needs has failed, refused or not replied in time.
@@ -32,7 +33,7 @@ impl Abort {
             Abort::Superseded => "-failover-abort-superseded",
             Abort::Reset => "-failover-abort-reset",
             Abort::Fenced => "-failover-abort-fenced",
-            Abort::NoCandidate => "-failover-abort-no-good-slave",
+            Abort::NoCandidate(_) => "-failover-abort-no-good-slave",
             Abort::NotPaused => "-failover-abort-not-paused",
             Abort::NodeFailed => "-failover-abort-slave-timeout",
         }
@@ -75,16 +76,15 @@ impl Sentinel {
     pub(super) fn fail(&mut self, g: &mut Group, why: Abort) {
         let has_primary =
             g.failover.as_ref().is_some_and(|f| matches!(f.kind, Kind::Handover | Kind::DiskFailure));
+        g.candidacy.timeouts += u32::from(why == Abort::NoCandidate(Obstacle::SlowReplies));
         if !self.abort_attempt(g, why) {
             return;
         }
-        if why != Abort::NoCandidate {
-            return self.retry_election_soon(g);
-        }
+        let Abort::NoCandidate(obstacle) = why else { return self.retry_election_soon(g) };
         g.candidacy.failed_attempts = g.candidacy.failed_attempts.saturating_add(1);
         // The first attempts also fail while nodes are starting.
         if g.candidacy.failed_attempts == 3 && !has_primary {
-            self.explain_wait(g);
+            self.explain_wait(g, obstacle);
         }
         let wait = g.candidacy.back_off();
         self.retry_election(g, wait, wait * 2);
@@ -92,19 +92,12 @@ impl Sentinel {
     }
 
     /// Logs why no node is promoted, and the command that ends the wait.
-    fn explain_wait(&mut self, g: &Group) {
-        let name = &g.name;
-        let cause = match g.commits_by_quorum() {
-            true => "too few members reply with their data to show that a node has all committed writes",
-            false => "those that reply may lack data, are loading it, or have the priority 0",
-        };
-        let command = match self.embedded {
-            Some(_) => "CLUSTER FAILOVER TAKEOVER on a remaining node".to_owned(),
-            None => format!("SENTINEL FAILOVER {name} ACCEPT-LOSS"),
-        };
-        let remedy =
-            format!("Start the missing nodes. If they are gone for good, {command} gives up their writes");
-        self.log(Level::Warning, format!("No node of {name} can be promoted: {cause}. {remedy}"));
+    fn explain_wait(&mut self, g: &Group, obstacle: Obstacle) {
+        let remedy = obstacle.remedy_for(self.embedded.is_none().then_some(&g.name)).unwrap_or_default();
+        self.log(
+            Level::Warning,
+            format!("No node of {} can be promoted: {obstacle}. {remedy}", g.name).trim_end(),
+        );
     }
 
     /// Logs why a switchover cannot continue, and aborts it.

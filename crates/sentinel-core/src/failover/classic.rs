@@ -3,15 +3,19 @@
 //! The offsets are read after the primary went down and, if its process is gone, after each replica has
 //! noticed that: only then has a replica processed everything that it received.
 
-use super::returning::Failed;
 use super::{Abort, Kind, Phase};
 use crate::group::{DataNode, Group, NodeIx, Role};
 use crate::links::{Addr, Awaiting};
 use crate::monitor::takes_part;
 use crate::{Sentinel, timing};
-use std::cmp::Reverse;
 use std::time::Duration;
-use tanist_types::{Mono, RunId};
+use tanist_protocol::{NodeRole, PickPolicy};
+use tanist_recovery::Choice;
+use tanist_recovery::guesses::{ClassicGroup, ClassicNode, FailedPrimary};
+use tanist_types::Mono;
+
+/// Time for which a restarted primary waits for the replicas that do not reply.
+const RESUME_WAIT: Duration = Duration::from_secs(3);
 
 impl Sentinel {
     /// Chooses the target of a switchover by the last `INFO` of the replicas, and pauses writes for it.
@@ -20,8 +24,7 @@ impl Sentinel {
         if is_for_disk && !g.has_failed_disk() {
             return self.abort_failover(g, Abort::PrimaryIsBack);
         }
-        let target = self.planned_target(g).filter(|target| !is_for_disk || g.can_write_at(*target));
-        if self.set_target(g, target) {
+        if self.aim_switchover(g, self.planned_target(g)) {
             self.begin_pause(g);
         }
     }
@@ -60,15 +63,71 @@ impl Sentinel {
         if !over && !(all && (!draining || now.since(since) >= timing::REPLICA_DRAIN)) {
             return false;
         }
-        let choice = choose(g, self.me, since, now);
-        if choice.is_none() && Failed::of(g, now).may_resume(since, now) {
-            let slaveof = g.settings.command("SLAVEOF").to_owned();
-            self.send(&mut g.primary_mut().cmd, &[&*slaveof, "NO", "ONE"], Awaiting::Ignored);
-        }
-        if self.set_target(g, choice) {
-            self.next_step(g);
+        let group = self.classic_group(g, since);
+        let has_waited = g.outage.idle_since.is_some_and(|at| now.since(at) >= RESUME_WAIT);
+        match group.choose(g.cause_of(f.kind)) {
+            Choice::Promote { node, why, .. } => {
+                let ix = g.replicas().nth(node).map(|n| n.ix).expect("the group lists the replicas");
+                self.promote(g, ix, why, false);
+            }
+            Choice::Wait(_) => return false,
+            Choice::Refuse(obstacle) => {
+                if group.primary_may_resume(has_waited && g.pick_policy() != PickPolicy::Majority) {
+                    let slaveof = g.settings.command("SLAVEOF").to_owned();
+                    self.send(&mut g.primary_mut().cmd, &[&*slaveof, "NO", "ONE"], Awaiting::Ignored);
+                }
+                self.fail(g, Abort::NoCandidate(obstacle));
+            }
         }
         true
+    }
+
+    /// Stops counting a restarted primary as down once no replica would replace it.
+    pub(crate) fn check_returned_primary(&mut self, g: &mut Group) {
+        if g.failover.is_none()
+            && g.nodes.values().any(DataNode::is_redis)
+            && self.classic_group(g, g.primary().run_since).primary_has_recovered()
+        {
+            g.primary_mut().detector.set_evidence(None);
+            self.update_node_state(g, g.primary);
+        }
+    }
+
+    /// Collects the facts of a choice. An `INFO` is fresh if it was requested at `since` or later.
+    fn classic_group<'a>(&self, g: &'a Group, since: Mono) -> ClassicGroup<'a> {
+        let (now, primary, down_after) = (self.now.mono, g.primary(), g.settings.down_after);
+        let failed_at = primary.detector.down_since();
+        let node = |n: &'a DataNode| ClassicNode {
+            run_id: n.run_id,
+            role: n
+                .info
+                .role
+                .map(|role| if role == Role::Primary { NodeRole::Primary } else { NodeRole::Replica }),
+            priority: n.info.priority,
+            link_up: n.info.link_up,
+            link_down_secs: n.info.link_down_secs,
+            log_ids: [n.info.log_id, n.info.previous_log_id],
+            offset: n.info.offset(),
+            loaded_offset: n.info.loaded_offset,
+            is_loading: n.info.loading,
+            has_keys: n.info.has_keys,
+            is_tanist: n.is_tanist(),
+            status: n.status_of_run(),
+            is_reachable: n.is_reachable(),
+            is_fresh: n.poll.is_fresh(since),
+            is_ours: takes_part(g, n, self.me),
+            was_linked: n.linked_run == n.run_id,
+            has_come_back: n.cmd.up_since().zip(failed_at).is_some_and(|(up, failed)| up > failed),
+        };
+        let down_for = failed_at.map_or(Duration::ZERO, |at| now.since(at));
+        let primary = FailedPrimary {
+            node: node(primary),
+            down_for,
+            has_just_failed: down_for.max(now.since(primary.detector.last_ok())) < down_after,
+            has_returned: primary.has_returned(),
+            is_idle: primary.is_idle(),
+        };
+        ClassicGroup { primary, replicas: g.replicas().map(node).collect(), history: &g.history, down_after }
     }
 
     /// Sends the transaction that makes a node follow `primary`, or promotes it if that is `None`. It also
@@ -98,39 +157,4 @@ impl Sentinel {
         queued.iter().all(|args| self.send(&mut n.cmd, args, Awaiting::Ignored))
             && self.send(&mut n.cmd, &[exec], what)
     }
-}
-
-/// Returns Redis' choice: a reachable replica whose priority is not 0 and whose link to the primary was not
-/// down for too long; by priority, then most data, then lowest id. For `ACCEPT-LOSS`, the data comes first.
-fn choose(g: &Group, me: RunId, since: Mono, now: Mono) -> Option<NodeIx> {
-    let primary = Failed::of(g, now);
-    let limit = g.settings.down_after * 10 + primary.down_for + Duration::from_secs(1);
-    let forced = g.failover.as_ref().is_some_and(|f| matches!(f.kind, Kind::Forced | Kind::AcceptLoss));
-    let accepts_loss = g.failover.as_ref().is_some_and(|f| f.kind == Kind::AcceptLoss);
-    let is_blank = |n: &DataNode| n.status_of_run().is_some_and(|status| status.standing.is_blank());
-    // The data of a replica that is loading is not known yet. The sentinels of Redis would still be waiting too.
-    if (accepts_loss || !forced && primary.has_just_failed())
-        && g.replicas().any(|n| n.is_reachable() && n.info.loading)
-    {
-        return None;
-    }
-    g.replicas()
-        .filter(|n| n.is_reachable() && n.poll.is_fresh(since) && takes_part(g, n, me))
-        .filter(|n| n.info.role == Some(Role::Replica))
-        .filter(|n| n.info.priority != 0 || accepts_loss)
-        // B7: a Tanist node that has never had the log of the group.
-        .filter(|n| forced || n.info.link_up || !is_blank(n) || primary.has_seen_log_of(n))
-        .filter(|n| forced || n.info.link_down_secs < 0 || n.info.link_down_secs as u64 <= limit.as_secs())
-        .filter(|n| forced || !n.info.awaits_first_copy() && primary.admits(n))
-        .min_by_key(|n| {
-            (
-                n.info.lacks_log() || primary.may_be_unrelated_to(&n.info),
-                if accepts_loss { 0 } else { n.info.priority },
-                Reverse(if n.info.lacks_log() { 0 } else { n.info.offset() }),
-                !n.info.has_keys,
-                (n.info.priority == 0, n.info.priority),
-                n.run_id,
-            )
-        })
-        .map(|n| n.ix)
 }

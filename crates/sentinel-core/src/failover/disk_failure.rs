@@ -10,7 +10,7 @@ use super::Phase;
 use crate::group::{DataNode, Group, NodeIx};
 use crate::{Level, PersistId, Sentinel, Subject, timing};
 use tanist_protocol::{DiskCondition, NodeRole, NodeStatus, PickPolicy};
-use tanist_types::{LogEnd, Mono, RunId};
+use tanist_types::{Mono, RunId};
 
 /// The state of a group while its primary refuses writes because of its disk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -91,14 +91,14 @@ impl Group {
         members.is_none_or(|members| id.is_some_and(|id| members.contains(&id)))
     }
 
-    /// S-FO8: returns the end of the primary's log if it has stepped down for the switchover of `leader`, but could not
-    /// save its promise. That log is final, but the promise ends with the process and counts for no majority.
-    pub(super) fn end_of_unsaved_primary(&self, leader: RunId) -> Option<LogEnd> {
+    /// S-FO8: returns the status of the primary if it has stepped down for the switchover of `leader`, but could not
+    /// save its promise. Its log is final, but the promise ends with the process and counts for no majority.
+    pub(super) fn unsaved_primary(&self, leader: RunId) -> Option<&NodeStatus> {
         let f = self.failover.as_ref().filter(|f| f.kind.is_switchover())?;
         let Phase::Fencing { answers, .. } = &f.phase else { return None };
         let status = self.primary().report_since(f.since).filter(|_| !answers.contains_key(&self.primary))?;
         let is_fenced = (status.promised.epoch, status.promised.leader) == (f.epoch, Some(leader));
-        (is_fenced && status.role == NodeRole::Idle).then_some(status.log_end)
+        (is_fenced && status.role == NodeRole::Idle).then_some(status)
     }
 }
 

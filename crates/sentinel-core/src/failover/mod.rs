@@ -6,40 +6,31 @@
 //! classic nodes:  election → classic (selection) →              promote → switch → repoint
 //!   switchover:   election →                    pause →         promote → switch → repoint
 //! ```
-//! Each step has a file of that name, and ends with the next step or with `abort`. `pick` chooses among the
-//! `candidates`, with `majority` and `compare`; `witnesses` is a part of the fence; `handover` and `disk_failure` are
-//! reasons for a switchover.
+//! Each step has a file of that name, and ends with the next step or with `abort`. `choice` asks the crate
+//! `recovery` which node is promoted; `witnesses` is a part of the fence; `handover` and `disk_failure` are reasons for a
+//! switchover.
 //!
 //! Every failover has its own epoch, and at most one node is promoted in an epoch (S-FO1). If anything fails after that,
 //! the next attempt opens a new epoch.
 
 mod abort;
-mod candidates;
+mod choice;
 mod classic;
-mod compare;
 mod disk_failure;
 mod fence;
 mod handover;
-mod majority;
 mod pause;
-mod pick;
-#[cfg(test)]
-mod pick_tests;
 mod prepare;
 mod promote;
 mod record;
 mod repoint;
-mod returning;
 mod state;
-mod stateless;
 mod survey;
 mod switch;
 mod witnesses;
 
 pub(crate) use abort::Abort;
-pub(crate) use compare::rules_out;
 pub(crate) use disk_failure::DiskFailure;
-pub use pick::pick_by_majority;
 pub(crate) use record::Onset;
 pub(crate) use repoint::{Reconf, Repoint, epoch_of_primary};
 pub(crate) use state::{Failover, Kind, Order, OwnVote, Phase};
@@ -47,6 +38,7 @@ pub(crate) use state::{Failover, Kind, Order, OwnVote, Phase};
 use crate::group::{Group, NodeIx};
 use crate::links::Awaiting;
 use crate::{Level, Sentinel, Subject, timing};
+use tanist_recovery::Obstacle;
 
 impl Sentinel {
     /// Starts the failover after the election was won.
@@ -70,21 +62,28 @@ impl Sentinel {
             Phase::Surveying => self.begin_fence(g),
             Phase::Preparing { .. } => self.begin_pause(g),
             Phase::Pausing(_) if is_tanist => self.begin_fence(g),
-            Phase::Pausing(_) | Phase::Fencing { .. } | Phase::Selecting => self.begin_promotion(g),
+            Phase::Pausing(_) => self.begin_promotion(g, false),
+            // These end with a choice, which begins the promotion.
+            Phase::Fencing { .. } | Phase::Selecting => {}
             Phase::Promoting => self.complete_failover(g),
         }
     }
 
-    /// Makes a node the target. Without one, aborts the failover and returns false.
-    fn set_target(&mut self, g: &mut Group, target: Option<NodeIx>) -> bool {
-        let (Some(ix), Some(f)) = (target, &mut g.failover) else {
-            self.fail(g, Abort::NoCandidate);
-            return false;
-        };
-        if f.target.replace(ix) != target {
+    fn set_target(&mut self, g: &mut Group, ix: NodeIx) {
+        if g.failover.as_mut().is_some_and(|f| f.target.replace(ix) != Some(ix)) {
             self.event(g, Level::Warning, "+selected-slave", Subject::Node(ix), "");
         }
-        true
+    }
+
+    /// Makes a replica the target of a switchover. Without a suitable one, aborts it and returns false.
+    fn aim_switchover(&mut self, g: &mut Group, target: Option<NodeIx>) -> bool {
+        let is_for_disk = g.failover.as_ref().is_some_and(|f| f.kind == Kind::DiskFailure);
+        let target = target.filter(|target| !is_for_disk || g.can_write_at(*target));
+        match target {
+            Some(ix) => self.set_target(g, ix),
+            None => self.fail(g, Abort::NoCandidate(Obstacle::NoTarget)),
+        }
+        target.is_some()
     }
 
     /// Continues the failover, or the repointing after it, after a report of a node.
@@ -92,7 +91,7 @@ impl Sentinel {
         match g.failover.as_ref().map(|f| &f.phase) {
             Some(Phase::Pausing(_)) => self.check_caught_up(g),
             Some(Phase::Surveying) => _ = self.check_survey(g, false),
-            Some(Phase::Fencing { .. }) if g.end_of_unsaved_primary(self.me).is_some() => {
+            Some(Phase::Fencing { .. }) if g.unsaved_primary(self.me).is_some() => {
                 self.check_fence(g, false);
             }
             Some(Phase::Fencing { .. }) => self.fence_latecomer(g, ix),

@@ -1,8 +1,6 @@
 //! Sends the chosen node its promotion, once. If it does not reply, no other node is promoted in this epoch.
 
-use super::candidates::candidates;
-use super::pick::pick;
-use super::{Abort, Kind, Phase};
+use super::{Abort, Phase};
 use crate::group::{Group, NodeIx, Role};
 use crate::links::Awaiting;
 use crate::{Level, Sentinel, Subject, timing};
@@ -12,22 +10,13 @@ use tanist_types::{Epoch, LogEnd};
 
 impl Sentinel {
     /// Sends the promotion to the target.
-    pub(super) fn begin_promotion(&mut self, g: &mut Group) {
+    pub(super) fn begin_promotion(&mut self, g: &mut Group, gives_up_writes: bool) {
         let now = self.now.mono;
         let tanist = g.is_tanist();
         let Some(f) = &g.failover else { return };
         let (Some(target), epoch) = (f.target, f.epoch) else { return };
-        let answers =
-            if let Phase::Fencing { answers, .. } = &f.phase { candidates(answers) } else { Vec::new() };
-        let answer = answers.iter().find(|c| c.ix == target).map(|c| c.status.clone());
-        // It may lack entries that others have acknowledged, which only an operator or the last resort accepts.
-        // A sole node is always eligible, but cannot commit without the witnesses that it has lost.
-        let is_stranded = answer.as_ref().is_some_and(|status| {
-            status.is_isolated && status.members.as_ref().is_some_and(|all| all.len() == 1)
-        });
-        let is_forced = f.kind == Kind::AcceptLoss
-            && (is_stranded || pick(&answers, &self.rules(g, &answers), None).is_none());
-        let alone = answer.as_ref().is_some_and(|chosen| f.leaves_alone(chosen, &answers));
+        let answer = f.fenced().find(|(ix, _)| *ix == target).map(|(_, status)| status.clone());
+        let alone = answer.as_ref().is_some_and(|chosen| f.leaves_alone(chosen));
         let Some(f) = &mut g.failover else { return };
         // A disk that was slow with the promise is as slow with the promotion.
         let timeout =
@@ -38,14 +27,15 @@ impl Sentinel {
         self.event(g, Level::Notice, "+failover-state-send-slaveof-noone", Subject::Node(target), "");
         let sent = match answer {
             Some(answer) => {
-                if is_forced {
+                if gives_up_writes {
                     let LogEnd { epoch, pos } = answer.log_end;
                     let loss = format!(
                         "gives up all writes after offset {pos} of epoch {epoch}, acknowledged ones too"
                     );
                     self.event(g, Level::Warning, "+accept-loss", Subject::Node(target), &loss);
                 }
-                let (group, force) = (self.names_for_nodes(g)[&target].clone(), is_forced || !answer.voting);
+                let (group, force) =
+                    (self.names_for_nodes(g)[&target].clone(), gives_up_writes || !answer.voting);
                 let (node, run, log_end) = (answer.node_id, answer.run_id, answer.log_end);
                 let request =
                     PromoteRequest { group, epoch, leader: self.me, node, run, log_end, force, alone };

@@ -2,8 +2,8 @@
 //! first, because clients may still write to it.
 
 use crate::group::{DataNode, Group, NodeIx, Role};
-use crate::guesses::{has_our_leader, is_foreign_member};
 use crate::links::Awaiting;
+use crate::monitor::places::{has_our_leader, is_foreign_member};
 use crate::{Level, Sentinel, Subject, timing};
 use std::collections::BTreeMap;
 use tanist_protocol::{FollowRequest, NodeRole, NodeStatus, Request};

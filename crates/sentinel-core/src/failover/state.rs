@@ -171,6 +171,12 @@ impl Failover {
         matches!(self.phase, Phase::Electing { .. }).then_some(self.epoch)
     }
 
+    /// Returns the nodes that have replied to the fence.
+    pub(super) fn fenced(&self) -> impl Iterator<Item = (NodeIx, &NodeStatus)> {
+        let answers = if let Phase::Fencing { answers, .. } = &self.phase { Some(answers) } else { None };
+        answers.into_iter().flatten().filter_map(|(ix, answer)| Some((*ix, answer.as_ref()?)))
+    }
+
     /// Returns when the phase times out or is checked again.
     pub(crate) fn deadline(&self) -> Mono {
         self.check_at.map_or(self.until, |at| at.min(self.until))

@@ -4,13 +4,13 @@
 //! The replicas of a crashed primary also get some time to apply what they have received, because a fence
 //! discards the rest.
 
-use super::candidates::Candidate;
 use super::{Abort, Kind, Phase};
 use crate::group::{DataNode, Group, NodeIx};
 use crate::monitor::takes_part;
 use crate::{Sentinel, timing};
 use std::cmp::Reverse;
 use tanist_protocol::{LinkState, NodeRole, NodeStatus};
+use tanist_recovery::Choice;
 use tanist_types::RunId;
 
 impl Sentinel {
@@ -80,20 +80,19 @@ impl Sentinel {
             self.abort_failover(g, Abort::PrimaryIsBack);
             return true;
         }
-        let candidates: Vec<_> = answers.iter().map(|(ix, s)| Candidate::new(*ix, s)).collect();
-        let planned = f.kind.is_switchover();
-        let choice =
-            if planned { best_responding_replica(g, &answers) } else { self.choose(g, &candidates, None) };
-        let choice = choice.filter(|target| f.kind != Kind::DiskFailure || g.can_write_at(*target));
+        // Only a switchover has its target now; otherwise the replies to the fence decide.
+        let foreseen = (!f.kind.is_switchover()).then(|| self.foresee(g, f));
+        let target = best_responding_replica(g, &answers);
         // The status of a node that is still saving for an earlier attempt waits behind that reply.
         let is_silent = |n: &&DataNode| n.report_since(since).is_none() && !n.cmd.awaits_disk();
         let silent = ours().filter(is_silent).map(|n| n.ix).collect();
         if let Some(f) = &mut g.failover {
             f.silent = silent;
         }
-        // Only a switchover has its target now; otherwise the replies to the fence decide.
-        if choice.is_some() && !planned || self.set_target(g, choice) {
-            self.next_step(g);
+        match foreseen {
+            Some(Choice::Refuse(obstacle)) => self.fail(g, Abort::NoCandidate(obstacle)),
+            None if !self.aim_switchover(g, target) => {}
+            _ => self.next_step(g),
         }
         true
     }

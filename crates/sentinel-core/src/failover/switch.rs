@@ -4,7 +4,8 @@
 use crate::group::{Group, NodeIx, Outage};
 use crate::links::Addr;
 use crate::{Level, Output, Sentinel, Subject};
-use tanist_protocol::{NodeRole, Standing};
+use tanist_protocol::NodeRole;
+use tanist_recovery::trust;
 use tanist_types::ConfigEpoch;
 
 impl Sentinel {
@@ -15,10 +16,8 @@ impl Sentinel {
         f.end_step(self.now.mono);
         self.record_failover(g, &f, Ok(ix));
         self.event(g, Level::Warning, "+promoted-slave", Subject::Node(ix), "");
-        // The promotion has ended the claim of a restored node.
         let report = g.nodes.get_mut(&ix).and_then(|n| n.report.as_mut());
-        if let Some(report) = report.filter(|report| report.status.standing == Standing::Restored) {
-            report.status.standing = Standing::Regular;
+        if report.is_some_and(|report| trust::complete_restore(&mut report.status)) {
             let more = "its data replaces that of the group";
             self.event(g, Level::Warning, "+restored", Subject::Node(ix), more);
         }

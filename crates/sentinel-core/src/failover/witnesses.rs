@@ -1,12 +1,12 @@
 //! Fences the witnesses of a group together with its nodes. Their replies take the place of a data node that is missing.
 
-use super::candidates::Candidate;
 use super::{Failover, Kind, Phase};
 use crate::Sentinel;
 use crate::group::{Group, PeerIx};
 use crate::links::Awaiting;
 use std::collections::BTreeSet;
 use tanist_protocol::{NodeStatus, Promise, Refusal, WitnessFence, WitnessRecord};
+use tanist_recovery::Witnesses;
 use tanist_resp::Value;
 use tanist_types::{Epoch, WitnessId};
 
@@ -17,47 +17,27 @@ pub(crate) struct WitnessRound {
     asked: BTreeSet<PeerIx>,
     /// The leader's own witness, until its promise is durable.
     saving: Option<WitnessId>,
-    pub(super) replies: Vec<WitnessRecord>,
+    replies: Vec<WitnessRecord>,
 }
 
 impl WitnessRound {
-    /// Whether more replies may arrive.
-    pub(super) fn is_open(&self) -> bool {
-        !self.asked.is_empty() || self.saving.is_some()
-    }
-}
-
-/// What a choice knows of the witnesses.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Witnesses<'a> {
-    /// They were not asked yet, and are expected to agree.
-    Expected,
-    Replied(&'a [WitnessRecord]),
-}
-
-impl Witnesses<'_> {
-    /// WI1, WI3: whether most witnesses of a node have replied, with floors that its log reaches.
-    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    pub(super) fn support(self, node: &NodeStatus) -> bool {
-        let Witnesses::Replied(replies) = self else { return true };
-        let supports =
-            |id: &&WitnessId| replies.iter().any(|reply| reply.id == **id && reply.floor <= node.log_end);
-        node.witnesses.iter().filter(supports).count() > node.witnesses.len() / 2
+    pub(super) fn replies(&self) -> Witnesses<'_> {
+        let is_open = !self.asked.is_empty() || self.saving.is_some();
+        if is_open { Witnesses::Pending(&self.replies) } else { Witnesses::Replied(&self.replies) }
     }
 }
 
 impl Failover {
     /// Returns whether the `chosen` node has witnesses, and should not wait for the other data node: that has not replied,
     /// could not acknowledge anything soon, or has handed over in order to stop.
-    pub(super) fn leaves_alone(&self, chosen: &NodeStatus, answers: &[Candidate<'_>]) -> bool {
+    pub(super) fn leaves_alone(&self, chosen: &NodeStatus) -> bool {
         let follows = |other: &NodeStatus| {
             let is_stopping = self.kind == Kind::Handover && other.priority != 0;
             other.voting && !other.readiness.is_loading() && !other.cannot_save() && !is_stopping
         };
         let mut others = chosen.members.iter().flatten().filter(|id| **id != chosen.node_id);
         !chosen.witnesses.is_empty()
-            && !others
-                .any(|id| answers.iter().any(|other| other.status.node_id == *id && follows(other.status)))
+            && !others.any(|id| self.fenced().any(|(_, other)| other.node_id == *id && follows(other)))
     }
 }
 

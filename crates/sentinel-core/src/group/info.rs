@@ -126,22 +126,6 @@ impl NodeInfo {
         info
     }
 
-    /// Whether a replica has no log. Redis then reports offset 1, as after a snapshot for which it has deleted its data and
-    /// that it cannot load.
-    pub(crate) fn lacks_log(&self) -> bool {
-        !self.link_up && self.offset() <= 1
-    }
-
-    /// Whether a replica has not been in sync since its start, so that its data can be of any age.
-    pub(crate) fn has_never_synced(&self) -> bool {
-        !self.link_up && self.link_down_secs < 0
-    }
-
-    /// Whether it is empty for that reason.
-    pub(crate) fn awaits_first_copy(&self) -> bool {
-        self.has_never_synced() && self.lacks_log() && !self.has_keys
-    }
-
     /// Returns the replication offset to compare nodes by: processed by a replica, or produced by a primary.
     pub(crate) fn offset(&self) -> u64 {
         match self.role {

@@ -20,7 +20,6 @@ pub(crate) use table::Groups;
 use crate::conf::GroupSettings;
 use crate::election::{Ballot, Candidacy};
 use crate::failover::{DiskFailure, Failover, Onset, Repoint};
-use crate::guesses::History;
 use crate::links::Addr;
 use crate::monitor::{KnownIdentity, Patience};
 use crate::peers::{Exclusions, Majorities};
@@ -29,6 +28,7 @@ use std::collections::BTreeMap;
 
 use tanist_protocol::report::Failovers;
 use tanist_protocol::{NodeRole, NodeStatus, PickPolicy};
+use tanist_recovery::guesses::{History, has_missed_end_of_quorum};
 use tanist_types::{ConfigEpoch, LogEnd, Mono, RunId};
 
 /// Id of a group, in order of creation.
@@ -226,9 +226,9 @@ impl Group {
     /// Updates that after a report. It ends under a working primary, or if all nodes have reported: a missing report may be
     /// that of a member.
     pub(crate) fn update_quorum_commit(&mut self, now: Mono) {
-        let reports: Vec<_> = self.nodes.values().filter_map(|n| Some(&n.report.as_ref()?.status)).collect();
+        let reports: Vec<_> = self.nodes.values().filter_map(DataNode::last_status).collect();
         let (outdated, current): (Vec<&NodeStatus>, Vec<_>) =
-            reports.iter().filter(|s| s.quorum_commit).partition(|s| s.has_missed_end_of_quorum(&reports));
+            reports.iter().filter(|s| s.quorum_commit).partition(|s| has_missed_end_of_quorum(s, &reports));
         let has_ended = self.primary_is_up(now) || !outdated.is_empty() && reports.len() == self.nodes.len();
         self.quorum_commit = !current.is_empty() || self.quorum_commit && !has_ended;
     }

@@ -119,10 +119,14 @@ impl DataNode {
         }
     }
 
+    /// Returns the last status, which may be that of an earlier run.
+    pub(crate) fn last_status(&self) -> Option<&NodeStatus> {
+        self.report.as_ref().map(|r| &r.status)
+    }
+
     /// Returns the last status of its current run.
     pub(crate) fn status_of_run(&self) -> Option<&NodeStatus> {
-        let status = self.report.as_ref().map(|r| &r.status);
-        status.filter(|status| Some(status.run_id) == self.run_id)
+        self.last_status().filter(|status| Some(status.run_id) == self.run_id)
     }
 
     /// Returns its connections.

@@ -6,7 +6,8 @@
 use crate::failover::epoch_of_primary;
 use crate::group::{DataNode, Group, NodeIx};
 use crate::{Level, Sentinel, Subject};
-use tanist_protocol::{NodeRole, NodeStatus, Standing};
+use tanist_protocol::{NodeRole, NodeStatus};
+use tanist_recovery::trust::awaits_election_after_restore;
 
 /// What a sentinel does with a node that has restored a backup.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -24,18 +25,19 @@ pub(crate) enum Claim {
 /// Returns the claim of a node, if it has one.
 pub(crate) fn claim_of(g: &Group, n: &DataNode) -> Option<Claim> {
     let status = n.status_of_run()?;
-    let valid = (status.standing == Standing::Restored).then_some(Claim::Valid);
+    let is_restored = awaits_election_after_restore(status);
+    let valid = is_restored.then_some(Claim::Valid);
     // A claim ends with its process or after a timeout, but the epoch of the restore would still cause an election.
     let is_ahead = || {
         let is_unelected = status.group.is_empty() && status.promised.leader.is_none();
         is_unelected && status.role != NodeRole::Replica && status.promised.epoch > epoch_of_primary(g)
     };
-    if n.ix == g.primary || status.standing != Standing::Restored && !is_ahead() {
+    if n.ix == g.primary || !is_restored && !is_ahead() {
         return valid;
     }
     // Epochs do not show the order: a node may restore a backup in one that the group has left long ago.
     let has_lost = status.promised.leader.is_some() && status.promised.epoch <= epoch_of_primary(g);
-    if status.standing == Standing::Restored && has_lost {
+    if is_restored && has_lost {
         return Some(Claim::Settled);
     }
     let primary = g.primary();
@@ -44,7 +46,7 @@ pub(crate) fn claim_of(g: &Group, n: &DataNode) -> Option<Claim> {
         return valid;
     };
     // A replica beyond the maximum number of members has its id, but is not listed once it was stopped.
-    let is_known = status.standing == Standing::Restored && n.confirmed_node == Some(status.node_id);
+    let is_known = is_restored && n.confirmed_node == Some(status.node_id);
     if !primary.is_reachable() || members.contains(&status.node_id) || is_known {
         return valid;
     }
@@ -56,7 +58,7 @@ pub(crate) fn claim_of(g: &Group, n: &DataNode) -> Option<Claim> {
 }
 
 fn is_healthy(primary: &NodeStatus) -> bool {
-    primary.role == NodeRole::Primary && !primary.is_isolated && primary.standing != Standing::Restored
+    primary.role == NodeRole::Primary && !primary.is_isolated && !awaits_election_after_restore(primary)
 }
 
 impl Sentinel {

@@ -1,8 +1,8 @@
 //! Adds the nodes that the primary, the members of quorum commit and other sentinels list, and removes replicas.
 
+use super::places::is_foreign_member;
 use super::takes_part;
 use crate::group::{DataNode, Group, NodeIx, PeerIx, Role};
-use crate::guesses::is_foreign_member;
 use crate::links::{Addr, Awaiting};
 use crate::peers::usable;
 use crate::{Level, Sentinel, Subject};

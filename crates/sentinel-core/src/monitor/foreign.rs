@@ -1,12 +1,12 @@
 //! Leaves the nodes and sentinels of other groups out, and logs them (rule ID3).
 
+use super::places::{has_log_of_stranger, is_foreign_member};
 use super::{Evidence, KnownIdentity};
-use crate::failover::rules_out;
 use crate::group::{DataNode, Group, NodeInfo, NodeIx};
-use crate::guesses::{has_log_of_stranger, is_foreign_member};
 use crate::peers::{Hello, parse_hello};
 use crate::{Level, Sentinel, Subject, timing};
-use tanist_protocol::{Identity, Kinship, NodeStatus, Objection, Standing};
+use tanist_protocol::{Identity, Kinship, NodeStatus, Objection};
+use tanist_recovery::trust;
 use tanist_resp::Value;
 use tanist_types::RunId;
 
@@ -57,7 +57,7 @@ impl DataNode {
 
     /// Returns whether it has restored data that the group has not taken in time.
     pub(crate) fn has_lapsed(&self) -> bool {
-        self.status_of_run().is_some_and(|status| status.standing == Standing::Lapsed)
+        self.status_of_run().is_some_and(trust::has_expired_restore)
     }
 
     /// Returns whether it takes the node at the address of its primary for one of another group.
@@ -99,7 +99,7 @@ impl Sentinel {
             Kinship::Foreign => return None,
             // An operator has let it copy another server.
             Kinship::Stranger if ix == g.primary && n.run_with_id == Some(status.run_id) => {}
-            Kinship::Stranger => status.standing = status.standing.and(Standing::Blank),
+            Kinship::Stranger => trust::count_as_blank(&mut status),
             Kinship::Same | Kinship::Unknown => {}
         }
         n.foreign.is_none().then_some(status)
@@ -121,10 +121,12 @@ impl Sentinel {
                     || self.kinship(g, status.identity, 0) != Kinship::Same;
                 // R9: an old copy of the primary does not have it either.
                 let is_copy = |n: &DataNode| {
-                    n.rejects_primary() && n.status_of_run().is_some_and(|s| rules_out(s, status))
+                    n.rejects_primary()
+                        && n.status_of_run().is_some_and(|s| trust::is_copy_of_member(status, s))
                 };
-                g.replicas()
-                    .any(|n| status.standing.is_blank() && (is_other || n.rejects_primary()) || is_copy(n))
+                g.replicas().any(|n| {
+                    !trust::has_data_of_group(status) && (is_other || n.rejects_primary()) || is_copy(n)
+                })
             }
             None if primary.is_redis() => {
                 g.identity.sealed().is_some()

@@ -6,7 +6,8 @@ use super::Foreign;
 use crate::group::{DataNode, Group, NodeIx, Role};
 use crate::links::Awaiting;
 use crate::{Level, Sentinel, timing};
-use tanist_protocol::{Identity, Kinship, NodeRole, NodeStatus, Request, Seal, Standing};
+use tanist_protocol::{Identity, Kinship, NodeRole, NodeStatus, Request, Seal};
+use tanist_recovery::trust;
 use tanist_types::{GroupId, Mono};
 
 /// What a sentinel has recorded about the identity of a group.
@@ -39,7 +40,6 @@ impl Group {
     }
 
     /// ID6: returns whether an election waits for the former replicas of a primary for which no record vouches.
-    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn awaits_former_replicas(&self, now: Mono) -> bool {
         self.outage.found_idle_at.is_some_and(|at| now.since(at) < timing::FORMER_REPLICAS_TIMEOUT)
             && self.nodes.values().filter(|n| n.may_respond() && n.status_of_run().is_some()).count()
@@ -129,14 +129,12 @@ impl Sentinel {
             }
             Some(own) if own.group == reported.group => {
                 if let Some(n) =
-                    g.nodes.get_mut(&ix).filter(|_| !reported.is_sealed() && !status.standing.is_blank())
+                    g.nodes.get_mut(&ix).filter(|_| !reported.is_sealed() && trust::has_data_of_group(status))
                 {
                     self.request(&mut n.cmd, &Request::Seal(own.group), Awaiting::Ignored);
                 }
                 // ID4: a restore counts once the group has taken it.
-                let leads = ix == g.primary
-                    && status.role == NodeRole::Primary
-                    && status.standing == Standing::Regular;
+                let leads = ix == g.primary && trust::defines_generation(status);
                 if leads && status.accepted >= own.generation.epoch {
                     self.store_identity(g, Some(reported.with_seal(Seal::Sealed)));
                 }

@@ -9,6 +9,7 @@ mod forks;
 mod heartbeat;
 mod identity;
 mod patience;
+pub(crate) mod places;
 mod real_primary;
 mod repair;
 
@@ -23,13 +24,14 @@ pub(crate) use repair::Placement;
 use crate::failover::Onset;
 use crate::failover::{Reconf, epoch_of_primary};
 use crate::group::{DataNode, Group, NodeInfo, NodeIx, Report, Role};
-use crate::guesses::record_place;
 use crate::links::{Awaiting, LinkRole};
 use crate::{Level, Sentinel, Subject, timing};
+use places::record_place;
 use tanist_protocol::{
     DiskCondition, HELLO_CHANNEL, Kinship, NodeRole, NodeStatus, PickPolicy, Request, STATE_CHANNEL,
-    Standing, StateChange,
+    StateChange,
 };
+use tanist_recovery::trust;
 use tanist_resp::Value;
 use tanist_types::{ConfigEpoch, Epoch, Mono};
 
@@ -369,7 +371,7 @@ impl Sentinel {
         let known = Epoch(g.config_epoch.0);
         // The epoch of a stranger or of a lapsed restore would outrank the elections of the other sentinels.
         let is_outside = |s: &NodeStatus| {
-            s.standing == Standing::Lapsed || self.kinship(g, s.identity, 0) == Kinship::Stranger
+            trust::has_expired_restore(s) || self.kinship(g, s.identity, 0) == Kinship::Stranger
         };
         if g.primary().status_of_run().is_some_and(is_outside) {
             return;

@@ -10,6 +10,7 @@ use crate::links::Addr;
 use crate::{Level, Sentinel, Subject, timing};
 use std::time::Duration;
 use tanist_protocol::Kinship;
+use tanist_recovery::trust::has_data_of_group;
 
 /// The end of the chain of replicas that begins at the configured primary.
 #[derive(Clone, PartialEq, Debug)]
@@ -165,8 +166,7 @@ impl Sentinel {
         let primaries: Vec<&DataNode> = connected().filter(is_primary).collect();
         let followed = primaries.iter().find(|p| connected().any(|n| follows(n, p)));
         // B7: a replica that has lost its disk starts as a primary, too.
-        let has_data =
-            |n: &DataNode| !n.is_tanist() || n.status_of_run().is_some_and(|s| !s.standing.is_blank());
+        let has_data = |n: &DataNode| !n.is_tanist() || n.status_of_run().is_some_and(has_data_of_group);
         let only = primaries.first().filter(|n| g.nodes.len() == 2 && has_data(n));
         let Some(ix) = followed.or(only).map(|n| n.ix) else { return false };
         self.monitor_instead(g, ix, &[]);

@@ -6,8 +6,8 @@
 
 use super::claims::{Claim, claim_of};
 use super::is_left_out;
+use super::places::{is_foreign_member, is_foreign_primary};
 use crate::group::{DataNode, Group, NodeIx, Role};
-use crate::guesses::{is_foreign_member, is_foreign_primary};
 use crate::peers::Membership;
 use crate::{Level, Sentinel, Subject, timing};
 use std::time::Duration;
@@ -169,7 +169,7 @@ impl Sentinel {
         }
         let Some(ours) = fresh(g.primary()).map(|s| s.accepted) else { return };
         let quiet = g.failover.is_none() && !g.primary().detector.down();
-        let is_isolated = fresh(g.primary()).is_some_and(|s| s.is_isolated) && g.can_do_without_primary();
+        let is_isolated = fresh(g.primary()).is_some_and(|s| s.is_isolated) && self.can_do_without_primary(g);
         let primary = g.primary;
         let foreign: Vec<NodeIx> =
             g.nodes.values().filter(|n| is_left_out(g, n, self.me)).map(|n| n.ix).collect();

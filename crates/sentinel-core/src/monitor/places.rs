@@ -13,7 +13,8 @@
 use crate::Sentinel;
 use crate::group::{DataNode, Group, NodeIx, Role};
 use crate::peers::Hello;
-use tanist_protocol::{NodeStatus, Standing};
+use tanist_protocol::NodeStatus;
+use tanist_recovery::trust;
 use tanist_types::RunId;
 
 /// Records the run of a node that has the right role.
@@ -61,7 +62,7 @@ fn has_other_members(g: &Group, n: &DataNode, status: &NodeStatus) -> bool {
     };
     n.ix != g.primary
         && (g.primary().confirmed_node.is_some() || g.history.rules_out(status.history))
-        && status.standing != Standing::Restored
+        && !trust::awaits_election_after_restore(status)
         && !members.iter().any(is_ours)
 }
 

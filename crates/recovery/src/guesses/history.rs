@@ -1,4 +1,4 @@
-//! The replication ids that the primaries of a group have reported. They tell the log of the group from that of another
+//! The replication ids that the primaries of a group have reported. They distinguish the log of the group from that of another
 //! server when the primary is down, and they are stored, so that they also do after a restart of the sentinel.
 
 use std::fmt;
@@ -10,11 +10,11 @@ const KEPT: usize = 8;
 
 /// The last ids, oldest first.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(crate) struct History(Vec<ReplId>);
+pub struct History(Vec<ReplId>);
 
 impl History {
     /// Adds the id of a primary. Returns whether it is new.
-    pub(crate) fn record(&mut self, id: ReplId) -> bool {
+    pub fn record(&mut self, id: ReplId) -> bool {
         if self.0.contains(&id) {
             return false;
         }
@@ -26,12 +26,14 @@ impl History {
     }
 
     /// Returns whether no primary has reported an id.
-    pub(crate) fn is_empty(&self) -> bool {
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Returns whether a log with this id is known not to come from one of these primaries.
-    pub(crate) fn rules_out(&self, id: Option<ReplId>) -> bool {
+    #[must_use]
+    pub fn rules_out(&self, id: Option<ReplId>) -> bool {
         !self.is_empty() && id.is_some_and(|id| !self.0.contains(&id))
     }
 }

@@ -1,0 +1,14 @@
+//! What is inferred about Redis, Valkey and earlier versions, which report no epochs, group ids or generations.
+//!
+//! A guess never admits a node that a sealed group id excludes.
+
+mod classic;
+mod history;
+mod member_lists;
+mod replication_ids;
+
+pub use classic::{ClassicGroup, ClassicNode, FailedPrimary};
+pub use history::History;
+pub use member_lists::has_missed_end_of_quorum;
+pub(crate) use member_lists::is_superseded_by;
+pub(crate) use replication_ids::exceeds_by_ids;
