@@ -34,12 +34,14 @@ struct Cli {
 enum Task {
     /// Check the format, lints, layers, core crates, stray paths and links
     Verify {
-        /// Skip clippy
+        /// Skip Clippy and rustdoc
         #[arg(long)]
         no_lints: bool,
     },
     /// Run only Clippy
     Clippy,
+    /// Build the documentation of all crates, with warnings as errors
+    Doc,
     /// Run the simulator
     Sim {
         /// Number of seeds
@@ -126,6 +128,7 @@ fn run(task: Task) -> Result<ExitCode> {
     match task {
         Task::Verify { no_lints } => verify::verify(!no_lints),
         Task::Clippy => verify::clippy(),
+        Task::Doc => verify::rustdoc(),
         Task::Sim { seeds, rest } => sim(seeds, &rest),
         Task::Sabotage { only, simulator } => {
             sabotage::sabotage(&simulator.map_or_else(|| debug_program("tanist-sim"), Ok)?, only.as_deref())

@@ -10,13 +10,14 @@ use xtask::shell::{cargo, output, root, step};
 /// Crates for I/O, clocks and randomness. No core may depend on them, directly or indirectly.
 const IMPURE: [&str; 6] = ["tokio", "mio", "getrandom", "socket2", "rustix", "tracing"];
 
-/// Runs all checks, and reports each that fails. Clippy takes long and can be skipped.
+/// Runs all checks, and reports each that fails. Clippy and rustdoc take long and can be skipped.
 pub(crate) fn verify(lints: bool) -> Result<()> {
     let results = [
         step("format", cargo().args(["fmt", "--all", "--check"])),
         lint_python(),
         check_dependencies(),
         if lints { clippy() } else { Ok(()) },
+        if lints { rustdoc() } else { Ok(()) },
         cores_are_pure(),
         crate::crates::check(),
         crate::layers::check(),
@@ -39,6 +40,12 @@ pub(crate) fn clippy() -> Result<()> {
         "lints",
         cargo().args(["clippy", "--quiet", "--workspace", "--all-targets", "--", "--deny", "warnings"]),
     )
+}
+
+/// Builds the documentation of all crates. A warning, such as a broken link, is an error.
+pub(crate) fn rustdoc() -> Result<()> {
+    let arguments = ["doc", "--quiet", "--workspace", "--no-deps", "--keep-going"];
+    step("rustdoc", cargo().args(arguments).env("RUSTDOCFLAGS", "--deny warnings"))
 }
 
 /// Checks that the chart and the changelog have the version of the program.

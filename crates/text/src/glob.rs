@@ -9,7 +9,7 @@ pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
     matches_with(pattern, text, false)
 }
 
-/// Like [`matches`]; ignores ASCII case if `fold` is set.
+/// Like [`matches()`]; ignores ASCII case if `fold` is set.
 #[must_use]
 pub fn matches_with(pattern: &[u8], text: &[u8], fold: bool) -> bool {
     let (mut p, mut t) = (0, 0);

@@ -133,6 +133,7 @@ pub(super) const PARTS: &[Part] = &[
     gate("lints", &[
         isolated("sources", "$XTASK verify --no-lints"),
         computes("clippy", "$XTASK clippy"),
+        computes("rustdoc", "$XTASK doc"),
     ]),
     gate("faults", &[DRILLS, QUORUM_PLANS]),
     gate("released", &[STORED_DATA]),

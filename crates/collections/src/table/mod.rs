@@ -1,6 +1,6 @@
 //! Hash table of addresses, ordered by hash, in buckets of one cache line. No operation pauses for long.
 //!
-//! The leading bits of the hash select a segment through a [`directory`]. The next 16 bits, the tag, select
+//! The leading bits of the hash select a segment through a `directory`. The next 16 bits, the tag, select
 //! the home bucket in it (`tag × buckets / 65536`) and exclude most other entries without reading them.
 //! Because home buckets ascend with tags, a segment is resized in steps of about a fifth without reading
 //! entries. At 64 to 128 buckets it is split by one more bit, which reads the keys of at most about 1,150
@@ -16,7 +16,7 @@
 //! The table stores addresses only; a caller that inserts passes a function from address to hash, for splits.
 //!
 //! Invariants ([`Table::check`]): the entries of a segment share its prefix; a word's tag is that of its
-//! entry's hash; an entry is at most [`MAX_DISPLACEMENT`](segment) buckets after its home bucket, and the
+//! entry's hash; an entry is at most `MAX_DISPLACEMENT` buckets after its home bucket, and the
 //! buckets from there up to the one before it are marked as overflowed; all directory slots with a segment's
 //! prefix contain that segment; counts are correct.
 //!
