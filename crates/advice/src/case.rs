@@ -163,18 +163,18 @@ impl<'a> Case<'a> {
 
     /// Whether a restart would make this replica copy a server outside of the group. An election by Tanist's sentinels
     /// prevents that.
-    pub(crate) fn would_follow_stranger(&self, node: &Node) -> bool {
+    pub(crate) fn would_follow_outsider(&self, node: &Node) -> bool {
         let named = node.host().and_then(|host| host.file.as_ref()?.config.replicaof.as_ref());
         let is_member = |name: String| self.deployment.nodes.iter().any(|other| other.member.name == name);
         let is_protected = node.has_role_from_sentinels()
             && self.sentinels().next().is_some()
             && self.sentinels().all(|sentinel| sentinel.member.is_tanist());
-        let is_stranger = named.is_some_and(|named| {
+        let is_outside = named.is_some_and(|named| {
             Some(named) != node.config.replicaof.as_ref()
                 && !is_member(format!("{}:{}", named.host, named.port))
         });
         // The address on a command line is not known.
-        !node.is_primary && !is_protected && (is_stranger || node.would_revert("replicaof"))
+        !node.is_primary && !is_protected && (is_outside || node.would_revert("replicaof"))
     }
 
     /// Whether the nodes are in three or more of the places that a fault hits, with about as many in each.

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use tanist_advice::deployment::{
-    Lapse, Member, MemberFile, Node, NodeHost, NodeState, Program, read_node_file,
+    Member, MemberFile, Node, NodeHost, NodeState, Program, SyncProblem, read_node_file,
 };
 use tanist_advice::rules::Severity;
 use tanist_advice::text::Width;
@@ -252,17 +252,25 @@ fn failover_that_is_not_certain_counts_for_the_loss_but_not_for_the_downtime() {
 
 #[test]
 fn stale_replica_counts_if_it_can_be_promoted() {
-    let loss = |lines: &str, lapse, sentinels| {
+    let loss = |lines: &str, problem, sentinels| {
         let mut group = topology(lines);
-        (group.is_running, group.nodes[2].lapse) = (true, Some(lapse));
+        (group.is_running, group.nodes[2].sync_problem) = (true, Some(problem));
         group.sentinels.iter_mut().for_each(|sentinel| sentinel.member.program = sentinels);
         outcome(&group, Fault::Host).starts_with("writes without limit")
     };
-    assert!(!loss("abc", Lapse::Disconnected, Program::Tanist));
-    assert!(loss("abc; member-directive c 6379 replica-priority 10", Lapse::Disconnected, Program::Tanist));
-    assert!(loss("abc; member-directive b 6379 replica-priority 0", Lapse::Disconnected, Program::Tanist));
-    assert!(!loss("abc; quorum-commit yes", Lapse::Outsider, Program::Tanist));
-    assert!(loss("abc; quorum-commit yes", Lapse::Outsider, Program::Valkey));
+    assert!(!loss("abc", SyncProblem::Disconnected, Program::Tanist));
+    assert!(loss(
+        "abc; member-directive c 6379 replica-priority 10",
+        SyncProblem::Disconnected,
+        Program::Tanist
+    ));
+    assert!(loss(
+        "abc; member-directive b 6379 replica-priority 0",
+        SyncProblem::Disconnected,
+        Program::Tanist
+    ));
+    assert!(!loss("abc; quorum-commit yes", SyncProblem::Outsider, Program::Tanist));
+    assert!(loss("abc; quorum-commit yes", SyncProblem::Outsider, Program::Valkey));
 }
 
 #[test]
@@ -336,10 +344,10 @@ fn restarted_primary_without_sentinels_must_reach_its_replica() {
 #[test]
 fn disconnected_replica_has_other_data_unless_its_log_is_a_part_of_the_primary_s() {
     for (id, end, expected) in [
-        ("new", "90", Lapse::Disconnected),
-        ("old", "50", Lapse::Disconnected),
-        ("old", "70", Lapse::Foreign),
-        ("other", "10", Lapse::Foreign),
+        ("new", "90", SyncProblem::Disconnected),
+        ("old", "50", SyncProblem::Disconnected),
+        ("old", "70", SyncProblem::Foreign),
+        ("other", "10", SyncProblem::Foreign),
     ] {
         let mut pair = topology("node a; node b");
         let primary = [
@@ -355,7 +363,7 @@ fn disconnected_replica_has_other_data_unless_its_log_is_a_part_of_the_primary_s
             node.state = Some(NodeState { info, ..NodeState::default() });
         }
         pair.compare_members();
-        assert_eq!(pair.nodes[1].lapse, Some(expected), "{id} {end}");
+        assert_eq!(pair.nodes[1].sync_problem, Some(expected), "{id} {end}");
     }
 }
 
@@ -369,7 +377,7 @@ fn replica_that_is_cut_off_with_most_sentinels_replaces_a_working_primary() {
 #[test]
 fn stale_replica_may_return_first_after_a_power_failure() {
     let mut group = topology("abc; +appendonly yes; +appendfsync always");
-    group.nodes[2].lapse = Some(Lapse::Disconnected);
+    group.nodes[2].sync_problem = Some(SyncProblem::Disconnected);
     assert!(outcome(&group, Fault::Power).starts_with("writes without limit"));
 }
 
@@ -394,17 +402,17 @@ fn replica_that_is_down_or_of_another_server_may_return_first_after_a_power_fail
     );
     let has_missed_its_start = |node: &mut tanist_advice::deployment::Node| {
         std::sync::Arc::make_mut(&mut node.config).quorum_commit = false;
-        node.lapse = Some(Lapse::Disconnected);
+        node.sync_problem = Some(SyncProblem::Disconnected);
     };
     assert_eq!(loss("quorum-commit yes", has_missed_its_start), "writes without limit");
-    let barred = "quorum-commit yes; member-directive c 6379 replica-priority 0";
-    assert_eq!(loss(barred, |node| node.member.program = Program::Valkey), "nothing");
+    let excluded = "quorum-commit yes; member-directive c 6379 replica-priority 0";
+    assert_eq!(loss(excluded, |node| node.member.program = Program::Valkey), "nothing");
 }
 
 #[test]
 fn replica_that_its_primary_does_not_list_has_no_link() {
     for (listed, expected) in
-        [("ip=b,port=6379", None), ("ip=nat,port=1", None), ("", Some(Lapse::Disconnected))]
+        [("ip=b,port=6379", None), ("ip=nat,port=1", None), ("", Some(SyncProblem::Disconnected))]
     {
         let mut group = topology("node a; node b");
         for (node, (name, value)) in
@@ -413,7 +421,7 @@ fn replica_that_its_primary_does_not_list_has_no_link() {
             node.state = Some(NodeState { info: info(&[(name, value)]), ..NodeState::default() });
         }
         group.compare_members();
-        assert_eq!(group.nodes[1].lapse, expected, "{listed}");
+        assert_eq!(group.nodes[1].sync_problem, expected, "{listed}");
     }
 }
 
@@ -988,7 +996,7 @@ fn names_of_hosts_hide_no_wrong_address() {
             },
         );
         let replica = &Deployment::of_files(&all, Program::Tanist, None, None).unwrap().nodes[1];
-        assert_eq!(replica.lapse.is_none() && !replica.is_unseen, is_copy, "{lines}");
+        assert_eq!(replica.sync_problem.is_none() && !replica.is_unseen, is_copy, "{lines}");
     }
 }
 
@@ -1143,11 +1151,11 @@ fn replicas_cannot_log_in_with_a_renamed_auth() {
 
 #[test]
 fn replica_at_the_position_of_its_primary_must_have_all_keys() {
-    for (offset, db, keys, lapse) in [
+    for (offset, db, keys, problem) in [
         ("9", "db1", "keys=1000", None),
         ("8", "db1", "keys=999", None),
-        ("9", "db1", "keys=999", Some(Lapse::Altered)),
-        ("9", "db0", "keys=1000", Some(Lapse::Altered)),
+        ("9", "db1", "keys=999", Some(SyncProblem::Altered)),
+        ("9", "db0", "keys=1000", Some(SyncProblem::Altered)),
     ] {
         let mut group = files(&["port 1", "port 2; replicaof 127.0.0.1 1"]).unwrap();
         let reports = [
@@ -1159,7 +1167,7 @@ fn replica_at_the_position_of_its_primary_must_have_all_keys() {
             node.state = Some(NodeState { info, ..NodeState::default() });
         }
         group.compare_members();
-        assert_eq!(group.nodes[1].lapse, lapse, "{offset} {db} {keys}");
+        assert_eq!(group.nodes[1].sync_problem, problem, "{offset} {db} {keys}");
     }
 }
 
@@ -1175,7 +1183,7 @@ fn replica_in_conflict_gets_the_remedy_of_its_objection() {
     group.nodes[1].state = Some(NodeState { info: info(&link), ..NodeState::default() });
     group.is_running = true;
     group.compare_members();
-    assert_eq!(group.nodes[1].lapse, Some(Lapse::Foreign));
+    assert_eq!(group.nodes[1].sync_problem, Some(SyncProblem::Foreign));
     let needs = Requirements::default();
     let findings = examine(&group, &needs, &Capacity::estimate(&needs)).findings;
     let found = findings.iter().find(|found| found.rule == "node-down").unwrap();

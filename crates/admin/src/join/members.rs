@@ -214,7 +214,7 @@ impl Members {
                     self.hosts = hosts;
                     return Ok(plan);
                 }
-                Err(Halt::Veto(veto)) => return Err(veto.into()),
+                Err(Halt::Rejection(rejection)) => return Err(rejection.into()),
                 Err(Halt::Unasked(at)) => {
                     let reply = self.keep(&at, ask_node(&at, login)?);
                     self.hosts.further.insert(at, reply);

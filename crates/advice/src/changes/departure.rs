@@ -2,22 +2,22 @@
 
 use tanist_observation::{Info, QuorumMember};
 
-use super::{Veto, require};
+use super::{Rejection, require};
 use crate::deployment::Node;
 use crate::rules::quoted;
 use crate::{Deployment, Invocation};
 
 /// Returns the `INFO` of the node that the sentinels name. Fails if that does not work as the primary: any other node may then
 /// have the only copy of the data, and no member can be removed.
-pub fn working_primary(group: &Deployment) -> Result<&Info, Veto> {
+pub fn working_primary(group: &Deployment) -> Result<&Info, Rejection> {
     let status = group.invocation.suggest("status");
     let Some(primary) = group.listed_nodes().first().copied() else {
-        return Err(Veto("the group has no node".to_owned()));
+        return Err(Rejection("the group has no node".to_owned()));
     };
     let name = &primary.member.name;
     let Some(info) = primary.info() else {
         let why = primary.member.failure.as_ref().map_or("", |absence| &absence.text);
-        return Err(Veto(format!(
+        return Err(Rejection(format!(
             "nothing was stopped, because the primary {name} cannot be asked; `{status}` shows what is missing: {why}"
         )));
     };
@@ -31,7 +31,11 @@ pub fn working_primary(group: &Deployment) -> Result<&Info, Veto> {
 
 /// Fails unless the sentinels that stay and reply are a majority of all that stay. They then also reach the quorum, because
 /// the removal limits it to that majority.
-pub fn require_sentinels(replying: usize, silent: &[String], invocation: &Invocation) -> Result<(), Veto> {
+pub fn require_sentinels(
+    replying: usize,
+    silent: &[String],
+    invocation: &Invocation,
+) -> Result<(), Rejection> {
     let all = replying + silent.len();
     require!(
         replying > all / 2,
@@ -46,7 +50,7 @@ pub fn require_sentinels(replying: usize, silent: &[String], invocation: &Invoca
 
 /// Fails if the sentinels that are removed or do not reply could have elected a primary that stays. The removal would replace
 /// its data.
-pub fn require_no_rival(replying: usize, silent: &[String], gone: usize) -> Result<(), Veto> {
+pub fn require_no_rival(replying: usize, silent: &[String], gone: usize) -> Result<(), Rejection> {
     require!(
         silent.is_empty() || silent.len() + gone <= replying,
         "nothing was changed: most sentinels do not reply. If only the network is down, they may have another primary, whose \
@@ -57,7 +61,7 @@ pub fn require_no_rival(replying: usize, silent: &[String], gone: usize) -> Resu
 }
 
 /// Fails if a node would refuse all writes as the primary of `left` replicas.
-pub fn require_min_replicas(node: &Node, left: usize) -> Result<(), Veto> {
+pub fn require_min_replicas(node: &Node, left: usize) -> Result<(), Rejection> {
     require!(
         node.min_replicas() <= left,
         "{} has `min-replicas-to-write {}`, and would refuse all writes without this node, which leaves {left} replicas. First \
@@ -69,7 +73,7 @@ pub fn require_min_replicas(node: &Node, left: usize) -> Result<(), Veto> {
 }
 
 /// Fails if the primary of a group would have too few replicas without the `leaving` node.
-pub fn require_replicas(group: &Deployment, leaving: &Info) -> Result<(), Veto> {
+pub fn require_replicas(group: &Deployment, leaving: &Info) -> Result<(), Rejection> {
     let (primary, nodes) = (working_primary(group)?, group.listed_nodes());
     let left = primary.replicas.iter().filter(|replica| replica.is_online).count().saturating_sub(1);
     // Any replica can replace a primary that leaves.
@@ -82,7 +86,7 @@ pub fn require_replicas(group: &Deployment, leaving: &Info) -> Result<(), Veto> 
 
 /// Fails if the `leaving` node can write its files, and no other one that has the data can. Returns a reason to wait if their
 /// files may not be complete yet.
-pub fn require_stored_copy(group: &Deployment, leaving: &Info) -> Result<Option<String>, Veto> {
+pub fn require_stored_copy(group: &Deployment, leaving: &Info) -> Result<Option<String>, Rejection> {
     let nodes = group.listed_nodes().into_iter().filter_map(|node| Some((&*node.member.name, node.info()?)));
     let copies =
         nodes.filter(|(_, info)| info.process.run_id != leaving.process.run_id && !info.has_lost_link());
@@ -106,7 +110,7 @@ fn staying<'m>(members: &'m [QuorumMember], leaving: &[String]) -> Vec<&'m Quoru
 }
 
 /// Fails if writes would stop as soon as the members with these ids do.
-pub fn require_majority(group: &Deployment, leaving: &[String]) -> Result<(), Veto> {
+pub fn require_majority(group: &Deployment, leaving: &[String]) -> Result<(), Rejection> {
     let members = &working_primary(group)?.members;
     let (staying, all) = (staying(members, leaving), members.len());
     require!(
@@ -132,7 +136,7 @@ pub fn require_majority(group: &Deployment, leaving: &[String]) -> Result<(), Ve
 
 /// Fails if the removal of the first of these stopped members could not be committed. It would be in effect nevertheless, so
 /// that the return of that node would no longer restore the majority.
-pub fn require_commit(name: &str, primary: &Info, leaving: &[String]) -> Result<(), Veto> {
+pub fn require_commit(name: &str, primary: &Info, leaving: &[String]) -> Result<(), Rejection> {
     if leaving.is_empty() {
         return Ok(());
     }

@@ -9,29 +9,29 @@ use std::fmt;
 
 /// Why a change must not be made, and what would allow it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Veto(String);
+pub struct Rejection(String);
 
-impl fmt::Display for Veto {
+impl fmt::Display for Rejection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-impl std::error::Error for Veto {}
+impl std::error::Error for Rejection {}
 
 /// Fails with this text.
-macro_rules! veto {
+macro_rules! reject {
     ($($text:tt)+) => {
-        return Err($crate::changes::Veto(format!($($text)+)).into())
+        return Err($crate::changes::Rejection(format!($($text)+)).into())
     };
 }
-use veto;
+use reject;
 
 /// Fails with this text unless a condition holds.
 macro_rules! require {
     ($condition:expr, $($text:tt)+) => {
         if !$condition {
-            $crate::changes::veto!($($text)+);
+            $crate::changes::reject!($($text)+);
         }
     };
 }

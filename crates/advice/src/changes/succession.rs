@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use tanist_observation::Info;
 
-use super::{Veto, require};
+use super::{Rejection, require};
 use crate::deployment::{Node, Storage};
 
 /// Maximum time by which the clock of a node that gets keys may be ahead.
 const MAX_LEAD: Duration = Duration::from_secs(5);
 
 /// Fails if a replica may be promoted, and would lose data although it has the whole log.
-pub fn require_fit(replica: &Node, primary: Option<&Node>) -> Result<(), Veto> {
+pub fn require_fit(replica: &Node, primary: Option<&Node>) -> Result<(), Rejection> {
     let Some(info) = replica.info().filter(|_| replica.may_lead()) else { return Ok(()) };
     let name = &replica.member.name;
     require!(
@@ -33,7 +33,7 @@ pub fn require_fit(replica: &Node, primary: Option<&Node>) -> Result<(), Veto> {
 }
 
 /// Fails if a replica would evict or expire keys, or refuse writes, soon after it has replaced its primary for good.
-pub fn require_able_successor(successor: &Node, primary: &Node) -> Result<(), Veto> {
+pub fn require_able_successor(successor: &Node, primary: &Node) -> Result<(), Rejection> {
     require_same_time(successor, primary)?;
     let (Some(own), Some(usual)) = (successor.info(), primary.info()) else { return Ok(()) };
     let (used, limit) = (own.counted_memory(), own.max_memory);
@@ -52,7 +52,7 @@ pub fn require_able_successor(successor: &Node, primary: &Node) -> Result<(), Ve
 }
 
 /// Fails if a node's clock is ahead of that of a model, so that it would delete the keys of that before their expiry.
-pub fn require_same_time(node: &Node, model: &Node) -> Result<(), Veto> {
+pub fn require_same_time(node: &Node, model: &Node) -> Result<(), Rejection> {
     let lead = node.clock_lead(model);
     require!(
         lead <= MAX_LEAD,
@@ -65,7 +65,7 @@ pub fn require_same_time(node: &Node, model: &Node) -> Result<(), Veto> {
 }
 
 /// Fails if a node would store none of the keys that it gets from a model which stores them.
-pub fn require_files(node: &Node, model: &Node) -> Result<(), Veto> {
+pub fn require_files(node: &Node, model: &Node) -> Result<(), Rejection> {
     let (name, of_model, usual) = (&node.member.name, &model.member.name, model.storage());
     require!(
         node.storage().is_some() || usual.is_none_or(|usual| usual == Storage::Nothing),
@@ -85,7 +85,7 @@ pub fn is_empty(info: &Info) -> bool {
 }
 
 /// Fails unless a new node is empty, and could work beside a model.
-pub fn require_compatible(node: &Node, model: &Node) -> Result<(), Veto> {
+pub fn require_compatible(node: &Node, model: &Node) -> Result<(), Rejection> {
     let (name, of_model, own, usual) = (&node.member.name, &model.member.name, &node.config, &model.config);
     require!(node.info().is_some_and(is_empty), "{name} has keys. A new node must be empty");
     require!(
@@ -143,7 +143,7 @@ pub fn key_bytes(info: &Info) -> u64 {
 }
 
 /// Fails if a primary has no room for `bytes` of keys. Each attempt would fill it until it refuses writes.
-pub fn require_room(primary: &Node, bytes: u64, has_replicas: bool) -> Result<(), Veto> {
+pub fn require_room(primary: &Node, bytes: u64, has_replicas: bool) -> Result<(), Rejection> {
     let Some(info) = primary.info() else { return Ok(()) };
     let unused = info.backlog_size.zip(info.backlog_length).map(|(size, length)| size.saturating_sub(length));
     let backlog = unused.filter(|_| has_replicas).map_or(0, |unused| unused.min(bytes));

@@ -11,7 +11,7 @@ use tanist_topology::DEFAULT_NAME;
 use tanist_topology::hosts::canonical;
 
 use super::{
-    Deployment, Lapse, Member, Node, Program, Sentinel, is_loopback, is_one_interface, lacks_password,
+    Deployment, Member, Node, Program, Sentinel, SyncProblem, is_loopback, is_one_interface, lacks_password,
     listens_widely,
 };
 
@@ -458,8 +458,8 @@ impl Deployment {
         }
         for (index, node) in self.nodes.iter_mut().enumerate() {
             (node.shard, node.is_primary) = (index % count, index < count);
-            node.lapse =
-                (!self.is_cluster && index > 0 && node.config.replicaof.is_none()).then_some(Lapse::Primary);
+            node.sync_problem = (!self.is_cluster && index > 0 && node.config.replicaof.is_none())
+                .then_some(SyncProblem::Primary);
         }
         Ok(())
     }

@@ -6,7 +6,8 @@ use tanist_config::ServerConfig;
 use tanist_topology::hosts::canonical;
 
 use super::{
-    Deployment, Lapse, Member, Node, Sentinel, is_loopback, is_one_interface, lacks_password, listens_widely,
+    Deployment, Member, Node, Sentinel, SyncProblem, is_loopback, is_one_interface, lacks_password,
+    listens_widely,
 };
 
 impl Deployment {
@@ -52,10 +53,10 @@ impl Deployment {
             let first = &self.nodes[0];
             let follows_first = |node: &Node| first.config.replicaof.is_none() && first.admits_replica(node);
             let relays = |other: &Node| follows_first(other) && other.admits_replica(node);
-            let lapse = node.lapse.or_else(|| match self.nodes.iter().any(relays) {
+            let problem = node.sync_problem.or_else(|| match self.nodes.iter().any(relays) {
                 _ if follows_first(node) => None,
-                true => Some(Lapse::Chained),
-                false => Some(Lapse::Barred),
+                true => Some(SyncProblem::Chained),
+                false => Some(SyncProblem::CannotConnect),
             });
             let names_other = self.nodes.iter().any(|other| node.announces_host_of(other));
             let reaching = self
@@ -69,8 +70,8 @@ impl Deployment {
                         && node.announces_port_for(config)
                 })
                 .count();
-            (self.nodes[index].lapse, self.nodes[index].is_unseen) =
-                (lapse, 2 * reaching < self.sentinels.len());
+            (self.nodes[index].sync_problem, self.nodes[index].is_unseen) =
+                (problem, 2 * reaching < self.sentinels.len());
         }
         for (index, (config, resolves_names)) in of_sentinels.iter().enumerate() {
             self.sentinels[index].obstacle =
@@ -108,7 +109,7 @@ impl Deployment {
                 || primary.denies_replication(user)
                 || port == 0 && !node.has_own_disk
             {
-                node.lapse = Some(Lapse::Barred);
+                node.sync_problem = Some(SyncProblem::CannotConnect);
             }
         }
     }

@@ -5,7 +5,7 @@ mod files;
 mod links;
 mod logins;
 mod observed;
-mod standing;
+mod sync;
 mod topology;
 mod users;
 
@@ -24,8 +24,8 @@ use crate::{Invocation, Survey};
 pub use comparison::Storage;
 pub use files::{MemberFile, missing_for_tls, read_node_file};
 pub use observed::{Listed, NodeHost, NodeState, SentinelState, WriteRefusal};
-pub(crate) use standing::LAG;
-pub use standing::Lapse;
+pub(crate) use sync::LAG;
+pub use sync::SyncProblem;
 pub use tanist_observation::Program;
 
 /// Maximum difference between the clocks of a group's nodes.
@@ -68,7 +68,7 @@ pub struct Node {
     /// Whether it runs in a container, whose files no other node sees.
     pub has_own_disk: bool,
     /// Why it does not count as a copy of its primary.
-    pub lapse: Option<Lapse>,
+    pub sync_problem: Option<SyncProblem>,
     /// Whether most sentinels lack it, or take it for down.
     pub is_unseen: bool,
     /// What it reports, if it runs.
@@ -206,7 +206,7 @@ impl Watch {
 
 impl Sentinel {
     /// Whether it is known that it does not reach another sentinel, cannot log in there, or may not ask for its vote.
-    pub(crate) fn is_stranger_to(&self, other: &Sentinel) -> bool {
+    pub(crate) fn cannot_ask(&self, other: &Sentinel) -> bool {
         let is_usable = |listed: &Listed| listed.name == other.member.name && !listed.is_unusable;
         self.member.name != other.member.name
             && self.state.as_ref().is_some_and(|state| !state.listed.iter().any(is_usable))
@@ -273,7 +273,7 @@ impl Node {
 
     /// Whether it runs, and is the primary or receives the primary's log.
     pub(crate) fn is_in_sync(&self) -> bool {
-        self.member.is_up() && self.lapse.is_none()
+        self.member.is_up() && self.sync_problem.is_none()
     }
 
     /// Returns why a failover would pass over this replica.
@@ -284,8 +284,8 @@ impl Node {
             && deployment.sentinels.iter().all(|sentinel| sentinel.member.is_tanist());
         if !self.member.is_up() {
             Some("does not reply")
-        } else if let Some(lapse) = self.lapse {
-            Some(lapse.text())
+        } else if let Some(problem) = self.sync_problem {
+            Some(problem.text())
         } else if self.is_unseen {
             Some("is down or unknown for most sentinels")
         } else if is_cluster && self.config.cluster_replica_no_failover {
@@ -365,7 +365,7 @@ impl Node {
 
     /// Whether it is a replica with keys that its primary may lack. It deletes them when it connects.
     pub(crate) fn has_other_keys(&self) -> bool {
-        self.lapse == Some(Lapse::Foreign) && self.info().is_some_and(|info| info.keys() > 0)
+        self.sync_problem == Some(SyncProblem::Foreign) && self.info().is_some_and(|info| info.keys() > 0)
     }
 
     /// Whether its log has the members of quorum commit. A replica may show the directive without that.

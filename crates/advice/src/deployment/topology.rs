@@ -8,7 +8,9 @@ use tanist_config::{IncludeReader, Loaded, ServerConfig};
 use tanist_topology::hosts::canonical;
 use tanist_topology::{Endpoint, Kind, Topology, majority};
 
-use super::{Deployment, Lapse, Member, MemberFile, Node, Program, Sentinel, is_loopback, listens_widely};
+use super::{
+    Deployment, Member, MemberFile, Node, Program, Sentinel, SyncProblem, is_loopback, listens_widely,
+};
 
 impl Deployment {
     /// Returns the deployment that containers make of a topology.
@@ -67,9 +69,9 @@ impl Deployment {
                 is_primary: index == shard,
                 has_own_disk: true,
                 // A topology sets the addresses and the roles itself.
-                lapse: (index != shard
+                sync_problem: (index != shard
                     && (!listens_widely(&config) && !is_loopback(&at.host) || config.replicaof.is_some()))
-                .then_some(Lapse::Barred),
+                .then_some(SyncProblem::CannotConnect),
                 is_unseen: is_loopback(&config.replica_announce_ip) && !is_loopback(&at.host),
                 config,
                 ..Node::default()

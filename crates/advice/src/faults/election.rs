@@ -266,7 +266,7 @@ impl<'a> Scene<'_, 'a> {
             return Err("the sentinels cannot log in to the nodes".to_owned());
         }
         let is_accepted = |one: &Sentinel| {
-            left().filter(|other| std::ptr::eq(one, *other) || !one.is_stranger_to(other)).count()
+            left().filter(|other| std::ptr::eq(one, *other) || !one.cannot_ask(other)).count()
         };
         if left().all(|sentinel| is_accepted(sentinel) < needed) {
             return Err("the sentinels cannot reach each other, log in, or ask for votes".to_owned());

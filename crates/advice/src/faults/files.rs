@@ -151,7 +151,7 @@ pub(crate) fn obstacle_to_replay(node: &Node) -> Option<(&'static str, &'static 
     } else if !ignores_user && node.restricts_default_user() {
         Some((
             "Redis before 8.8 and Valkey before 9.1 can skip the transactions and scripts in its append-only file that the user default may not run, and Redis 8.8 a SORT",
-            "Turn the user off or give it a password, so that it admits no strangers. Then send `ACL SETUSER default allcommands allkeys`, and save it before the next restart.",
+            "Turn the user off or give it a password, so that it admits no client without a login. Then send `ACL SETUSER default allcommands allkeys`, and save it before the next restart.",
         ))
     } else if node.member.program == Program::Redis && expires_fields {
         Some((

@@ -70,7 +70,7 @@ impl Fault {
     }
 
     /// Returns the first words of a story.
-    fn onset(self, victim: &Member) -> String {
+    fn opening(self, victim: &Member) -> String {
         let verb = if self.is_partition() { "is cut off with some clients" } else { "fails" };
         match self {
             Fault::Process => format!("{} crashes", victim.name),
@@ -109,7 +109,7 @@ fn worst<'a>(case: &Case<'a>, voters: &Voters<'a>, fault: Fault) -> Prediction {
             for primary in nodes.iter().filter(may_lead) {
                 let Effect { loss, downtime } =
                     Scene { case, voters, fault, victim, shard: index, nodes, primary }.play();
-                let story = |steps: String| format!("{}; {steps}", fault.onset(victim));
+                let story = |steps: String| format!("{}; {steps}", fault.opening(victim));
                 if is_first || loss.0 > worst.loss.0 {
                     worst.loss = (loss.0, story(loss.1));
                 }

@@ -7,7 +7,7 @@ use tanist_protocol::MAX_MEMBERS;
 use super::election::Voters;
 use super::{Effect, FAILOVER, files, start};
 use crate::case::Case;
-use crate::deployment::{LAG, Lapse, Member, Node};
+use crate::deployment::{LAG, Member, Node, SyncProblem};
 use crate::outcome::{Downtime, Fault, Loss};
 use crate::units::time;
 
@@ -173,16 +173,18 @@ impl<'a> Scene<'_, 'a> {
             .filter(|node| node.why_not_promoted(self.case.deployment).is_none())
             .map(rank)
             .min();
-        let may_win = |node: &&&Node| match node.lapse {
+        let may_win = |node: &&&Node| match node.sync_problem {
             _ if !node.member.is_up() || self.hits(&node.member) => false,
-            Some(Lapse::Outsider) => self.has_classic_sentinels(),
-            Some(Lapse::Disconnected | Lapse::Foreign) if self.has_quorum_commit() => {
+            Some(SyncProblem::Outsider) => self.has_classic_sentinels(),
+            Some(SyncProblem::Disconnected | SyncProblem::Foreign) if self.has_quorum_commit() => {
                 self.has_classic_sentinels() && !node.member.is_tanist()
             }
-            Some(Lapse::Disconnected) => best.is_none_or(|best| rank(node) < best),
+            Some(SyncProblem::Disconnected) => best.is_none_or(|best| rank(node) < best),
             // The offset of another log can be higher.
-            Some(Lapse::Foreign) => best.is_none_or(|best| rank(node) <= best),
-            Some(Lapse::Altered) => !self.has_quorum_commit() && best.is_none_or(|best| rank(node) <= best),
+            Some(SyncProblem::Foreign) => best.is_none_or(|best| rank(node) <= best),
+            Some(SyncProblem::Altered) => {
+                !self.has_quorum_commit() && best.is_none_or(|best| rank(node) <= best)
+            }
             _ => false,
         };
         if self.case.deployment.unlisted_replicas() > 0 && !self.has_quorum_commit() {
@@ -460,8 +462,11 @@ impl<'a> Scene<'_, 'a> {
         }
         let is_stale = |node: &&&Node| {
             let lacks_writes = !node.member.is_up()
-                || self.case.would_follow_stranger(node)
-                || matches!(node.lapse, Some(Lapse::Disconnected | Lapse::Foreign | Lapse::Altered));
+                || self.case.would_follow_outsider(node)
+                || matches!(
+                    node.sync_problem,
+                    Some(SyncProblem::Disconnected | SyncProblem::Foreign | SyncProblem::Altered)
+                );
             // The members of quorum commit elect none of their own with old data, but any sentinel promotes a node that does
             // not know of them.
             let may_win = match self.has_quorum_commit() {
@@ -487,7 +492,7 @@ impl<'a> Scene<'_, 'a> {
         }
         let has_votes = self.has_quorum_commit()
             && running()
-                .filter(|node| node.syncs_each_write() && node.lapse != Some(Lapse::Outsider))
+                .filter(|node| node.syncs_each_write() && node.sync_problem != Some(SyncProblem::Outsider))
                 .count()
                 > members / 2;
         let downtime = if self.lacks_electors() {

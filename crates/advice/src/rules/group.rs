@@ -7,7 +7,7 @@ use super::Severity::{Critical, Note, Warning};
 use super::sentinels::is_hidden;
 use super::{Effect, Fix, Found, Rule, Source, election, quoted};
 use crate::case::Case;
-use crate::deployment::{Lapse, Node, NodeState, WriteRefusal};
+use crate::deployment::{Node, NodeState, SyncProblem, WriteRefusal};
 use crate::units::{Bytes, counted};
 
 pub(super) const RULES: &[Rule] = &[
@@ -43,7 +43,7 @@ fn node_down(case: &Case<'_>, found: &mut Found) {
         .deployment
         .nodes
         .iter()
-        .filter(|node| node.lapse != Some(Lapse::Primary) && !is_hidden(case, node))
+        .filter(|node| node.sync_problem != Some(SyncProblem::Primary) && !is_hidden(case, node))
     {
         if let Some((objection, primary)) = node.info().and_then(|info| info.objection.zip(info.primary())) {
             let evidence = format!("it keeps its data, because its primary {primary} {}", objection.cause());
@@ -54,14 +54,16 @@ fn node_down(case: &Case<'_>, found: &mut Found) {
                 .guards_data = true;
             continue;
         }
-        let lapse = node.lapse.map(|lapse| format!("it {}", lapse.text()));
+        let problem = node.sync_problem.map(|problem| format!("it {}", problem.text()));
         // A replica that serves only reads may be meant not to count.
-        let is_intended = matches!(node.lapse, Some(Lapse::Chained | Lapse::Outsider | Lapse::Altered))
-            && node.config.replica_priority == 0;
-        if let Some(evidence) = node.member.failure.as_ref().map(ToString::to_string).or(lapse) {
+        let is_intended = matches!(
+            node.sync_problem,
+            Some(SyncProblem::Chained | SyncProblem::Outsider | SyncProblem::Altered)
+        ) && node.config.replica_priority == 0;
+        if let Some(evidence) = node.member.failure.as_ref().map(ToString::to_string).or(problem) {
             let may_be_only_copy = node.is_primary
                 || node.has_other_keys()
-                || node.lapse == Some(Lapse::Fuller)
+                || node.sync_problem == Some(SyncProblem::Fuller)
                 || is_down_beside_empty_primary(case, node);
             let severity = if may_be_only_copy { Critical } else { Warning.only_if(!is_intended) };
             found.at(&node.member, severity, evidence, return_of(case, node)).guards_data = may_be_only_copy;
@@ -93,19 +95,19 @@ fn return_of(case: &Case<'_>, node: &Node) -> Fix {
         };
         replica.is_in_sync() && replica.state.as_ref().is_none_or(is_recent)
     };
-    if node.lapse == Some(Lapse::Outsider) && !node.member.is_tanist() {
+    if node.sync_problem == Some(SyncProblem::Outsider) && !node.member.is_tanist() {
         Fix::text(
             "Give it `replica-priority 0`, also in its file, so that it is never promoted, or replace it by a Tanist node.",
         )
-    } else if node.lapse == Some(Lapse::Altered) {
+    } else if node.sync_problem == Some(SyncProblem::Altered) {
         Fix::text(
             "Send it `SAVE`, because no other file has the keys that clients have written to it. When that has succeeded, stop it, move its data files away, and start it again, so that it copies its primary anew.",
         )
-    } else if node.lapse == Some(Lapse::Fuller) {
+    } else if node.sync_problem == Some(SyncProblem::Fuller) {
         Fix::text(
             "Back it up now, because its next full resync deletes those keys. Then find out whether the primary has lost them.",
         )
-    } else if node.lapse == Some(Lapse::Foreign) {
+    } else if node.sync_problem == Some(SyncProblem::Foreign) {
         Fix::text(
             "Find out why it has other data, and back that up: it deletes it when it reaches the primary. If the group needs none of it, restore its link, or send it `REPLICAOF` with the address of the primary.",
         )
@@ -142,7 +144,7 @@ fn not_one_primary(case: &Case<'_>, found: &mut Found) {
             Fix::text(fix),
         );
     }
-    for node in case.deployment.nodes.iter().filter(|node| node.lapse == Some(Lapse::Primary)) {
+    for node in case.deployment.nodes.iter().filter(|node| node.sync_problem == Some(SyncProblem::Primary)) {
         let fix = match case.deployment.is_cluster {
             true => {
                 "It may have lost its files. Back up what it has, and run `tanist status`, which names the next step."
@@ -152,7 +154,7 @@ fn not_one_primary(case: &Case<'_>, found: &mut Found) {
             }
         };
         found
-            .at(&node.member, Critical, format!("it {}", Lapse::Primary.text()), Fix::text(fix))
+            .at(&node.member, Critical, format!("it {}", SyncProblem::Primary.text()), Fix::text(fix))
             .guards_data = true;
     }
     for node in case.configured().filter(|node| node.is_primary && node.config.quorum_commit_forming) {

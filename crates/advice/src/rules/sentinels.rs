@@ -9,7 +9,7 @@ use tanist_topology::{Endpoint, majority};
 use super::Severity::{Critical, Note, Warning};
 use super::{Effect, Fix, Found, Rule, Source, quoted};
 use crate::case::Case;
-use crate::deployment::{Lapse, Listed, Member, Node, Sentinel, Watch, host_name, is_loopback};
+use crate::deployment::{Listed, Member, Node, Sentinel, SyncProblem, Watch, host_name, is_loopback};
 use crate::faults::FAILOVER;
 use crate::outcome::{Downtime, Fault};
 use crate::requirements::Input;
@@ -434,8 +434,10 @@ fn unknown_replicas(shard: &[&Node], found: &mut Found) {
     let [primary @ Node { state: Some(state), .. }, replicas @ ..] = shard else { return };
     let listed: Vec<String> = state.acknowledging_replicas().collect();
     let distinct: BTreeSet<&String> = listed.iter().filter(|name| **name != primary.member.name).collect();
-    let known =
-        replicas.iter().filter(|node| !matches!(node.lapse, Some(Lapse::Chained | Lapse::Primary))).count();
+    let known = replicas
+        .iter()
+        .filter(|node| !matches!(node.sync_problem, Some(SyncProblem::Chained | SyncProblem::Primary)))
+        .count();
     if listed.len() > known.min(distinct.len()) {
         let evidence =
             "it has a replica that announces the address of another node, or is outside of its cluster";

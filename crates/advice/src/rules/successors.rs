@@ -9,7 +9,7 @@ use tanist_protocol::{DiskCondition, NodeStatus};
 use super::Severity::{Critical, Note, Warning};
 use super::{Effect, Fix, Found, Rule, Severity, Source};
 use crate::case::Case;
-use crate::deployment::{Lapse, Node};
+use crate::deployment::{Node, SyncProblem};
 use crate::outcome::Fault;
 use crate::requirements::Usage;
 use crate::units::counted;
@@ -64,7 +64,7 @@ pub(super) const RULES: &[Rule] = &[
 
 /// Returns a fix that could connect one of these nodes to its primary, unless that would delete data which only it has.
 pub(super) fn unless_foreign(nodes: &[&Node], fix: Fix) -> Fix {
-    match nodes.iter().any(|node| node.lapse == Some(Lapse::Foreign)) {
+    match nodes.iter().any(|node| node.sync_problem == Some(SyncProblem::Foreign)) {
         true => Fix::text(
             "A replica has other data than its primary, and deletes it when it connects. Resolve `node-down` first.",
         ),

@@ -38,7 +38,7 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
             *name != "replicaof"
                 || declares_primary
                 || case.would_follow_again(node)
-                || case.would_follow_stranger(node)
+                || case.would_follow_outsider(node)
         }) {
             let severity = if name == "replicaof" { Critical } else { Warning };
             let fix = Fix::text(
@@ -121,7 +121,7 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
         if case.would_follow_again(node) && file.config.replicaof.is_some() {
             found.at(&node.member, Critical, "it is the primary, but its file has replicaof", Fix::Remedy);
         }
-        if case.would_follow_stranger(node) && !node.would_revert("replicaof") {
+        if case.would_follow_outsider(node) && !node.would_revert("replicaof") {
             found.at(
                 &node.member,
                 Critical,

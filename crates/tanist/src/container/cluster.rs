@@ -14,7 +14,7 @@ use tanist_text::lossless;
 use tanist_topology::{Configuration, Endpoint, SYNC_ALWAYS};
 
 use super::passwords::{renew, with_current_passwords};
-use super::steward::Obstacle;
+use super::reconciler::Obstacle;
 
 /// Pause after an attempt that has failed, and after one that has found nothing to do.
 const RETRY: Duration = Duration::from_millis(500);

@@ -16,7 +16,7 @@ use tanist_topology::Kind;
 /// The variable with the `maxmemory` of a node that has none of its own; 0 if the container has no limit.
 const VARIABLE: &str = "TANIST_MAXMEMORY_DEFAULT";
 /// A file in `dir` that shows that the node takes the variable.
-const MARK: &str = "maxmemory-default";
+const FLAG_FILE: &str = "maxmemory-default";
 /// Time for all nodes to reply, including name lookups.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -28,8 +28,8 @@ pub(super) fn default(group: &Group, config: &ServerConfig, has_run: bool) -> Op
 }
 
 fn choose(value: String, config: &ServerConfig, is_unlimited: impl FnOnce() -> bool) -> Option<String> {
-    let mark = lossless::path(&config.dir).join(MARK);
-    if !mark.exists() {
+    let flag_file = lossless::path(&config.dir).join(FLAG_FILE);
+    if !flag_file.exists() {
         // A memory limit that is added later is a deliberate change.
         if value != "0" && is_unlimited() {
             print_stderr(format_args!(
@@ -40,7 +40,7 @@ fn choose(value: String, config: &ServerConfig, is_unlimited: impl FnOnce() -> b
             return None;
         }
         // The node reports a directory that it cannot write.
-        let _ = durable::write(&mark, b"");
+        let _ = durable::write(&flag_file, b"");
     }
     Some(value).filter(|value| value != "0")
 }

@@ -2,7 +2,7 @@
 //!
 //! The arguments are those of the images of Redis and Valkey: options or a `.conf` file start a data node, everything
 //! else is a program and its arguments. If a file or environment variables describe a group (see [`Group`]), nodes and
-//! sentinels join it: `start` has their options, and `steward` does later what an operator would. `cluster` does both for the
+//! sentinels join it: `start` has their options, and `reconciler` does later what an operator would. `cluster` does both for the
 //! nodes of a cluster. `memory`, `passwords` and `shutdown` adapt a member to an orchestrator such as Kubernetes, and `backup`
 //! adapts a backup.
 
@@ -11,9 +11,9 @@ mod cluster;
 mod former_data;
 mod memory;
 mod passwords;
+mod reconciler;
 mod shutdown;
 mod start;
-mod steward;
 
 use std::ffi::OsString;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -54,7 +54,7 @@ fn run(args: &[OsString]) -> Result<ExitCode> {
             let mut args = texts(args);
             let group = group()?;
             start::require_same_kind(&group, &args[1..])?;
-            start::require_steward_access(&group, &args[1..])?;
+            start::require_reconciler_access(&group, &args[1..])?;
             let (options, companions) = start::server(&group, &args[1..]);
             args.extend(options);
             let args = args.iter().map(|a| OsString::from_vec(lossless::bytes(a).into())).collect();

@@ -15,7 +15,7 @@ use tanist_client::{Account, Client, Login};
 use tanist_runtime::durable;
 use tanist_topology::{Endpoint, Kind};
 
-use super::steward::Obstacle;
+use super::reconciler::Obstacle;
 
 /// The variable with the path of a second password. The file may be missing or empty.
 const EXTRA: &str = "TANIST_EXTRA_PASSWORD_FILE";
@@ -56,13 +56,13 @@ pub(super) fn renew(account: &mut Account, old: &Option<String>, new: &Option<St
 }
 
 /// Returns the file that shows that a [`Follower`] has changed the passwords in this configuration of a sentinel.
-fn mark_of(config: &Path) -> PathBuf {
+fn flag_file_of(config: &Path) -> PathBuf {
     config.with_extension("passwords-changed")
 }
 
 /// Removes the passwords that the last process has added to the configuration of a sentinel.
 pub(super) fn forget_added(config: &Path) -> Result<()> {
-    if !mark_of(config).exists() {
+    if !flag_file_of(config).exists() {
         return Ok(());
     }
     let text = durable::read_text(config)?;
@@ -71,7 +71,7 @@ pub(super) fn forget_added(config: &Path) -> Result<()> {
     let lines: Vec<&[u8]> =
         text.split_inclusive(|byte| *byte == b'\n').filter(|line| !is_added(line)).collect();
     durable::write_secret(config, &lines.concat())?;
-    Ok(std::fs::remove_file(mark_of(config))?)
+    Ok(std::fs::remove_file(flag_file_of(config))?)
 }
 
 /// The password with which this member logs in to the members of one kind.
@@ -92,8 +92,8 @@ pub(super) struct Follower {
     files: Vec<PathBuf>,
     accepted: Vec<String>,
     sent: Vec<Sent>,
-    /// See [`mark_of`]; `None` for a node, whose configuration is not rewritten by these commands.
-    mark: Option<PathBuf>,
+    /// See [`flag_file_of`]; `None` for a node, whose configuration is not rewritten by these commands.
+    flag_file: Option<PathBuf>,
 }
 
 impl Follower {
@@ -115,7 +115,7 @@ impl Follower {
                 .flatten()
                 .filter_map(sent)
                 .collect(),
-            mark: config.and_then(|config| std::path::absolute(mark_of(config)).ok()),
+            flag_file: config.and_then(|config| std::path::absolute(flag_file_of(config)).ok()),
         })
     }
 
@@ -140,7 +140,7 @@ impl Follower {
 
     /// Connects to this member in order to change it.
     fn connect(&self) -> Result<Client> {
-        self.mark.iter().try_for_each(|mark| durable::write(mark, b""))?;
+        self.flag_file.iter().try_for_each(|flag_file| durable::write(flag_file, b""))?;
         match self.kind {
             Kind::Node => Ok(local_node::find(self.port, &self.account)?.1),
             Kind::Sentinel => self.account.reach(&Endpoint::new("127.0.0.1", self.port)),
@@ -222,7 +222,7 @@ mod tests {
         for (is_marked, left) in [(false, text), (true, "user other on\nport 1\n"), (false, text)] {
             std::fs::write(&config, text).unwrap();
             if is_marked {
-                std::fs::write(mark_of(&config), "").unwrap();
+                std::fs::write(flag_file_of(&config), "").unwrap();
             }
             forget_added(&config).unwrap();
             assert_eq!(std::fs::read_to_string(&config).unwrap(), left);

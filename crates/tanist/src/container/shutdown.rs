@@ -12,7 +12,7 @@ use tanist_runtime::signals::{extend_drain, is_draining};
 use tanist_topology::Kind;
 
 use super::passwords::with_current_passwords;
-use super::steward::Obstacle;
+use super::reconciler::Obstacle;
 
 const INTERVAL: Duration = Duration::from_millis(100);
 

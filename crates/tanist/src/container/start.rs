@@ -16,7 +16,7 @@ use tanist_topology::{Configuration, Endpoint, Kind, SYNC_ALWAYS, majority};
 
 use super::cluster::{self, Keeper};
 use super::passwords::{self, Follower};
-use super::steward::{Quorum, Steward, node_account};
+use super::reconciler::{Quorum, Reconciler, node_account};
 use super::{former_data, memory, shutdown};
 
 /// The configuration of a sentinel that was started without one, in the working directory.
@@ -24,7 +24,7 @@ const SENTINEL_FILE: &str = "sentinel.conf";
 
 /// What runs beside a node or a sentinel.
 pub(super) enum Companion {
-    OfGroup(Steward),
+    OfGroup(Reconciler),
     OfCluster(Keeper),
     Passwords(Follower),
     /// The group, and the port of the node.
@@ -36,13 +36,13 @@ impl Companion {
     /// Starts its thread, which ends with its duties or with the process.
     pub(super) fn spawn(self) {
         let run = || match self {
-            Companion::OfGroup(steward) => steward.run(),
+            Companion::OfGroup(reconciler) => reconciler.run(),
             Companion::OfCluster(keeper) => keeper.run(),
             Companion::Passwords(follower) => follower.run(),
             Companion::NodeShutdown(group, port) => shutdown::of_node(&group, port),
             Companion::SentinelShutdown(group) => shutdown::of_sentinel(&group),
         };
-        if let Err(error) = std::thread::Builder::new().name("steward".into()).spawn(run) {
+        if let Err(error) = std::thread::Builder::new().name("reconciler".into()).spawn(run) {
             tracing::warn!(
                 "Can't start a thread that starts quorum commit, changes passwords or removes hosts: {error}"
             );
@@ -121,7 +121,8 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Vec<Compan
         if quorum.is_none() && !set.contains("quorum-commit") {
             warn_if_member(state);
         }
-        companions.extend(Steward::new(group, this, &own.config.requirepass, quorum).map(Companion::OfGroup));
+        companions
+            .extend(Reconciler::new(group, this, &own.config.requirepass, quorum).map(Companion::OfGroup));
         companions
             .extend(group.all_nodes_file.as_ref().map(|_| Companion::NodeShutdown(group.clone(), port)));
     }
@@ -173,9 +174,9 @@ pub(super) fn require_same_kind(group: &Group, args: &[String]) -> Result<()> {
     Ok(())
 }
 
-/// Fails if quorum commit is requested and not on yet, but the steward could not send its command to the node with these
+/// Fails if quorum commit is requested and not on yet, but the reconciler could not send its command to the node with these
 /// arguments. The group would run without the guarantee.
-pub(super) fn require_steward_access(group: &Group, args: &[String]) -> Result<()> {
+pub(super) fn require_reconciler_access(group: &Group, args: &[String]) -> Result<()> {
     let Some(host) = group.host.as_ref().filter(|_| group.topology.quorum_commit) else { return Ok(()) };
     let Ok(own) = load(args) else { return Ok(()) };
     let port = node_port(group, &own);
@@ -432,7 +433,7 @@ mod tests {
         let check = |group: &Group, line: &str| {
             let args: Vec<String> =
                 format!("--dir /nonexistent {line}").split(' ').map(String::from).collect();
-            require_steward_access(group, &args).map_err(|e| e.to_string()).err().unwrap_or_default()
+            require_reconciler_access(group, &args).map_err(|e| e.to_string()).err().unwrap_or_default()
         };
         assert_eq!(check(&group, "--rename-command CONFIG x"), "", "it is not requested");
         group.topology.quorum_commit = true;

@@ -5,7 +5,7 @@ use tanist_protocol::Kinship;
 use tanist_topology::Endpoint;
 
 use super::{Hosts, Origin, Plan, primary};
-use crate::changes::{Veto, require, veto};
+use crate::changes::{Rejection, reject, require};
 use crate::deployment::NodeState;
 
 /// What the node must discard before it follows the primary.
@@ -22,7 +22,12 @@ pub enum Past {
 impl Past {
     /// Fails if the node cannot take its role in the plan. `is_followed_up` is whether it follows a node outside the group that
     /// accepts connections.
-    pub fn check(plan: &Plan, hosts: &Hosts, may_discard: bool, is_followed_up: bool) -> Result<Past, Veto> {
+    pub fn check(
+        plan: &Plan,
+        hosts: &Hosts,
+        may_discard: bool,
+        is_followed_up: bool,
+    ) -> Result<Past, Rejection> {
         let own = &hosts.own;
         if !may_discard {
             require_no_unused_file(own)?;
@@ -45,7 +50,7 @@ impl Past {
     }
 
     /// Fails if the node has data that is not the group's and may not be discarded.
-    fn of(own: &NodeState, plan: &Plan, hosts: &Hosts, may_discard: bool) -> Result<Past, Veto> {
+    fn of(own: &NodeState, plan: &Plan, hosts: &Hosts, may_discard: bool) -> Result<Past, Rejection> {
         let (follows, detached_from, has_data) = (own.follows(), own.detached_from(), own.has_data());
         let primary = hosts.node(&plan.primary);
         let is_awaited = plan.origin == Origin::Awaited;
@@ -76,7 +81,7 @@ impl Past {
                 return Ok(Past::Nothing);
             }
             if !may_discard {
-                veto!(
+                reject!(
                     "the node on this host has data that it has not received from the present primary {}. If that node has \
                      begun a new group after a reinstallation, this may be the last copy: make a backup of it. Use \
                      --discard-data if it is not needed",
@@ -96,7 +101,7 @@ impl Past {
             } else {
                 ""
             };
-            veto!(
+            reject!(
                 "the node on this host has data, which it would replace with that of the group.{hint} If the other hosts have \
                  lost theirs, this is the last copy: make a backup of it. Use --discard-data if it is not needed"
             );
@@ -104,7 +109,7 @@ impl Past {
         let must_flush =
             has_data && is_awaited && follows.is_none() && detached_from.is_none() && !own.has_replicas();
         if must_flush && own.info.is_idle() {
-            veto!(
+            reject!(
                 "the node on this host has no role, so it can only discard its data by copying a primary. Run this command on \
                  the host of {} first",
                 plan.primary
@@ -122,10 +127,10 @@ impl Past {
 
 /// Fails if the node has taken part in an election that the chosen primary has missed. The sentinels that name that
 /// primary are outdated then. An empty node counts too, because its last writes may have deleted the keys.
-fn require_no_later_election(own: &NodeState, plan: &Plan, hosts: &Hosts) -> Result<(), Veto> {
+fn require_no_later_election(own: &NodeState, plan: &Plan, hosts: &Hosts) -> Result<(), Rejection> {
     let is_outdated = |primary: &NodeState| own.promised() > primary.promised() && own.is_related_to(primary);
     if !own.info.is_linked() && hosts.node(&plan.primary).is_some_and(is_outdated) {
-        veto!(
+        reject!(
             "the node on this host has taken part in a later election than {}, so it may have writes that the other one lacks. \
              If this host is a member, start the service tanist-sentinel here, and wait until the group has a primary. Use \
              --discard-data only if it has run with a copy of the group's data, as in a trial",
@@ -137,20 +142,20 @@ fn require_no_later_election(own: &NodeState, plan: &Plan, hosts: &Hosts) -> Res
 
 /// Fails if the node is empty only because it has not loaded its append-only file. The group's `appendonly yes` would
 /// replace that file.
-fn require_no_unused_file(own: &NodeState) -> Result<(), Veto> {
+fn require_no_unused_file(own: &NodeState) -> Result<(), Rejection> {
     if !own.info.has_unused_aof || own.info.is_linked() || own.has_replicas() {
         return Ok(());
     }
     let remedy = "To load it, add `appendonly yes` to the configuration file and restart the node";
     if !own.has_data() {
-        veto!(
+        reject!(
             "the node on this host is empty, but its dir has an append-only file that it has not loaded. {remedy}. Use \
              --discard-data if it is not needed"
         );
     }
     // With a password, it has joined before, and may have turned the file off since.
     if own.is_open {
-        veto!(
+        reject!(
             "the node on this host has loaded its snapshot, but not the append-only file in its dir, which may have newer \
              data. {remedy}. If it is outdated, move it away and restart the node"
         );
@@ -164,7 +169,7 @@ fn require_no_other_group(
     plan: &Plan,
     hosts: &Hosts,
     is_followed_up: bool,
-) -> Result<(), Veto> {
+) -> Result<(), Rejection> {
     // The sentinel of this host belongs to another group. The logs do not show that if one group has begun with a copy of the
     // other's data.
     let names_another =
@@ -178,7 +183,7 @@ fn require_no_other_group(
         return Ok(());
     }
     if own.follows().is_none() && !own.has_replicas() && own.connected_sentinels > 1 && has_other_peers {
-        veto!(
+        reject!(
             "sentinels of another group than that of {} monitor the node on this host, and would promote it again. Stop them, \
              or remove that group from them",
             plan.primary
@@ -193,14 +198,14 @@ fn require_no_other_group(
         hosts.is_same(&at, &plan.this) || at.port == plan.this.port && (hosts.is_local)(&at.host)
     };
     match &own.follows() {
-        Some(at) if !plan.is_in_group(at, hosts) && is_live => veto!(
+        Some(at) if !plan.is_in_group(at, hosts) && is_live => reject!(
             "the node on this host is a replica of {at}, which runs and is not in the group of {}. {remedy}. If no \
              sentinel monitors {at}, send `TANIST RESTORE FROM {} 0` to the node \
              instead, which detaches it",
             plan.primary,
             at.host
         ),
-        None if own.has_replicas() && (own.connected_sentinels > 0 || monitored.any(is_this)) => veto!(
+        None if own.has_replicas() && (own.connected_sentinels > 0 || monitored.any(is_this)) => reject!(
             "the node on this host is the primary of another group than that of {}, and its replicas would lose their \
              data. {remedy}",
             plan.primary

@@ -9,7 +9,7 @@ use tanist_topology::{DEFAULT_NAME, Endpoint};
 
 use super::Hosts;
 use crate::Invocation;
-use crate::changes::{Veto, veto};
+use crate::changes::{Rejection, reject};
 use crate::deployment::{NodeState, SentinelState};
 
 /// The group after the command.
@@ -53,12 +53,12 @@ pub enum Halt {
     /// It depends on a node that is not listed. The caller adds that to [`Hosts::further`], and tries again.
     Unasked(Endpoint),
     /// The host must not join.
-    Veto(Veto),
+    Rejection(Rejection),
 }
 
-impl From<Veto> for Halt {
-    fn from(veto: Veto) -> Halt {
-        Halt::Veto(veto)
+impl From<Rejection> for Halt {
+    fn from(rejection: Rejection) -> Halt {
+        Halt::Rejection(rejection)
     }
 }
 
@@ -82,10 +82,10 @@ impl Plan {
             hosts.views(&name).any(|other| hosts.has_primary(&other.group, at))
         };
         // The other sentinels have a group of this name, but with another primary and without the sentinel of this host.
-        let is_stranger = !is_known
+        let is_of_other_group = !is_known
             && hosts.views(&name).any(|other| other.group.other_sentinels > 0)
             && own_view.as_ref().is_some_and(|own| !others_name(hosts, &own.primary.address));
-        views.retain(|view| !is_stranger || Some(view) != own_view.as_ref());
+        views.retain(|view| !is_of_other_group || Some(view) != own_view.as_ref());
         let mut mistyped = unconfirmed_primaries(hosts, &nodes(hosts), &views);
         mistyped.retain(|at| !hosts.is_listed(at) && !hosts.is_this(at));
         mistyped.iter().try_for_each(|at| hosts.include(at))?;
@@ -140,7 +140,7 @@ impl Plan {
         } else {
             hosts.include(&primary)?;
             if is_named && hosts.node(&primary).is_some_and(|node| hosts.follows(node, this)) {
-                veto!(
+                reject!(
                     "a sentinel names {primary} as the primary of {name}, but that node is a replica of this host's. Try again \
                      when the sentinels agree"
                 );
@@ -159,7 +159,7 @@ impl Plan {
         if let Some(at) =
             hosts.node(&primary).and_then(|node| mistyped.iter().find(|at| hosts.follows(node, at)))
         {
-            veto!(
+            reject!(
                 "{primary} waits for the primary {at}, which is not in the list. Run this command on that node's host first"
             );
         }
@@ -170,7 +170,7 @@ impl Plan {
             // On the host of a primary of Redis or Valkey, the command would require to stop that.
             let or_there =
                 if open.info.log.starts.is_empty() { "" } else { ", or run this command on that host" };
-            veto!(
+            reject!(
                 "the primary {primary} has no password, and its clients could not use a node that has one. Set requirepass and \
                  masterauth on all nodes and auth-pass on the sentinels first{or_there}"
             );
@@ -183,7 +183,7 @@ impl Plan {
         let plan = Plan {
             replaces_own_group: own_view.is_some_and(|view| {
                 names_another(&view)
-                    && (is_stranger || view.is_lone() || !is_known && others_name(hosts, &primary))
+                    && (is_of_other_group || view.is_lone() || !is_known && others_name(hosts, &primary))
             }),
             neighbours: listed.iter().filter(|at| *at != this).cloned().collect(),
             name,
@@ -266,7 +266,7 @@ fn require_one_group(
     hosts: &Hosts,
     nodes: &[(Endpoint, NodeState)],
     views: &[Monitored],
-) -> Result<(), Veto> {
+) -> Result<(), Rejection> {
     let named: Vec<Endpoint> =
         views.iter().filter(|view| !view.is_lone()).map(|view| view.primary.address.clone()).collect();
     let mut primaries = nodes.iter().filter(|(at, state)| {
@@ -277,7 +277,7 @@ fn require_one_group(
     let Some((first, one)) = primaries.next() else { return Ok(()) };
     let is_related = |other: &NodeState| one.shares_log_with(other) || other.shares_log_with(one);
     match primaries.find(|(_, other)| !is_related(other)) {
-        Some((second, _)) => veto!(
+        Some((second, _)) => reject!(
             "{first} and {second} are the primaries of two running groups. List only the hosts of the group that you want to \
              keep, and the one that joins it"
         ),
@@ -286,18 +286,18 @@ fn require_one_group(
 }
 
 /// Fails if a member may run although it has not replied. It may have the group's primary or its data.
-fn require_replies(hosts: &Hosts) -> Result<(), Veto> {
+fn require_replies(hosts: &Hosts) -> Result<(), Rejection> {
     let Some((member, why)) = hosts.silent().next() else { return Ok(()) };
-    veto!(
+    reject!(
         "{member} {why}, so it may belong to a running group, which would get a second primary. Check the address, the firewall \
          and that host, and try again. Only if the group is new and that host does not exist yet, leave it out; it can join later"
     )
 }
 
 /// Fails if a sentinel lists more replicas than reply. They are stopped, and would copy the new node on `host`.
-fn require_known_replicas(name: &str, host: &str, known: usize, replying: usize) -> Result<(), Veto> {
+fn require_known_replicas(name: &str, host: &str, known: usize, replying: usize) -> Result<(), Rejection> {
     if known > replying {
-        veto!(
+        reject!(
             "{host} had the primary of {name}, and replicas that may have its data do not reply. They would replace that \
              data with that of the new node there. Start them, wait for the failover, and try again. If they are gone for \
              good, send `SENTINEL RESET {name}` to each sentinel first"
@@ -314,11 +314,11 @@ fn require_kept_files(
     (address, state): &(Endpoint, NodeState),
     nodes: &[(Endpoint, NodeState)],
     known: usize,
-) -> Result<(), Veto> {
+) -> Result<(), Rejection> {
     let others = nodes.iter().filter(|(at, _)| at != address);
     let mut with_data = others.clone().filter(|(_, other)| other.has_data() && hosts.follows(other, address));
     match with_data.clone().find(|(_, replica)| !state.info.log.contains(&replica.info.log)) {
-        Some((replica, _)) if known > 0 => veto!(
+        Some((replica, _)) if known > 0 => reject!(
             "the primary {address} has lost its files, and lacks writes that {replica} has. Wait for the failover, and try again"
         ),
         // It has the files of the former primary, as after replacing Redis.
@@ -333,7 +333,7 @@ fn name(
     given: Option<&str>,
     nodes: &[(Endpoint, NodeState)],
     groups: &[Monitored],
-) -> Result<String, Veto> {
+) -> Result<String, Rejection> {
     let ours: Vec<Endpoint> =
         hosts.listed.iter().cloned().chain(nodes.iter().filter_map(|(_, node)| node.follows())).collect();
     let is_ours = |group: &&Monitored| ours.iter().any(|node| hosts.has_primary(group, node));
@@ -347,7 +347,7 @@ fn name(
     let list = |names: &BTreeSet<&str>| Vec::from_iter(names.iter().copied()).join(", ");
     let name = match (given, running.first()) {
         (Some(given), Some(_)) if !running.contains(given) => {
-            veto!(
+            reject!(
                 "these hosts already form the group {}, not {given}. Leave out --name to join it",
                 list(&running)
             )
@@ -358,7 +358,7 @@ fn name(
         (None, None) if all.is_empty() || all.contains(DEFAULT_NAME) && !groups.iter().any(is_beside) => {
             DEFAULT_NAME
         }
-        (None, _) => veto!(
+        (None, _) => reject!(
             "the sentinels of these hosts monitor {}; choose the group, or a new one, with --name",
             list(&all)
         ),
@@ -367,7 +367,7 @@ fn name(
 }
 
 /// Returns the primary if no sentinel names one: the node that has replicas, else the one with data, else the first one.
-fn primary_without_sentinels(hosts: &Hosts, nodes: &[(Endpoint, NodeState)]) -> Result<Endpoint, Veto> {
+fn primary_without_sentinels(hosts: &Hosts, nodes: &[(Endpoint, NodeState)]) -> Result<Endpoint, Rejection> {
     let listed = &hosts.listed;
     let state_of =
         |address: &Endpoint| nodes.iter().find(|(at, _)| hosts.is_same(at, address)).map(|(_, state)| state);
@@ -385,7 +385,7 @@ fn primary_without_sentinels(hosts: &Hosts, nodes: &[(Endpoint, NodeState)]) -> 
     }
     let Some(first) = found.first() else { return Ok(listed[0].clone()) };
     if let Some(second) = found.iter().find(|other| !hosts.is_same(first, other)) {
-        veto!(
+        reject!(
             "{first} and {second} are both primaries. Make one a replica of the other with REPLICAOF, or leave it out"
         );
     }
@@ -399,28 +399,28 @@ fn require_fit_primary(
     own: &NodeState,
     nodes: &[(Endpoint, NodeState)],
     access: Option<&Invocation>,
-) -> Result<(), Veto> {
+) -> Result<(), Rejection> {
     let ahead = nodes.iter().filter(|(_, state)| state.has_data() && !own.info.log.contains(&state.info.log));
     let ahead = ahead.max_by_key(|(_, state)| (state.info.log.end.offset, state.follows().is_none()));
     let refusing =
         nodes.iter().find(|(_, state)| state.has_data() && state.objection() == Some(Objection::Foreign));
     if let Some((replica, _)) = refusing.filter(|_| own.has_replicas() && own.follows().is_none()) {
-        veto!(
+        reject!(
             "the node on this host has begun a new group, and {replica} has the data of an earlier one. To keep that data, stop \
              the nodes and sentinels of the new group now"
         );
     }
     match (&own.follows(), ahead) {
-        (Some(primary), _) => veto!(
+        (Some(primary), _) => reject!(
             "this host should have the primary of {name}, but its node is a replica of {primary}. If a failover is running, try \
              again afterwards"
         ),
-        (None, Some((other, state))) if !own.has_replicas() && state.follows().is_none() => veto!(
+        (None, Some((other, state))) if !own.has_replicas() && state.follows().is_none() => reject!(
             "this host would have the primary of {name}, but {other} is a primary with writes that the node here may lack. \
              Their logs do not show which data is newer, so compare it, and back up both. Make the other nodes replicas of \
              the one to keep, let the sentinels monitor it if there are any, and list its host first; then try again"
         ),
-        (None, Some((replica, _))) if !own.has_replicas() => veto!(
+        (None, Some((replica, _))) if !own.has_replicas() => reject!(
             "this host is still the primary of {name}, but its node lacks writes that {replica} has and would lose. \
              {}; then try again",
             match access {

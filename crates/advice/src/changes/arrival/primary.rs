@@ -1,18 +1,18 @@
 //! Decides whether the node of this host can be the primary. Quorum commit binds a node to the members in its files, and only a
 //! restore releases it. That may discard writes, so `join` leaves it to the operator.
 
-use crate::changes::{Veto, veto};
+use crate::changes::{Rejection, reject};
 use crate::deployment::NodeState;
 
 /// Fails if the node would refuse to become the primary, or would wait for an election in which it has no part.
-pub(super) fn require_able(own: &NodeState) -> Result<(), Veto> {
+pub(super) fn require_able(own: &NodeState) -> Result<(), Rejection> {
     let Some(status) = &own.status else { return Ok(()) };
     let members = status.members.as_deref();
     let is_alone = members.is_some_and(|members| members == [status.node_id]);
-    let is_stranger = members.is_some_and(|members| !members.contains(&status.node_id));
+    let is_no_member = members.is_some_and(|members| !members.contains(&status.node_id));
     let cause = if own.info.is_idle() && status.readiness.is_loading() {
-        veto!("the node on this host is still loading its data. Try again afterwards");
-    } else if own.info.is_idle() && is_stranger {
+        reject!("the node on this host is still loading its data. Try again afterwards");
+    } else if own.info.is_idle() && is_no_member {
         "it has the files of a group with quorum commit that it is no member of, such as a backup"
     } else if own.detached_from().is_some() && status.quorum_commit && !is_alone {
         "it has left a group with quorum commit"
@@ -21,7 +21,7 @@ pub(super) fn require_able(own: &NodeState) -> Result<(), Veto> {
     } else {
         return Ok(());
     };
-    veto!(
+    reject!(
         "the node on this host cannot become the primary, because {cause}. To begin a new group with its data, send it \
          `TANIST RESTORE`, or stop it, run `tanist restore --config FILE` and start it; then repeat this command. Do not do \
          that if these hosts already have a group, whose data would be replaced: wait until another host has the primary"

@@ -116,7 +116,7 @@ impl Hosts {
         match Plan::new(self.clone(), None, invocation) {
             Ok((plan, _)) => Ok(plan),
             Err(Halt::Unasked(at)) => Err(format!("asks {at}")),
-            Err(Halt::Veto(veto)) => Err(veto.to_string()),
+            Err(Halt::Rejection(rejection)) => Err(rejection.to_string()),
         }
     }
 }

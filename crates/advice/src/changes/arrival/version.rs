@@ -4,14 +4,14 @@ use tanist_observation::Process;
 use tanist_topology::Endpoint;
 
 use super::{Hosts, Plan};
-use crate::changes::{Veto, require};
+use crate::changes::{Rejection, require};
 
 /// The first version of Redis whose snapshots `rdb-version-check strict` refuses. Valkey reports 7.2, and sends a replica what it can read.
 const UNREADABLE_REDIS: (u32, u32) = (8, 9);
 
 /// Fails if the node would have to copy such a server. Returns a warning for each one that may become the primary later.
 /// `check` is its `rdb-version-check`.
-pub fn require_readable(plan: &Plan, hosts: &Hosts, check: &str) -> Result<Vec<String>, Veto> {
+pub fn require_readable(plan: &Plan, hosts: &Hosts, check: &str) -> Result<Vec<String>, Rejection> {
     let source = hosts.model(plan).filter(|_| plan.follows()).map(|(at, _)| at);
     let mut warnings = Vec::new();
     for (at, other) in hosts.nodes.iter().filter(|_| check != "relaxed") {
@@ -27,7 +27,7 @@ pub fn require_readable(plan: &Plan, hosts: &Hosts, check: &str) -> Result<Vec<S
 }
 
 /// Fails if a node or sentinel of another host is Redis or Valkey, which cannot take part in quorum commit.
-pub fn require_tanist(address: &Endpoint, process: &Process) -> Result<(), Veto> {
+pub fn require_tanist(address: &Endpoint, process: &Process) -> Result<(), Rejection> {
     require!(
         process.is_tanist(),
         "{address} is Redis or Valkey. Add --quorum-commit when all nodes and sentinels are Tanist's"

@@ -166,7 +166,7 @@ fn status(group: &Group, i: usize, field: &str) -> String {
 }
 
 /// Three members, and a node of another deployment with a longer log.
-fn beside_stranger(name: &str) -> Group {
+fn beside_other_group(name: &str) -> Group {
     let mut group = Group::new(name, 3, QUORUM);
     group.set(&[0, 1, 2], "k", "committed");
     group.configure(NEW_HOST, &format!("{}quorum-commit no", group.directives));
@@ -177,7 +177,7 @@ fn beside_stranger(name: &str) -> Group {
 
 #[test]
 fn member_does_not_copy_another_group_that_its_configuration_names() {
-    let mut group = beside_stranger("configured");
+    let mut group = beside_other_group("configured");
     group.stop(2);
     group.configure(2, &format!("{}replicaof 127.0.0.1 {}", group.directives, group.port(NEW_HOST)));
     group.start(2);
@@ -187,7 +187,7 @@ fn member_does_not_copy_another_group_that_its_configuration_names() {
 
 #[test]
 fn member_with_the_files_of_another_group_is_a_new_node() {
-    let mut group = beside_stranger("mixed-up");
+    let mut group = beside_other_group("mixed-up");
     let before = status(&group, 2, "node-id");
     [2, NEW_HOST].into_iter().for_each(|i| group.stop(i));
     fs::remove_dir_all(group.file(2, "appendonlydir")).unwrap();

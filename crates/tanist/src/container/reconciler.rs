@@ -32,7 +32,7 @@ pub(super) enum Quorum {
 }
 
 /// The duties of one node.
-pub(super) struct Steward {
+pub(super) struct Reconciler {
     group: Group,
     this: Endpoint,
     node_account: Account,
@@ -50,18 +50,18 @@ pub(super) fn node_account(group: &Group, requirepass: &str) -> Account {
     account
 }
 
-impl Steward {
+impl Reconciler {
     /// Returns `None` if there is nothing to do. `requirepass` is that of the node's own arguments or file.
     pub(super) fn new(
         group: &Group,
         this: Endpoint,
         requirepass: &str,
         quorum: Option<Quorum>,
-    ) -> Option<Steward> {
+    ) -> Option<Reconciler> {
         let node_account = node_account(group, requirepass);
         let sentinel_account = Users::default().account(Kind::Sentinel, group);
-        let steward = Steward { group: group.clone(), this, node_account, sentinel_account, quorum };
-        steward.pause().map(|_| steward)
+        let reconciler = Reconciler { group: group.clone(), this, node_account, sentinel_account, quorum };
+        reconciler.pause().map(|_| reconciler)
     }
 
     /// Returns the time until the next attempt; `None` if no duty is left.

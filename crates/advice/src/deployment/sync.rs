@@ -20,13 +20,13 @@ const MIN_MISSING: u64 = 50;
 
 /// Why a node that should be a replica does not count as a copy of its primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lapse {
+pub enum SyncProblem {
     /// It is a primary itself.
     Primary,
     /// Its link is down.
     Disconnected,
     /// Its file shows that it cannot connect to its primary.
-    Barred,
+    CannotConnect,
     /// It follows another replica.
     Chained,
     /// It follows a server that has other data, or has no link and writes that its primary lacks.
@@ -41,48 +41,54 @@ pub enum Lapse {
     Dropped,
 }
 
-impl Lapse {
+impl SyncProblem {
     /// Returns the rest of a sentence about the node.
     pub(crate) fn text(self) -> &'static str {
         match self {
-            Lapse::Primary => "is a primary too, and follows no other node",
-            Lapse::Disconnected => "has no link to its primary",
-            Lapse::Barred => {
+            SyncProblem::Primary => "is a primary too, and follows no other node",
+            SyncProblem::Disconnected => "has no link to its primary",
+            SyncProblem::CannotConnect => {
                 "cannot connect to its primary with the address, password and TLS settings of these files"
             }
-            Lapse::Chained => "follows another replica",
-            Lapse::Foreign => "follows a server with other data",
-            Lapse::Altered => "has changed its own data, or lacks keys of its primary",
-            Lapse::Fuller => "has many more keys than its primary",
-            Lapse::Outsider => "is no member of quorum commit",
-            Lapse::Dropped => "is not in sync for quorum commit",
+            SyncProblem::Chained => "follows another replica",
+            SyncProblem::Foreign => "follows a server with other data",
+            SyncProblem::Altered => "has changed its own data, or lacks keys of its primary",
+            SyncProblem::Fuller => "has many more keys than its primary",
+            SyncProblem::Outsider => "is no member of quorum commit",
+            SyncProblem::Dropped => "is not in sync for quorum commit",
         }
     }
 }
 
 impl Deployment {
-    /// Sets [`Node::lapse`] and [`Node::is_unseen`] from what the running members report.
+    /// Sets [`Node::sync_problem`] and [`Node::is_unseen`] from what the running members report.
     pub fn compare_members(&mut self) {
         let primaries: BTreeMap<usize, &Node> =
             self.nodes.iter().filter(|node| node.is_primary).map(|node| (node.shard, node)).collect();
         let replicas: BTreeSet<&str> =
             self.nodes.iter().filter(|node| !node.is_primary).map(|node| node.member.name.as_str()).collect();
-        let standing = |node: &Node| {
-            let lapse = primaries
+        let verdict = |node: &Node| {
+            let problem = primaries
                 .get(&node.shard)
                 .filter(|_| !node.is_primary)
-                .and_then(|primary| lapse(node, primary, &replicas));
+                .and_then(|primary| sync_problem(node, primary, &replicas));
             let views = self.sentinels.iter().filter_map(|sentinel| sentinel.state.as_ref());
             let usable = |state: &&super::SentinelState| {
                 state.listed.iter().any(|listed| listed.name == node.member.name && !listed.is_unusable)
             };
-            (lapse, node.config.replica_announced && 2 * views.clone().filter(usable).count() < views.count())
+            (
+                problem,
+                node.config.replica_announced && 2 * views.clone().filter(usable).count() < views.count(),
+            )
         };
-        let all: Vec<_> = self.nodes.iter().map(standing).collect();
-        self.nodes.iter_mut().zip(all).for_each(|(node, standing)| (node.lapse, node.is_unseen) = standing);
+        let all: Vec<_> = self.nodes.iter().map(verdict).collect();
+        self.nodes
+            .iter_mut()
+            .zip(all)
+            .for_each(|(node, verdict)| (node.sync_problem, node.is_unseen) = verdict);
         let dropped: Vec<bool> = self.nodes.iter().map(|node| self.was_dropped(node)).collect();
         for (node, _) in self.nodes.iter_mut().zip(dropped).filter(|(_, was_dropped)| *was_dropped) {
-            node.lapse = Some(Lapse::Disconnected);
+            node.sync_problem = Some(SyncProblem::Disconnected);
         }
     }
 
@@ -96,7 +102,7 @@ impl Deployment {
         let is_found = |node: &&Node| {
             let is_hidden =
                 !node.config.replica_announced || node.info().is_some_and(|info| info.is_unannounced);
-            is_hidden && !node.is_primary && node.lapse != Some(Lapse::Chained)
+            is_hidden && !node.is_primary && node.sync_problem != Some(SyncProblem::Chained)
         };
         most.unwrap_or(0).saturating_sub(self.nodes.iter().filter(is_found).count())
     }
@@ -105,7 +111,7 @@ impl Deployment {
     /// so it must also have too few replicas.
     fn was_dropped(&self, node: &Node) -> bool {
         let shard = || self.nodes.iter().filter(|other| other.shard == node.shard);
-        let is_linked = |node: &Node| !node.is_primary && node.state.is_some() && node.lapse.is_none();
+        let is_linked = |node: &Node| !node.is_primary && node.state.is_some() && node.sync_problem.is_none();
         let Some(primary) = shard().find(|other| other.is_primary).and_then(|primary| primary.state.as_ref())
         else {
             return false;
@@ -116,15 +122,15 @@ impl Deployment {
     }
 }
 
-fn lapse(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<Lapse> {
+fn sync_problem(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<SyncProblem> {
     let here @ NodeState { info: own, .. } = node.state.as_ref()?;
     if own.is_primary() {
-        return Some(Lapse::Primary);
+        return Some(SyncProblem::Primary);
     }
     let theirs = primary.info();
     let kinship = Kinship::between(own.identity, theirs.and_then(|theirs| theirs.identity));
     if own.objection.is_some() || kinship == Kinship::Foreign {
-        return Some(Lapse::Foreign);
+        return Some(SyncProblem::Foreign);
     }
     // The end of its history in the log of its primary, if that replies.
     let common = theirs.map(|theirs| theirs.log.end_of(&own.log.end.id));
@@ -132,25 +138,25 @@ fn lapse(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Option<Lapse
         // Redis reports offset 1 before its first sync.
         let has_log = own.keys() > 0 || own.log.end.offset > 1;
         let has_other_data = has_log && common.is_some_and(|end| end < Some(own.log.end.offset));
-        return Some(if has_other_data { Lapse::Foreign } else { Lapse::Disconnected });
+        return Some(if has_other_data { SyncProblem::Foreign } else { SyncProblem::Disconnected });
     } else if common == Some(None) {
-        return Some(Lapse::Foreign);
+        return Some(SyncProblem::Foreign);
     } else if node.follows.as_deref().is_some_and(|upstream| replicas.contains(upstream)) {
-        return Some(Lapse::Chained);
+        return Some(SyncProblem::Chained);
     }
     let there @ NodeState { info: Info { members, quorum, .. }, .. } = primary.state.as_ref()?;
     let has_diverged = own.has_own_changes || !node.member.is_tanist() && here.lacks_any_key_of(there);
     if here.has_reached(there) && here.lacks_keys_of(there) || has_diverged {
-        return Some(Lapse::Altered);
+        return Some(SyncProblem::Altered);
     } else if here.has_reached(there) && there.lacks_keys_of(here) && node.config.replica_read_only {
-        return Some(Lapse::Fuller);
+        return Some(SyncProblem::Fuller);
     }
     let id = here.status.as_ref().map(|status| status.node_id.to_string());
     let is_alone = members.len() == 2 && quorum.as_ref().is_some_and(|quorum| quorum.in_sync == 1);
     match members.iter().find(|member| Some(&member.id) == id.as_ref()) {
         _ if members.is_empty() => None,
-        None => Some(Lapse::Outsider),
-        Some(member) => (member.is_lost || is_alone).then_some(Lapse::Dropped),
+        None => Some(SyncProblem::Outsider),
+        Some(member) => (member.is_lost || is_alone).then_some(SyncProblem::Dropped),
     }
 }
 
