@@ -49,6 +49,7 @@ record! {
         current_save_seconds: u64 = "rdb_current_bgsave_time_sec",
         aof_size: u64 = "aof_current_size",
         aof_base_size: u64 = "aof_base_size",
+        aof_pending: u64 = "aof_buffer_length",
         delayed_syncs: u64 = "aof_delayed_fsync",
         pending_syncs: u64 = "aof_pending_bio_fsync",
         set_aside_files: u64 = "tanist_set_aside_files",

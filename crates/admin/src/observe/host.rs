@@ -14,6 +14,7 @@ use tanist_advice::units::Bytes;
 use tanist_aof::{Manifest, manifest_name};
 use tanist_config::{IncludeReader, Loaded, ServerConfig};
 use tanist_observation::{Info, Process as Reported};
+use tanist_protocol::DiskCondition;
 use tanist_runtime::config_dir::ConfigDir;
 use tanist_runtime::{durable, tls};
 
@@ -180,13 +181,18 @@ impl Process {
             || fs::read(dir.join(manifest_name(&config.appendfilename))).is_ok_and(|now| now != bytes)
     }
 
-    /// Whether the append-only files have much less than the node has written.
+    /// Whether the append-only files have much less than the node has written. Returns `None` if that is not known: the size
+    /// that Tanist reports includes the bytes that wait for the disk, and a disk that is full or hangs never gets them.
     fn has_shortened_files(&self, config: &ServerConfig, info: &Info) -> Option<bool> {
+        if info.has_disk_fault() || info.process.disk > Some(DiskCondition::Working) {
+            return None;
+        }
         let dir = self.path(&config.appenddirname);
         let path = dir.join(manifest_name(&config.appendfilename));
         let manifest = Manifest::parse(&fs::read(&path).ok()?).ok()?;
         let sizes = manifest.files().map(|file| Some(fs::metadata(dir.join(&file.name)).ok()?.len()));
-        let (present, written) = (sizes.sum::<Option<u64>>()?, info.aof_size?);
+        let (present, written) =
+            (sizes.sum::<Option<u64>>()?, info.aof_size?.saturating_sub(info.aof_pending.unwrap_or(0)));
         // A rewrite may have ended after the report.
         let is_settled = fs::metadata(path).ok()?.modified().ok()?.elapsed().ok()? > REPORT_AGE;
         Some(is_settled && written.saturating_sub(present) > MAX_TORN.min(written / 2))
