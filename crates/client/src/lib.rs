@@ -127,18 +127,18 @@ const TLS_ALERT: &[u8] = &[0x15, 0x03];
 /// The bytes of a connection: TCP with or without TLS, or a Unix socket.
 pub trait Stream: Read + Write + Debug + Send + Sync {
     /// Returns the socket, to set its options.
-    fn fd(&self) -> BorrowedFd<'_>;
+    fn fd(&self) -> io::Result<BorrowedFd<'_>>;
 }
 
 impl Stream for BlockingStream {
-    fn fd(&self) -> BorrowedFd<'_> {
-        self.socket().as_fd()
+    fn fd(&self) -> io::Result<BorrowedFd<'_>> {
+        Ok(self.socket().as_fd())
     }
 }
 
 impl Stream for UnixStream {
-    fn fd(&self) -> BorrowedFd<'_> {
-        self.as_fd()
+    fn fd(&self) -> io::Result<BorrowedFd<'_>> {
+        Ok(self.as_fd())
     }
 }
 
@@ -187,9 +187,13 @@ impl Client {
         Client::new(Box::new(UnixStream::connect(path)?), false, timeout)
     }
 
+    /// Uses a stream that has its own timeouts.
+    pub fn over_stream(stream: Box<dyn Stream>) -> Client {
+        Client { stream, has_tls: false, decoder: Decoder::new(), out: Vec::new(), chunk: vec![0; 64 * 1024] }
+    }
+
     fn new(stream: Box<dyn Stream>, has_tls: bool, timeout: Duration) -> io::Result<Client> {
-        let client =
-            Client { stream, has_tls, decoder: Decoder::new(), out: Vec::new(), chunk: vec![0; 64 * 1024] };
+        let client = Client { has_tls, ..Client::over_stream(stream) };
         client.set_timeout(Some(timeout))?;
         Ok(client)
     }
@@ -218,13 +222,13 @@ impl Client {
 
     /// Sets the timeout of each later read and write; `None`: no timeout.
     pub fn set_timeout(&self, timeout: Option<Duration>) -> io::Result<()> {
-        set_socket_timeout(self.stream.fd(), Timeout::Recv, timeout)?;
-        Ok(set_socket_timeout(self.stream.fd(), Timeout::Send, timeout)?)
+        set_socket_timeout(self.stream.fd()?, Timeout::Recv, timeout)?;
+        Ok(set_socket_timeout(self.stream.fd()?, Timeout::Send, timeout)?)
     }
 
     /// Returns a second handle, with which another thread can close the connection.
     pub fn handle(&self) -> io::Result<TcpStream> {
-        self.stream.fd().try_clone_to_owned().map(TcpStream::from)
+        self.stream.fd()?.try_clone_to_owned().map(TcpStream::from)
     }
 
     /// Returns the connection, for bytes that are no commands or replies.

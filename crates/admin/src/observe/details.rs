@@ -11,8 +11,6 @@ use tanist_client::{Value, fields, items, text};
 use super::host;
 use super::node::{NEEDED, NodeVisit};
 
-/// The growth of the log is measured for at least this long.
-const SAMPLE_TIME: Duration = Duration::from_millis(500);
 /// The list of more clients than this would keep the node busy for milliseconds.
 const MAX_LISTED_CLIENTS: u64 = 5000;
 /// Job queues are sought in the databases below this number.
@@ -39,8 +37,8 @@ impl NodeVisit {
     }
 
     /// Sends the commands that wait while the node has no majority.
-    pub(super) fn read_late_details(&mut self) {
-        self.read_again();
+    pub(super) fn read_late_details(&mut self, sample_time: Duration) {
+        self.read_again(sample_time);
         self.read_slow_log();
         self.find_queue();
     }
@@ -137,12 +135,12 @@ impl NodeVisit {
     }
 
     /// Reads the end of its log and the number of its keys again, if it has a replica or a primary.
-    fn read_again(&mut self) {
+    fn read_again(&mut self, sample_time: Duration) {
         let has_replicas = self.state.info.connected_replicas > 0;
         if !has_replicas && !self.state.info.is_linked() {
             return;
         }
-        sleep(SAMPLE_TIME.saturating_sub(self.read_at.elapsed()));
+        sleep(sample_time.saturating_sub(self.read_at.elapsed()));
         self.state.later = self.client.describe().ok();
         self.is_broken = self.state.later.is_none();
         if let Some(later) = self.state.later.as_ref().filter(|_| has_replicas) {

@@ -10,12 +10,13 @@ mod node;
 mod sentinel;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 use std::{io, thread};
 
 use anyhow::{Result, bail};
 use tanist_advice::Deployment;
 use tanist_advice::deployment::{Member, Node, Sentinel};
-use tanist_client::{Account, connect, resolve, sentinels};
+use tanist_client::{Account, Client, connect, resolve, sentinels};
 use tanist_observation::{Absence, Cause, Map, Process};
 use tanist_topology::{Endpoint, Kind};
 
@@ -55,6 +56,27 @@ pub struct Observer {
     pub name: Option<String>,
 }
 
+/// How an observer reaches the members. The simulator has a network of its own.
+pub trait Network: Sync {
+    /// Connects to the member at `HOST:PORT`.
+    fn connect(&self, address: &str) -> Result<Client>;
+
+    /// Returns the minimum time for which the growth of a log is measured.
+    fn sample_time(&self) -> Duration;
+}
+
+struct Tcp;
+
+impl Network for Tcp {
+    fn connect(&self, address: &str) -> Result<Client> {
+        connect(address, None)
+    }
+
+    fn sample_time(&self) -> Duration {
+        Duration::from_millis(500)
+    }
+}
+
 /// What was found at an address.
 enum Visit {
     Node(Box<NodeVisit>),
@@ -80,20 +102,30 @@ pub fn absence(error: &anyhow::Error) -> Absence {
 
 impl Observer {
     /// Asks these members, and all others that they name.
-    pub fn observe(mut self, start: &[(Kind, String)], depth: Depth) -> Result<Deployment> {
+    pub fn observe(self, start: &[(Kind, String)], depth: Depth) -> Result<Deployment> {
+        self.observe_over(&Tcp, start, depth)
+    }
+
+    /// Like [`Observer::observe`], over this network.
+    pub fn observe_over(
+        mut self,
+        net: &dyn Network,
+        start: &[(Kind, String)],
+        depth: Depth,
+    ) -> Result<Deployment> {
         let (mut visits, mut next) = (Visits::new(), start.to_vec());
         // The addresses by which the members know each other.
         let mut listed = BTreeSet::new();
         let (mut map, mut foreign_sentinels) = (None, None);
         while !next.is_empty() {
-            let found = side_by_side(&mut next, |(kind, address)| self.visit(*kind, address, depth));
+            let found = side_by_side(&mut next, |(kind, address)| self.visit(net, *kind, address, depth));
             visits.extend(next.drain(..).map(|(_, address)| address).zip(found));
             self.name = self.name.or_else(|| visits.values().find_map(Visit::group));
             map = map.or_else(|| chosen_map(start, &visits));
             let mut named = named(&visits, map.as_ref(), depth);
             let is_complete = named.keys().all(|address| visits.contains_key(address));
             if is_complete && foreign_sentinels.is_none() {
-                let hellos = self.listen(&visits)?.into_iter();
+                let hellos = self.listen(net, &visits)?.into_iter();
                 let (own, others): (Vec<_>, Vec<_>) =
                     hellos.partition(|(_, group)| Some(group) == self.name.as_ref());
                 named.extend(own.into_iter().map(|(address, _)| (address, Kind::Sentinel)));
@@ -130,14 +162,14 @@ impl Observer {
         all.entry = Some((entry.clone(), aliases.main(entry)));
         let users: BTreeSet<String> = visits.values().filter_map(Visit::user_on_nodes).collect();
         let mut nodes: Vec<&mut NodeVisit> = visits.values_mut().filter_map(Visit::as_node).collect();
-        side_by_side(&mut nodes, |node| node.finish(&users, depth));
+        side_by_side(&mut nodes, |node| node.finish(&users, depth, net.sample_time()));
         assemble(&mut all, visits, &aliases, map);
         Ok(all)
     }
 
-    fn visit(&self, kind: Kind, address: &str, depth: Depth) -> Visit {
+    fn visit(&self, net: &dyn Network, kind: Kind, address: &str, depth: Depth) -> Visit {
         let attempt = || {
-            let mut client = connect(address, None)?;
+            let mut client = net.connect(address)?;
             match kind {
                 Kind::Node => self.node_account.log_in(&mut client)?,
                 Kind::Sentinel => _ = sentinels::log_in(&mut client, &self.sentinel_account)?,
@@ -164,7 +196,7 @@ impl Observer {
 
     /// Returns the sentinels that announce themselves on the primary, with their names for the group, if more of them are
     /// subscribed there than were found.
-    fn listen(&mut self, visits: &Visits) -> Result<Vec<(String, String)>> {
+    fn listen(&mut self, net: &dyn Network, visits: &Visits) -> Result<Vec<(String, String)>> {
         let known = visits.values().filter(|visit| matches!(visit, Visit::Sentinel(_))).count();
         let nodes = visits.iter().filter_map(|(address, visit)| match visit {
             Visit::Node(node) if node.state.connected_sentinels > known => {
@@ -173,7 +205,8 @@ impl Observer {
             _ => None,
         });
         let Some((count, address)) = nodes.max() else { return Ok(Vec::new()) };
-        let node = self.node_account.connect(address);
+        let node = net.connect(address).ok();
+        let node = node.and_then(|mut client| self.node_account.log_in(&mut client).ok().map(|()| client));
         let hellos = node.map(|client| Hellos::listen(client, count)).unwrap_or_default();
         if known == 0 || self.name.is_none() {
             self.name = hellos.name(self.name.as_deref(), address)?;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
-use std::time::{Instant, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use tanist_advice::deployment::{Node, NodeState, Program, WriteRefusal};
 use tanist_client::{Client, Value, fields, info_fields, items, text};
@@ -130,7 +130,7 @@ impl NodeVisit {
     }
 
     /// Reads what depends on the other members: the sentinels report these `users`.
-    pub(super) fn finish(&mut self, users: &BTreeSet<String>, depth: Depth) {
+    pub(super) fn finish(&mut self, users: &BTreeSet<String>, depth: Depth, sample_time: Duration) {
         if depth >= Depth::Health {
             users.iter().for_each(|user| self.read_denials(user));
         }
@@ -143,7 +143,7 @@ impl NodeVisit {
                 }
                 self.state.refusal = self.try_write();
             }
-            Depth::Everything => self.read_late_details(),
+            Depth::Everything => self.read_late_details(sample_time),
         }
     }
 
