@@ -7,6 +7,7 @@
 use anyhow::{Context, Result, bail};
 use tanist_client::{Account, Client, sentinels};
 use tanist_protocol::{LinkState, NodeRole, NodeStatus};
+use tanist_recovery::trust::has_data_of_group;
 use tanist_topology::{Endpoint, majority};
 
 use crate::environment::Group;
@@ -56,7 +57,7 @@ impl Report {
         let s = &self.status;
         let has_log = s.log_end.pos.0 > 0 || s.accepted.0 > 0 || s.members.is_some();
         // A member without data files still has its record of the others.
-        self.has_data || has_log || !s.standing.is_blank() || !s.processes.is_empty() || s.objection.is_some()
+        self.has_data || has_log || has_data_of_group(s) || !s.processes.is_empty() || s.objection.is_some()
     }
 
     /// Whether the node is a replica of the one at this address.

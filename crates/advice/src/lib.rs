@@ -9,6 +9,7 @@
 mod capacity;
 mod case;
 pub mod changes;
+mod choice;
 pub mod deployment;
 pub mod design;
 mod faults;

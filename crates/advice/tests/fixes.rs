@@ -1,4 +1,4 @@
-//! An operator who sends the commands of the doctor's fixes in their order never gets a new finding.
+//! An operator who sends the commands of the doctor's fixes in their order never gets a new finding, or a former value back.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -141,31 +141,59 @@ fn follow(finding: &Finding, deployment: &mut Deployment) -> usize {
     sent
 }
 
+/// Returns each directive of each node, with its value.
+fn settings(deployment: &Deployment) -> impl Iterator<Item = (&'static str, Option<String>)> {
+    deployment.nodes.iter().flat_map(|node| DIRECTIVES.map(|(name, _)| (name, node.config.get(name))))
+}
+
 fn topic(finding: &Finding) -> (&str, Option<&str>, Option<&str>) {
     let directive = finding.evidence.split(' ').next().filter(|_| finding.rule == "settings-differ");
     (finding.rule, finding.requirement.as_deref(), directive)
 }
 
 #[test]
-fn fixes_in_their_order_create_no_finding_and_make_none_more_severe() {
+fn fixes_in_their_order_create_no_finding_on_any_member_and_undo_no_earlier_one() {
     let (mut sent, mut conflicts) = (0, 0);
     for seed in 0..1000 {
         let (mut deployment, needs) = random(&mut Rng::from_seed(seed));
         let mut before = findings(&deployment, &needs);
+        let mut values = Vec::from_iter(settings(&deployment).map(|value| vec![value]));
         for finding in before.clone() {
             conflicts += usize::from(finding.fix.contains("would cause"));
             let commands @ 1.. = follow(&finding, &mut deployment) else { continue };
             let after = findings(&deployment, &needs);
             for new in &after {
-                let is_old =
-                    before.iter().any(|old| topic(old) == topic(new) && old.severity >= new.severity);
+                let alike =
+                    || before.iter().filter(|old| topic(old) == topic(new) && old.severity >= new.severity);
+                let had_it = |member| alike().any(|old| old.members.contains(member));
+                let is_old = alike().next().is_some() && new.members.iter().all(had_it);
                 assert!(is_old, "seed {seed}: {finding:#?} has caused {new:#?}");
+            }
+            for (past, value) in values.iter_mut().zip(settings(&deployment)) {
+                assert!(
+                    past.last() == Some(&value) || !past.contains(&value),
+                    "seed {seed}: {finding:#?} undoes {past:?}"
+                );
+                past.push(value);
             }
             (before, sent) = (after, sent + commands);
         }
     }
     // A doctor without commands would pass too.
     assert!(sent > 5 * conflicts, "{sent} commands, {conflicts} conflicts");
+}
+
+#[test]
+fn mistake_of_a_primary_is_not_copied_to_its_replicas() {
+    let mut group = running("node a; node b; node c", 0);
+    Arc::make_mut(&mut group.nodes[0].config).min_replicas_to_write = 2;
+    let all = findings(&group, &Requirements::default());
+    let fixes =
+        Vec::from_iter(all.iter().map(|one| &one.fix).filter(|fix| fix.contains("min-replicas-to-write")));
+    assert_eq!(
+        fixes,
+        ["Send `CONFIG SET min-replicas-to-write 1` and `CONFIG REWRITE`. Do the same on every node."]
+    );
 }
 
 #[test]

@@ -179,7 +179,7 @@ impl NodeState {
 
     /// Whether it is a node of Tanist without a past in any group.
     pub fn is_blank(&self) -> bool {
-        self.status.as_ref().is_some_and(|status| status.standing.is_blank())
+        self.status.as_ref().is_some_and(|status| !tanist_recovery::trust::has_data_of_group(status))
     }
 
     /// Returns the epoch that it has promised. It refuses a primary of an earlier one.

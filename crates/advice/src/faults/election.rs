@@ -6,11 +6,13 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use tanist_protocol::MAX_WITNESSES;
+use tanist_recovery::Obstacle;
 use tanist_topology::majority;
 
 use super::FAILOVER;
 use super::scene::Scene;
 use crate::case::Case;
+use crate::choice::Fate;
 use crate::deployment::{Member, Node, Sentinel};
 use crate::outcome::Fault;
 
@@ -120,25 +122,28 @@ impl<'a> Scene<'_, 'a> {
             .map_err(|why| why + "; no failover")
     }
 
-    /// Fails if the group needs a majority of its data nodes, and the fault has left none.
+    /// Fails if the nodes that the fault leaves in sync could not elect one of themselves, and so commit no write either.
     pub(super) fn keeps_majority(&self) -> Result<(), String> {
-        let (all, left) = self.members();
-        if !self.needs_majority() || left >= majority(all) || left == 1 && self.has_witnesses() {
-            return Ok(());
-        }
-        let witnesses = if all == 2 { ", and too few witnesses are left" } else { "" };
-        Err(format!("{left} of {all} data nodes remain{witnesses}; no majority"))
+        let fate = |node: &Node| {
+            if node.is_in_sync() && !self.hits(&node.member) { Fate::Running } else { Fate::Missing }
+        };
+        self.elect(fate).map(drop).map_err(|obstacle| {
+            format!(
+                "{} of {} data nodes remain in sync; {obstacle}",
+                self.survivors().count(),
+                self.nodes.len()
+            )
+        })
     }
 
-    /// Whether only a node with all that a majority has can be promoted.
-    pub(super) fn needs_majority(&self) -> bool {
-        self.has_quorum_commit() || self.case.sentinels().any(|sentinel| sentinel.watch.picks_by_majority)
+    /// Returns the node that an election after the fault promotes, if the nodes have these fates.
+    pub(super) fn elect(&self, fate: impl Fn(&Node) -> Fate) -> Result<&'a Node, Obstacle> {
+        self.group().elect(self.has_witnesses(), fate)
     }
 
     /// Whether two data nodes with quorum commit have most of their witnesses after the fault.
     fn has_witnesses(&self) -> bool {
-        if self.members().0 != 2 || !self.has_quorum_commit() || !self.primary.config.quorum_commit_witnesses
-        {
+        if self.members() != 2 || !self.has_quorum_commit() || !self.primary.config.quorum_commit_witnesses {
             return false;
         }
         let connected = self.primary.state.as_ref().map(|state| {

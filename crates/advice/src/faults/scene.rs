@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use tanist_protocol::MAX_MEMBERS;
+use tanist_protocol::{MAX_MEMBERS, NodeStatus};
+use tanist_recovery::Guarantee;
 
 use super::election::Voters;
 use super::{Effect, FAILOVER, files, start};
 use crate::case::Case;
+use crate::choice::{Fate, Group};
 use crate::deployment::{LAG, Member, Node, SyncProblem};
 use crate::outcome::{Downtime, Fault, Loss};
 use crate::units::time;
@@ -20,6 +22,7 @@ const DROP: Duration = Duration::from_millis(600);
 /// Time in which a sentinel of Redis or Valkey redirects one replica, and after which it demotes a former primary.
 const REDIRECTION: Duration = Duration::from_secs(2);
 const DEMOTION: Duration = Duration::from_secs(11);
+const KEPT: &str = "a remaining node has every acknowledged write";
 const UNLISTED: &str = "a replica that the sentinels do not list may be promoted with old data";
 
 /// One fault at one place, with one node as the primary.
@@ -37,9 +40,11 @@ pub(super) struct Scene<'s, 'a> {
 
 impl<'a> Scene<'_, 'a> {
     pub(super) fn play(&self) -> Effect {
-        if !self.primary.member.is_up() {
-            let why = || format!("the primary {} is down already", self.primary.member.name);
-            Effect { loss: (Loss::Unlimited, why()), downtime: (Downtime::UntilRepair, why()) }
+        if !self.primary.member.is_up() || self.has_quorum_commit() && !self.group().works() {
+            let state = if self.primary.member.is_up() { "has no majority" } else { "is down" };
+            let why = format!("the primary {} {state} already", self.primary.member.name);
+            let loss = self.loss_without_primary().unwrap_or_else(|| (Loss::Unlimited, why.clone()));
+            Effect { loss, downtime: (Downtime::UntilRepair, why) }
         } else if self.fault == Fault::Power {
             self.power_failure()
         } else if !self.hits(&self.primary.member) {
@@ -63,12 +68,48 @@ impl<'a> Scene<'_, 'a> {
         self.fault.hits(self.victim, member)
     }
 
+    pub(super) fn group(&self) -> Group<'_, 'a> {
+        Group { case: self.case, nodes: self.nodes, primary: self.primary }
+    }
+
     pub(super) fn is_primary(&self, node: &Node) -> bool {
         std::ptr::eq(node, self.primary)
     }
 
     pub(super) fn has_quorum_commit(&self) -> bool {
-        self.primary.config.quorum_commit && self.primary.member.is_tanist()
+        self.group().guarantee() == Guarantee::QuorumCommit
+    }
+
+    /// Whether the nodes that the fault hits could commit a write without any other one. Those that are down commit nothing, so
+    /// they only make the group wait.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    fn hits_majority(&self) -> bool {
+        let counts = |node: &&&Node| node.member.is_up() && node.sync_problem != Some(SyncProblem::Outsider);
+        let hit = self.nodes.iter().filter(counts).filter(|node| self.hits(&node.member)).count();
+        hit > self.members() / 2
+    }
+
+    /// Returns the loss of a group with quorum commit whose primary does not work, if the other nodes show a limit.
+    fn loss_without_primary(&self) -> Option<(Loss, String)> {
+        if !self.has_quorum_commit() || !self.case.is_only_tanist() {
+            return None;
+        }
+        let end = |node: &Node| node.status().map(|status| status.log_end);
+        let (hit, left): (Vec<&Node>, Vec<&Node>) =
+            self.nodes.iter().filter(|node| node.member.is_up()).partition(|node| self.hits(&node.member));
+        let complete = self.group().elect(false, |_| Fate::Running).ok();
+        let has_copy = complete.is_some_and(|best| left.iter().any(|node| end(node) >= end(best)));
+        if self.fault.is_partition() || has_copy && !self.hits_majority() {
+            return Some((Loss::None, KEPT.to_owned()));
+        }
+        let restarts = hit.into_iter().filter(|_| matches!(self.fault, Fault::Process | Fault::Power));
+        let loss = restarts.map(|node| self.loss_of_files(node)).reduce(worse);
+        loss.or_else(|| (self.fault == Fault::Process).then(|| (Loss::None, KEPT.to_owned())))
+    }
+
+    fn loss_of_files(&self, node: &Node) -> (Loss, String) {
+        let (loss, why) = files::loss(self.case, node, self.fault == Fault::Power);
+        (loss, format!("{} restarts; {why}", node.member.name))
     }
 
     /// Whether the sentinels may promote a node that lacks acknowledged writes, although the group has quorum commit.
@@ -84,7 +125,7 @@ impl<'a> Scene<'_, 'a> {
         });
         let count = able.clone().count();
         self.has_quorum_commit()
-            && self.members().0 > 1
+            && self.members() > 1
             && !self.case.deployment.is_cluster
             && able.clone().all(|sentinel| sentinel.watch.quorum > count)
     }
@@ -167,31 +208,39 @@ impl<'a> Scene<'_, 'a> {
 
     /// Returns the loss if a replica with old data is promoted. The priority counts before the data.
     fn stale_successor(&self) -> Option<(Loss, String)> {
-        let rank = |node: &Node| node.config.replica_priority.checked_sub(1).unwrap_or(u32::MAX);
-        let best = self
-            .survivors()
-            .filter(|node| node.why_not_promoted(self.case.deployment).is_none())
-            .map(rank)
-            .min();
-        let may_win = |node: &&&Node| match node.sync_problem {
-            _ if !node.member.is_up() || self.hits(&node.member) => false,
-            Some(SyncProblem::Outsider) => self.has_classic_sentinels(),
-            Some(SyncProblem::Disconnected | SyncProblem::Foreign) if self.has_quorum_commit() => {
-                self.has_classic_sentinels() && !node.member.is_tanist()
-            }
-            Some(SyncProblem::Disconnected) => best.is_none_or(|best| rank(node) < best),
-            // The offset of another log can be higher.
-            Some(SyncProblem::Foreign) => best.is_none_or(|best| rank(node) <= best),
-            Some(SyncProblem::Altered) => {
-                !self.has_quorum_commit() && best.is_none_or(|best| rank(node) <= best)
-            }
-            _ => false,
+        let has_old_data = |node: &Node| {
+            matches!(
+                node.sync_problem,
+                Some(SyncProblem::Disconnected | SyncProblem::Foreign | SyncProblem::Altered)
+            )
+        };
+        let replies = |node: &Node| {
+            !self.hits(&node.member)
+                && (has_old_data(node) || node.why_not_promoted(self.case.deployment).is_none())
+        };
+        let elected = self.elect(|node| if replies(node) { Fate::Running } else { Fate::Missing }).ok();
+        // Without another candidate, a node that is down now is promoted when it returns.
+        let has_elections = self.case.deployment.is_cluster || self.case.sentinels().next().is_some();
+        let may_return = |node: &Node| {
+            !node.member.is_up()
+                && !self.hits(&node.member)
+                && elected.is_none()
+                && has_elections
+                && !self.has_quorum_commit()
+        };
+        // The sentinels of Redis and Valkey promote a node that is outside of quorum commit.
+        let is_outside = |node: &&Node| {
+            let is_no_member = node.sync_problem == Some(SyncProblem::Outsider)
+                || self.has_quorum_commit() && has_old_data(node) && !node.member.is_tanist();
+            is_no_member && self.has_classic_sentinels() && !self.hits(&node.member)
         };
         if self.case.deployment.unlisted_replicas() > 0 && !self.has_quorum_commit() {
             return Some((Loss::Unlimited, UNLISTED.to_owned()));
         }
         self.unfit_successor(self.survivors()).or_else(|| {
-            let stale = self.nodes.iter().find(may_win)?;
+            let stale = elected.filter(|node| has_old_data(node) && !self.has_quorum_commit());
+            let stale = stale
+                .or_else(|| self.nodes.iter().copied().find(|node| is_outside(node) || may_return(node)))?;
             Some((Loss::Unlimited, format!("{} may be promoted with its old data", stale.member.name)))
         })
     }
@@ -243,7 +292,7 @@ impl<'a> Scene<'_, 'a> {
 
     /// Whether a restarted node may need a vote. That of a single one counts only with quorum commit and sentinels.
     fn holds_elections(&self) -> bool {
-        self.members().0 > 1 || self.has_quorum_commit() && !self.case.deployment.sentinels.is_empty()
+        self.members() > 1 || self.has_quorum_commit() && !self.case.deployment.sentinels.is_empty()
     }
 
     /// Returns the nodes that the fault leaves, and that have the data.
@@ -266,14 +315,13 @@ impl<'a> Scene<'_, 'a> {
         if self.has_quorum_commit() || lag.0 <= Loss::Writes(LAG) { loss } else { both(lag, loss) }
     }
 
-    /// Returns the number of nodes that count for a majority, and how many of those the fault leaves at least. Files do not
-    /// show which five of more nodes become the members of quorum commit.
-    pub(super) fn members(&self) -> (usize, usize) {
-        let (all, left) = (self.nodes.len(), self.survivors().count());
-        match &self.primary.state {
-            _ if !self.has_quorum_commit() => (all, left),
-            Some(state) => (state.info.quorum_size.unwrap_or(1).max(1), left),
-            None => (all.min(MAX_MEMBERS), left.saturating_sub(all.saturating_sub(MAX_MEMBERS))),
+    /// Returns the number of nodes that count for a majority.
+    pub(super) fn members(&self) -> usize {
+        let reported = self.nodes.iter().filter_map(|node| node.info()?.quorum_size).max();
+        match self.primary.info() {
+            _ if !self.has_quorum_commit() => self.nodes.len(),
+            Some(info) if self.group().works() => info.quorum_size.unwrap_or(1).max(1),
+            _ => reported.unwrap_or(self.nodes.len().min(MAX_MEMBERS)),
         }
     }
 
@@ -292,7 +340,7 @@ impl<'a> Scene<'_, 'a> {
     /// Returns how long a primary holds its replies when it loses replicas.
     fn pause(&self) -> (Downtime, String) {
         match self.fault {
-            _ if !self.has_quorum_commit() || self.members() != (2, 1) => {
+            _ if !self.has_quorum_commit() || (self.members(), self.survivors().count()) != (2, 1) => {
                 (Downtime::NONE, "the primary continues".to_owned())
             }
             Fault::Process => {
@@ -402,7 +450,7 @@ impl<'a> Scene<'_, 'a> {
     }
 
     fn without_failover(&self, why: String) -> Effect {
-        let (has_copy, (members, left)) = (self.survivors().next().is_some(), self.members());
+        let has_copy = self.survivors().next().is_some();
         let (loss, rest) = match self.fault {
             // A failover that is not certain to happen is not certain to stay away either.
             Fault::HostCutOff | Fault::ZoneCutOff if has_copy && !self.has_quorum_commit() => {
@@ -410,8 +458,8 @@ impl<'a> Scene<'_, 'a> {
                 (loss, format!("if a replica is promoted all the same, {how}"))
             }
             Fault::HostCutOff | Fault::ZoneCutOff => (Loss::None, "the primary keeps its role".to_owned()),
-            _ if has_copy && self.has_quorum_commit() && members.saturating_sub(left) <= members / 2 => {
-                (Loss::None, "a remaining node has every acknowledged write".to_owned())
+            _ if has_copy && self.has_quorum_commit() && !self.hits_majority() => {
+                (Loss::None, KEPT.to_owned())
             }
             Fault::Process if has_copy && !self.restarts_unchecked() && self.can_copy_back() => self.lag(),
             Fault::Process if has_copy => self.restart_before_failover(),
@@ -427,34 +475,42 @@ impl<'a> Scene<'_, 'a> {
         let surprise =
             surprise.map(|(loss, how)| (loss, format!("if a replica is promoted all the same, {how}")));
         let (loss, rest) = surprise.into_iter().fold((loss, rest), worse);
-        let lacks_vote = self.needs_majority()
-            && self.keeps_majority().is_err()
-            && self.holds_elections()
-            && !self.primary.syncs_each_write();
-        let downtime = match lacks_vote && self.fault == Fault::Process {
-            _ if self.lacks_electors() => (Downtime::UntilRepair, why.clone()),
-            true => (
-                Downtime::UntilRepair,
-                format!("{why}; it restarts without a vote; the group waits for an operator"),
-            ),
-            false => match self.obstacle_to_resuming().filter(|_| self.fault == Fault::Process) {
-                Some(obstacle) => (Downtime::UntilRepair, format!("{why}; {obstacle}")),
-                None => self.until_return(why.clone()),
-            },
-        };
+        let downtime =
+            match self.obstacle_to_restart().or_else(|| self.obstacle_to_resuming().map(str::to_owned)) {
+                _ if self.lacks_electors() => (Downtime::UntilRepair, why.clone()),
+                Some(obstacle) if self.fault == Fault::Process => {
+                    (Downtime::UntilRepair, format!("{why}; {obstacle}"))
+                }
+                _ => self.until_return(why.clone()),
+            };
         Effect { loss: (loss, format!("{why}; {rest}")), downtime }
     }
 
+    /// Returns why no node is elected once those that the fault hits have restarted.
+    fn obstacle_to_restart(&self) -> Option<String> {
+        let fate = |node: &Node| if self.hits(&node.member) { Fate::Restarted } else { Fate::Running };
+        let obstacle = self.group().elect(true, fate).err().filter(|_| self.holds_elections())?;
+        Some(format!("after the restart, {obstacle}; the group waits for an operator"))
+    }
+
     fn power_failure(&self) -> Effect {
-        let (members, _) = self.members();
+        let members = self.members();
         let is_replicated = members > 1;
         let running = || self.nodes.iter().filter(|node| node.member.is_up());
-        let of_files = |node: &&Node| {
-            let (loss, why) = files::loss(self.case, node, true);
-            (loss, format!("{} restarts; {why}", node.member.name))
+        // With quorum commit, a replica that cannot write its files acknowledges nothing, and is not promoted without the others.
+        let counts = |node: &&&Node| {
+            self.is_primary(node)
+                || !self.has_quorum_commit()
+                || !node.status().is_some_and(NodeStatus::cannot_save)
         };
-        let mut loss = running().map(of_files).reduce(worse).unwrap_or_else(|| self.lag());
-        if is_replicated && !self.has_quorum_commit() {
+        let mut loss = running()
+            .filter(counts)
+            .map(|node| self.loss_of_files(node))
+            .reduce(worse)
+            .unwrap_or_else(|| self.lag());
+        // CL5: in a cluster, a restarted replica waits for its primary.
+        let awaits_primary = self.case.deployment.is_cluster && self.case.is_only_tanist();
+        if is_replicated && !self.has_quorum_commit() && !awaits_primary {
             loss = worse(
                 self.with_lag(loss),
                 (self.lag().0, "a replica returns first, and lacks the last writes".to_owned()),
@@ -472,7 +528,7 @@ impl<'a> Scene<'_, 'a> {
             let may_win = match self.has_quorum_commit() {
                 true if !node.member.is_up() => self.nodes.len() > members,
                 true => !node.member.is_tanist() || lacks_writes && !node.knows_quorum_commit(),
-                false => lacks_writes,
+                false => lacks_writes && !awaits_primary,
             };
             may_win && node.is_last_resort(self.case.deployment)
         };
@@ -490,17 +546,11 @@ impl<'a> Scene<'_, 'a> {
         if unlisted > 0 && (!self.has_quorum_commit() || self.nodes.len() + unlisted > members) {
             loss = worse(loss, (Loss::Unlimited, UNLISTED.to_owned()));
         }
-        let has_votes = self.has_quorum_commit()
-            && running()
-                .filter(|node| node.syncs_each_write() && node.sync_problem != Some(SyncProblem::Outsider))
-                .count()
-                > members / 2;
         let downtime = if self.lacks_electors() {
             let why = "the members of quorum commit wait for a quorum of sentinels of Tanist that can log in to them";
             (Downtime::UntilRepair, why.to_owned())
-        } else if self.holds_elections() && self.needs_majority() && !has_votes {
-            let why = "without quorum commit and appendfsync always, no node can prove that it has all writes; the group waits for an operator";
-            (Downtime::UntilRepair, why.to_owned())
+        } else if let Some(why) = self.obstacle_to_restart() {
+            (Downtime::UntilRepair, why)
         } else {
             let loading = running().filter(|node| !self.case.starts_empty(node));
             let load = loading.map(|node| self.case.start_time(node)).max();

@@ -153,9 +153,8 @@ fn remedy_for_absent(deployment: &Deployment, status: &GroupStatus) -> Option<St
             absent.join(", ")
         )
     } else {
-        format!(
-            "Start {first}, or remove it with `{}` if it is gone for good",
-            deployment.invocation.leave(first)
-        )
+        let leave = deployment.invocation.leave(first);
+        deployment
+            .unless_cut_off(format!("Start {first}, or remove it with `{leave}` if it is gone for good"))
     })
 }

@@ -323,15 +323,16 @@ fn lost_majority_has_only_the_remedy_that_works() {
         all.nodes.truncate(ids.len() + silent);
         (ids.len()..all.nodes.len()).for_each(|index| stop(&mut all, index));
         for (index, letter) in ids.chars().enumerate() {
+            info(&mut all, index).lacks_majority = index == 0 && !ids.contains('b');
             let status = status(&mut all, index);
-            status.node_id = id(letter).parse().unwrap();
+            (status.node_id, status.quorum_commit) = (id(letter).parse().unwrap(), true);
             status.members =
                 (index == 0).then(|| "abc".chars().map(|letter| id(letter).parse().unwrap()).collect());
         }
         all
     };
-    for (ids, silent, is_lost) in [("ade", 0, true), ("abe", 0, false), ("ad", 1, false), ("a", 0, false)] {
-        assert_eq!(deadlock(&group_of(ids, silent)).contains("quorum commit is lost"), is_lost, "{ids}");
+    for (ids, silent, is_lost) in [("ade", 0, true), ("abe", 0, false), ("ad", 1, true), ("ab", 1, false)] {
+        assert_eq!(deadlock(&group_of(ids, silent)).contains("Start the missing"), is_lost, "{ids}");
     }
     let mut all = group_of("ade", 0);
     members(&mut all, "+--");
@@ -385,13 +386,13 @@ fn group_without_an_electable_node_has_only_remedies_that_work() {
     {
         let finding = finding(letters, needs_majority);
         assert!(
-            finding.contains("Start the nodes") && finding.contains("shop ACCEPT-LOSS`"),
+            finding.contains("Start the missing") && finding.contains("shop ACCEPT-LOSS`"),
             "{letters}: {finding}"
         );
     }
-    assert!(finding("e", false).contains("or restart"), "it has deleted its data for a full resync");
+    assert!(finding("e", false).contains("and restart one"), "it has deleted its data for a full resync");
     assert!(finding("err", true).contains("ACCEPT-LOSS"), "it has crashed before its first snapshot");
-    assert!(finding("rrr", true).contains("most data, send `SENTINEL FAILOVER shop ACCEPT-LOSS`"));
+    assert!(finding("rrr", true).contains("send `SENTINEL FAILOVER shop ACCEPT-LOSS`"));
     assert_eq!(["", "p", "vv", "cv", "cr", "vvr", "vl"].map(|letters| finding(letters, true)), [""; 7]);
     assert_eq!(["v", "r", "nv", "wrr"].map(|letters| finding(letters, false)), [""; 4]);
 }

@@ -115,10 +115,9 @@ fn return_of(case: &Case<'_>, node: &Node) -> Fix {
         Fix::text(
             "Its primary has no keys. Back up its files before you start it, because it then copies that primary.",
         )
-    } else if !node.is_primary
-        || replicas().next().is_none()
-        || replicas().any(|replica| replica.config.quorum_commit)
-    {
+    } else if !node.is_primary {
+        Fix::removal(case, "Start the node or restore its link, or remove it if it is gone for good")
+    } else if replicas().next().is_none() || replicas().any(|replica| replica.config.quorum_commit) {
         Fix::Remedy
     } else if replicas().any(has_heard_it) {
         Fix::text(
@@ -252,7 +251,7 @@ fn quorum_commit(case: &Case<'_>, found: &mut Found) {
         let there = replicas.iter().find(|node| Some(&node.member.name) == address.as_ref());
         (&member.id, address, there.and_then(|node| node.state.as_ref()))
     });
-    let fix = match lost {
+    let fix = match lost.clone() {
         Some(_) if quorum.has_lost_witnesses() => format!(
             "Start the lost node, or the sentinels that were witnesses. If all of them are gone for good, send `SENTINEL \
              FAILOVER {} ACCEPT-LOSS` to a sentinel: this primary then continues with its data",
@@ -284,7 +283,8 @@ fn quorum_commit(case: &Case<'_>, found: &mut Found) {
         ),
         None => invocation.add_host(),
     };
-    found.add(Warning, evidence, Fix::Text(fix + ".")).causes(Effect::Risk);
+    let fix = if lost.is_some() { Fix::removal(case, fix) } else { Fix::Text(fix + ".") };
+    found.add(Warning, evidence, fix).causes(Effect::Risk);
 }
 
 fn group_id(case: &Case<'_>, found: &mut Found) {

@@ -274,6 +274,11 @@ impl Fix {
         }
     }
 
+    /// A sentence that offers to remove an absent member, without its full stop.
+    fn removal(case: &Case<'_>, text: impl ToString) -> Fix {
+        Fix::Text(case.deployment.unless_cut_off(text.to_string()) + ".")
+    }
+
     fn text(text: impl ToString) -> Fix {
         Fix::Text(text.to_string())
     }

@@ -3,7 +3,7 @@
 //! Each rule proposes a value without regard to the others. If another rule would object to the result, the fix is extended
 //! to the other nodes, or by the setting that this rule needs. If neither helps, the conflict replaces the command.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::fmt::Write as _;
 use std::sync::Arc;
 
@@ -23,19 +23,25 @@ struct Outcome {
 }
 
 /// Amends the fixes of a running deployment.
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 pub(crate) fn rehearse<'f>(case: &Case<'_>, findings: impl Iterator<Item = &'f mut Finding>) {
+    let mut findings =
+        findings.filter(|finding| !finding.changes.is_empty()).take(MAX_FIXES).collect::<VecDeque<_>>();
     let mut present = None;
-    for finding in findings.filter(|finding| !finding.changes.is_empty()).take(MAX_FIXES) {
+    while let Some(finding) = findings.pop_front() {
         let present = present.get_or_insert_with(|| Outcome::of(without_files(case.deployment), case));
-        match present.complete(finding, case) {
-            Ok((next, changes)) => {
-                finding.fix = extended_fix(finding, &changes, case);
-                *present = next;
+        if present.lacks(finding) {
+            "The fixes above resolve this too.".clone_into(&mut finding.fix);
+        } else if let Some(later) = findings.iter().find(|later| later.replaces_value_of(finding)) {
+            finding.fix = format!("Apply the fix of {} below, which changes this directive.", later.rule);
+        } else {
+            match present.complete(finding, case) {
+                Ok((next, changes)) => {
+                    finding.fix = extended_fix(finding, &changes, case);
+                    *present = next;
+                }
+                Err(conflict) => finding.fix = conflict,
             }
-            Err(_) if !present.findings.iter().any(|other| other.has_topic_of(finding)) => {
-                "The fixes above resolve this too.".clone_into(&mut finding.fix);
-            }
-            Err(conflict) => finding.fix = conflict,
         }
     }
 }
@@ -47,28 +53,41 @@ impl Outcome {
         Outcome { deployment, findings }
     }
 
+    /// Whether no member of a finding has it any longer.
+    fn lacks(&self, finding: &Finding) -> bool {
+        let mut alike = self.findings.iter().filter(|other| other.has_topic_of(finding));
+        !alike.any(|other| {
+            other.members.is_empty() || other.members.iter().any(|one| finding.members.contains(one))
+        })
+    }
+
+    /// Whether a finding is worse than those here, or concerns a further member. For example, copying a wrong value from
+    /// a primary to its replicas ends their difference, but gives them its finding.
+    fn is_worsened_by(&self, new: &Finding) -> bool {
+        let alike =
+            || self.findings.iter().filter(|old| old.has_topic_of(new) && old.severity >= new.severity);
+        alike().next().is_none()
+            || new.members.iter().any(|one| alike().all(|old| !old.members.contains(one)))
+    }
+
     /// Adds to the changes of a fix until they cause no new finding. Returns them with their outcome, or else the conflict.
     fn complete(&self, finding: &Finding, case: &Case<'_>) -> Result<(Outcome, Vec<Change>), String> {
-        let is_new = |new: &&Finding| {
-            !self.findings.iter().any(|old| old.has_topic_of(new) && old.severity >= new.severity)
-        };
         let mut changes = finding.changes.clone();
         // Each round widens a change, or adds one for another directive.
         loop {
             let mut deployment = self.deployment.clone();
             changes.iter().for_each(|change| change.apply(&mut deployment, &finding.members));
             let next = Outcome::of(deployment, case);
-            let Some(new) = next
-                .findings
-                .iter()
-                .filter(is_new)
-                .min_by_key(|new| (new.differing.is_none(), new.changes.is_empty()))
+            // A difference that remains would get a fix of its own, which could bring the former value back.
+            let is_left = |other: &Finding| {
+                finding.differing.is_none() && changes.iter().any(|change| change.is_partial_for(other))
+            };
+            let objections = next.findings.iter().filter(|new| self.is_worsened_by(new) || is_left(new));
+            let Some(new) = objections.min_by_key(|new| (new.differing.is_none(), new.changes.is_empty()))
             else {
                 return Ok((next, changes));
             };
-            let is_partial =
-                |change: &&mut Change| change.scope == Scope::Members && new.differing == Some(change.name);
-            if let Some(change) = changes.iter_mut().find(is_partial) {
+            if let Some(change) = changes.iter_mut().find(|change| change.is_partial_for(new)) {
                 change.scope = Scope::Shards;
             } else if let [needed @ Change { scope: Scope::Members, .. }] = &new.changes[..]
                 // The append-only file needs the precautions in its own fix.
@@ -84,12 +103,22 @@ impl Outcome {
 }
 
 impl Finding {
+    /// Whether it objects to the value that the fix of a difference would copy to further nodes.
+    fn replaces_value_of(&self, other: &Finding) -> bool {
+        self.differing.is_none() && self.changes.iter().any(|change| Some(change.name) == other.differing)
+    }
+
     fn has_topic_of(&self, other: &Finding) -> bool {
         (self.rule, &self.requirement, self.differing) == (other.rule, &other.requirement, other.differing)
     }
 }
 
 impl Change {
+    /// Whether it is for single nodes, and the finding is that nodes have different values of its directive.
+    fn is_partial_for(&self, finding: &Finding) -> bool {
+        self.scope == Scope::Members && finding.differing == Some(self.name)
+    }
+
     fn apply(&self, deployment: &mut Deployment, members: &[String]) {
         let Change { scope, name, value } = self;
         if *scope == Scope::Sentinels {

@@ -228,9 +228,9 @@ fn departed(case: &Case<'_>, found: &mut Found) {
             found.at(member, Warning, evidence, Fix::text(fix)).causes(Effect::Risk);
         } else if views(case, member).any(|(_, is_unusable)| is_unusable) {
             let fix = match case.sentinels().all(|sentinel| sentinel.member.is_tanist()) {
-                true => format!("Start it, or run `{}`.", case.deployment.invocation.leave(&member.name)),
+                true => format!("Start it, or run `{}`", case.deployment.invocation.leave(&member.name)),
                 false => format!(
-                    "Start it, or send one sentinel after the other `SENTINEL RESET {}`.",
+                    "Start it, or send one sentinel after the other `SENTINEL RESET {}`",
                     quoted(&case.deployment.name)
                 ),
             };
@@ -239,7 +239,7 @@ fn departed(case: &Case<'_>, found: &mut Found) {
                     member,
                     Warning,
                     "it does not reply, and the other sentinels still list it",
-                    Fix::Text(fix),
+                    Fix::removal(case, fix),
                 )
                 .causes(Effect::Risk);
         }
@@ -337,19 +337,25 @@ fn unsettled(case: &Case<'_>, found: &mut Found) {
         let lacking = others.find_map(|(_, other)| other.listed.iter().find(|listed| !lists(listed)));
         let (evidence, fix) = match lacking {
             _ if state.group.is_failing_over() => {
-                ("it is running a failover".to_owned(), "Wait for its end.".to_owned())
+                ("it is running a failover".to_owned(), Fix::text("Wait for its end."))
             }
             _ if state.info.as_ref().is_some_and(|info| info.is_tilted) => {
-                ("it was suspended (TILT)".to_owned(), "Wait until it acts again.".to_owned())
+                ("it was suspended (TILT)".to_owned(), Fix::text("Wait until it acts again."))
             }
             Some(Listed { name, is_unusable: true, .. }) => (
                 format!("it does not list {name}, which another sentinel cannot use"),
-                format!("Start that member, or remove it with `{}`.", case.deployment.invocation.leave(name)),
+                Fix::removal(
+                    case,
+                    format!(
+                        "Start that member, or remove it with `{}`",
+                        case.deployment.invocation.leave(name)
+                    ),
+                ),
             ),
-            Some(_) => ("it has not found all members yet".to_owned(), "Wait for a few seconds.".to_owned()),
+            Some(_) => ("it has not found all members yet".to_owned(), Fix::text("Wait for a few seconds.")),
             None => continue,
         };
-        found.at(&sentinel.member, Note, evidence, Fix::Text(fix)).causes(Effect::Risk);
+        found.at(&sentinel.member, Note, evidence, fix).causes(Effect::Risk);
     }
 }
 

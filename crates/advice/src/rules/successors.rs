@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 
 use tanist_config::Rename;
 use tanist_observation::Info;
-use tanist_protocol::{DiskCondition, NodeStatus};
+use tanist_protocol::DiskCondition;
+use tanist_recovery::Guarantee;
 
 use super::Severity::{Critical, Note, Warning};
 use super::{Effect, Fix, Found, Rule, Severity, Source};
 use crate::case::Case;
+use crate::choice::{Fate, Group};
 use crate::deployment::{Node, SyncProblem};
 use crate::outcome::Fault;
 use crate::requirements::Usage;
@@ -108,12 +110,13 @@ fn lacks_candidate(case: &Case<'_>, nodes: &[&Node], found: &mut Found) {
     let candidates: Vec<&Node> = nodes[1..].iter().copied().filter(|node| node.may_lead()).collect();
     let all_candidates =
         |holds: &dyn Fn(&Node) -> bool| !candidates.is_empty() && candidates.iter().copied().all(holds);
-    let status = |node: &'_ Node, holds: fn(&NodeStatus) -> bool| {
-        node.state.as_ref().and_then(|state| state.status.as_ref()).is_some_and(holds)
-    };
     // Beside Redis or Valkey nodes, the sentinels choose by the offsets alone.
+    let group = Group { case, nodes, primary };
     let has_votes =
-        status(primary, |own| own.quorum_commit) || nodes.iter().all(|node| status(node, |_| true));
+        group.guarantee() == Guarantee::QuorumCommit || nodes.iter().all(|node| node.status().is_some());
+    let is_lost = |node: &Node| {
+        if case.has_distinct_hosts { Fault::Host } else { Fault::Process }.hits(&primary.member, &node.member)
+    };
     let left = nodes.len() - case.worst_loss(nodes.iter().map(|node| &*node.member.host));
     if nodes.len() == 1 && primary.info().is_some_and(|info| info.connected_replicas > 0) {
         let fix =
@@ -131,7 +134,9 @@ fn lacks_candidate(case: &Case<'_>, nodes: &[&Node], found: &mut Found) {
         let evidence = "the disks of all replicas have failed within the last ten seconds, so none would take over from a \
                         primary with a full disk";
         report(Note, evidence, "Wait for that time.");
-    } else if let Some(node) = nodes.iter().find(|node| has_votes && status(node, |own| !own.voting)) {
+    } else if let Some(node) =
+        nodes.iter().find(|node| has_votes && node.status().is_some_and(|own| !own.voting))
+    {
         report(
             Note,
             &format!("{} has restarted and cannot vote", node.member.name),
@@ -141,14 +146,11 @@ fn lacks_candidate(case: &Case<'_>, nodes: &[&Node], found: &mut Found) {
         && all_candidates(&|node| node.member.host == primary.member.host)
     {
         report(Warning, "all replicas that may be promoted are on the host of the primary", &add_host);
-    } else if left <= nodes.len() / 2
-        && status(primary, |own| own.majority == Some(true) && !own.quorum_commit)
+    } else if group.guarantee() == Guarantee::Majority
+        && let Err(obstacle) =
+            group.elect(false, |node| if is_lost(node) { Fate::Missing } else { Fate::Running })
     {
-        let all = nodes.len();
-        let evidence = format!(
-            "after the next failure, {left} of {all} nodes would be no majority for pick-policy majority"
-        );
-        report(Warning, &evidence, &add_host);
+        report(Warning, &format!("with pick-policy majority, after the next failure {obstacle}"), &add_host);
     }
 }
 

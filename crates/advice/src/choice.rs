@@ -1,0 +1,162 @@
+//! Asks [`tanist_recovery::choose`] which node an election would promote, now or after a fault. No rule of that choice is here.
+
+use tanist_protocol::{MAX_MEMBERS, NodeRole, NodeStatus};
+use tanist_recovery::{Cause, Choice, Guarantee, Obstacle, Policy, Replies, Reply, Witnesses, choose, trust};
+use tanist_resp::Value;
+use tanist_types::{Epoch, LogEnd, LogPos, NodeId, Rng, WitnessId};
+
+use crate::case::Case;
+use crate::deployment::{Node, SyncProblem};
+
+/// The state of a node at the time of an election.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Fate {
+    Running,
+    Restarted,
+    Missing,
+}
+
+/// The nodes of a group or shard, with the one that is or was their primary.
+#[derive(Clone, Copy)]
+pub(crate) struct Group<'s, 'a> {
+    pub(crate) case: &'s Case<'a>,
+    pub(crate) nodes: &'s [&'a Node],
+    pub(crate) primary: &'a Node,
+}
+
+impl<'a> Group<'_, 'a> {
+    /// Returns whether the primary runs in that role, and has the majority that it needs.
+    pub(crate) fn works(self) -> bool {
+        self.primary.member.is_up()
+            && self.primary.status().is_none_or(|status| status.role == NodeRole::Primary)
+            && self.primary.info().is_none_or(|info| info.is_primary() && !info.lacks_majority)
+    }
+
+    /// Returns which writes an election must keep. A replica may not have received the end of quorum commit, so it counts only
+    /// if there is no primary.
+    pub(crate) fn guarantee(self) -> Guarantee {
+        let statuses = || self.nodes.iter().filter_map(|node| node.status());
+        if self.primary.config.quorum_commit && self.primary.member.is_tanist()
+            || !self.works() && statuses().any(|status| status.quorum_commit)
+        {
+            Guarantee::QuorumCommit
+        } else if self.case.sentinels().any(|sentinel| sentinel.watch.picks_by_majority)
+            || statuses().any(|status| status.majority == Some(true))
+        {
+            Guarantee::Majority
+        } else {
+            Guarantee::BestEffort
+        }
+    }
+
+    /// Returns the node that an election promotes. `has_witnesses` is whether most witnesses of two data nodes support it.
+    pub(crate) fn elect(
+        self,
+        has_witnesses: bool,
+        fate: impl Fn(&Node) -> Fate,
+    ) -> Result<&'a Node, Obstacle> {
+        let fates = Vec::from_iter(
+            self.nodes.iter().map(|node| if node.member.is_up() { fate(node) } else { Fate::Missing }),
+        );
+        let statuses = self.statuses(&fates);
+        let reply = |(node, status): (&&Node, _)| tanist_recovery::Node {
+            is_primary: std::ptr::eq(*node, self.primary),
+            is_passive: node.config.cluster_enabled && node.config.cluster_replica_no_failover,
+            ..tanist_recovery::Node::new(Option::map_or(status, Reply::Missing(None), Reply::Fenced))
+        };
+        let nodes = self.nodes.iter().zip(statuses.iter().map(Option::as_ref)).map(reply).collect();
+        let witnesses = if has_witnesses { Witnesses::Expected } else { Witnesses::Replied(&[]) };
+        let policy = Policy {
+            is_shard: self.case.deployment.is_cluster,
+            ..Policy::new(self.guarantee(), Cause::Crash)
+        };
+        match choose(&Replies { nodes, witnesses }, &policy) {
+            Choice::Promote { node, .. } => Ok(self.nodes[node]),
+            Choice::Refuse(obstacle) => Err(obstacle),
+            Choice::Wait(_) => Err(Obstacle::SlowReplies),
+        }
+    }
+
+    /// Returns the replies to a fence, after a working primary has accepted further writes.
+    fn statuses(self, fates: &[Fate]) -> Vec<Option<NodeStatus>> {
+        let is_observed = self.nodes.iter().all(|node| node.status().is_some() || !node.member.is_up());
+        let mut all = if is_observed {
+            self.nodes.iter().map(|node| node.status().cloned()).collect()
+        } else {
+            self.model(fates)
+        };
+        let epoch =
+            self.primary.status().filter(|_| is_observed).map_or(Epoch::ZERO, |status| status.log_end.epoch);
+        for ((node, slot), fate) in self.nodes.iter().zip(&mut all).zip(fates) {
+            slot.take_if(|_| *fate == Fate::Missing);
+            let Some(status) = slot else { continue };
+            let end = match node.sync_problem {
+                _ if !self.works() => None,
+                None => Some(u64::MAX - 2),
+                // At worst, the offset of a node with other data is the highest one.
+                Some(SyncProblem::Foreign | SyncProblem::Altered) if status.members.is_none() => {
+                    Some(u64::MAX - 1)
+                }
+                Some(_) => None,
+            };
+            status.log_end = end.map_or(status.log_end, |end| LogEnd { epoch, pos: LogPos(end) });
+            // B3: only a member that syncs each write keeps its vote. X2: any other one may have had its whole epoch.
+            if *fate == Fate::Restarted && !(status.members.is_some() && node.syncs_each_write()) {
+                (status.voting, status.ex_primary) = (false, None);
+                status.floor = Some(LogEnd { epoch: status.accepted, pos: LogPos(u64::MAX) });
+            }
+        }
+        all
+    }
+
+    /// Returns the statuses that nodes with these directives would report. Files do not show which five of more nodes become the
+    /// members of quorum commit, so those are first the missing ones.
+    fn model(self, fates: &[Fate]) -> Vec<Option<NodeStatus>> {
+        let id = |index: usize| NodeId::random(&mut Rng::from_seed(index as u64));
+        let mut order = Vec::from_iter(
+            (0..fates.len()).filter(|at| self.nodes[*at].sync_problem != Some(SyncProblem::Outsider)),
+        );
+        order.sort_by_key(|at| fates[*at] != Fate::Missing);
+        let members = Vec::from_iter(order.into_iter().take(MAX_MEMBERS).map(id));
+        let members = Some(members).filter(|_| self.guarantee() == Guarantee::QuorumCommit);
+        let is_pair = members.as_ref().is_some_and(|members| members.len() == 2);
+        let status = |(index, node): (usize, &&Node)| {
+            Some(NodeStatus {
+                node_id: id(index),
+                priority: node.config.replica_priority,
+                members: members.clone(),
+                witnesses: Vec::from_iter(is_pair.then(|| WitnessId::random(&mut Rng::from_seed(0)))),
+                ..self.case.plain_status.clone()?
+            })
+        };
+        self.nodes.iter().enumerate().map(status).collect()
+    }
+
+    /// Returns why the group has no working primary and elects none. Returns `None` if it has a node of Redis or Valkey, beside
+    /// which the sentinels choose by the offsets alone.
+    pub(crate) fn deadlock(self) -> Option<Obstacle> {
+        let running = self.nodes.iter().filter_map(|node| node.state.as_ref());
+        let all: Vec<_> =
+            running.map(|state| Some((state.status.as_ref()?, &state.info))).collect::<Option<_>>()?;
+        let is_complete = all.len() == self.nodes.len();
+        let works = all.iter().any(|(status, info)| {
+            status.role == NodeRole::Primary
+                && !info.lacks_majority
+                && (is_complete || trust::has_data_of_group(status))
+        });
+        // Only the witnesses may have recorded that a node was dropped. A leader has then fenced it, and not promoted it.
+        let was_passed_over = all
+            .iter()
+            .any(|(status, _)| status.role == NodeRole::Idle && status.promised.epoch > status.accepted);
+        self.elect(!was_passed_over, |_| Fate::Running).err().filter(|_| !works && !all.is_empty())
+    }
+}
+
+/// Returns the status of a replica that has a vote and an empty log.
+pub(crate) fn plain_status() -> Option<NodeStatus> {
+    let id = "0".repeat(40);
+    let words = format!(
+        "node-id {id} run-id {id} role replica promised-epoch 0 accepted-epoch 0 last-epoch 0 offset 0 voting 1"
+    );
+    NodeStatus::parse(&Value::Array(words.split(' ').map(|word| Value::Bulk(word.into())).collect()))
+}
