@@ -12,12 +12,13 @@
 //! - `faults`: injected faults; `leaders`: elections without sentinels; `starts`: operators who disturb starts;
 //!   `witnesses`: situations of a group with two data nodes; `shards`: the phases of a cluster's run;
 //!   `moves`: its operator moves slots; `mixups`: two groups whose operators make mistakes; `standby`: an observer;
-//!   `twins`: sessions of the proxy beside direct connections.
+//!   `twins`: sessions of the proxy beside direct connections; `advice`: the doctor's report and what then happens.
 //! - `invariants`, `oracle`: invariants and client guarantees.
 //! - `run`: the phases of a run; `batch`: many runs; `stage`: plans for one kind of fault.
 
 #![forbid(unsafe_code)]
 
+mod advice;
 mod batch;
 mod calls;
 mod client;

@@ -363,6 +363,21 @@ impl Net {
         }
     }
 
+    /// Whether the link is cut in this direction.
+    pub(crate) fn is_cut(&self, from: HostId, to: HostId) -> bool {
+        self.cut[from.0][to.0] > 0
+    }
+
+    /// Drops the data that a cut link holds back. The sender must end before the link is used again.
+    pub(crate) fn discard(&mut self, from: HostId, to: HostId) {
+        for (id, side) in self.ends_of(from) {
+            let other = side.other() as usize;
+            if let Some(conn) = self.conns.get_mut(id).filter(|conn| conn.hosts[other] == to) {
+                conn.pipes[other].segments.retain(|segment| !matches!(segment, Segment::Data(_)));
+            }
+        }
+    }
+
     /// Repairs all links.
     pub(crate) fn heal(&mut self, now: Mono, q: &mut Queue<Event>) {
         self.cut.iter_mut().flatten().for_each(|c| *c = 0);

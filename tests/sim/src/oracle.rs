@@ -217,6 +217,11 @@ impl Oracle {
         self.fail(format!("{name}: {key} on {node} has {number}, {problem} ({state})"));
     }
 
+    /// The keys that have an acknowledged write, each with the number of the last one.
+    pub(crate) fn acknowledged(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.registers.iter().filter(|(_, r)| r.done > 0).map(|(key, r)| (key.as_str(), r.done))
+    }
+
     /// Keys with confirmed writes that must not be lost.
     pub(crate) fn confirmed(&self) -> impl Iterator<Item = &str> {
         let kept = self.registers.iter().filter(|(_, r)| self.confirmed_are_safe && r.confirmed > 0);

@@ -55,6 +55,8 @@ pub struct Plan {
     pub has_standby: bool,
     /// Whether primaries are cut off and rejoin before the random faults.
     pub tests_rejoins: bool,
+    /// Whether the run compares the doctor's report with what happens, instead of injecting random faults.
+    pub tests_advice: bool,
     /// Whether the clients are applications behind proxies.
     pub has_proxies: bool,
     /// Two groups of their own take the place of the hosts, and only the seed of the plan counts.
@@ -394,6 +396,7 @@ impl Plan {
             has_names: false,
             has_standby: false,
             tests_rejoins: false,
+            tests_advice: false,
             has_proxies: false,
             has_twins: false,
             moves_slots: false,

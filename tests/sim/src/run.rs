@@ -74,6 +74,9 @@ impl World {
             self.oracle.tally.done += crate::twins::run(self.plan.seed).map_err(|what| Failure { what })?;
             return Ok(());
         }
+        if self.plan.tests_advice {
+            return self.run_advice();
+        }
         if self.plan.shards > 0 {
             return self.run_cluster();
         }
@@ -450,7 +453,7 @@ impl World {
     }
 
     /// Returns the number of a register on a node, also before clients may see it; 0 if it does not exist.
-    fn number(&self, id: HostId, key: &str) -> Option<u64> {
+    pub(crate) fn number(&self, id: HostId, key: &str) -> Option<u64> {
         self.node(id)?.string(key.as_bytes()).map_or(Some(0), |value| number_in(&value))
     }
 
@@ -502,7 +505,7 @@ impl World {
     }
 
     /// Describes the group for the report of a failure.
-    fn views(&self) -> String {
+    pub(crate) fn views(&self) -> String {
         let mut text = String::new();
         for i in 0..self.plan.sentinels {
             let id = HostId::sentinel(i);

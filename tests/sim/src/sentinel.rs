@@ -95,6 +95,40 @@ impl SentinelProcess {
         }
     }
 
+    /// Opens a session without the network, for [`SentinelProcess::answer`].
+    pub(crate) fn open_session(&mut self, now: Now) -> u64 {
+        let (session, address) = (SessionId(self.next_session), || "0.0.0.0:1".to_owned());
+        self.next_session += 1;
+        self.core.step(
+            now,
+            Input::SessionOpened { session, remote: address(), local: address() },
+            &mut self.out,
+        );
+        session.0
+    }
+
+    /// Returns the reply to a command without side effects. Other outputs are performed with the next input.
+    pub(crate) fn answer(&mut self, now: Now, session: u64, command: &[u8]) -> Vec<u8> {
+        let (own, mut batch) = (SessionId(session), Batch::new());
+        if batch.parse(command, &Limits::default(), 1).is_ok() {
+            let args = batch.args(0, command).iter().map(<[u8]>::to_vec).collect();
+            self.core.step(now, Input::Command { session: own, args }, &mut self.out);
+        }
+        let mut reply = Vec::new();
+        self.out.retain(|output| match output {
+            Output::Reply { session, bytes } if *session == own => {
+                reply.extend(bytes);
+                false
+            }
+            _ => true,
+        });
+        reply
+    }
+
+    pub(crate) fn close_session(&mut self, now: Now, session: u64) {
+        self.core.step(now, Input::SessionClosed { session: SessionId(session) }, &mut self.out);
+    }
+
     fn step(&mut self, input: Input, ctx: &mut Ctx<'_>) {
         let mut out = std::mem::take(&mut self.out);
         self.core.step(ctx.now, input, &mut out);

@@ -209,7 +209,7 @@ impl World {
     }
 
     /// Sends the first commands of `redis-cli --cluster create`: the primaries get their slots, and all nodes meet.
-    fn introduce_nodes(&mut self) -> Result<(), Failure> {
+    pub(crate) fn introduce_nodes(&mut self) -> Result<(), Failure> {
         let first = HostId::node(0).address();
         // A node that changes its shard breaks the rules of a group.
         self.shards.is_forming = true;

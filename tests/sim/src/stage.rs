@@ -86,6 +86,8 @@ pub enum Stage {
     Standby,
     /// Primaries return with diverged logs, while operators write and faults interrupt the difference.
     Rejoins,
+    /// The doctor examines a group or a cluster in a random state. Its faults are then caused, and its fixes followed.
+    Advice,
 }
 
 impl Stage {
@@ -125,6 +127,7 @@ impl Stage {
             | Stage::Mixups
             | Stage::Standby
             | Stage::Rejoins
+            | Stage::Advice
             | Stage::Sessions
             | Stage::Proxies => {
                 vec![Kill, Pause, Isolate, Split, Pair, OneWay, Reset, Switchover, Force]
@@ -279,6 +282,7 @@ impl Stage {
             Stage::Sessions => plan.has_twins = true,
             Stage::Standby => crate::standby::plan(&mut plan),
             Stage::Rejoins => crate::rejoins::plan(&mut plan),
+            Stage::Advice => crate::advice::plan(&mut plan),
             Stage::QuorumShort => shorten(&mut plan),
             Stage::Files => {
                 shorten(&mut plan);

@@ -42,13 +42,14 @@ fn seeds_pass_on_every_stage() {
         Stage::Sessions,
         Stage::Standby,
         Stage::Rejoins,
+        Stage::Advice,
     ] {
         // Runs end early when too many nodes have lost their files.
         let seeds = match stage {
             Stage::Starts | Stage::Files => 16,
             Stage::Mishaps => 9,
             Stage::Mixups => 8,
-            Stage::Moves | Stage::Recoveries => 6,
+            Stage::Advice | Stage::Moves | Stage::Recoveries => 6,
             Stage::MovesShort => 1,
             _ => 4,
         };
@@ -61,7 +62,12 @@ fn seeds_pass_on_every_stage() {
         // With distant nodes that crash all the time, most writes time out. Short schedules have few.
         let min_writes = if matches!(
             stage,
-            Stage::Stragglers | Stage::MovesShort | Stage::QuorumShort | Stage::Starts | Stage::Files
+            Stage::Advice
+                | Stage::Stragglers
+                | Stage::MovesShort
+                | Stage::QuorumShort
+                | Stage::Starts
+                | Stage::Files
         ) {
             100
         } else {

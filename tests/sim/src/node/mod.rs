@@ -13,7 +13,7 @@ use crate::invariants::files::Checked;
 use crate::invariants::set_aside::OldData;
 use crate::names::Lookup;
 use crate::net::{ConnId, HostId, Side};
-use crate::plan::{FaultKind, Plan};
+use crate::plan::{DiskPlan, FaultKind, Plan};
 use crate::threads::{OwnNode, Shared, Threads};
 use crate::trace::Text;
 use crate::volume::ROOTS;
@@ -26,6 +26,7 @@ use settings::config;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::rc::Rc;
+use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_durable::run_blocking;
 use tanist_node::{
@@ -394,16 +395,31 @@ impl NodeProcess {
         let mut buf = Vec::new();
         encode_command(&mut buf, words);
         let mut decoder = Decoder::new();
-        decoder.feed(&self.reply_to(now, &buf));
+        decoder.feed(&self.answer(now, self.observer.0, &buf));
         decoder.next().ok()?
     }
 
+    /// Opens a session without the network, for [`NodeProcess::answer`].
+    pub(crate) fn open_session(&mut self, now: Now) -> Option<u64> {
+        self.node.connect(now, peer("0.0.0.0")).ok().map(|session| session.0)
+    }
+
+    pub(crate) fn close_session(&mut self, now: Now, session: u64) {
+        self.node.step(now, Input::Closed(SessionId(session)), &mut self.outs);
+    }
+
+    /// Lets each later sync of this process take more than a second, and some of its writes a part of that.
+    pub(crate) fn stall_disk(&self) {
+        let speed = &self.shared.calls.speed;
+        speed.set(speed.get().map(|usual| DiskPlan { fsync: Duration::from_secs(3), ..usual }));
+    }
+
     /// Returns the replies to commands without side effects. Work that was due anyway is done with the next input.
-    fn reply_to(&mut self, now: Now, commands: &[u8]) -> Vec<u8> {
+    pub(crate) fn answer(&mut self, now: Now, session: u64, commands: &[u8]) -> Vec<u8> {
         let (mut batch, mut out) = (Batch::new(), Vec::new());
         if batch.parse(commands, &Limits::default(), MAX_BATCH).is_ok() {
             let watch = FixedStopwatch(now.mono);
-            self.node.run(now, self.observer, &batch, commands, 0, &mut out, &mut self.outs, &watch);
+            self.node.run(now, SessionId(session), &batch, commands, 0, &mut out, &mut self.outs, &watch);
         }
 
         out
@@ -648,7 +664,7 @@ impl NodeProcess {
             }
             // Both ends of a simulated connection have the same id, so a process cannot connect to itself.
             Output::Exchange { number, host, bytes, .. } if HostId::at(&host) == ctx.me => {
-                let bytes = self.reply_to(ctx.now, &bytes);
+                let bytes = self.answer(ctx.now, self.observer.0, &bytes);
                 self.node.step(ctx.now, Input::Exchanged { number, bytes }, &mut self.outs);
             }
             Output::Exchange { number, host, port, bytes, .. } => {

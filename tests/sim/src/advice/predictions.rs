@@ -1,0 +1,179 @@
+//! Causes each fault of the doctor's table, and compares the lost writes with the prediction (W46, W47).
+
+use super::State;
+use crate::clock::ms;
+use crate::disk::StopKind;
+use crate::host::Process;
+use crate::net::HostId;
+use crate::world::{Failure, World};
+use std::collections::BTreeSet;
+use tanist_advice::{Deployment, Fault, Loss, Prediction, Report};
+
+/// How often the search for a predicted loss tries each victim.
+const ATTEMPTS: u64 = 4;
+
+impl World {
+    pub(super) fn check_predictions(
+        &mut self,
+        state: &State,
+        deployment: &Deployment,
+        report: &Report,
+    ) -> Result<(), Failure> {
+        let is_informed = state.is_steady && self.shows_all_writes(deployment)?;
+        let mut doomed = None;
+        for prediction in &report.faults {
+            if prediction.loss == Loss::None {
+                self.check_no_loss(prediction, state, &mut doomed)?;
+            } else if is_informed {
+                self.check_possible_loss(prediction)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the doctor has read every node that runs, and the clients of all shards can write. Otherwise it must assume
+    /// the worst about a node that it has not read, or about the writes after a repair.
+    fn shows_all_writes(&mut self, deployment: &Deployment) -> Result<bool, Failure> {
+        let is_read =
+            |id| deployment.node(&super::doctor::name_of(id)).is_some_and(|node| node.member.is_up());
+        let is_complete = self.nodes().all(|id| is_read(id) || self.node(id).is_none());
+        Ok(is_complete && self.clients_can_write()?)
+    }
+
+    /// W46: the fault loses no write, wherever it hits. `doomed` has the writes that are lost even without it, once needed.
+    fn check_no_loss(
+        &mut self,
+        prediction: &Prediction,
+        state: &State,
+        doomed: &mut Option<BTreeSet<String>>,
+    ) -> Result<(), Failure> {
+        for victim in self.victims(prediction.fault) {
+            // A delay of the replicas would let a state that is still changing become another one.
+            let attempt = if state.is_steady { self.fault_rng.below(ATTEMPTS) } else { ATTEMPTS };
+            let lost = self.try_fault(prediction.fault, victim, attempt)?;
+            if !lost.is_empty() && doomed.is_none() {
+                *doomed = Some(self.trial("no fault", |_, _| Ok(()))?);
+            }
+            if let Some(key) = doomed.iter().find_map(|doomed| lost.difference(doomed).next()) {
+                let (fault, story) = (prediction.fault, &prediction.loss_story);
+                let what = format!(
+                    "W46: {key} is lost when {fault} ({victim}), but the doctor predicts no loss: {story}"
+                );
+                return Err(Failure { what });
+            }
+        }
+        Ok(())
+    }
+
+    /// W47: the fault loses a write if it hits the right place at a bad time.
+    fn check_possible_loss(&mut self, prediction: &Prediction) -> Result<(), Failure> {
+        for attempt in 0..ATTEMPTS {
+            for victim in self.victims(prediction.fault) {
+                if !self.try_fault(prediction.fault, victim, attempt)?.is_empty() {
+                    return Ok(());
+                }
+            }
+        }
+        let Prediction { fault, loss, loss_story, .. } = prediction;
+        Err(Failure {
+            what: format!("W47: nothing is lost when {fault}, but the doctor predicts {loss}: {loss_story}"),
+        })
+    }
+
+    /// Returns a node of each place that a fault can hit, the primaries first.
+    fn victims(&self, fault: Fault) -> Vec<HostId> {
+        let mut nodes: Vec<HostId> = self.nodes().collect();
+        nodes.sort_by_key(|id| self.holder(*id) != Some(*id));
+        let mut places = BTreeSet::new();
+        nodes.retain(|id| match fault {
+            Fault::Process => self.is_running(*id),
+            Fault::Power => places.insert(HostId::NOWHERE),
+            _ => places.insert(self.place_of(*id)),
+        });
+        nodes
+    }
+
+    fn try_fault(&mut self, fault: Fault, victim: HostId, attempt: u64) -> Result<BTreeSet<String>, Failure> {
+        self.trial(&format!("{fault} ({victim}), attempt {attempt}"), |w, _| w.cause(fault, victim, attempt))
+    }
+
+    /// Causes a fault. The attempts differ in how long it lasts, in whether replicas and disks lag before it, and in whether
+    /// the members that were down return during it.
+    fn cause(&mut self, fault: Fault, victim: HostId, attempt: u64) -> Result<(), Failure> {
+        let hit: Vec<HostId> = match fault {
+            Fault::Process => vec![victim],
+            Fault::Power => self.members().collect(),
+            _ => self.beside(victim),
+        };
+        let primary = self.holder(victim).unwrap_or(victim);
+        let absent: Vec<HostId> = self.members().filter(|id| !self.is_running(*id)).collect();
+        if attempt % 2 == 1 && matches!(fault, Fault::Process | Fault::Power) {
+            self.stall_disks(&hit)?;
+        }
+        if attempt < ATTEMPTS && hit.contains(&primary) && !fault.is_partition() {
+            self.delay_replicas(primary, |id| fault == Fault::Power || !hit.contains(&id))?;
+        }
+        match fault {
+            Fault::Process | Fault::Power => {
+                let how = if fault == Fault::Power { StopKind::Power } else { StopKind::Process };
+                hit.iter().for_each(|id| self.end(*id, how));
+                // The primary returns last, and the nodes that were down may return before all others.
+                let is_late =
+                    |id: &HostId| *id == primary || attempt == 1 && id.is_node() && !absent.contains(id);
+                hit.iter().filter(|id| !is_late(id)).for_each(|id| self.start(*id));
+                if attempt == 1 {
+                    self.bring_back(&absent);
+                }
+                self.run_for(ms(if attempt < 2 { 6_000 } else { 1 }))?;
+                hit.iter().for_each(|id| self.start(*id));
+            }
+            Fault::Host | Fault::Zone => {
+                hit.iter().for_each(|id| self.end(*id, StopKind::Power));
+                self.kept_down.extend(hit);
+            }
+            Fault::HostCutOff | Fault::ZoneCutOff => {
+                let clients = (0..self.plan.clients).map(HostId::client);
+                let clients = clients.filter(|id| self.plan.shards > 0 || id.0 % 2 == 0);
+                self.separate_from_others(&Vec::from_iter(clients.chain(hit)));
+            }
+        }
+        if attempt == 1 {
+            self.bring_back(&absent);
+        }
+        self.run_for(ms(if attempt == 1 { 6_000 } else { 2_500 }))
+    }
+
+    /// Starts or resumes the members that did not run, unless their hosts are gone.
+    fn bring_back(&mut self, members: &[HostId]) {
+        for id in members {
+            self.resume(*id);
+            self.start(*id);
+        }
+    }
+
+    /// Slows the disks of these nodes down, while the clients continue.
+    fn stall_disks(&mut self, nodes: &[HostId]) -> Result<(), Failure> {
+        for id in nodes {
+            if let Some(Process::Node(node)) = self.hosts.get_mut(*id).and_then(|host| host.process.as_mut())
+            {
+                node.stall_disk();
+            }
+        }
+        self.run_for(ms(3_500))
+    }
+
+    /// Keeps the next writes of a primary from some replicas, and discards them as if they had never left its process.
+    fn delay_replicas(
+        &mut self,
+        primary: HostId,
+        is_delayed: impl Fn(HostId) -> bool,
+    ) -> Result<(), Failure> {
+        let replicas: Vec<HostId> =
+            self.mates(primary).filter(|id| *id != primary && is_delayed(*id)).collect();
+        let links = self.cut(replicas.iter().map(|id| (primary, *id)).collect());
+        self.run_for(ms(150))?;
+        replicas.iter().for_each(|id| self.net.discard(primary, *id));
+        links.into_iter().for_each(|links| self.repair(links));
+        Ok(())
+    }
+}
