@@ -27,7 +27,7 @@ class Client:
 
     def __init__(self, addresses, *passwords, are_sentinels=False, timeout=20):
         self.addresses, self.are_sentinels = itertools.cycle(addresses) if isinstance(addresses, list) else addresses, are_sentinels
-        self.passwords, self.timeout = passwords, timeout
+        self.passwords, self.timeout = list(passwords), timeout
         # The open connections by their addresses, and the addresses that have refused all passwords.
         self.links, self.refusals = {}, []
 
@@ -82,8 +82,8 @@ class Writer:
     def __init__(self, client, interval=0.005, lists=5000, writes_per_connection=math.inf):
         self.client, self.interval, self.lists, self.writes_per_connection = client, interval, lists, writes_per_connection
         self.prefix, self.numbers = os.urandom(4).hex(), itertools.count()
-        # The acknowledged numbers of each key, the times of all acknowledgements, and the errors.
-        self.acknowledged, self.times, self.errors = {}, [], collections.Counter()
+        # The acknowledged and the refused numbers of each key, the times of all acknowledgements, and the errors.
+        self.acknowledged, self.refused, self.times, self.errors = {}, {}, [], collections.Counter()
 
     def write(self):
         """Returns whether the next write is acknowledged."""
@@ -95,6 +95,8 @@ class Writer:
         reply = str(self.client.call("RPUSH", key, number))
         if not reply.isdigit():
             self.errors[reply[:60]] += 1
+            if reply.startswith("-") and not reply.startswith(("-UNCERTAIN", "-UNBLOCKED")):
+                self.refused.setdefault(key, set()).add(str(number))
             return False
         self.acknowledged.setdefault(key, []).append(str(number))
         self.times.append(time.monotonic())
@@ -110,8 +112,8 @@ class Writer:
         """Writes during the block, with no gap of `max_gap` seconds. Then checks all writes so far."""
 
         def write_steadily():
-            while not stop.wait(self.interval):
-                self.write()
+            while not stop.wait(self.interval if self.write() else max(self.interval, 0.02)):
+                pass
 
         for _ in range(4):
             wait("the first writes", self.write)
@@ -130,13 +132,15 @@ class Writer:
         self.check(reader)
 
     def check(self, reader=None):
-        """Checks that each acknowledged write is stored once and in order, where the client `reader` or its own finds it."""
+        """Checks that each acknowledged write is stored once and in order, and no refused one. `reader` replaces the client."""
         client = reader or self.client
         # An old connection could lead to a replica.
         client.links.clear()
-        for key, numbers in self.acknowledged.items():
+        for key in self.acknowledged | self.refused:
+            numbers = self.acknowledged.get(key, [])
             [stored] = wait(f"the list {key}", lambda key=key: isinstance(reply := client.call("LRANGE", key, 0, -1), list) and [reply])
             assert not lost(numbers, stored), f"acknowledged writes to {key} are lost"
+            assert self.refused.get(key, set()).isdisjoint(stored), f"refused writes to {key} are stored"
             acknowledged = set(numbers)
             assert [number for number in stored if number in acknowledged] == numbers, f"{key} has repeated or reordered writes"
 
@@ -147,4 +151,5 @@ class Writer:
 
 def writing(what, *sentinel_hosts, password):
     """Returns `Writer.writing` for the group of the sentinels on these hosts."""
-    return Writer(Client([(host, 26379) for host in sentinel_hosts], password, are_sentinels=True, timeout=3)).writing(what)
+    client = Client([(host, 26379) for host in sentinel_hosts], password, are_sentinels=True, timeout=3)
+    return Writer(client, interval=0.001).writing(what)

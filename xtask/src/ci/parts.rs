@@ -150,6 +150,7 @@ pub(super) const PARTS: &[Part] = &[
         isolated("from e783a17", "$PYTEST tests/released/test_upgrade.py --tanist=$TESTED/tanist --previous=$BUILT/e783a17/tanist"),
     ]),
     full("losses", &[
+        isolated("checker", "$PYTEST tests/lab --tanist=$TESTED/tanist"),
         isolated("mistakes of operators", "$PYTEST tests/losses --tanist=$TESTED/tanist -n4"),
     ]),
     // SeaweedFS has sockets in /tmp, so only one can run at a time.
