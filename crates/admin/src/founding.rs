@@ -57,7 +57,11 @@ impl Report {
         let s = &self.status;
         let has_log = s.log_end.pos.0 > 0 || s.accepted.0 > 0 || s.members.is_some();
         // A member without data files still has its record of the others.
-        self.has_data || has_log || has_data_of_group(s) || !s.processes.is_empty() || s.objection.is_some()
+        self.has_data
+            || has_log
+            || has_data_of_group(s)
+            || !s.processes.is_empty()
+            || s.sync_refusal.is_some()
     }
 
     /// Whether the node is a replica of the one at this address.

@@ -1172,7 +1172,7 @@ fn replica_at_the_position_of_its_primary_must_have_all_keys() {
 }
 
 #[test]
-fn replica_in_conflict_gets_the_remedy_of_its_objection() {
+fn replica_in_conflict_gets_the_remedy_of_its_refusal() {
     let mut group = files(&["port 1", "port 2; replicaof 127.0.0.1 1"]).unwrap();
     let link = [
         ("master_host", "127.0.0.1"),

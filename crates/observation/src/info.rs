@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tanist_protocol::info::{self, MemberState, part};
 use tanist_protocol::report::QuorumStatus;
-use tanist_protocol::{Identity, LinkState, NodeRole, Objection};
+use tanist_protocol::{Identity, LinkState, NodeRole, SyncRefusal};
 use tanist_topology::Endpoint;
 
 use crate::record::{lookup, optional, required};
@@ -110,7 +110,7 @@ record! {
         /// `master_link_status`
         link: Option<LinkState> = |fields| Ok(lookup(fields)("master_link_status").and_then(LinkState::parse)),
         /// Why it keeps its data instead of copying its primary.
-        objection: Option<Objection> = |fields| Ok(lookup(fields)("tanist_refusal").and_then(Objection::parse)),
+        sync_refusal: Option<SyncRefusal> = |fields| Ok(lookup(fields)("tanist_refusal").and_then(SyncRefusal::parse)),
         /// The id of its group.
         identity: Option<Identity> = |fields| Ok(Identity::of_info(lookup(fields))),
         /// Only a primary with quorum commit reports it.

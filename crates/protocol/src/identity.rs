@@ -183,7 +183,7 @@ impl Kinship {
 
 words! {
     /// Why a replica keeps its data instead of copying the node at the address of its primary.
-    Objection {
+    SyncRefusal {
         /// That node has the data of another group, or none.
         Foreign = "foreign",
         /// It lacks committed writes that no operator has given up.
@@ -191,13 +191,13 @@ words! {
     }
 }
 
-impl Objection {
+impl SyncRefusal {
     /// Returns the error with which the other node replies to `PSYNC`.
     #[must_use]
     pub const fn error(self) -> &'static str {
         match self {
-            Objection::Foreign => "FOREIGN this node does not belong to that group",
-            Objection::Conflict => "CONFLICT this node lacks committed writes of the replica",
+            SyncRefusal::Foreign => "FOREIGN this node does not belong to that group",
+            SyncRefusal::Conflict => "CONFLICT this node lacks committed writes of the replica",
         }
     }
 
@@ -205,8 +205,8 @@ impl Objection {
     #[must_use]
     pub const fn cause(self) -> &'static str {
         match self {
-            Objection::Foreign => "does not belong to this node's group, or has lost its files",
-            Objection::Conflict => "lacks writes that this node has seen committed",
+            SyncRefusal::Foreign => "does not belong to this node's group, or has lost its files",
+            SyncRefusal::Conflict => "lacks writes that this node has seen committed",
         }
     }
 
@@ -215,8 +215,8 @@ impl Objection {
     pub fn remedy(self, host: &str, port: impl fmt::Display) -> String {
         let copy = format!("To copy it anyway, send this node `TANIST RESTORE FROM {host} {port}`");
         match self {
-            Objection::Foreign => copy,
-            Objection::Conflict => {
+            SyncRefusal::Foreign => copy,
+            SyncRefusal::Conflict => {
                 format!("{copy}. To give the group the data of this node instead, send it `TANIST RESTORE`")
             }
         }

@@ -47,7 +47,7 @@ mod witness;
 
 pub use address::Address;
 pub use hello::{HELLO_CHANNEL, Hello};
-pub use identity::{Generation, Identity, Kinship, Objection, Seal};
+pub use identity::{Generation, Identity, Kinship, Seal, SyncRefusal};
 pub use push::{STATE_CHANNEL, StateChange, StatePush};
 pub use reply::{Preparation, Promise, Refusal};
 pub use request::{

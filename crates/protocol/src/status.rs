@@ -1,9 +1,9 @@
 //! A node's state in its group: the reply to `TANIST STATUS` and `TANIST FENCE`, a map of strings.
 
-use crate::{Address, Identity, Objection, Promise, Readiness, Standing};
+use crate::{Address, Identity, Promise, Readiness, Standing, SyncRefusal};
 use std::time::Duration;
 use tanist_resp::{Reply, Value};
-use tanist_types::{BootCount, Epoch, LogEnd, LogPos, NodeId, ReplId, RunId, Sighting, WitnessId};
+use tanist_types::{BootCount, Epoch, Incarnation, LogEnd, LogPos, NodeId, ReplId, RunId, WitnessId};
 
 words! {
     /// The role of a node.
@@ -86,11 +86,11 @@ pub struct NodeStatus {
     /// As the primary it has lost the majority of the members.
     pub is_isolated: bool,
     /// The last processes of the members that it has recorded.
-    pub processes: Vec<Sighting>,
+    pub processes: Vec<Incarnation>,
     /// As the primary it requests a switchover.
     pub requests_handover: bool,
     /// Why it refuses to copy the node at the address of its primary.
-    pub objection: Option<Objection>,
+    pub sync_refusal: Option<SyncRefusal>,
     pub identity: Option<Identity>,
     /// Its replicas before it restarted, while it has no role.
     pub former_replicas: Vec<Address>,
@@ -166,7 +166,7 @@ impl NodeStatus {
             ("isolated", flag(self.is_isolated)),
             ("processes", list(&self.processes)),
             ("handover", flag(self.requests_handover)),
-            ("foreign-primary", flag(self.objection == Some(Objection::Foreign))),
+            ("foreign-primary", flag(self.sync_refusal == Some(SyncRefusal::Foreign))),
             ("restored", flag(self.standing == Standing::Restored)),
             ("disk", self.disk.map(DiskCondition::word).and_then(text)),
             ("misconf", flag(self.is_misconf)),
@@ -182,7 +182,10 @@ impl NodeStatus {
             ("identity", self.identity.and_then(text)),
             (
                 "objection",
-                self.objection.filter(|why| *why != Objection::Foreign).map(Objection::word).and_then(text),
+                self.sync_refusal
+                    .filter(|why| *why != SyncRefusal::Foreign)
+                    .map(SyncRefusal::word)
+                    .and_then(text),
             ),
             ("lapsed", flag(true).filter(|_| self.standing == Standing::Lapsed)),
             ("former-replicas", list(&self.former_replicas).filter(|all| !all.is_empty())),
@@ -236,11 +239,11 @@ impl NodeStatus {
             // Older versions send only the members.
             quorum_commit: flag("quorum-commit") || text("members").is_some_and(|ids| !ids.is_empty()),
             is_isolated: flag("isolated"),
-            processes: list("processes").filter_map(Sighting::parse).collect(),
+            processes: list("processes").filter_map(Incarnation::parse).collect(),
             requests_handover: flag("handover"),
-            objection: text("objection")
-                .and_then(Objection::parse)
-                .or(flag("foreign-primary").then_some(Objection::Foreign)),
+            sync_refusal: text("objection")
+                .and_then(SyncRefusal::parse)
+                .or(flag("foreign-primary").then_some(SyncRefusal::Foreign)),
             identity: text("identity").and_then(Identity::parse),
             former_replicas: list("former-replicas")
                 .filter_map(|at| at.rsplit_once(':'))

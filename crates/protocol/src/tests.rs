@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use std::time::Duration;
 use tanist_resp::{Decoder, Proto, Reply, Value};
-use tanist_types::{BootCount, ConfigEpoch, Epoch, Id, LogEnd, LogPos, Sighting};
+use tanist_types::{BootCount, ConfigEpoch, Epoch, Id, Incarnation, LogEnd, LogPos};
 
 /// The status of a replica in commit 3cfcae8.
 const RELEASED_STATUS: &str = "node-id=<a> run-id=<b> boot=2 group=g role=replica promised-epoch=7 \
@@ -86,9 +86,9 @@ fn released_status_is_parsed_and_new_fields_follow_its_fields() {
         members: Some(vec![id('a'), id('e')]),
         quorum_commit: true,
         is_isolated: false,
-        processes: vec![Sighting { node: id('e'), boot: BootCount(3), run: id('f'), epoch: Epoch(6) }],
+        processes: vec![Incarnation { node: id('e'), boot: BootCount(3), run: id('f'), epoch: Epoch(6) }],
         requests_handover: false,
-        objection: Some(Objection::Foreign),
+        sync_refusal: Some(SyncRefusal::Foreign),
         identity: None,
         former_replicas: Vec::new(),
         is_volatile: false,
@@ -363,17 +363,17 @@ proptest! {
     ) {
         let [voting, commits, is_isolated, requests_handover, has_foreign_primary, is_restored, is_misconf, is_newcomer, is_starting, is_incomplete, has_outdated_files] =
             flags;
-        let sighting = |(node, boot, run, epoch)| Sighting { node, boot: BootCount(boot), run, epoch };
+        let incarnation = |(node, boot, run, epoch)| Incarnation { node, boot: BootCount(boot), run, epoch };
         let status = NodeStatus {
             boot: BootCount(boot),
             role: NodeRole::parse(role).unwrap(),
             link: LinkState::parse(link).unwrap(),
             disk: disk.map(|word| DiskCondition::parse(word).unwrap()),
             quorum_commit: commits || members.is_some(),
-            processes: processes.into_iter().map(sighting).collect(),
+            processes: processes.into_iter().map(incarnation).collect(),
             node_id, run_id, group, promised, accepted, log_end, floor, voting, ex_primary, history, primary, priority,
             majority, members, is_isolated, requests_handover, is_misconf,
-            objection: has_foreign_primary.then_some(if voting { Objection::Foreign } else { Objection::Conflict }),
+            sync_refusal: has_foreign_primary.then_some(if voting { SyncRefusal::Foreign } else { SyncRefusal::Conflict }),
             identity: commits.then(|| Identity::new(id('e'), Seal::Sealed)),
             former_replicas: vec![Address { host: "::1".into(), port: 7 }; usize::from(voting) * 2],
             is_volatile: is_isolated,

@@ -1,7 +1,7 @@
 //! What the status of a node proves outside of an election.
 
 use tanist_protocol::{NodeRole, NodeStatus, Standing};
-use tanist_types::Sighting;
+use tanist_types::Incarnation;
 
 /// B7: returns whether the log of a node is known to be that of its group. Otherwise no replica may be made to copy it.
 #[must_use]
@@ -31,7 +31,7 @@ pub fn defines_generation(node: &NodeStatus) -> bool {
 /// B4: returns whether the records of `observer` show that `node` runs with a copy of a member's files.
 #[must_use]
 pub fn is_copy_of_member(node: &NodeStatus, observer: &NodeStatus) -> bool {
-    let process = Sighting { node: node.node_id, boot: node.boot, run: node.run_id, epoch: node.accepted };
+    let process = Incarnation { node: node.node_id, boot: node.boot, run: node.run_id, epoch: node.accepted };
     observer.processes.iter().any(|known| known.rules_out(&process))
 }
 

@@ -5,8 +5,8 @@
 //! - [`PrimaryLink`] is the replica's side, from the connection attempt to the stream.
 //! - [`Rule`] is a condition on acknowledged positions, such as that of `WAIT`.
 //! - [`Members`] are the nodes that count for quorum commit; the [`Roster`] has their last known processes.
-//! - [`Terms`] decide whether a replica may take a log.
-//! - [`Recovery`] finds the role of a restarted node.
+//! - [`Preconditions`] decide whether a replica may take a log.
+//! - [`RoleSearch`] finds the role of a restarted node.
 //! - [`ElectionState`] holds promises, accepted epochs and the right to vote; [`encode_state`] encodes its persistent
 //!   part.
 //!
@@ -17,32 +17,33 @@
 
 mod backlog;
 mod blocks;
+mod commit_point;
 mod election;
 mod lease;
 mod lineage;
-mod mark;
 mod members;
 mod observer;
 mod own_snapshots;
 mod pace;
 mod peers;
+mod preconditions;
 mod primary_link;
-mod recovery;
 mod replica_info;
 mod replica_link;
 mod replicas;
 mod resync;
 mod roster;
+mod search;
 mod standby;
 mod state_file;
 mod tail;
-mod terms;
 mod transfer;
 mod wait_rule;
 mod wire;
 
 pub use backlog::{Backlog, BacklogConfig, Checkpoint};
 pub use blocks::BLOCK;
+pub use commit_point::CommitPoint;
 pub use election::{
     AckFloor, Address, AttachKind, DurableRole, ElectionState, FenceAnswer, FenceGrant, Fidelity, Granted,
     PersistId, PersistentState, Promise, Refusal, RequestId, Restoration, RestoreSource, Role, Service,
@@ -50,16 +51,12 @@ pub use election::{
 };
 pub use lease::Leases;
 pub use lineage::{BadLineage, Lineage, LogEnd, MAX_SEGMENTS, Relation, Segment};
-pub use mark::Mark;
 pub use members::{BadMembers, Member, Members, MembersEntry, Reached};
 pub use observer::{HeldSlots, Observer, Timestamp};
 pub use own_snapshots::OwnSnapshots;
 pub use peers::{KnownSentinel, Peers};
+pub use preconditions::{Offer, Preconditions};
 pub use primary_link::{Handshake, Incoming, LinkAction, LinkFault, PrimaryLink};
-pub use recovery::{
-    Answer, Awaited, Observed, PeerIx, Position, Question, Reason, Recovery, ReplicaReport, ReplicaRole,
-    Verdict,
-};
 pub use replica_info::{
     BadReplconf, Dialect, Replconf, ReplicaInfo, SnapshotFilter, SnapshotNeeds, TanistId,
 };
@@ -67,11 +64,14 @@ pub use replica_link::{Fault, LinkId, LinkPhase, ReplicaLink};
 pub use replicas::{ReplicaAction, ReplicaLine, Replicas, ReplicasConfig, WaitingLimit};
 pub use resync::{FullSyncReason, Served, SyncDecision, SyncRequest};
 pub use roster::{LastKnown, Roster};
+pub use search::{
+    Answer, Awaited, Basis, Observed, PeerIx, Position, Question, ReplicaReport, ReplicaRole, RoleSearch,
+    Verdict,
+};
 pub use standby::{NodeList, StandbyRecord};
 pub use state_file::{StateFileError, decode_state, encode_state};
 pub use tail::{MAX_TAIL_KEY, Tail};
 pub use tanist_protocol::{Identity, Seal};
-pub use terms::{Offer, Terms};
 pub use transfer::Spill;
 pub use wait_rule::{Acked, Count, Local, Rule, enough_replicas, good_replicas};
 pub use wire::{

@@ -1,10 +1,10 @@
 //! The options of `REPLCONF`, in which a replica describes itself: their encoding and their parser.
 
-use crate::mark::Mark;
+use crate::commit_point::CommitPoint;
 use crate::observer::Observer;
+use crate::preconditions::Preconditions;
 use crate::primary_link::Handshake;
 use crate::tail::Tail;
-use crate::terms::Terms;
 use crate::wire::Ack;
 use tanist_protocol::Identity;
 use tanist_resp::Args;
@@ -95,7 +95,7 @@ pub struct ReplicaInfo {
     /// Its promised and accepted epochs.
     pub epochs: Option<(Epoch, Epoch)>,
     /// What it requires of the log.
-    pub terms: Terms,
+    pub preconditions: Preconditions,
     /// Whether it can take a difference.
     pub tail: Tail,
 }
@@ -127,7 +127,7 @@ pub(crate) fn replconf_commands(h: &Handshake) -> Vec<Vec<String>> {
     macro_rules! replconf {
         ($($word:expr),*) => { vec!["REPLCONF".to_owned(), $($word.to_string()),*] };
     }
-    let group_of: Vec<String> = h.terms.group_of.iter().map(NodeId::to_string).collect();
+    let group_of: Vec<String> = h.preconditions.group_of.iter().map(NodeId::to_string).collect();
     let mut capabilities = replconf![];
     for name in ["eof", "psync2", "tanist", "witnesses", "rdb14"]
         .into_iter()
@@ -144,10 +144,10 @@ pub(crate) fn replconf_commands(h: &Handshake) -> Vec<Vec<String>> {
         Some(replconf!["tanist-id", h.group.as_deref().unwrap_or("-"), h.node, h.run, h.boot.0]),
         Some(replconf!["tanist-pos", h.epochs.0, h.epochs.1]),
         (!group_of.is_empty()).then(|| replconf!["tanist-group-of", group_of.join("+")]),
-        h.terms.kept_epoch.map(|epoch| replconf!["tanist-keeps", epoch]),
-        h.terms.identity.map(|identity| replconf!["tanist-identity", identity]),
-        h.terms.mark.map(|mark| replconf!["tanist-mark", mark]),
-        h.terms.is_of_standby.then(|| replconf!["tanist-standby-terms", 1]),
+        h.preconditions.kept_epoch.map(|epoch| replconf!["tanist-keeps", epoch]),
+        h.preconditions.identity.map(|identity| replconf!["tanist-identity", identity]),
+        h.preconditions.commit_point.map(|commit_point| replconf!["tanist-mark", commit_point]),
+        h.preconditions.is_of_standby.then(|| replconf!["tanist-standby-terms", 1]),
         h.restore.then(|| replconf!["tanist-restore", 1]),
     ];
     commands.into_iter().flatten().collect()
@@ -182,13 +182,16 @@ impl ReplicaInfo {
                 b"rdb-filter-only" => info.filter = filter(value)?,
                 b"tanist-restore" => info.restores = number::<u8>(value)? == 1,
                 b"tanist-observer" => info.observer = Some(Observer::parse(value).ok_or_else(syntax)?),
-                b"tanist-standby-terms" => info.terms.is_of_standby = number::<u8>(value)? == 1,
-                b"tanist-group-of" => info.terms.group_of = node_ids(value)?,
-                b"tanist-keeps" => info.terms.kept_epoch = Some(Epoch(number(value)?)),
+                b"tanist-standby-terms" => info.preconditions.is_of_standby = number::<u8>(value)? == 1,
+                b"tanist-group-of" => info.preconditions.group_of = node_ids(value)?,
+                b"tanist-keeps" => info.preconditions.kept_epoch = Some(Epoch(number(value)?)),
                 b"tanist-identity" => {
-                    info.terms.identity = Some(Identity::parse(text(value)?).ok_or_else(syntax)?)
+                    info.preconditions.identity = Some(Identity::parse(text(value)?).ok_or_else(syntax)?)
                 }
-                b"tanist-mark" => info.terms.mark = Some(Mark::parse(text(value)?).ok_or_else(syntax)?),
+                b"tanist-mark" => {
+                    info.preconditions.commit_point =
+                        Some(CommitPoint::parse(text(value)?).ok_or_else(syntax)?)
+                }
                 b"tanist-tail" if *value == b"-" => info.tail = Tail::Unavailable,
                 b"tanist-tail" => {
                     let fork = LogPos(number(value)?);
@@ -397,7 +400,11 @@ mod tests {
             epochs: (Epoch(7), Epoch(5)),
             request: crate::PsyncRequest::Full,
             restore: true,
-            terms: Terms { group_of: vec![node; 2], kept_epoch: Some(Epoch(3)), ..Terms::default() },
+            preconditions: Preconditions {
+                group_of: vec![node; 2],
+                kept_epoch: Some(Epoch(3)),
+                ..Preconditions::default()
+            },
         };
         let mut info = ReplicaInfo::default();
         for words in replconf_commands(&sent) {
@@ -405,10 +412,10 @@ mod tests {
         }
         assert!(info.eof && info.psync2 && info.tanist && info.restores);
         assert_eq!((info.port, info.ip, info.version), (Some(6380), sent.announce_ip, Some([7, 2, 4])));
-        assert_eq!(info.terms.kept_epoch, sent.terms.kept_epoch);
+        assert_eq!(info.preconditions.kept_epoch, sent.preconditions.kept_epoch);
         assert_eq!(
-            (info.id, info.epochs, info.terms.group_of),
-            (Some(id), Some(sent.epochs), sent.terms.group_of)
+            (info.id, info.epochs, info.preconditions.group_of),
+            (Some(id), Some(sent.epochs), sent.preconditions.group_of)
         );
     }
 

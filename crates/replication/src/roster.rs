@@ -10,7 +10,7 @@ use crate::state_file::{encode_address, parse_address};
 use std::fmt;
 use tanist_protocol::MAX_MEMBERS;
 use tanist_resp::encode_command;
-use tanist_types::{NodeId, Rng, Sighting};
+use tanist_types::{Incarnation, NodeId, Rng};
 
 /// Begins the argument of the `PING` with a roster. Redis replicas ignore it.
 const PREFIX: &str = "TANIST-ROSTER:";
@@ -19,7 +19,7 @@ const PREFIX: &str = "TANIST-ROSTER:";
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LastKnown {
     /// Its process.
-    pub process: Sighting,
+    pub process: Incarnation,
     /// Its address, if that is known.
     pub address: Option<Address>,
 }
@@ -52,7 +52,7 @@ impl Roster {
                 Some((process, address)) => (process, Some(parse_address(address)?)),
                 None => (word, None),
             };
-            Some(LastKnown { process: Sighting::parse(process)?, address })
+            Some(LastKnown { process: Incarnation::parse(process)?, address })
         };
         let members: Vec<_> = text.splitn(MAX_MEMBERS, ' ').map(member).collect::<Option<_>>()?;
         Some(Roster(members))
@@ -129,7 +129,7 @@ pub(crate) mod tests {
         let member = |_| {
             let (node, run) = (NodeId::random(rng), RunId::random(rng));
             let process =
-                Sighting { node, run, boot: BootCount(rng.next_u64()), epoch: Epoch(rng.next_u64()) };
+                Incarnation { node, run, boot: BootCount(rng.next_u64()), epoch: Epoch(rng.next_u64()) };
             let host = (0..rng.below(300)).map(|_| char::from(rng.below(256) as u8)).collect();
             LastKnown { process, address: rng.chance(3, 4).then_some(Address { host, port: 1 }) }
         };

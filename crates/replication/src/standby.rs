@@ -86,7 +86,7 @@ impl ElectionState {
         state.standby = Some(StandbyRecord { nodes, is_promoted: true });
         state.identity = Some(Identity::new(GroupId::random(rng), Seal::Sealed));
         (state.peers, state.roster, state.majority) = (Peers::default(), Roster::default(), false);
-        (state.followed, state.mark) = (None, None);
+        (state.followed, state.commit_point) = (None, None);
         self.changed();
     }
 }

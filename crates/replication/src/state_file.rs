@@ -6,12 +6,12 @@
 //! Version 2 added the lines from `sentinels` on: peers, and the checksums of the node's own snapshot file. A file of
 //! version 1 is read without them.
 
+use crate::commit_point::CommitPoint;
 use crate::election::{
     AckFloor, Address, DurableRole, PersistentState, Promise, Restoration, RestoreSource, Service, Standing,
     UnloggedChanges,
 };
 use crate::lineage::{Lineage, LogEnd};
-use crate::mark::Mark;
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::{KnownSentinel, Peers};
 use crate::roster::Roster;
@@ -144,8 +144,8 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
     if let Some(identity) = state.identity {
         let _ = writeln!(text, "identity {identity}");
     }
-    if let Some(mark) = state.mark {
-        let _ = writeln!(text, "mark {mark}");
+    if let Some(commit_point) = state.commit_point {
+        let _ = writeln!(text, "mark {commit_point}");
     }
     for replica in state.peers.departed() {
         let _ = writeln!(text, "departed {}", encode_address(replica));
@@ -220,7 +220,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
         resync: None,
         former_members: None,
         identity: None,
-        mark: None,
+        commit_point: None,
         standby: None,
     };
     if head == HEADER_V1 {
@@ -276,7 +276,9 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
             Some(("identity", value)) => {
                 durable.identity = Some(parse_with(("identity", value), Identity::parse)?)
             }
-            Some(("mark", value)) => durable.mark = Some(parse_with(("mark", value), Mark::parse)?),
+            Some(("mark", value)) => {
+                durable.commit_point = Some(parse_with(("mark", value), CommitPoint::parse)?)
+            }
             Some((name @ ("standby" | "promoted-standby"), value)) => {
                 let nodes = parse_with(("standby", value), |list| parse_list(list, parse_address))?;
                 durable.standby = Some(StandbyRecord { nodes, is_promoted: name != "standby" });
@@ -437,8 +439,11 @@ mod tests {
         durable.standing = Standing::Damaged;
         let identity = Identity::new(tanist_types::GroupId::random(&mut rng), tanist_protocol::Seal::Sealed);
         durable.identity = Some(identity);
-        durable.mark =
-            Some(Mark { generation: identity.generation, history: ReplId::random(&mut rng), pos: LogPos(7) });
+        durable.commit_point = Some(CommitPoint {
+            generation: identity.generation,
+            history: ReplId::random(&mut rng),
+            pos: LogPos(7),
+        });
         durable.resync = Some((durable.lineage.current().id, LogPos(7)));
         let member = crate::Member { id: durable.node, address: Some(address("h")) };
         durable.former_members = Some(crate::Members::founded_by(member, None));
@@ -542,7 +547,7 @@ mod tests {
             resync: None,
             former_members: None,
             identity: None,
-            mark: None,
+            commit_point: None,
             ..stored
         };
         assert_eq!(decode_state(old.as_bytes()), Ok(expected));

@@ -2,7 +2,7 @@
 //!
 //! Redis' one-based `PSYNC` offset exists only here: elsewhere a position is the number of bytes before it.
 
-use tanist_protocol::{Identity, Objection};
+use tanist_protocol::{Identity, SyncRefusal};
 use tanist_resp::encode_command;
 use tanist_types::{Epoch, LogPos, NodeId, ReplId};
 
@@ -88,8 +88,8 @@ pub enum PsyncReply {
     Fenced(Epoch),
     /// The replica runs with a copy of a member's files (rule B4).
     Cloned,
-    /// The log does not meet the [`Terms`](crate::Terms) of the replica.
-    Unfit(Objection),
+    /// The log does not meet the [`Preconditions`](crate::Preconditions) of the replica.
+    Unfit(SyncRefusal),
     /// Temporary refusal: the primary is loading, or its own link is down.
     NotNow(String),
     /// Any other error or an invalid reply.
@@ -207,8 +207,8 @@ pub fn parse_psync_reply(line: &[u8]) -> PsyncReply {
         ["+FORK", pos, ..] => pos.parse().map_or_else(|_| refused(), |pos| PsyncReply::Fork(LogPos(pos))),
         ["-FENCED", epoch, ..] => epoch.parse().map_or_else(|_| refused(), |e| PsyncReply::Fenced(Epoch(e))),
         ["-CLONED", ..] => PsyncReply::Cloned,
-        ["-FOREIGN", ..] => PsyncReply::Unfit(Objection::Foreign),
-        ["-CONFLICT", ..] => PsyncReply::Unfit(Objection::Conflict),
+        ["-FOREIGN", ..] => PsyncReply::Unfit(SyncRefusal::Foreign),
+        ["-CONFLICT", ..] => PsyncReply::Unfit(SyncRefusal::Conflict),
         ["-NOMASTERLINK" | "-LOADING" | "-MASTERDOWN" | "-NOPRIMARYLINK", ..] => {
             PsyncReply::NotNow(text.into_owned())
         }
@@ -406,8 +406,8 @@ mod tests {
         );
         let parse = |error| parse_psync_reply(format!("-{error}").as_bytes());
         assert_eq!(
-            [PsyncReply::CLONED, Objection::Foreign.error()].map(parse),
-            [PsyncReply::Cloned, PsyncReply::Unfit(Objection::Foreign)]
+            [PsyncReply::CLONED, SyncRefusal::Foreign.error()].map(parse),
+            [PsyncReply::Cloned, PsyncReply::Unfit(SyncRefusal::Foreign)]
         );
         assert!(matches!(parse(PsyncReply::NO_LINK), PsyncReply::NotNow(_)));
         for bad in

@@ -309,7 +309,7 @@ fn handshake(r: &Replica) -> Handshake {
         epochs: (Epoch(0), Epoch(0)),
         request: PsyncRequest::From { id: r.store.lineage.current().id, pos: r.store.backlog.end() },
         restore: false,
-        terms: Default::default(),
+        preconditions: Default::default(),
     }
 }
 

@@ -6,18 +6,18 @@
 
 mod epoch;
 mod id;
+mod incarnation;
 mod position;
 mod rng;
-mod sighting;
 mod slot;
 mod slot_set;
 mod time;
 
 pub use epoch::{ConfigEpoch, Epoch, EpochOverflow};
 pub use id::{BadId, BootCount, GroupId, Id, NodeId, ReplId, RunId, ShardId, WitnessId};
+pub use incarnation::Incarnation;
 pub use position::{ByteLen, DbIndex, LogEnd, LogPos};
 pub use rng::Rng;
-pub use sighting::Sighting;
 pub use slot::HashSlot;
 pub use slot_set::{SlotRange, SlotSet};
 pub use time::{Mono, Now, UnixMs};

@@ -19,7 +19,7 @@ use data_history::DataHistory;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_node::{NodeStatus, QuorumStatus};
-use tanist_protocol::{LinkState, NodeRole, Objection};
+use tanist_protocol::{LinkState, NodeRole, SyncRefusal};
 use tanist_replication::{LogEnd, Promise};
 use tanist_types::{Epoch, LogPos, Mono, ReplId, RunId};
 
@@ -179,7 +179,7 @@ impl InvariantChecker {
 
     /// Checks a data node's status after a step.
     pub(crate) fn check_node(&mut self, id: HostId, s: &NodeStatus<'_>) {
-        if s.objection == Some(Objection::Conflict) && self.commits.is_some() {
+        if s.sync_refusal == Some(SyncRefusal::Conflict) && self.commits.is_some() {
             self.fail(format!("W38: {id} is in conflict with its primary"));
         }
         let now = Seen::of(s);

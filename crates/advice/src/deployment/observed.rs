@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tanist_config::Loaded;
 use tanist_observation::{ClusterState, Info, Monitored, SentinelInfo};
-use tanist_protocol::{Kinship, NodeRole, NodeStatus, Objection};
+use tanist_protocol::{Kinship, NodeRole, NodeStatus, SyncRefusal};
 use tanist_topology::Endpoint;
 
 use crate::units::Bytes;
@@ -188,8 +188,8 @@ impl NodeState {
     }
 
     /// Returns why it refuses to copy the node at the address of its primary.
-    pub(crate) fn objection(&self) -> Option<Objection> {
-        self.status.as_ref()?.objection
+    pub(crate) fn sync_refusal(&self) -> Option<SyncRefusal> {
+        self.status.as_ref()?.sync_refusal
     }
 
     pub(crate) fn kinship(&self, other: &NodeState) -> Kinship {

@@ -129,7 +129,7 @@ fn sync_problem(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Optio
     }
     let theirs = primary.info();
     let kinship = Kinship::between(own.identity, theirs.and_then(|theirs| theirs.identity));
-    if own.objection.is_some() || kinship == Kinship::Foreign {
+    if own.sync_refusal.is_some() || kinship == Kinship::Foreign {
         return Some(SyncProblem::Foreign);
     }
     // The end of its history in the log of its primary, if that replies.

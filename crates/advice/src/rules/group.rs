@@ -45,9 +45,12 @@ fn node_down(case: &Case<'_>, found: &mut Found) {
         .iter()
         .filter(|node| node.sync_problem != Some(SyncProblem::Primary) && !is_hidden(case, node))
     {
-        if let Some((objection, primary)) = node.info().and_then(|info| info.objection.zip(info.primary())) {
-            let evidence = format!("it keeps its data, because its primary {primary} {}", objection.cause());
-            let remedy = objection.remedy(&quoted(&primary.host), primary.port);
+        if let Some((sync_refusal, primary)) =
+            node.info().and_then(|info| info.sync_refusal.zip(info.primary()))
+        {
+            let evidence =
+                format!("it keeps its data, because its primary {primary} {}", sync_refusal.cause());
+            let remedy = sync_refusal.remedy(&quoted(&primary.host), primary.port);
             found
                 .at(&node.member, Critical, evidence, Fix::Text(remedy + "."))
                 .causes(Effect::Defect)

@@ -13,7 +13,7 @@ use crate::output::{LogLevel, Outputs};
 use crate::table::CommandIndex;
 use std::ops::Range;
 use tanist_commands::parse_int;
-use tanist_replication::{Mark, Marker, MembersEntry, NodeList, Roster};
+use tanist_replication::{CommitPoint, Marker, MembersEntry, NodeList, Roster};
 use tanist_resp::{Args, Batch};
 use tanist_types::Now;
 
@@ -87,8 +87,8 @@ impl Node {
                     }
                 } else if self.log.apply_time_note(note) {
                     continue;
-                } else if let Some(mark) = Mark::parse_entry(note) {
-                    self.repl.election.set_mark(mark);
+                } else if let Some(commit_point) = CommitPoint::parse_entry(note) {
+                    self.repl.election.set_commit_point(commit_point);
                 } else if let Some(marker) = Marker::parse(note) {
                     applier.record(&mut self.log, &buf[applied.clone()]);
                     *applied = range.end..range.end;

@@ -47,7 +47,7 @@ impl Node {
         }
         self.repl.update_roster(&mut self.log);
         if self.pings_replicas() {
-            self.repl.log_mark(&mut self.log, now.mono);
+            self.repl.log_commit_point(&mut self.log, now.mono);
         }
         if self.commit.quorum.refresh(
             self.repl.copies(&self.log),

@@ -79,7 +79,7 @@ impl Node {
             return;
         }
         if !was_online {
-            self.repl.repeat_mark(&self.log);
+            self.repl.repeat_commit_point(&self.log);
         }
         // Writes have waited for a rewrite or a second copy.
         if (is_new || !was_online) && self.log.lacks_base() {

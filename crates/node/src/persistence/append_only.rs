@@ -115,7 +115,7 @@ impl Node {
         }
         if let Some(base) = self.log.rewrite_if_due(&self.config, &self.saving, now, outs) {
             self.keep_unloaded_files(outs);
-            self.repl.election.store_mark();
+            self.repl.election.store_commit_point();
             self.save_as(now, SaveKind::Rewrite, Some(base), outs);
         }
     }

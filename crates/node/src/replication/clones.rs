@@ -6,7 +6,7 @@ use super::Repl;
 use crate::commit::SILENCE;
 use crate::log::Log;
 use tanist_replication::{LastKnown, LinkId, Member, ReplicaLink, Roster};
-use tanist_types::{Epoch, LogPos, NodeId, Now, Sighting};
+use tanist_types::{Epoch, Incarnation, LogPos, NodeId, Now};
 
 impl Repl {
     /// Whether the replica that requests the log has the id of a member, but cannot be that member.
@@ -51,16 +51,16 @@ impl Repl {
     }
 
     /// The process of this node or a connected one. A replica has stored its start before its first acknowledgement.
-    fn process(&self, node: NodeId) -> Option<Sighting> {
+    fn process(&self, node: NodeId) -> Option<Incarnation> {
         let (own, epoch) = (self.election.durable(), self.election.epoch());
         if node == own.node {
-            return Some(Sighting { node, boot: own.boot, run: self.election.run(), epoch });
+            return Some(Incarnation { node, boot: own.boot, run: self.election.run(), epoch });
         }
         let links = self.replicas.links.online().filter(|(_, link)| link.acked().received > LogPos::ZERO);
         links.filter_map(|(_, link)| process_of(link, epoch)).filter(|process| process.node == node).last()
     }
 }
 
-fn process_of(link: &ReplicaLink, epoch: Epoch) -> Option<Sighting> {
-    link.info.id.as_ref().map(|id| Sighting { node: id.node, boot: id.boot, run: id.run, epoch })
+fn process_of(link: &ReplicaLink, epoch: Epoch) -> Option<Incarnation> {
+    link.info.id.as_ref().map(|id| Incarnation { node: id.node, boot: id.boot, run: id.run, epoch })
 }

@@ -4,13 +4,13 @@
 //! What a step means for other components is in `role` and `group`.
 //! - `role`: the three roles. A primary has `wait` (clients that wait for replicas), `failover` and `handover` (requests
 //!   for a switchover); a replica has `upstream` (the link to the primary) and `sync` (receiving its snapshot); a
-//!   restarted node has `recovery` (the search for a role, with the nodes that `peers` and `hello` have recorded).
+//!   restarted node has `search` (the search for a role, with the nodes that `peers` and `hello` have recorded).
 //! - `downstream`: sends snapshots and the log to replicas; `attach`: accepts them; `clones`: those that must not count;
 //!   `throttle`: writers that wait for them; `differences`: the keys for those whose logs have diverged.
 //! - `local_copy`: how far the data can be trusted; `stall`: entries that cannot be applied; `backoff`: pauses between
 //!   full resyncs that fail; `durability`: what counts for a majority; `restore`: backups.
 //! - `start`: the role and the standing after a start; `standby`: how an observer finds its primary.
-//! - `membership`: how far quorum commit binds this node; `terms`: whose log it accepts; `marks`: what it has
+//! - `membership`: how far quorum commit binds this node; `preconditions`: whose log it accepts; `commit_points`: what it has
 //!   seen committed.
 //! - `state_file`: writes the persistent state; `disk`: whether the files can be written.
 //! - `node_status`: the current state; `report`: `INFO`, and state changes published to sentinels.
@@ -18,6 +18,7 @@
 mod attach;
 mod backoff;
 mod clones;
+mod commit_points;
 mod differences;
 mod disk;
 mod downstream;
@@ -28,40 +29,39 @@ mod handover;
 mod hello;
 pub(crate) mod local_copy;
 pub(crate) mod located;
-mod marks;
 mod membership;
 mod node_status;
 mod peers;
-mod recovery;
+mod preconditions;
 mod report;
 mod restore;
 mod role;
+mod search;
 mod stall;
 mod standby;
 mod start;
 mod state_file;
 mod sync;
-mod terms;
 mod throttle;
 mod upstream;
 mod wait;
 
 pub(crate) use attach::ip_of;
+pub(crate) use commit_points::CommitPoints;
 pub use differences::DataSample;
 pub(crate) use differences::Difference;
 pub(crate) use downstream::SnapshotSource;
 pub(crate) use failover::{CatchUp, FailoverStep, TakeOver};
 pub(crate) use local_copy::{Author, Founding, LoadedFile, SavedLog};
-pub(crate) use marks::Marks;
 pub(crate) use membership::Membership;
 pub use node_status::{NodeStatus, QuorumStatus};
-pub(crate) use recovery::{POSITION, is_question};
+pub(crate) use preconditions::Source;
 pub(crate) use restore::Files;
 pub(crate) use role::{Hold, Primary, Recovering, Replica, Role};
+pub(crate) use search::{POSITION, is_question};
 pub(crate) use stall::Stalls;
 pub(crate) use start::{Configured, ShardAtStart, Start, StartFacts, StartRole};
 pub(crate) use sync::{Dataset, Extent, FullSync, LoadPlan, SyncStart};
-pub(crate) use terms::Source;
 pub(crate) use upstream::{HeldBy, Purpose, TakeOverRequest, Upstream, attach_request, attempt_of};
 pub(crate) use wait::{Waiter, Waiters, write_count};
 

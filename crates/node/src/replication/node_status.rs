@@ -2,11 +2,11 @@
 //! each step.
 
 use super::Repl;
-use super::recovery::Search;
+use super::search::Search;
 use crate::commit::Commit;
 use crate::log::Log;
 use tanist_config::ServerConfig;
-use tanist_protocol::{Identity, LinkState, NodeRole, Objection, Readiness, Standing};
+use tanist_protocol::{Identity, LinkState, NodeRole, Readiness, Standing, SyncRefusal};
 use tanist_replication::{Address, Lineage, LogEnd, Members, Promise, Role};
 use tanist_types::{Epoch, LogPos, Mono, NodeId, ReplId, RunId};
 
@@ -42,7 +42,7 @@ pub struct NodeStatus<'a> {
     /// The group and the generation of its data.
     pub identity: Option<&'a Identity>,
     /// Why it refuses the node at the address of its primary.
-    pub objection: Option<Objection>,
+    pub sync_refusal: Option<SyncRefusal>,
     /// Whether it still loads its files. It serves no client then, and its role is not final.
     pub is_starting: bool,
     /// Whether the last write of its state file has failed.
@@ -94,7 +94,7 @@ impl Repl {
             is_member: log.members().is_some_and(|members| members.contains(durable.node)),
             standing: self.standing(),
             identity: durable.identity.as_ref(),
-            objection: self.objection(),
+            sync_refusal: self.sync_refusal(),
             is_starting: log.is_starting,
             is_unsaved: self.disk.state_error.is_some(),
             is_state_pending: self.state_is_pending(),
@@ -163,7 +163,7 @@ impl Repl {
             is_isolated: self.is_isolated(log, commit),
             processes: durable.roster.0.iter().map(|known| known.process).collect(),
             requests_handover: self.requests_handover(log),
-            objection: s.objection,
+            sync_refusal: s.sync_refusal,
             identity: durable.identity,
             former_replicas: durable
                 .peers

@@ -9,7 +9,7 @@ use std::fmt::Write;
 use tanist_config::ServerConfig;
 use tanist_protocol::info::{Member, MemberState};
 use tanist_protocol::{
-    Address, DiskCondition, LinkState, NodeRole, Objection, STATE_CHANNEL, StateChange, StatePush,
+    Address, DiskCondition, LinkState, NodeRole, STATE_CHANNEL, StateChange, StatePush, SyncRefusal,
 };
 use tanist_replication::{LinkPhase, Observer};
 use tanist_text::line::{ListValue, OneLine};
@@ -19,7 +19,7 @@ use tanist_types::{LogPos, Now};
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) struct LastReport {
     /// Its state, and why the other node is refused.
-    link: Option<(LinkState, Option<Objection>)>,
+    link: Option<(LinkState, Option<SyncRefusal>)>,
     role: Option<NodeRole>,
     /// Number of online replicas and the sum of their link ids: enough to detect a change.
     online: (usize, u64),
@@ -119,8 +119,8 @@ impl Repl {
             line("tanist_group_sealed", &u8::from(identity.is_sealed()));
             line("tanist_generation", &identity.generation);
         }
-        if let Some(objection) = self.objection() {
-            line("tanist_refusal", &objection.word());
+        if let Some(sync_refusal) = self.sync_refusal() {
+            line("tanist_refusal", &sync_refusal.word());
         }
         let earlier: Vec<_> = log.lineage.segments().iter().rev().skip(1).map(|s| s.id.to_string()).collect();
         if earlier.len() > 1 {
@@ -250,7 +250,7 @@ impl Repl {
 
     /// Returns the state whose changes are published.
     fn report(&self, log: &Log, commit: &Commit) -> LastReport {
-        let link = Some((self.link_status(), self.objection()));
+        let link = Some((self.link_status(), self.sync_refusal()));
         let links = self.replicas.links.online();
         let online = links.fold((0, 0u64), |(n, sum), (id, _)| (n + 1, sum.wrapping_add(id.0)));
         let role = Some(self.reported_role());

@@ -2,10 +2,10 @@
 //!
 //! The election state decides about the role; `role` then replaces it.
 
+use super::commit_points::CommitPoints;
 use super::failover::{CatchUp, TakeOver};
 use super::handover::Handover;
-use super::marks::Marks;
-use super::recovery::Search;
+use super::search::Search;
 use super::upstream::Upstream;
 use super::wait::Waiters;
 use tanist_replication::{Address, NodeList};
@@ -50,7 +50,7 @@ pub(crate) struct Primary {
     /// Writes are held for a `FAILOVER`.
     pub(crate) failover: Option<CatchUp>,
     pub(crate) handover: Handover,
-    pub(crate) marks: Marks,
+    pub(crate) commit_points: CommitPoints,
     /// The addresses that it has last logged for its standbys.
     pub(crate) logged_nodes: Option<NodeList>,
     /// While commands wait for the majority: the time from which `quorum-commit-wait` counts.

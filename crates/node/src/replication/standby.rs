@@ -1,11 +1,11 @@
 //! The search of a standby for the primary of its group, and the addresses that a primary logs for that.
 //!
-//! A standby tries one address after the other. Its terms (OB3) keep it from copying a node that is not that primary.
+//! A standby tries one address after the other. Its preconditions (OB3) keep it from copying a node that is not that primary.
 
 use super::{Repl, Source};
 use crate::log::Log;
 use tanist_config::ServerConfig;
-use tanist_replication::{Address, DurableRole, LinkFault, NodeList, Observer, Terms};
+use tanist_replication::{Address, DurableRole, LinkFault, NodeList, Observer, Preconditions};
 
 /// Which address a standby tries next.
 #[derive(Debug, Default)]
@@ -107,18 +107,24 @@ impl Repl {
     }
 
     /// OB3: returns what a standby requires of a log.
-    pub(super) fn terms_of_standby(&self, log: &Log) -> Terms {
+    pub(super) fn preconditions_of_standby(&self, log: &Log) -> Preconditions {
         let stored = self.election.durable();
         let (identity, group_of) = (stored.identity, stored.followed.into_iter().collect());
-        Terms { identity, mark: self.mark(log), group_of, kept_epoch: None, is_of_standby: true }
+        Preconditions {
+            identity,
+            commit_point: self.commit_point(log),
+            group_of,
+            kept_epoch: None,
+            is_of_standby: true,
+        }
     }
 
-    /// Has a primary log its replicas and its mark again, because the snapshot of a new standby has neither.
+    /// Has a primary log its replicas and its commit point again, because the snapshot of a new standby has neither.
     pub(crate) fn greet_standby(&mut self, log: &Log) {
         if let Some(primary) = self.role.primary_mut() {
             primary.logged_nodes = None;
         }
-        self.repeat_mark(log);
+        self.repeat_commit_point(log);
         self.unsettle();
     }
 

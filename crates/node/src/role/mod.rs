@@ -1,6 +1,6 @@
 //! Changes of this node's role. The election state decides about each one, and [`Node::change_role`] carries it out.
 //!
-//! - `start`: the role after a start; `recovery`: the search for one after a restart.
+//! - `start`: the role after a start; `search`: the search for one after a restart.
 //! - `failover`: `FAILOVER`; `restore`: `TANIST RESTORE`; `clients`: the clients of a former role.
 //! - `shard`: the role of a node in a cluster; `standby`: that of an observer.
 //!
@@ -8,8 +8,8 @@
 
 mod clients;
 mod failover;
-mod recovery;
 mod restore;
+mod search;
 mod shard;
 mod standby;
 mod start;
@@ -19,7 +19,7 @@ use crate::commit::Witnesses;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::{
-    Founding, Marks, Primary, Purpose, Recovering, Replica, Role, TakeOver, TakeOverRequest, Upstream,
+    CommitPoints, Founding, Primary, Purpose, Recovering, Replica, Role, TakeOver, TakeOverRequest, Upstream,
     Waiters,
 };
 use std::time::Duration;
@@ -143,8 +143,11 @@ impl Node {
         now: Now,
         outs: &mut Outputs,
     ) {
-        self.repl.role =
-            Role::Primary(Primary { waiters, marks: Marks::after(&self.log), ..Primary::default() });
+        self.repl.role = Role::Primary(Primary {
+            waiters,
+            commit_points: CommitPoints::after(&self.log),
+            ..Primary::default()
+        });
         self.log.takes_effects = true;
         self.repl.copy.note_current();
         self.release_erased_files(&self.log.lineage.clone(), self.log.end(), outs);

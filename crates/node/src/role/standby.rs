@@ -49,7 +49,7 @@ impl Node {
         }
     }
 
-    /// Lets a standby search for its primary, beginning at this address. Unlike another replica, it keeps its terms.
+    /// Lets a standby search for its primary, beginning at this address. Unlike another replica, it keeps its preconditions.
     pub(crate) fn observe_group(
         &mut self,
         first: Address,

@@ -10,7 +10,7 @@ use tanist_recovery::{
     Awaited, Cause, Choice, Guarantee, Health, Merit, Node, Obstacle, Policy, Replies, Reply, Witnesses,
     choose,
 };
-use tanist_types::{BootCount, Epoch, Id, LogEnd, LogPos, Rng, Sighting};
+use tanist_types::{BootCount, Epoch, Id, Incarnation, LogEnd, LogPos, Rng};
 
 const CASES: &str = include_str!("choose.txt");
 const CASES_BY_INFO: &str = include_str!("choose_by_info.txt");
@@ -90,7 +90,7 @@ fn status(node: &Words<'_>, group: &Words<'_>) -> NodeStatus {
         ("restored", Standing::Restored),
         ("expired", Standing::Lapsed),
     ];
-    let other_run = |name| Sighting { node: id(name), boot: BootCount(1), run: id("?"), epoch: end.epoch };
+    let other_run = |name| Incarnation { node: id(name), boot: BootCount(1), run: id("?"), epoch: end.epoch };
     NodeStatus {
         node_id: id(node.0[0]),
         run_id: id(node.0[0]),
@@ -118,7 +118,7 @@ fn status(node: &Words<'_>, group: &Words<'_>) -> NodeStatus {
         is_isolated: node.has("isolated"),
         processes: node.get("saw-other-run").map(other_run).into_iter().collect(),
         requests_handover: false,
-        objection: None,
+        sync_refusal: None,
         identity: node
             .number("generation")
             .map(|it| identity(if node.has("other-group") { "h" } else { "g" }, it)),

@@ -1,7 +1,7 @@
-//! ID1, ID2, ID4, ID5: how a node gets and changes its identity, and stores its mark.
+//! ID1, ID2, ID4, ID5: how a node gets and changes its identity, and stores its commit point.
 
 use super::ElectionState;
-use crate::mark::Mark;
+use crate::commit_point::CommitPoint;
 use tanist_protocol::{Identity, Seal};
 use tanist_resp::encode_command;
 use tanist_types::{GroupId, Rng};
@@ -103,14 +103,14 @@ impl ElectionState {
         }
     }
 
-    /// ID5: replaces the mark. It is stored with the next change, because the append-only file has it too.
-    pub fn set_mark(&mut self, mark: Mark) {
-        self.durable.mark = Some(mark);
+    /// ID5: replaces the commit point. It is stored with the next change, because the append-only file has it too.
+    pub fn set_commit_point(&mut self, commit_point: CommitPoint) {
+        self.durable.commit_point = Some(commit_point);
     }
 
-    /// Stores the mark, because a rewrite removes it from the append-only file.
-    pub fn store_mark(&mut self) {
-        if self.durable.mark.is_some() {
+    /// Stores the commit point, because a rewrite removes it from the append-only file.
+    pub fn store_commit_point(&mut self) {
+        if self.durable.commit_point.is_some() {
             self.changed();
         }
     }

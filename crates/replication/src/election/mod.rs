@@ -30,9 +30,9 @@ pub use restore::{Restoration, RestoreSource};
 pub use tanist_protocol::{Address, Promise, Refusal, Standing};
 pub use unlogged::{Fidelity, UnloggedChanges};
 
+use crate::commit_point::CommitPoint;
 use crate::lease::Grants;
 use crate::lineage::{Lineage, LogEnd};
-use crate::mark::Mark;
 use crate::members::Members;
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::Peers;
@@ -137,7 +137,7 @@ pub struct PersistentState {
     /// ID1: the group and the generation of its data.
     pub identity: Option<Identity>,
     /// ID5: the last write that it has seen committed.
-    pub mark: Option<Mark>,
+    pub commit_point: Option<CommitPoint>,
     /// OB3, OB4: the group that it observes as a standby, or has observed.
     pub standby: Option<StandbyRecord>,
 }

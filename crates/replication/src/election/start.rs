@@ -46,7 +46,7 @@ impl PersistentState {
             resync: None,
             former_members: None,
             identity: None,
-            mark: None,
+            commit_point: None,
             standby: None,
         }
     }

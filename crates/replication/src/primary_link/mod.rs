@@ -18,12 +18,12 @@ mod tests;
 
 use crate::election::Fidelity;
 use crate::observer::Observer;
-use crate::terms::Terms;
+use crate::preconditions::Preconditions;
 use crate::wire::{self, Ack, PrimaryState, PsyncReply, PsyncRequest};
 use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::time::Duration;
-use tanist_protocol::Objection;
+use tanist_protocol::SyncRefusal;
 use tanist_resp::encode_command;
 use tanist_text::lossless;
 use tanist_types::{BootCount, Epoch, LogPos, Mono, NodeId, RunId};
@@ -58,7 +58,7 @@ pub struct Handshake {
     /// Its kind, if it only observes the group.
     pub observer: Option<Observer>,
     /// What this node requires of the log.
-    pub terms: Terms,
+    pub preconditions: Preconditions,
     /// How its data relates to its log.
     pub fidelity: Fidelity,
 }
@@ -184,9 +184,9 @@ pub enum LinkFault {
     /// The primary has seen another process with this node's id.
     #[error("the files of this node are a copy of a member's, or an older version of its own")]
     Cloned,
-    /// The log does not meet the terms of this node.
+    /// The log does not meet the preconditions of this node.
     #[error("it {}", .0.cause())]
-    Unfit(Objection),
+    Unfit(SyncRefusal),
     /// The primary sent invalid data.
     #[error("protocol error: the primary sent {0}")]
     Protocol(&'static str),

@@ -26,7 +26,7 @@ fn handshake(password: &str) -> Handshake {
         epochs: (Epoch(5), Epoch(4)),
         request: PsyncRequest::From { id: id(), pos: LogPos(10) },
         restore: false,
-        terms: Default::default(),
+        preconditions: Default::default(),
     }
 }
 

@@ -5,7 +5,7 @@ use super::{Evidence, KnownIdentity};
 use crate::group::{DataNode, Group, NodeInfo, NodeIx};
 use crate::peers::{Hello, parse_hello};
 use crate::{Level, Sentinel, Subject, timing};
-use tanist_protocol::{Identity, Kinship, NodeStatus, Objection};
+use tanist_protocol::{Identity, Kinship, NodeStatus, SyncRefusal};
 use tanist_recovery::trust;
 use tanist_resp::Value;
 use tanist_types::RunId;
@@ -62,7 +62,7 @@ impl DataNode {
 
     /// Returns whether it takes the node at the address of its primary for one of another group.
     pub(super) fn rejects_primary(&self) -> bool {
-        self.status_of_run().is_some_and(|status| status.objection == Some(Objection::Foreign))
+        self.status_of_run().is_some_and(|status| status.sync_refusal == Some(SyncRefusal::Foreign))
     }
 }
 

@@ -24,7 +24,7 @@ fn node_status(role: NodeRole, of: u64, promised: u64, leader: u64, accepted: u6
         is_member: false,
         standing: Default::default(),
         identity: None,
-        objection: None,
+        sync_refusal: None,
         is_starting: false,
         is_unsaved: false,
         is_state_pending: false,

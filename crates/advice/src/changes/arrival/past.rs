@@ -62,14 +62,15 @@ impl Past {
             return Ok(Past::Identity);
         }
         if follows.as_ref().is_some_and(|at| plan.is_in_group(at, hosts)) {
-            if let Some(objection) = own.objection().filter(|_| has_data && hosts.follows(own, &plan.primary))
+            if let Some(sync_refusal) =
+                own.sync_refusal().filter(|_| has_data && hosts.follows(own, &plan.primary))
             {
                 require!(
                     may_discard,
                     "the node on this host keeps its data, because the primary {} {}. This may be the last copy: make a \
                      backup of it. Use --discard-data if it is not needed",
                     plan.primary,
-                    objection.cause()
+                    sync_refusal.cause()
                 );
                 return Ok(Past::Identity);
             }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use tanist_observation::Monitored;
-use tanist_protocol::Objection;
+use tanist_protocol::SyncRefusal;
 use tanist_topology::{DEFAULT_NAME, Endpoint};
 
 use super::Hosts;
@@ -402,8 +402,9 @@ fn require_fit_primary(
 ) -> Result<(), Rejection> {
     let ahead = nodes.iter().filter(|(_, state)| state.has_data() && !own.info.log.contains(&state.info.log));
     let ahead = ahead.max_by_key(|(_, state)| (state.info.log.end.offset, state.follows().is_none()));
-    let refusing =
-        nodes.iter().find(|(_, state)| state.has_data() && state.objection() == Some(Objection::Foreign));
+    let refusing = nodes
+        .iter()
+        .find(|(_, state)| state.has_data() && state.sync_refusal() == Some(SyncRefusal::Foreign));
     if let Some((replica, _)) = refusing.filter(|_| own.has_replicas() && own.follows().is_none()) {
         reject!(
             "the node on this host has begun a new group, and {replica} has the data of an earlier one. To keep that data, stop \

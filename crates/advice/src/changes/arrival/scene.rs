@@ -1,7 +1,7 @@
 //! For tests: the members on the hosts 10.0.0.1 to 10.0.0.3, from a line of text.
 
 use tanist_observation::{Info, Position};
-use tanist_protocol::{Identity, LinkState, NodeRole, NodeStatus, Objection, Standing};
+use tanist_protocol::{Identity, LinkState, NodeRole, NodeStatus, Standing, SyncRefusal};
 use tanist_resp::Value;
 use tanist_topology::DEFAULT_NAME;
 
@@ -29,8 +29,8 @@ fn node(words: &[&str]) -> NodeState {
         match setting(word) {
             ("open", _) => {}
             ("new", _) => status.standing = Standing::Blank,
-            ("refuses", _) => status.objection = Some(Objection::Foreign),
-            ("conflict", _) => status.objection = Some(Objection::Conflict),
+            ("refuses", _) => status.sync_refusal = Some(SyncRefusal::Foreign),
+            ("conflict", _) => status.sync_refusal = Some(SyncRefusal::Conflict),
             ("group", digit) => {
                 status.identity = Identity::parse(&format!("{}:sealed:0.0", digit.repeat(40)))
             }

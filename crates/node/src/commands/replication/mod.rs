@@ -11,7 +11,7 @@ pub(crate) mod wait;
 use crate::commands::prelude::*;
 use crate::output::LogLevel;
 use crate::replication::{Founding, Membership};
-use tanist_protocol::Objection;
+use tanist_protocol::SyncRefusal;
 use tanist_replication::{
     Address, LinkId, Observer, PsyncReply, PsyncRequest, Replconf, Role, SyncRequest, parse_psync,
 };
@@ -205,11 +205,11 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
         return Err(Error::fixed(PsyncReply::NO_LINK));
     }
     if is_of_other_shard(ctx, link) {
-        return Err(Error::fixed(Objection::Foreign.error()));
+        return Err(Error::fixed(SyncRefusal::Foreign.error()));
     }
     let node = &mut *ctx.node;
     node.repl
-        .check_terms(link, request.request, &node.log, &mut node.rng, ctx.outs)
+        .check_preconditions(link, request.request, &node.log, &mut node.rng, ctx.outs)
         .map_err(|why| Error::fixed(why.error()))?;
     if ctx.node.repl.replicas.links.get(link).is_some_and(|link| ctx.node.is_forgotten_replica(&link.info)) {
         return Err(Error::fixed("ERR this node's cluster does not list the replica; CLUSTER MEET adds it"));
@@ -267,7 +267,7 @@ fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             return Err(Error::fixed("ERR a cluster cannot have a standby"));
         }
         Replconf::Stored => {
-            if info.terms.group_of.len() > 1 && ctx.node.repl.election.standing().is_blank() {
+            if info.preconditions.group_of.len() > 1 && ctx.node.repl.election.standing().is_blank() {
                 ctx.node.repl.copy.founding = Founding::Sought;
             }
             // The replica must tell this log from that of an earlier version, which accepts any reply here.

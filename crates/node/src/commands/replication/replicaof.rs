@@ -146,7 +146,7 @@ pub(super) fn restore(ctx: &mut Ctx<'_>, from: Option<Address>) -> Outcome {
         }
         // The map names the primary, so the command only ends a refusal of that one.
         Some(primary) if ctx.node.cluster.is_some() => {
-            if !ctx.node.repl.is_following(&primary) || ctx.node.repl.objection().is_none() {
+            if !ctx.node.repl.is_following(&primary) || ctx.node.repl.sync_refusal().is_none() {
                 return Err(Error::fixed("ERR TANIST RESTORE not allowed in cluster mode."));
             }
             ctx.node.copy_as_new_node(&primary, ctx.outs);

@@ -4,11 +4,11 @@ use super::{Purpose, TakeOverRequest, Upstream, attach_request};
 use crate::input::Peer;
 use crate::log::Log;
 use crate::output::Outputs;
-use crate::replication::recovery::peer_password;
+use crate::replication::search::peer_password;
 use crate::replication::{Author, Repl, Source};
 use tanist_config::ServerConfig;
 use tanist_keyspace::KeyList;
-use tanist_protocol::Objection;
+use tanist_protocol::SyncRefusal;
 use tanist_replication::{AttachKind, Handshake, LinkFault, Observer, PrimaryState, PsyncRequest, Sender};
 use tanist_types::{LogPos, Now};
 
@@ -121,7 +121,7 @@ impl Repl {
             request,
             restore: false,
             observer: self.is_standby().then_some(Observer::Standby),
-            terms: self.terms(log),
+            preconditions: self.preconditions(log),
             fidelity: self.election.fidelity(),
         }
     }
@@ -144,9 +144,9 @@ impl Repl {
             || self.stored_shard().is_some()
             || self.election.durable().followed.is_some();
         if primary.is_none() && up.source != Source::Any && needs_tanist {
-            return Err(LinkFault::Unfit(Objection::Foreign));
+            return Err(LinkFault::Unfit(SyncRefusal::Foreign));
         }
-        up.objection = None;
+        up.sync_refusal = None;
         let log_end = log.end_with_epoch();
         let promised = self.election.durable().promised.epoch;
         // R7: a replica may lack what a majority has, so its data does not return this node's vote.

@@ -10,9 +10,9 @@ mod retry;
 mod stream;
 
 use super::located::Located;
+use super::preconditions::Source;
 use super::standby::Rotation;
 use super::sync::FullSync;
-use super::terms::Source;
 use super::{Repl, ShardRecord};
 use crate::clients::session::Session;
 use crate::log::Log;
@@ -24,7 +24,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 use stream::Unapplied;
 use tanist_config::ServerConfig;
-use tanist_protocol::Objection;
+use tanist_protocol::SyncRefusal;
 use tanist_replication::{Address, LinkAction, LinkFault, PrimaryLink, PrimaryState, RequestId, Sender};
 use tanist_types::{LogPos, Mono, Now, ReplId};
 
@@ -52,7 +52,7 @@ pub(crate) struct Upstream {
     pub(crate) purpose: Purpose,
     /// Whose log is accepted, and why the last one was not.
     pub(super) source: Source,
-    pub(super) objection: Option<Objection>,
+    pub(super) sync_refusal: Option<SyncRefusal>,
     connection: Option<Connection>,
     applier: Applier,
     acks: Acks,
@@ -119,7 +119,7 @@ impl Upstream {
             link: PrimaryLink::new(super::secs(config.repl_timeout), now.mono),
             purpose: Purpose::Follow,
             source: Source::Group,
-            objection: None,
+            sync_refusal: None,
             connection: None,
             applier: Applier::new(true, now),
             acks: Acks::default(),

@@ -4,7 +4,7 @@ use super::{Purpose, TakeOverRequest};
 use crate::output::{LogLevel, Outputs};
 use crate::replication::Repl;
 use crate::replication::backoff::Backoff;
-use tanist_protocol::Objection;
+use tanist_protocol::SyncRefusal;
 use tanist_replication::{LinkFault, Restoration};
 use tanist_types::{Mono, Now};
 
@@ -73,9 +73,9 @@ impl Repl {
         up.rotation.note_fault(&fault);
         match fault {
             LinkFault::Unfit(why) => {
-                up.objection = Some(why);
+                up.sync_refusal = Some(why);
                 // Clients must not read two histories of one group.
-                if why == Objection::Conflict {
+                if why == SyncRefusal::Conflict {
                     self.copy.currency.withhold();
                 }
             }

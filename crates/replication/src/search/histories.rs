@@ -1,6 +1,6 @@
 //! Places the logs of former replicas among the histories of the restarted node.
 
-use super::{Answer, Position, Recovery, ReplicaReport, ReplicaRole};
+use super::{Answer, Position, ReplicaReport, ReplicaRole, RoleSearch};
 use crate::Marker;
 use crate::election::Address;
 use crate::lineage::{Lineage, Segment};
@@ -15,7 +15,7 @@ pub(super) struct Rank {
     end: LogPos,
 }
 
-impl Recovery {
+impl RoleSearch {
     /// Adds the replication ids of a log, in its order. The state file may lack the latest ones.
     pub(super) fn learn(&mut self, lineage: &Lineage) {
         let mut next = 0;
@@ -62,7 +62,7 @@ impl Recovery {
         self.histories.iter().position(|id| *id == history)
     }
 
-    /// Whether this node should copy the log of a former replica from [`Recovery::reports`]. The branches among those
+    /// Whether this node should copy the log of a former replica from [`RoleSearch::reports`]. The branches among those
     /// continue everything that this node has written.
     pub(super) fn has_more(&self, report: &ReplicaReport, (history, end): Position) -> bool {
         let own = self.index(history).map(|index| Rank { index, is_branch: false, end });

@@ -56,9 +56,9 @@ pub enum Verdict {
     /// Wait for answers.
     Wait(Awaited),
     /// Resume as the primary with the current data.
-    Resume(Reason),
+    Resume(Basis),
     /// Follow this primary.
-    Follow(Address, Reason),
+    Follow(Address, Basis),
     /// Copy the missing part of the log from this former replica, then ask again.
     Restore(Address),
 }
@@ -76,9 +76,9 @@ pub enum Awaited {
     Access,
 }
 
-/// Reason for a decision.
+/// The source that has decided.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Reason {
+pub enum Basis {
     /// A majority of the sentinels.
     Sentinels,
     /// The former replicas.
@@ -153,7 +153,7 @@ pub struct Observed<'a> {
 
 /// A restarted node's search for its role.
 #[derive(Clone, Debug)]
-pub struct Recovery {
+pub struct RoleSearch {
     began: Mono,
     /// The timeout counts from here: the last time at which sentinels were replacing this node.
     timed_from: Mono,
@@ -187,7 +187,7 @@ pub struct Recovery {
     last_verdict: Mono,
 }
 
-impl Recovery {
+impl RoleSearch {
     /// Starts the search of a node with this persistent state. `loaded` is the lineage of the loaded data, which ends at
     /// `end`.
     #[must_use]
@@ -196,14 +196,14 @@ impl Recovery {
         (loaded, end): (&Lineage, LogPos),
         timeout: Option<Duration>,
         now: Mono,
-    ) -> Recovery {
+    ) -> RoleSearch {
         let peers = &stored.peers;
         let sentinels = peers
             .sentinels()
             .iter()
             .map(|s| Peer::new(s.address.clone(), Question::Primary { group: s.group.clone() }, now));
         let replicas = peers.replicas().iter().map(|a| Peer::new(a.clone(), Question::Position, now));
-        let mut recovery = Recovery {
+        let mut search = RoleSearch {
             began: now,
             timed_from: now,
             timeout,
@@ -224,15 +224,15 @@ impl Recovery {
             informed: None,
             last_verdict: now,
         };
-        recovery.learn(&stored.lineage);
-        recovery.learn(loaded);
+        search.learn(&stored.lineage);
+        search.learn(loaded);
         // B6: replicas that still have the data from before a restore must not bring it back.
         if let Some(restored) = stored.restoration.and_then(Restoration::history) {
-            let given_up = recovery.histories.iter().position(|id| *id == restored);
-            recovery.histories.drain(..given_up.unwrap_or(0));
-            recovery.restored = given_up.map(|_| restored);
+            let given_up = search.histories.iter().position(|id| *id == restored);
+            search.histories.drain(..given_up.unwrap_or(0));
+            search.restored = given_up.map(|_| restored);
         }
-        recovery
+        search
     }
 
     /// Makes the search end with this configured primary, unless that is a replica of this node. After a `FAILOVER`
@@ -284,7 +284,7 @@ impl Recovery {
                 None
             }
             None if !is_due => Some(Verdict::Wait(Awaited::Replicas)),
-            Some(false) | None => Some(Verdict::Follow(address, Reason::Configuration)),
+            Some(false) | None => Some(Verdict::Follow(address, Basis::Configuration)),
         }
     }
 
@@ -408,7 +408,7 @@ impl Recovery {
             && let Some(primary) = self.named_by_assigning(majority)
             && self.is_this(&primary, false, now) == Some(false)
         {
-            return Verdict::Follow(primary, Reason::Sentinels);
+            return Verdict::Follow(primary, Basis::Sentinels);
         }
         let answering = self.peers.iter().filter(|p| matches!(p.answer, Some(Answer::Assigns(_)))).count();
         // After the timeout only connected sentinels count: others monitor another node.
@@ -416,7 +416,7 @@ impl Recovery {
         if assigning >= majority {
             // They promote a replica with newer data at once, unless they do not know it or cannot reach it.
             let may_copy = !self.needs_majority && now >= self.began + ASSIGNMENT_TIME;
-            return match self.consult_replicas(own, Reason::Sentinels, over, now) {
+            return match self.consult_replicas(own, Basis::Sentinels, over, now) {
                 Verdict::Restore(from) if may_copy => Verdict::Restore(from),
                 // Operators must see which replica keeps the sentinels from promoting this node.
                 Verdict::Wait(awaited) if may_copy && (over || self.timeout.is_none()) => {
@@ -425,19 +425,19 @@ impl Recovery {
                 _ => Verdict::Wait(Awaited::Assignment),
             };
         }
-        let mut reason = Reason::Alone;
+        let mut reason = Basis::Alone;
         if sentinels > 0 {
             let named = self.named(majority, observed.hellos);
             reason = match named.and_then(|primary| Some((self.is_this(&primary, over, now)?, primary))) {
-                Some((true, _)) => Reason::Sentinels,
-                Some((false, primary)) => return Verdict::Follow(primary, Reason::Sentinels),
+                Some((true, _)) => Basis::Sentinels,
+                Some((false, primary)) => return Verdict::Follow(primary, Basis::Sentinels),
                 None if self.is_locked_out(majority, now) => {
                     // They cannot tell this node what they decide, but its former replicas show it.
                     let successor =
-                        self.successor(own.1, now).map(|primary| Verdict::Follow(primary, Reason::Replicas));
+                        self.successor(own.1, now).map(|primary| Verdict::Follow(primary, Basis::Replicas));
                     return successor.unwrap_or(Verdict::Wait(Awaited::Sentinels));
                 }
-                None if over => Reason::Timeout,
+                None if over => Basis::Timeout,
                 None => return Verdict::Wait(Awaited::Sentinels),
             };
         }
@@ -543,16 +543,16 @@ impl Recovery {
         !self.has_all_data
     }
 
-    fn consult_replicas(&mut self, own: Position, reason: Reason, over: bool, now: Mono) -> Verdict {
+    fn consult_replicas(&mut self, own: Position, reason: Basis, over: bool, now: Mono) -> Verdict {
         let verdict = self.verdict_of_replicas(own, reason, over, now);
         self.has_all_data = matches!(verdict, Verdict::Resume(_) | Verdict::Follow(..));
         verdict
     }
 
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    fn verdict_of_replicas(&mut self, own: Position, reason: Reason, over: bool, now: Mono) -> Verdict {
+    fn verdict_of_replicas(&mut self, own: Position, reason: Basis, over: bool, now: Mono) -> Verdict {
         if let Some(primary) = self.successor(own.1, now) {
-            return Verdict::Follow(primary, Reason::Replicas);
+            return Verdict::Follow(primary, Basis::Replicas);
         }
         if self.peers.iter().any(|p| p.answer == Some(Answer::Loading)) || !over && self.may_have_successor()
         {
@@ -584,15 +584,15 @@ impl Recovery {
             }
             // Another node was elected since. With that log, this one would be a second primary of its epoch.
             Some((_, r))
-                if reason != Reason::Sentinels && r.epoch > self.epoch && self.index(r.history).is_none() =>
+                if reason != Basis::Sentinels && r.epoch > self.epoch && self.index(r.history).is_none() =>
             {
                 Verdict::Wait(Awaited::Assignment)
             }
             Some((address, r)) if self.has_more(r, own) => Verdict::Restore(address.clone()),
-            _ if reason != Reason::Alone => Verdict::Resume(reason),
-            _ if !reports.is_empty() => Verdict::Resume(Reason::Replicas),
-            _ if all && self.refusing_replica().is_none() => Verdict::Resume(Reason::Alone),
-            _ => Verdict::Resume(Reason::Timeout),
+            _ if reason != Basis::Alone => Verdict::Resume(reason),
+            _ if !reports.is_empty() => Verdict::Resume(Basis::Replicas),
+            _ if all && self.refusing_replica().is_none() => Verdict::Resume(Basis::Alone),
+            _ => Verdict::Resume(Basis::Timeout),
         }
     }
 

@@ -1,4 +1,4 @@
-//! Both ends of the comparison before a resync: the [`Terms`] of this node as a replica, and its [`Offer`] to one.
+//! Both ends of the comparison before a resync: the [`Preconditions`] of this node as a replica, and its [`Offer`] to one.
 //!
 //! Addresses are reused, and a primary that has lost its files may start as an empty standalone node. A sealed id tells the
 //! group from all others. Node ids do that for earlier versions and before the seal, and tell the nodes of one group apart: a
@@ -9,8 +9,8 @@
 use super::{Repl, Upstream};
 use crate::log::Log;
 use crate::output::Outputs;
-use tanist_protocol::{Identity, Objection, Seal};
-use tanist_replication::{LinkId, Members, Observer, Offer, PsyncRequest, Sender, Terms};
+use tanist_protocol::{Identity, Seal, SyncRefusal};
+use tanist_replication::{LinkId, Members, Observer, Offer, Preconditions, PsyncRequest, Sender};
 use tanist_types::{GroupId, LogPos, NodeId, Rng, ShardId};
 
 /// Whose log a replica accepts.
@@ -19,7 +19,7 @@ pub(crate) enum Source {
     /// That of its group.
     Group,
     /// Also that of the node that the sentinels have elected, which may have founded the group again. The sealed id and the
-    /// mark still apply.
+    /// commit point still apply.
     Elected(NodeId),
     /// Any: an operator has chosen the address, or this node has compared the logs before.
     Any,
@@ -49,10 +49,10 @@ impl Repl {
     }
 
     /// Returns what this node requires of the log at the address of its primary.
-    pub(super) fn terms(&self, log: &Log) -> Terms {
+    pub(super) fn preconditions(&self, log: &Log) -> Preconditions {
         let elected = match self.role.upstream().map(|up| up.source) {
-            None | Some(Source::Any) => return Terms::default(),
-            Some(_) if self.is_standby() => return self.terms_of_standby(log),
+            None | Some(Source::Any) => return Preconditions::default(),
+            Some(_) if self.is_standby() => return self.preconditions_of_standby(log),
             Some(Source::Group) => None,
             Some(Source::Elected(primary)) => Some(primary),
         };
@@ -71,10 +71,12 @@ impl Repl {
         let is_free =
             elected.is_some() && members.is_none() && log.end() == LogPos::ZERO && self.copy.erased.is_none();
         let identity = self.election.sealed_identity().filter(|_| !is_free);
-        Terms {
+        Preconditions {
             identity,
-            // The mark of a replica that moves to another shard is about the log of its former one.
-            mark: identity.and(self.mark(log)).filter(|_| !self.election.standing().is_blank()),
+            // The commit point of a replica that moves to another shard is about the log of its former one.
+            commit_point: identity
+                .and(self.commit_point(log))
+                .filter(|_| !self.election.standing().is_blank()),
             group_of,
             kept_epoch: keeps_log.then(|| log.end_with_epoch().epoch),
             is_of_standby: false,
@@ -88,25 +90,25 @@ impl Repl {
         }
     }
 
-    /// Checks the terms of the replica on this link. A primary first settles the identity that it would pass on.
-    pub(crate) fn check_terms(
+    /// Checks the preconditions of the replica on this link. A primary first settles the identity that it would pass on.
+    pub(crate) fn check_preconditions(
         &mut self,
         link: LinkId,
         request: PsyncRequest,
         log: &Log,
         rng: &mut Rng,
         outs: &mut Outputs,
-    ) -> Result<(), Objection> {
+    ) -> Result<(), SyncRefusal> {
         let Some(info) = self.replicas.links.get(link).map(|link| &link.info) else { return Ok(()) };
-        let (mut terms, leads_it) =
-            (info.terms.clone(), !self.is_replica() && info.tanist && info.keeps_data());
+        let (mut preconditions, leads_it) =
+            (info.preconditions.clone(), !self.is_replica() && info.tanist && info.keeps_data());
         let is_standby = info.observer == Some(Observer::Standby);
-        if let Some(theirs) = terms.identity.filter(|_| leads_it) {
-            self.meet_sealed_replica(theirs, terms.is_related(request, &self.offer(log)), rng, outs);
+        if let Some(theirs) = preconditions.identity.filter(|_| leads_it) {
+            self.meet_sealed_replica(theirs, preconditions.is_related(request, &self.offer(log)), rng, outs);
         }
         // In a cluster the map decides, and its shards have been compared.
-        terms.identity.take_if(|_| self.settings.is_in_cluster);
-        terms.check(request, &self.offer(log))?;
+        preconditions.identity.take_if(|_| self.settings.is_in_cluster);
+        preconditions.check(request, &self.offer(log))?;
         if leads_it || is_standby {
             self.election.propose_identity(rng);
         }
@@ -155,7 +157,7 @@ impl Repl {
     }
 
     /// Returns why this node has last refused the node at the address of its primary.
-    pub(crate) fn objection(&self) -> Option<Objection> {
-        self.role.upstream()?.objection
+    pub(crate) fn sync_refusal(&self) -> Option<SyncRefusal> {
+        self.role.upstream()?.sync_refusal
     }
 }

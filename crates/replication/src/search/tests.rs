@@ -22,7 +22,7 @@ const OTHER: u16 = 3;
 
 /// A node at position 100 of history 7, which had begun in history 6.
 struct World {
-    recovery: Recovery,
+    search: RoleSearch,
     own: (ReplId, LogPos),
 }
 
@@ -46,22 +46,22 @@ impl World {
         };
         stored.lineage = Lineage::new(id(6), Epoch::ZERO, LogPos(0));
         stored.lineage.start_segment(id(7), Epoch::ZERO, LogPos(50));
-        let recovery = Recovery::new(&stored, (&stored.lineage, stored.end), timeout, at(0));
-        World { recovery, own: (id(7), LogPos(100)) }
+        let search = RoleSearch::new(&stored, (&stored.lineage, stored.end), timeout, at(0));
+        World { search, own: (id(7), LogPos(100)) }
     }
 
     /// Answers all due questions; those for which `answer` returns `None` fail.
     fn ask(&mut self, ms: u64, answer: impl Fn(&Address, &Question) -> Option<Answer>) {
-        for (ix, address, question) in self.recovery.questions(at(ms)) {
+        for (ix, address, question) in self.search.questions(at(ms)) {
             match answer(&address, &question) {
-                Some(answer) => self.recovery.answered(ix, answer, at(ms)),
-                None => self.recovery.failed(ix, at(ms)),
+                Some(answer) => self.search.answered(ix, answer, at(ms)),
+                None => self.search.failed(ix, at(ms)),
             }
         }
     }
 
     fn verdict(&mut self, ms: u64) -> Verdict {
-        self.recovery.verdict(self.own, Observed::default(), at(ms))
+        self.search.verdict(self.own, Observed::default(), at(ms))
     }
 }
 
@@ -92,10 +92,10 @@ fn tanist_sentinels_are_waited_for() {
     let mut w = World::new(3, &[REPLICA]);
     w.ask(0, |at, _| (at.port < 102).then_some(Answer::Assigns(None)));
     assert_eq!(w.verdict(2_999), Verdict::Wait(Awaited::Assignment));
-    assert_eq!(w.verdict(3_000), Verdict::Resume(Reason::Timeout), "they monitor another node");
+    assert_eq!(w.verdict(3_000), Verdict::Resume(Basis::Timeout), "they monitor another node");
     let mut w = World::new(3, &[]);
     let observed = Observed { assigning: 2, hellos: &[] };
-    assert_eq!(w.recovery.verdict(w.own, observed, at(9_999)), Verdict::Wait(Awaited::Assignment));
+    assert_eq!(w.search.verdict(w.own, observed, at(9_999)), Verdict::Wait(Awaited::Assignment));
 }
 
 /// Its former replicas were promoted so often since that their histories look unrelated.
@@ -114,9 +114,9 @@ fn node_at_a_new_address_follows_the_primary_that_tanist_sentinels_name() {
         assert_eq!(w.verdict(999), Verdict::Wait(Awaited::Assignment), "they may still find it");
         assert_eq!(w.verdict(1_000), Verdict::Wait(Awaited::Assignment), "the process there is asked first");
         w.ask(1_000, answer(REPLICA));
-        assert_eq!(w.verdict(1_000), Verdict::Follow(address(REPLICA), Reason::Sentinels));
+        assert_eq!(w.verdict(1_000), Verdict::Follow(address(REPLICA), Basis::Sentinels));
         let observed = Observed { assigning: 2, hellos: &[] };
-        assert_eq!(w.recovery.verdict(w.own, observed, at(1_000)), Verdict::Wait(Awaited::Assignment));
+        assert_eq!(w.search.verdict(w.own, observed, at(1_000)), Verdict::Wait(Awaited::Assignment));
     }
     let mut w = World::new(3, &[]);
     for ms in [1_000, 2_000] {
@@ -141,16 +141,16 @@ fn node_at_a_new_address_waits_until_it_is_replaced() {
         w.ask(ms, answer(OWN));
         assert_eq!(w.verdict(ms), Verdict::Wait(Awaited::Assignment), "{ms}");
     }
-    assert_eq!(w.verdict(63_000), Verdict::Resume(Reason::Timeout));
+    assert_eq!(w.verdict(63_000), Verdict::Resume(Basis::Timeout));
     w.ask(64_000, answer(REPLICA));
     w.verdict(64_000);
     w.ask(64_000, answer(REPLICA));
-    assert_eq!(w.verdict(64_000), Verdict::Follow(address(REPLICA), Reason::Sentinels));
+    assert_eq!(w.verdict(64_000), Verdict::Follow(address(REPLICA), Basis::Sentinels));
 
     let mut w = World::new(3, &[]);
     w.ask(0, answer(OWN));
     w.ask(3_000, answer(OWN));
-    assert_eq!(w.verdict(3_000), Verdict::Resume(Reason::Timeout), "there is no other node");
+    assert_eq!(w.verdict(3_000), Verdict::Resume(Basis::Timeout), "there is no other node");
 }
 
 #[test]
@@ -158,7 +158,7 @@ fn minority_of_tanist_sentinels_is_not_waited_for_longer_than_the_timeout() {
     let mut w = World::new(3, &[]);
     w.ask(0, |at, _| (at.port == 100).then_some(Answer::Assigns(None)));
     assert_eq!(w.verdict(2_999), Verdict::Wait(Awaited::Sentinels));
-    assert_eq!(w.verdict(3_000), Verdict::Resume(Reason::Timeout));
+    assert_eq!(w.verdict(3_000), Verdict::Resume(Basis::Timeout));
 }
 
 #[test]
@@ -167,7 +167,7 @@ fn node_named_by_a_majority_resumes() {
     w.ask(0, named(OWN));
     assert_eq!(w.verdict(0), Verdict::Wait(Awaited::Sentinels), "the process at that address is asked first");
     w.ask(0, named(OWN));
-    assert_eq!(w.verdict(0), Verdict::Resume(Reason::Sentinels));
+    assert_eq!(w.verdict(0), Verdict::Resume(Basis::Sentinels));
 }
 
 #[test]
@@ -176,7 +176,7 @@ fn node_follows_the_primary_that_a_majority_names() {
     w.ask(0, named(OTHER));
     w.verdict(0);
     w.ask(0, named(OTHER));
-    assert_eq!(w.verdict(0), Verdict::Follow(address(OTHER), Reason::Sentinels));
+    assert_eq!(w.verdict(0), Verdict::Follow(address(OTHER), Basis::Sentinels));
 }
 
 #[test]
@@ -191,9 +191,9 @@ fn hello_messages_count_as_answers() {
     let mut w = World::new(3, &[]);
     let hellos = [address(OWN), address(OWN)];
     let observed = Observed { assigning: 0, hellos: &hellos };
-    w.recovery.verdict(w.own, observed, at(0));
+    w.search.verdict(w.own, observed, at(0));
     w.ask(0, |_, question| (*question == Question::Identity).then_some(Answer::Identity(true)));
-    assert_eq!(w.recovery.verdict(w.own, observed, at(0)), Verdict::Resume(Reason::Sentinels));
+    assert_eq!(w.search.verdict(w.own, observed, at(0)), Verdict::Resume(Basis::Sentinels));
 }
 
 #[test]
@@ -219,7 +219,7 @@ fn unreachable_primary_is_followed_after_the_timeout() {
     w.verdict(0);
     w.ask(0, silent);
     assert_eq!(w.verdict(2_999), Verdict::Wait(Awaited::Sentinels));
-    assert_eq!(w.verdict(3_000), Verdict::Follow(address(OTHER), Reason::Sentinels));
+    assert_eq!(w.verdict(3_000), Verdict::Follow(address(OTHER), Basis::Sentinels));
 }
 
 #[test]
@@ -227,13 +227,13 @@ fn node_without_sentinels_resumes_once_all_replicas_have_answered() {
     let mut w = World::new(0, &[REPLICA, OTHER]);
     w.ask(0, |at, _| report(ReplicaRole::Waiting, 7, 100).filter(|_| at.port == REPLICA));
     assert_eq!(w.verdict(2_999), Verdict::Wait(Awaited::Replicas), "the other one may have more");
-    assert_eq!(w.verdict(3_000), Verdict::Resume(Reason::Replicas));
-    assert!(w.recovery.silent_replicas().eq([&address(OTHER)]));
-    w.recovery.absent(PeerIx(1), at(0));
+    assert_eq!(w.verdict(3_000), Verdict::Resume(Basis::Replicas));
+    assert!(w.search.silent_replicas().eq([&address(OTHER)]));
+    w.search.absent(PeerIx(1), at(0));
     assert_eq!(w.verdict(499), Verdict::Wait(Awaited::Replicas));
-    assert_eq!(w.verdict(500), Verdict::Resume(Reason::Replicas), "the other one has no process");
+    assert_eq!(w.verdict(500), Verdict::Resume(Basis::Replicas), "the other one has no process");
     w.ask(100, |_, _| report(ReplicaRole::Waiting, 7, 90));
-    assert_eq!(w.verdict(100), Verdict::Resume(Reason::Replicas));
+    assert_eq!(w.verdict(100), Verdict::Resume(Basis::Replicas));
 }
 
 #[test]
@@ -253,14 +253,14 @@ fn missing_part_is_copied_from_the_replica_that_has_most() {
             Verdict::Restore(address(OTHER)),
             "no other one has everything"
         );
-        w.recovery.restored(&lineage(&[7]), false, at(second * 1_000));
+        w.search.restored(&lineage(&[7]), false, at(second * 1_000));
         assert_eq!(w.verdict(second * 1_000 + 999), Verdict::Wait(Awaited::Replicas));
         w.ask((second + 1) * 1_000, |at, _| report(ReplicaRole::Waiting, 7, 100 + u64::from(at.port)));
     }
-    w.recovery.restored(&lineage(&[7]), true, at(20_000));
+    w.search.restored(&lineage(&[7]), true, at(20_000));
     w.own.1 = LogPos(103);
     w.ask(20_000, |at, _| report(ReplicaRole::Waiting, 7, 100 + u64::from(at.port)));
-    assert_eq!(w.verdict(20_000), Verdict::Resume(Reason::Replicas));
+    assert_eq!(w.verdict(20_000), Verdict::Resume(Basis::Replicas));
 }
 
 #[test]
@@ -268,7 +268,7 @@ fn replica_that_refuses_the_password_is_waited_for_a_minute() {
     let mut w = World::new(0, &[REPLICA]);
     w.ask(0, |_, _| Some(Answer::Refused));
     assert_eq!(w.verdict(59_999), Verdict::Wait(Awaited::Access));
-    assert_eq!(w.verdict(60_000), Verdict::Resume(Reason::Timeout));
+    assert_eq!(w.verdict(60_000), Verdict::Resume(Basis::Timeout));
 }
 
 #[test]
@@ -279,16 +279,16 @@ fn replica_that_refuses_the_password_is_waited_for_although_another_one_has_answ
         |at, _| if at.port == OTHER { Some(Answer::Refused) } else { report(ReplicaRole::Waiting, 7, 100) },
     );
     assert_eq!(w.verdict(59_999), Verdict::Wait(Awaited::Access));
-    assert_eq!(w.verdict(60_000), Verdict::Resume(Reason::Replicas));
+    assert_eq!(w.verdict(60_000), Verdict::Resume(Basis::Replicas));
 }
 
 #[test]
 fn configured_primary_that_was_no_replica_is_followed_although_it_is_silent() {
     let mut w = World::new(0, &[REPLICA]);
-    w.recovery.prefer_configured(address(OTHER));
+    w.search.prefer_configured(address(OTHER));
     w.ask(0, |at, _| report(ReplicaRole::Waiting, 7, 100).filter(|_| at.port == REPLICA));
     assert_eq!(w.verdict(999), Verdict::Wait(Awaited::Replicas));
-    assert_eq!(w.verdict(1_000), Verdict::Follow(address(OTHER), Reason::Configuration));
+    assert_eq!(w.verdict(1_000), Verdict::Follow(address(OTHER), Basis::Configuration));
 }
 
 #[test]
@@ -304,7 +304,7 @@ fn replica_that_is_loading_is_waited_for() {
 fn slow_replica_gets_more_time_for_each_answer() {
     let mut w = World::with_timeout(0, &[REPLICA], None);
     let asked: Vec<u64> =
-        (0..9_000).step_by(250).filter(|ms| !w.recovery.questions(at(*ms)).is_empty()).collect();
+        (0..9_000).step_by(250).filter(|ms| !w.search.questions(at(*ms)).is_empty()).collect();
     assert_eq!(asked, [0, 1_000, 2_500, 4_750, 8_250]);
 }
 
@@ -315,7 +315,7 @@ fn replica_that_falls_silent_while_it_loads_is_not_waited_for_without_end() {
     // With too many clients, it may close a connection without its error.
     w.ask(110_000, |_, _| None);
     assert_eq!(w.verdict(114_000), Verdict::Wait(Awaited::Replicas));
-    assert_eq!(w.verdict(115_000), Verdict::Resume(Reason::Timeout));
+    assert_eq!(w.verdict(115_000), Verdict::Resume(Basis::Timeout));
 }
 
 #[test]
@@ -323,7 +323,7 @@ fn sentinels_that_refuse_the_password_get_time_to_promote_a_replica() {
     let mut w = World::new(3, &[REPLICA]);
     for (ms, role, verdict) in [
         (5_000, ReplicaRole::Waiting, Verdict::Wait(Awaited::Sentinels)),
-        (6_000, ReplicaRole::Primary, Verdict::Follow(address(REPLICA), Reason::Replicas)),
+        (6_000, ReplicaRole::Primary, Verdict::Follow(address(REPLICA), Basis::Replicas)),
     ] {
         w.ask(
             ms,
@@ -361,27 +361,27 @@ fn lineage(histories: &[u64]) -> Lineage {
 fn copied_data_is_not_replaced_by_older_data() {
     let mut w = World::new(0, &[REPLICA]);
     w.ask(0, |_, _| report(ReplicaRole::Waiting, 8, 200));
-    w.recovery.restored(&lineage(&[7, 8]), true, at(0));
+    w.search.restored(&lineage(&[7, 8]), true, at(0));
     w.own = (id(8), LogPos(300));
     w.ask(0, |_, _| report(ReplicaRole::Waiting, 8, 200));
-    assert_eq!(w.verdict(0), Verdict::Resume(Reason::Replicas));
+    assert_eq!(w.verdict(0), Verdict::Resume(Basis::Replicas));
 }
 
 #[test]
 fn loaded_history_that_the_state_file_lacks_is_the_latest() {
     let stored =
         PersistentState { lineage: lineage(&[6, 7]), ..PersistentState::fresh(&mut Rng::from_seed(1)) };
-    let recovery = Recovery::new(&stored, (&lineage(&[5, 6, 7, 8]), stored.end), None, at(0));
-    assert_eq!(recovery.histories, [5, 6, 7, 8].map(id));
+    let search = RoleSearch::new(&stored, (&lineage(&[5, 6, 7, 8]), stored.end), None, at(0));
+    assert_eq!(search.histories, [5, 6, 7, 8].map(id));
 }
 
 #[test]
 fn later_history_counts_more_than_a_longer_log() {
     let mut w = World::new(0, &[REPLICA]);
     w.ask(0, |_, _| report(ReplicaRole::Waiting, 6, 900));
-    assert_eq!(w.verdict(0), Verdict::Resume(Reason::Replicas));
+    assert_eq!(w.verdict(0), Verdict::Resume(Basis::Replicas));
     w.own = (id(6), LogPos(900));
-    assert_eq!(w.verdict(0), Verdict::Resume(Reason::Replicas));
+    assert_eq!(w.verdict(0), Verdict::Resume(Basis::Replicas));
     w.ask(100, |_, _| report(ReplicaRole::Waiting, 7, 60));
     assert_eq!(w.verdict(100), Verdict::Restore(address(REPLICA)));
 }
@@ -411,9 +411,9 @@ fn promoted_replica_is_followed_and_a_stranger_at_its_address_is_not() {
         Some(Answer::Position(Some(report)))
     };
     w.ask(0, |_, _| promoted(None));
-    assert_eq!(w.verdict(0), Verdict::Resume(Reason::Alone));
+    assert_eq!(w.verdict(0), Verdict::Resume(Basis::Alone));
     w.ask(100, |_, _| promoted(Some(id(7))));
-    assert_eq!(w.verdict(100), Verdict::Follow(address(REPLICA), Reason::Replicas));
+    assert_eq!(w.verdict(100), Verdict::Follow(address(REPLICA), Basis::Replicas));
 }
 
 #[test]
@@ -448,7 +448,7 @@ fn promoted_replica_is_not_followed_against_the_sentinels() {
         _ => Some(Answer::Position(Some(report.clone()))),
     });
     assert_eq!(w.verdict(2000), Verdict::Wait(Awaited::Assignment));
-    assert!(!w.recovery.may_lack_data(), "the sentinels may promote this node");
+    assert!(!w.search.may_lack_data(), "the sentinels may promote this node");
 }
 
 #[test]
@@ -473,14 +473,14 @@ fn replica_of_another_primary_leads_to_it() {
     w.ask(0, ask(OTHER, 8));
     assert_eq!(w.verdict(0), Verdict::Wait(Awaited::Replicas), "that may be this process");
     w.ask(0, ask(OTHER, 8));
-    assert_eq!(w.verdict(0), Verdict::Follow(address(OTHER), Reason::Replicas));
+    assert_eq!(w.verdict(0), Verdict::Follow(address(OTHER), Basis::Replicas));
     for (primary, case) in [(OWN, "it has not noticed the restart yet"), (OTHER, "it follows a predecessor")]
     {
         let mut w = World::new(0, &[REPLICA]);
         w.ask(0, ask(primary, 6));
         w.verdict(0);
         w.ask(0, ask(primary, 6));
-        assert_eq!(w.verdict(0), Verdict::Resume(Reason::Replicas), "{case}");
+        assert_eq!(w.verdict(0), Verdict::Resume(Basis::Replicas), "{case}");
     }
 }
 
@@ -491,16 +491,16 @@ fn node_waits_for_a_restarted_replica_that_has_more() {
     assert_eq!(w.verdict(2_999), Verdict::Wait(Awaited::Replicas));
     assert_eq!(w.verdict(3_000), Verdict::Restore(address(REPLICA)));
     w.ask(100, |_, _| report(ReplicaRole::Recovering, 7, 100));
-    assert_eq!(w.verdict(100), Verdict::Resume(Reason::Replicas));
+    assert_eq!(w.verdict(100), Verdict::Resume(Basis::Replicas));
 }
 
 #[test]
 fn node_without_answers_resumes_after_the_timeout_or_waits() {
     let mut w = World::new(0, &[REPLICA]);
     w.ask(0, |_, _| None);
-    assert_eq!(w.recovery.deadline(), at(100), "asked again");
+    assert_eq!(w.search.deadline(), at(100), "asked again");
     assert_eq!(w.verdict(2_999), Verdict::Wait(Awaited::Replicas));
-    assert_eq!(w.verdict(3_000), Verdict::Resume(Reason::Timeout));
+    assert_eq!(w.verdict(3_000), Verdict::Resume(Basis::Timeout));
     let mut w = World::with_timeout(0, &[REPLICA, OTHER], None);
     w.ask(0, |at, _| report(ReplicaRole::Waiting, 7, 100).filter(|_| at.port == REPLICA));
     assert_eq!(w.verdict(999_999), Verdict::Wait(Awaited::Replicas), "the other one may have more");
@@ -510,22 +510,22 @@ fn node_without_answers_resumes_after_the_timeout_or_waits() {
 fn peers_of_an_older_state_file_are_waited_for() {
     let mut stored = PersistentState::fresh(&mut Rng::from_seed(1));
     let verdict = |stored: &PersistentState, ms| {
-        let mut recovery =
-            Recovery::new(stored, (&stored.lineage, stored.end), Some(Duration::from_secs(3)), at(0));
-        recovery.verdict((id(7), LogPos(100)), Observed::default(), at(ms))
+        let mut search =
+            RoleSearch::new(stored, (&stored.lineage, stored.end), Some(Duration::from_secs(3)), at(0));
+        search.verdict((id(7), LogPos(100)), Observed::default(), at(ms))
     };
-    assert_eq!(verdict(&stored, 0), Verdict::Resume(Reason::Alone));
+    assert_eq!(verdict(&stored, 0), Verdict::Resume(Basis::Alone));
     stored.service = crate::Service::Replicas;
     assert_eq!(verdict(&stored, 2_999), Verdict::Wait(Awaited::Replicas));
-    assert_eq!(verdict(&stored, 3_000), Verdict::Resume(Reason::Timeout));
+    assert_eq!(verdict(&stored, 3_000), Verdict::Resume(Basis::Timeout));
 }
 
 #[test]
 fn unanswered_question_is_sent_again() {
     let mut w = World::new(1, &[]);
-    assert_eq!(w.recovery.questions(at(0)).len(), 1);
-    assert!(w.recovery.questions(at(999)).is_empty());
-    assert_eq!(w.recovery.questions(at(1_000)).len(), 1);
+    assert_eq!(w.search.questions(at(0)).len(), 1);
+    assert!(w.search.questions(at(999)).is_empty());
+    assert_eq!(w.search.questions(at(1_000)).len(), 1);
 }
 
 #[test]
@@ -536,7 +536,7 @@ fn replica_behind_another_replica_names_no_successor() {
             Question::Identity => Some(Answer::Identity(false)),
             _ => report(ReplicaRole::Following(address(OTHER)), 7, 100),
         });
-        assert_eq!(w.verdict(ms), Verdict::Resume(Reason::Replicas));
+        assert_eq!(w.verdict(ms), Verdict::Resume(Basis::Replicas));
     }
 }
 
@@ -551,9 +551,9 @@ fn newer_data_is_copied_back_if_tanist_sentinels_assign_no_role() {
         }
     };
     w.ask(0, ask(100));
-    assert_eq!((w.verdict(0), w.recovery.may_lack_data()), (Verdict::Wait(Awaited::Assignment), false));
+    assert_eq!((w.verdict(0), w.search.may_lack_data()), (Verdict::Wait(Awaited::Assignment), false));
     w.ask(100, ask(200));
-    assert_eq!((w.verdict(100), w.recovery.may_lack_data()), (Verdict::Wait(Awaited::Assignment), true));
+    assert_eq!((w.verdict(100), w.search.may_lack_data()), (Verdict::Wait(Awaited::Assignment), true));
     assert_eq!(w.verdict(1_000), Verdict::Restore(address(REPLICA)));
 }
 
@@ -561,8 +561,8 @@ fn newer_data_is_copied_back_if_tanist_sentinels_assign_no_role() {
 fn node_does_not_follow_its_predecessor() {
     let mut w = World::new(0, &[REPLICA]);
     w.ask(0, |_, _| report(ReplicaRole::Primary, 6, 500));
-    assert_eq!(w.verdict(0), Verdict::Resume(Reason::Replicas));
-    assert_eq!(w.recovery.rival(), Some(&address(REPLICA)));
+    assert_eq!(w.verdict(0), Verdict::Resume(Basis::Replicas));
+    assert_eq!(w.search.rival(), Some(&address(REPLICA)));
 }
 
 #[test]

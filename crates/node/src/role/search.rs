@@ -4,7 +4,7 @@ use super::NewRole;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::Upstream;
-use tanist_replication::{Address, Reason, Verdict};
+use tanist_replication::{Address, Basis, Verdict};
 use tanist_types::Now;
 
 impl Node {
@@ -20,12 +20,12 @@ impl Node {
         match self.repl.next_verdict(&self.log, &self.clients, &self.config, now, outs) {
             None | Some(Verdict::Wait(_)) => {}
             Some(Verdict::Resume(reason)) => self.resume(reason, now, outs),
-            Some(Verdict::Follow(primary, Reason::Configuration)) => {
+            Some(Verdict::Follow(primary, Basis::Configuration)) => {
                 self.follow_configured(primary, now, outs)
             }
             Some(Verdict::Follow(primary, reason)) => {
                 let by = match reason {
-                    Reason::Sentinels => "its sentinels name it",
+                    Basis::Sentinels => "its sentinels name it",
                     _ => "it took over while this node was down",
                 };
                 self.follow_found(primary, by, now, outs);
@@ -34,7 +34,7 @@ impl Node {
         }
     }
 
-    fn resume(&mut self, reason: Reason, now: Now, outs: &mut Outputs) {
+    fn resume(&mut self, reason: Basis, now: Now, outs: &mut Outputs) {
         if let Some(ahead) = self.repl.out_of_reach(&self.log) {
             outs.log(
                 LogLevel::Warning,
@@ -42,7 +42,7 @@ impl Node {
             );
         }
         if let Some(primary) =
-            self.repl.take_configured_primary(now, outs).filter(|_| reason != Reason::Sentinels)
+            self.repl.take_configured_primary(now, outs).filter(|_| reason != Basis::Sentinels)
         {
             return self.follow_found(primary, "the configuration names it", now, outs);
         }
@@ -60,12 +60,12 @@ impl Node {
             outs.log(LogLevel::Warning, text);
         }
         let (level, why) = match reason {
-            Reason::Sentinels => (LogLevel::Notice, "a majority of the sentinels names this node"),
-            Reason::Replicas | Reason::Configuration => {
+            Basis::Sentinels => (LogLevel::Notice, "a majority of the sentinels names this node"),
+            Basis::Replicas | Basis::Configuration => {
                 (LogLevel::Notice, "its former replicas can send nothing newer")
             }
-            Reason::Alone => (LogLevel::Notice, "no other node has its data"),
-            Reason::Timeout => (
+            Basis::Alone => (LogLevel::Notice, "no other node has its data"),
+            Basis::Timeout => (
                 LogLevel::Warning,
                 "no decision within primary-resume-timeout. Writes that only other nodes have may be lost",
             ),

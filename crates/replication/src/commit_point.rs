@@ -1,6 +1,6 @@
-//! The mark: a position up to which a node has seen the log committed (rule ID5 in `docs/internals/invariants.md`).
+//! The commit point: a position up to which a node has seen the log committed (rule ID5 in `docs/internals/invariants.md`).
 //!
-//! Elections never remove a committed entry, so a primary that lacks the mark proves a fault, such as an old image of a disk.
+//! Elections never remove a committed entry, so a primary that lacks the commit point proves a fault, such as an old image of a disk.
 
 use crate::lineage::Lineage;
 use std::fmt;
@@ -8,12 +8,12 @@ use tanist_protocol::Generation;
 use tanist_resp::encode_command;
 use tanist_types::{LogPos, ReplId};
 
-/// Begins the argument of the `PING` with a mark. Redis replicas ignore it.
+/// Begins the argument of the `PING` with a commit point. Redis replicas ignore it.
 const PREFIX: &str = "TANIST-COMMITTED:";
 
 /// The end of a committed entry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Mark {
+pub struct CommitPoint {
     /// The generation in which it was committed.
     pub generation: Generation,
     /// Its replication id.
@@ -22,33 +22,33 @@ pub struct Mark {
     pub pos: LogPos,
 }
 
-impl Mark {
+impl CommitPoint {
     /// Returns whether the log with this lineage and end has the entry; `None` if the lineage does not go back that far.
     #[must_use]
     pub fn is_in(&self, lineage: &Lineage, end: LogPos) -> Option<bool> {
         lineage.segment_before(self.pos).map(|segment| segment.id == self.history && self.pos <= end)
     }
 
-    /// Appends the mark as a log entry.
+    /// Appends the commit point as a log entry.
     pub fn put(&self, out: &mut Vec<u8>) {
         encode_command(out, &[b"PING", format!("{PREFIX}{self}").as_bytes()]);
     }
 
-    /// Parses the argument of a `PING`; `None` if it is not a mark.
+    /// Parses the argument of a `PING`; `None` if it is not a commit point.
     #[must_use]
-    pub fn parse_entry(argument: &[u8]) -> Option<Mark> {
-        Mark::parse(std::str::from_utf8(argument.strip_prefix(PREFIX.as_bytes())?).ok()?)
+    pub fn parse_entry(argument: &[u8]) -> Option<CommitPoint> {
+        CommitPoint::parse(std::str::from_utf8(argument.strip_prefix(PREFIX.as_bytes())?).ok()?)
     }
 
     /// Parses `generation:history:position`.
-    pub(crate) fn parse(text: &str) -> Option<Mark> {
+    pub(crate) fn parse(text: &str) -> Option<CommitPoint> {
         let mut fields = text.split(':');
         let (generation, history) = (Generation::parse(fields.next()?)?, fields.next()?.parse().ok()?);
-        Some(Mark { generation, history, pos: LogPos(fields.next()?.parse().ok()?) })
+        Some(CommitPoint { generation, history, pos: LogPos(fields.next()?.parse().ok()?) })
     }
 }
 
-impl fmt::Display for Mark {
+impl fmt::Display for CommitPoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}:{}", self.generation, self.history, self.pos)
     }

@@ -33,7 +33,7 @@ pub(super) struct PendingQuestion {
 impl Repl {
     pub(super) fn send_questions(&mut self, config: &ServerConfig, now: Now, outs: &mut Outputs) {
         let Some(search) = self.role.search_mut() else { return };
-        for (peer, Address { host, port }, question) in search.recovery.questions(now.mono) {
+        for (peer, Address { host, port }, question) in search.core.questions(now.mono) {
             if let Some(number) = search.pending.iter().find(|(_, a)| a.peer == peer).map(|(n, _)| *n) {
                 search.pending.remove(&number);
                 outs.push(Output::ExchangeEnd { number, keep: false });
@@ -76,7 +76,7 @@ impl Repl {
                     && search
                         .transports
                         .get(&peer)
-                        .is_some_and(|(_, tls)| *tls == search.recovery.is_reached(peer));
+                        .is_some_and(|(_, tls)| *tls == search.core.is_reached(peer));
             search.transports.insert(peer, (Address { host: host.clone(), port }, tls));
             outs.push(Output::Exchange { number, host, port, tls, identity: Vec::new(), bytes });
         }
@@ -117,8 +117,8 @@ impl Repl {
         search.pending.remove(&number);
         outs.push(Output::ExchangeEnd { number, keep: false });
         match answer {
-            Some(answer) => search.recovery.answered(peer, answer, now.mono),
-            None => search.recovery.failed(peer, now.mono),
+            Some(answer) => search.core.answered(peer, answer, now.mono),
+            None => search.core.failed(peer, now.mono),
         }
         true
     }
@@ -128,7 +128,7 @@ impl Repl {
         if let Some(search) = self.role.search_mut()
             && let Some(pending) = search.pending.remove(&number)
         {
-            search.recovery.absent(pending.peer, now.mono);
+            search.core.absent(pending.peer, now.mono);
         }
     }
 
@@ -137,7 +137,7 @@ impl Repl {
         if let Some(search) = self.role.search_mut()
             && let Some(pending) = search.pending.remove(&number)
         {
-            search.recovery.failed(pending.peer, now.mono);
+            search.core.failed(pending.peer, now.mono);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Finds the role of a restarted node: sends the questions of [`Recovery`] (rule T5) to sentinels and former replicas.
+//! Finds the role of a restarted node: sends the questions of [`RoleSearch`] (rule T5) to sentinels and former replicas.
 //!
 //! Until then the node replies to `PING` and refuses commands that need data, with the reason. To sentinels of Redis
 //! and Valkey it is a primary that is still loading: as a replica without a primary it would cause a failover.
@@ -16,7 +16,7 @@ pub(crate) use questions::{POSITION, peer_password};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_config::ServerConfig;
-use tanist_replication::{Address, Awaited, Observed, PeerIx, Reason, Recovery, Verdict};
+use tanist_replication::{Address, Awaited, Basis, Observed, PeerIx, RoleSearch, Verdict};
 use tanist_types::{Mono, Now, RunId};
 
 /// Flag in the numbers of exchanges that are questions; those of `MIGRATE` count from one.
@@ -30,7 +30,7 @@ const ASSIGNMENT: &str = "its sentinels to assign its role";
 /// A running search for a role.
 #[derive(Debug)]
 pub(crate) struct Search {
-    recovery: Recovery,
+    core: RoleSearch,
     /// Questions whose replies are incomplete, by exchange number.
     pending: BTreeMap<u64, PendingQuestion>,
     /// The address of each peer, and whether its last question used TLS.
@@ -52,12 +52,12 @@ pub(crate) fn is_question(number: u64) -> bool {
 
 impl Search {
     pub(super) fn may_lack_data(&self) -> bool {
-        self.recovery.may_lack_data()
+        self.core.may_lack_data()
     }
 
     /// When the search must continue.
     pub(super) fn deadline(&self) -> Mono {
-        if self.restoring.is_some() { Mono::NEVER } else { self.recovery.deadline() }
+        if self.restoring.is_some() { Mono::NEVER } else { self.core.deadline() }
     }
 
     /// Closes the connections of the open questions.
@@ -87,12 +87,12 @@ impl Repl {
             self.settings.is_declared_primary && stored.role == tanist_replication::DurableRole::Idle;
         let is_unlimited = stored.majority || is_replaced || stored.standing.is_behind() && !is_declared;
         let timeout = (seconds > 0 && !is_unlimited).then(|| super::secs(seconds));
-        let mut recovery = Recovery::new(election.durable(), (&log.lineage, log.end()), timeout, now.mono);
+        let mut core = RoleSearch::new(election.durable(), (&log.lineage, log.end()), timeout, now.mono);
         if let Some(primary) = configured.clone().filter(|_| !self.election.durable().is_watched()) {
-            recovery.prefer_configured(primary);
+            core.prefer_configured(primary);
         }
         let search = Some(Box::new(Search {
-            recovery,
+            core,
             pending: BTreeMap::new(),
             transports: BTreeMap::new(),
             configured,
@@ -124,14 +124,14 @@ impl Repl {
         let is_fenced = !self.election.may_resume() && !self.settings.is_declared_primary;
         let search = self.role.search_mut()?;
         let observed = Observed { assigning, hellos: &hellos };
-        let mut verdict = search.recovery.verdict(own, observed, now.mono);
+        let mut verdict = search.core.verdict(own, observed, now.mono);
         if !resumes && matches!(verdict, Verdict::Resume(_) | Verdict::Restore(_)) {
             verdict = Verdict::Wait(Awaited::Assignment);
         }
         // Several nodes may have been fenced for the same leader, and each would begin the next epoch.
         if is_fenced
-            && matches!(verdict, Verdict::Resume(Reason::Replicas | Reason::Alone))
-            && search.recovery.has_restarted_replica()
+            && matches!(verdict, Verdict::Resume(Basis::Replicas | Basis::Alone))
+            && search.core.has_restarted_replica()
         {
             verdict = Verdict::Wait(Awaited::Assignment);
         }
@@ -156,17 +156,17 @@ impl Repl {
     /// Returns a former replica with newer data that cannot be copied back, if this node resumes now.
     pub(crate) fn out_of_reach(&self, log: &Log) -> Option<Address> {
         let own = (log.lineage.current().id, log.backlog.end());
-        self.role.search()?.recovery.out_of_reach(own)
+        self.role.search()?.core.out_of_reach(own)
     }
 
     /// Returns a former replica that is a primary, and that this node does not follow.
     pub(crate) fn rival(&self) -> Option<&Address> {
-        self.role.search()?.recovery.rival()
+        self.role.search()?.core.rival()
     }
 
     /// Returns the former replicas that have not reported their positions, as text.
     pub(crate) fn silent_replicas(&self) -> Option<String> {
-        let silent: Vec<Address> = self.role.search()?.recovery.silent_replicas().cloned().collect();
+        let silent: Vec<Address> = self.role.search()?.core.silent_replicas().cloned().collect();
         (!silent.is_empty()).then(|| list(&silent))
     }
 
@@ -184,7 +184,7 @@ impl Repl {
             );
             return None;
         }
-        if is_watched && search.recovery.is_own_replica(&primary, now.mono) != Some(true) {
+        if is_watched && search.core.is_own_replica(&primary, now.mono) != Some(true) {
             return Some(primary);
         }
         let text = format!(
@@ -226,7 +226,7 @@ impl Repl {
     pub(crate) fn end_restore(&mut self, log: &Log, complete: bool, now: Now) -> Option<Address> {
         let search = self.role.search_mut()?;
         let from = search.restoring.take()?;
-        search.recovery.restored(&log.lineage, complete, now.mono);
+        search.core.restored(&log.lineage, complete, now.mono);
         Some(from)
     }
 
@@ -253,7 +253,7 @@ impl Repl {
         let known = &self.election.durable().peers;
         let answered = |id: &RunId| {
             let sentinel = known.sentinels().iter().find(|s| s.id == *id);
-            sentinel.is_some_and(|s| search.recovery.has_answer(&s.address))
+            sentinel.is_some_and(|s| search.core.has_answer(&s.address))
         };
         let classic = |id: SessionId| clients.sessions.get(id).is_some_and(|s| !s.is_tanist_sentinel());
         let hellos = search.hellos.iter().filter(|(id, (_, since, session))| {
@@ -335,7 +335,7 @@ impl Repl {
             Some(Awaited::Access) => format!(
                 "its former replica {} to accept its password: it may have newer data. Set 'primaryauth' and \
                  'primaryuser' on this node. A replica without a password needs 'protected-mode no'",
-                search.recovery.refusing_replica().map(Address::to_string).unwrap_or_default()
+                search.core.refusing_replica().map(Address::to_string).unwrap_or_default()
             ),
             Some(Awaited::Assignment) | None => ASSIGNMENT.to_owned(),
         }

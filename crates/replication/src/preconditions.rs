@@ -1,23 +1,23 @@
 //! The one comparison before each resync: whether a replica may take the log of another node.
 //!
-//! The replica sends its [`Terms`] in the handshake, and the other node checks them in the step in which it handles `PSYNC`. So
+//! The replica sends its [`Preconditions`] in the handshake, and the other node checks them in the step in which it handles `PSYNC`. So
 //! neither log changes in between, and a refused replica causes no snapshot. What an accepted log lacks is set aside (R10).
 //!
 //! Rules (`docs/internals/invariants.md`): ID3, ID5, OB3, R8, R9.
 
+use crate::commit_point::CommitPoint;
 use crate::lineage::{Lineage, Relation};
-use crate::mark::Mark;
 use crate::wire::PsyncRequest;
-use tanist_protocol::{Identity, Objection};
+use tanist_protocol::{Identity, SyncRefusal};
 use tanist_types::{Epoch, LogPos, NodeId};
 
 /// What a replica requires of a log. The default accepts any.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Terms {
+pub struct Preconditions {
     /// ID3: its sealed identity.
     pub identity: Option<Identity>,
     /// ID5: the last write that it has seen committed.
-    pub mark: Option<Mark>,
+    pub commit_point: Option<CommitPoint>,
     /// R8: the other node must be one of these, or have one as a member. Empty for any node. Without quorum commit, the first one
     /// is the node that it has followed.
     pub group_of: Vec<NodeId>,
@@ -43,13 +43,13 @@ pub struct Offer<'a> {
     pub former_members: &'a [NodeId],
 }
 
-impl Terms {
-    /// Compares the replica that has sent these terms and this request with the other node.
+impl Preconditions {
+    /// Compares the replica that has sent these preconditions and this request with the other node.
     ///
     /// # Errors
     /// If the replica must keep its data.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    pub fn check(&self, request: PsyncRequest, offer: &Offer<'_>) -> Result<(), Objection> {
+    pub fn check(&self, request: PsyncRequest, offer: &Offer<'_>) -> Result<(), SyncRefusal> {
         if self.is_of_standby {
             return self.check_for_standby(request, offer);
         }
@@ -57,19 +57,19 @@ impl Terms {
         let is_old_copy = self.kept_epoch >= Some(offer.epoch)
             && offer.relation(request).is_some_and(|to| to != Relation::Prefix);
         if self.is_of_other_group(offer) || is_unknown || is_old_copy {
-            return Err(Objection::Foreign);
+            return Err(SyncRefusal::Foreign);
         }
-        self.check_mark(offer)
+        self.check_commit_point(offer)
     }
 
     /// OB3: a standby chooses its primary itself, so it takes no log that only happens to be at a known address.
-    fn check_for_standby(&self, request: PsyncRequest, offer: &Offer<'_>) -> Result<(), Objection> {
+    fn check_for_standby(&self, request: PsyncRequest, offer: &Offer<'_>) -> Result<(), SyncRefusal> {
         let is_empty = matches!(request, PsyncRequest::From { pos: LogPos::ZERO, .. });
         let relation = offer.relation(request).filter(|_| !is_empty);
         let (is_continued, is_followed) =
             (relation == Some(Relation::Prefix), self.group_of.contains(&offer.node));
         let Some(own) = self.identity else {
-            return if relation.is_none() || is_continued { Ok(()) } else { Err(Objection::Foreign) };
+            return if relation.is_none() || is_continued { Ok(()) } else { Err(SyncRefusal::Foreign) };
         };
         let Some(other) = offer.identity.filter(|other| other.group == own.group) else {
             // A primary without replicas has no state file, so a restart gives it other ids.
@@ -78,7 +78,7 @@ impl Terms {
             return if is_continued && (is_unbound || is_followed) {
                 Ok(())
             } else {
-                Err(Objection::Foreign)
+                Err(SyncRefusal::Foreign)
             };
         };
         // A replica that an operator has detached from the group has its id too.
@@ -86,16 +86,20 @@ impl Terms {
             || other.generation.tag != 0 && other.replaces(own.generation)
             || is_followed && relation == Some(Relation::Diverged);
         if relation.is_some() && !is_continued && !may_lack_entries {
-            return Err(Objection::Conflict);
+            return Err(SyncRefusal::Conflict);
         }
-        self.check_mark(offer)
+        self.check_commit_point(offer)
     }
 
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    fn check_mark(&self, offer: &Offer<'_>) -> Result<(), Objection> {
-        let is_given_up = |mark: &Mark| offer.identity.is_some_and(|it| it.replaces(mark.generation));
-        match self.mark.filter(|mark| !is_given_up(mark)) {
-            Some(mark) if mark.is_in(offer.lineage, offer.end) == Some(false) => Err(Objection::Conflict),
+    fn check_commit_point(&self, offer: &Offer<'_>) -> Result<(), SyncRefusal> {
+        let is_given_up = |commit_point: &CommitPoint| {
+            offer.identity.is_some_and(|it| it.replaces(commit_point.generation))
+        };
+        match self.commit_point.filter(|commit_point| !is_given_up(commit_point)) {
+            Some(commit_point) if commit_point.is_in(offer.lineage, offer.end) == Some(false) => {
+                Err(SyncRefusal::Conflict)
+            }
             _ => Ok(()),
         }
     }
@@ -151,7 +155,7 @@ mod tests {
     }
 
     /// The other node has the replication id 1 from position 10 to 100, and 2 from there to 200.
-    fn check(terms: &Terms, identity: Option<Identity>) -> Option<Objection> {
+    fn check(preconditions: &Preconditions, identity: Option<Identity>) -> Option<SyncRefusal> {
         let mut lineage = Lineage::new(id(1), Epoch(1), LogPos(10));
         lineage.start_segment(id(2), Epoch(2), LogPos(100));
         let offer = Offer {
@@ -163,21 +167,25 @@ mod tests {
             end: LogPos(200),
             former_members: &[],
         };
-        terms.check(PsyncRequest::From { id: id(1), pos: LogPos(150) }, &offer).err()
+        preconditions.check(PsyncRequest::From { id: id(1), pos: LogPos(150) }, &offer).err()
     }
 
     #[test]
     fn sealed_replica_refuses_another_group_even_if_its_sentinels_name_the_node() {
         let of = |group, seal| Some(Identity::new(id(group), seal));
-        let named = Terms { identity: of(1, Seal::Sealed), group_of: vec![id(8), id(9)], ..Terms::default() };
+        let named = Preconditions {
+            identity: of(1, Seal::Sealed),
+            group_of: vec![id(8), id(9)],
+            ..Preconditions::default()
+        };
         assert_eq!(check(&named, of(1, Seal::Proposed)), None);
         for other in [None, of(2, Seal::Proposed), of(2, Seal::Sealed)] {
-            assert_eq!(check(&named, other), Some(Objection::Foreign));
-            assert_eq!(check(&Terms::default(), other), None);
+            assert_eq!(check(&named, other), Some(SyncRefusal::Foreign));
+            assert_eq!(check(&Preconditions::default(), other), None);
         }
-        let followed = Terms { group_of: vec![id(9)], ..named };
+        let followed = Preconditions { group_of: vec![id(9)], ..named };
         assert_eq!(check(&followed, of(2, Seal::Proposed)), None);
-        assert_eq!(check(&followed, of(2, Seal::Sealed)), Some(Objection::Foreign));
+        assert_eq!(check(&followed, of(2, Seal::Sealed)), Some(SyncRefusal::Foreign));
     }
 
     #[test]
@@ -186,12 +194,18 @@ mod tests {
         let mut second = first;
         second.begin_generation(Epoch(2), &mut Rng::from_seed(1));
         let conflicts = |generation: Generation, history, pos, other| {
-            let mark = Mark { generation, history: id(history), pos: LogPos(pos) };
-            assert_eq!(Mark::parse(&mark.to_string()), Some(mark));
-            check(&Terms { identity: Some(first), mark: Some(mark), ..Terms::default() }, Some(other))
-                == Some(Objection::Conflict)
+            let commit_point = CommitPoint { generation, history: id(history), pos: LogPos(pos) };
+            assert_eq!(CommitPoint::parse(&commit_point.to_string()), Some(commit_point));
+            check(
+                &Preconditions {
+                    identity: Some(first),
+                    commit_point: Some(commit_point),
+                    ..Preconditions::default()
+                },
+                Some(other),
+            ) == Some(SyncRefusal::Conflict)
         };
-        // The last mark is older than the lineage.
+        // The last commit point is older than the lineage.
         for (history, pos, is_missing) in
             [(1, 100, false), (1, 101, true), (2, 200, false), (2, 201, true), (3, 50, true), (3, 10, false)]
         {
