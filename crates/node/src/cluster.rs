@@ -34,10 +34,6 @@ pub(crate) struct Found {
     pub(crate) state: bool,
     /// The state file of a node that has shared a shard with others.
     pub(crate) shard: bool,
-    /// The append-only file.
-    pub(crate) log: bool,
-    /// A snapshot.
-    pub(crate) snapshot: bool,
 }
 
 /// The state of a node in cluster mode.

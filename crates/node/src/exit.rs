@@ -7,7 +7,7 @@ use crate::output::{LogLevel, Outputs};
 use crate::shutdown::{OnDiskFailure, Shutdown, ShutdownRequest, exit};
 use crate::snapshot::SaveKind;
 use std::time::Duration;
-use tanist_replication::Standing;
+use tanist_recovery::start::standing;
 use tanist_types::{Mono, Now};
 
 impl Node {
@@ -192,7 +192,7 @@ impl Node {
     /// Ends the process as soon as the state file is written, or cannot be.
     pub(crate) fn end_when_recorded(&mut self, now: Now, outs: &mut Outputs) {
         if self.leaves_outdated_files() {
-            self.repl.election.lower_standing(Standing::Behind);
+            self.repl.election.change_standing(standing::with_outdated_files);
             self.repl.state_file.retry_at = Mono::ZERO;
             self.repl.write_state_if_due(&self.log, now, outs);
         }

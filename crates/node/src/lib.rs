@@ -90,7 +90,7 @@ pub use tanist_aof::{BaseFormat, FileEntry, Manifest};
 pub use tanist_cluster::{Ends, LinkId, MAX_FILE_SIZE as MAX_CLUSTER_FILE_SIZE};
 pub use tanist_keyspace::{Garbage, MIN_SHARED, collections::size_class};
 pub use tanist_replication::{
-    Address, DurableRole, PersistentState, Standing, StateFileError, decode_state, encode_state,
+    Address, DurableRole, PersistentState, StateFileError, decode_state, encode_state,
 };
 
 /// Version of Redis that snapshots name as their author. Clients see `reported-redis-version`.

@@ -29,6 +29,7 @@ macro_rules! words {
 }
 
 mod address;
+mod commit_point;
 pub mod guesses;
 mod hello;
 mod identity;
@@ -46,6 +47,7 @@ mod vote;
 mod witness;
 
 pub use address::Address;
+pub use commit_point::CommitPoint;
 pub use hello::{HELLO_CHANNEL, Hello};
 pub use identity::{Generation, Identity, Kinship, Seal, SyncRefusal};
 pub use push::{STATE_CHANNEL, StateChange, StatePush};

@@ -5,7 +5,6 @@
 //! - [`PrimaryLink`] is the replica's side, from the connection attempt to the stream.
 //! - [`Rule`] is a condition on acknowledged positions, such as that of `WAIT`.
 //! - [`Members`] are the nodes that count for quorum commit; the [`Roster`] has their last known processes.
-//! - [`Preconditions`] decide whether a replica may take a log.
 //! - [`RoleSearch`] finds the role of a restarted node.
 //! - [`ElectionState`] holds promises, accepted epochs and the right to vote; [`encode_state`] encodes its persistent
 //!   part.
@@ -17,7 +16,6 @@
 
 mod backlog;
 mod blocks;
-mod commit_point;
 mod election;
 mod lease;
 mod lineage;
@@ -26,7 +24,6 @@ mod observer;
 mod own_snapshots;
 mod pace;
 mod peers;
-mod preconditions;
 mod primary_link;
 mod replica_info;
 mod replica_link;
@@ -43,7 +40,6 @@ mod wire;
 
 pub use backlog::{Backlog, BacklogConfig, Checkpoint};
 pub use blocks::BLOCK;
-pub use commit_point::CommitPoint;
 pub use election::{
     AckFloor, Address, AttachKind, DurableRole, ElectionState, FenceAnswer, FenceGrant, Fidelity, Granted,
     PersistId, PersistentState, Promise, Refusal, RequestId, Restoration, RestoreSource, Role, Service,
@@ -55,7 +51,6 @@ pub use members::{BadMembers, Member, Members, MembersEntry, Reached};
 pub use observer::{HeldSlots, Observer, Timestamp};
 pub use own_snapshots::OwnSnapshots;
 pub use peers::{KnownSentinel, Peers};
-pub use preconditions::{Offer, Preconditions};
 pub use primary_link::{Handshake, Incoming, LinkAction, LinkFault, PrimaryLink};
 pub use replica_info::{
     BadReplconf, Dialect, Replconf, ReplicaInfo, SnapshotFilter, SnapshotNeeds, TanistId,
@@ -71,7 +66,7 @@ pub use search::{
 pub use standby::{NodeList, StandbyRecord};
 pub use state_file::{StateFileError, decode_state, encode_state};
 pub use tail::{MAX_TAIL_KEY, Tail};
-pub use tanist_protocol::{Identity, Seal};
+pub use tanist_protocol::{CommitPoint, Identity, Seal};
 pub use transfer::Spill;
 pub use wait_rule::{Acked, Count, Local, Rule, enough_replicas, good_replicas};
 pub use wire::{

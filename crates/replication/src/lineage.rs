@@ -11,8 +11,9 @@
 use crate::members::Members;
 use std::fmt;
 use std::str::FromStr;
-pub use tanist_types::LogEnd;
+use tanist_protocol::CommitPoint;
 use tanist_types::{Epoch, LogPos, ReplId};
+pub use tanist_types::{LogEnd, Relation};
 
 /// Maximum number of stored segments. A replica whose id is older needs a full resync.
 pub const MAX_SEGMENTS: usize = 32;
@@ -33,18 +34,6 @@ pub struct Segment {
 pub struct Lineage {
     segments: Vec<Segment>,
     members: Option<Members>,
-}
-
-/// How a replica's log relates to this one.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Relation {
-    /// A prefix: the replica may continue.
-    Prefix,
-    /// This log does not contain the replica's id.
-    Unknown,
-    /// The replica has entries that this log does not have: it continued under an id after this log had left it, or it
-    /// is ahead.
-    Diverged,
 }
 
 impl Lineage {
@@ -94,6 +83,12 @@ impl Lineage {
     #[must_use]
     pub fn segment_before(&self, pos: LogPos) -> Option<Segment> {
         self.segments.iter().rev().find(|segment| segment.start < pos).copied()
+    }
+
+    /// Returns whether this log, which ends at `end`, has a committed entry; `None` if the lineage does not go back that far.
+    #[must_use]
+    pub fn contains(&self, point: CommitPoint, end: LogPos) -> Option<bool> {
+        self.segment_before(point.pos).map(|segment| segment.id == point.history && point.pos <= end)
     }
 
     /// Starts a segment with a new id at `at`, the current end of the log.
@@ -228,6 +223,23 @@ mod tests {
     }
 
     /// R2: a prefix may continue, whichever segment it ends in.
+    #[test]
+    fn commit_point_is_contained_only_under_its_replication_id() {
+        let id = |byte| ReplId::from_bytes([byte; 20]);
+        let mut lineage = Lineage::new(id(1), Epoch(1), LogPos(10));
+        lineage.start_segment(id(2), Epoch(2), LogPos(100));
+        let (yes, no) = (Some(true), Some(false));
+        // The last one is older than the lineage.
+        for (history, pos, expected) in
+            [(1, 100, yes), (1, 101, no), (2, 200, yes), (2, 201, no), (3, 50, no), (3, 10, None)]
+        {
+            let generation = tanist_protocol::Generation { epoch: Epoch(2), tag: 7 };
+            let point = CommitPoint { generation, history: id(history), pos: LogPos(pos) };
+            assert_eq!(CommitPoint::parse(&point.to_string()), Some(point));
+            assert_eq!(lineage.contains(point, LogPos(200)), expected);
+        }
+    }
+
     #[test]
     fn prefix_of_the_log_may_continue() {
         let (lineage, ids) = three();

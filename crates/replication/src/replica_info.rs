@@ -1,12 +1,12 @@
 //! The options of `REPLCONF`, in which a replica describes itself: their encoding and their parser.
 
-use crate::commit_point::CommitPoint;
 use crate::observer::Observer;
-use crate::preconditions::Preconditions;
 use crate::primary_link::Handshake;
 use crate::tail::Tail;
 use crate::wire::Ack;
+use tanist_protocol::CommitPoint;
 use tanist_protocol::Identity;
+use tanist_recovery::copy::Preconditions;
 use tanist_resp::Args;
 use tanist_types::{BootCount, Epoch, LogPos, NodeId, RunId};
 

@@ -6,7 +6,6 @@
 //! Version 2 added the lines from `sentinels` on: peers, and the checksums of the node's own snapshot file. A file of
 //! version 1 is read without them.
 
-use crate::commit_point::CommitPoint;
 use crate::election::{
     AckFloor, Address, DurableRole, PersistentState, Promise, Restoration, RestoreSource, Service, Standing,
     UnloggedChanges,
@@ -19,6 +18,7 @@ use crate::standby::StandbyRecord;
 use crc_fast::{CrcAlgorithm, checksum};
 use std::fmt::Write;
 use std::str::FromStr;
+use tanist_protocol::CommitPoint;
 use tanist_protocol::Identity;
 use tanist_types::{BootCount, Epoch, LogPos};
 

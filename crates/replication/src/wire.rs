@@ -88,7 +88,7 @@ pub enum PsyncReply {
     Fenced(Epoch),
     /// The replica runs with a copy of a member's files (rule B4).
     Cloned,
-    /// The log does not meet the [`Preconditions`](crate::Preconditions) of the replica.
+    /// The log does not meet the [`Preconditions`](tanist_recovery::copy::Preconditions) of the replica.
     Unfit(SyncRefusal),
     /// Temporary refusal: the primary is loading, or its own link is down.
     NotNow(String),

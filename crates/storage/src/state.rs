@@ -20,7 +20,8 @@ use tanist_durable::{
     Access, AtomicFile, FileSystem, describe, directory_of, if_found, is_denied, read_whole, replace,
     temporary_beside,
 };
-use tanist_node::{Address, DurableRole, Input, PersistentState, Standing, decode_state, encode_state};
+use tanist_node::{Address, DurableRole, Input, PersistentState, decode_state, encode_state};
+use tanist_recovery::start::standing::{has_outdated_files, with_outdated_files};
 use tanist_types::Rng;
 
 /// Maximum size in bytes of a `cluster-config-file` that is searched for the former ports.
@@ -189,16 +190,12 @@ impl<F: FileSystem> StateFile<F> {
                 Err(format!("Can't use the state file {}: {}", self.path.display(), describe(&error)))
             }
             _ => {
-                let state =
+                let mut state =
                     read(fs, &self.path, rng).await.map_err(|error| unreadable(&self.path, &error))?;
-                Ok(state.map(|state| PersistentState {
-                    standing: if self.is_outdated {
-                        state.standing.and(Standing::Behind)
-                    } else {
-                        state.standing
-                    },
-                    ..state
-                }))
+                if let Some(state) = state.as_mut().filter(|_| self.is_outdated) {
+                    state.standing = with_outdated_files(state.standing);
+                }
+                Ok(state)
             }
         }
     }
@@ -238,7 +235,7 @@ impl<F: FileSystem> StateFile<F> {
             self.is_outdated = if_found(fs.remove(&name).await).is_err();
         } else if result.is_err()
             && !self.is_outdated
-            && decode_state(bytes).is_ok_and(|state| state.standing.is_behind())
+            && decode_state(bytes).is_ok_and(|state| has_outdated_files(state.standing))
         {
             self.is_outdated = fs.link(&fs.target(&self.path).0, &name).await.is_ok();
             // The caller gets the error of the write.
@@ -433,7 +430,7 @@ mod tests {
         for is_behind in [true, false] {
             let mut file = StateFile::new(dir, 1);
             assert_eq!(
-                run_blocking(file.read(&Os, None, rng)).unwrap().unwrap().standing.is_behind(),
+                has_outdated_files(run_blocking(file.read(&Os, None, rng)).unwrap().unwrap().standing),
                 is_behind
             );
             run_blocking(file.replace(&Os, &state)).unwrap();

@@ -16,7 +16,7 @@ mod time;
 pub use epoch::{ConfigEpoch, Epoch, EpochOverflow};
 pub use id::{BadId, BootCount, GroupId, Id, NodeId, ReplId, RunId, ShardId, WitnessId};
 pub use incarnation::Incarnation;
-pub use position::{ByteLen, DbIndex, LogEnd, LogPos};
+pub use position::{ByteLen, DbIndex, LogEnd, LogPos, Relation};
 pub use rng::Rng;
 pub use slot::HashSlot;
 pub use slot_set::{SlotRange, SlotSet};

@@ -25,6 +25,18 @@ pub struct LogEnd {
     pub pos: LogPos,
 }
 
+/// How a replica's log relates to that of another node.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Relation {
+    /// A prefix: the replica may continue.
+    Prefix,
+    /// The other log does not contain the replica's id.
+    Unknown,
+    /// The replica has entries that the other log does not have: it continued under an id after that log had left it, or it
+    /// is ahead.
+    Diverged,
+}
+
 /// A length in bytes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 pub struct ByteLen(pub u64);

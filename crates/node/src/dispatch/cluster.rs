@@ -89,10 +89,8 @@ impl Node {
             bus_port,
             found: Found {
                 map: file.is_some(),
-                state: self.repl.keeps_state() && !self.repl.election.durable().is_blank(),
+                state: self.repl.keeps_state() && !self.repl.election.durable().facts().is_unused(),
                 shard: self.has_state_of_shard(),
-                snapshot: false,
-                log: false,
             },
             writing: SaveId::default(),
             unsaved: Vec::new(),

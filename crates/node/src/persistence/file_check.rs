@@ -83,7 +83,7 @@ impl Node {
     /// that this node has saved, unless `tanist restore` has chosen the files to load.
     #[must_use]
     pub fn preferred_snapshots(&self) -> Option<&[u64]> {
-        self.saved_snapshots().filter(|_| !self.repl.has_restore_request())
+        self.saved_snapshots().filter(|_| !self.repl.election.durable().facts().has_restore_request)
     }
 
     /// Checks the name and the number of arguments of a logged command.

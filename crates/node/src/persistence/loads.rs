@@ -93,7 +93,6 @@ impl Node {
         self.load_ledger(&slots, now, outs);
         self.load_notes(&notes);
         self.note_loaded(keys, now, outs);
-        self.cluster.iter_mut().for_each(|cluster| cluster.found.snapshot = true);
         self.stats.load_expired_keys = expired;
         let saved = SavedLog { end: log, lineage, stream_db, checksum };
         self.repl.adopt_saved_log(&mut self.log, saved, &self.config, &mut self.rng);
@@ -125,7 +124,6 @@ impl Node {
     /// refused until [`Node::load_files_end`].
     pub fn load_files_begin(&mut self, total: u64, now: Now, outs: &mut Outputs) {
         outs.push(Output::Discard(self.data.flush_all()));
-        self.cluster.iter_mut().for_each(|cluster| cluster.found.log = true);
         self.log.begin_load(total, self.saving.reloading.is_none(), now);
         if self.is_replica() {
             // The end of the files may have to be set aside.

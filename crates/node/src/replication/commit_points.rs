@@ -68,6 +68,6 @@ impl Repl {
     pub(super) fn commit_point(&self, log: &Log) -> Option<CommitPoint> {
         let stored = self.election.durable().commit_point.filter(|_| log.has_members())?;
         let commit_point = CommitPoint { pos: stored.pos.min(log.end()), ..stored };
-        commit_point.is_in(&log.lineage, log.end())?.then_some(commit_point)
+        log.lineage.contains(commit_point, log.end())?.then_some(commit_point)
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Rules (`docs/internals/invariants.md`): B3, T1.
 
-use super::{LoadedFile, Repl};
+use super::Repl;
 use crate::commit::Copies;
 use crate::log::Log;
 use tanist_config::ServerConfig;
@@ -68,15 +68,5 @@ impl Repl {
         {
             self.election.rely_on_disk(log.end_with_epoch(), LogEnd { epoch: segment.epoch, pos }, now.mono);
         }
-    }
-
-    /// Returns the vote after a start, if the loaded files have everything that has counted. Returns whether they have
-    /// the whole log of a process that was shut down.
-    pub(super) fn return_vote(&mut self, log: &Log) -> bool {
-        let is_complete = self.election.return_vote(&log.lineage, log.end());
-        self.election.return_vote_of_disk(
-            (self.copy.loaded_file == LoadedFile::AppendOnly).then(|| log.end_with_epoch()),
-        );
-        is_complete
     }
 }

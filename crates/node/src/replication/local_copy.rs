@@ -164,17 +164,4 @@ impl Repl {
             log.append_marker(self.election.durable().group.as_deref());
         }
     }
-
-    /// Records the checksum of the current snapshot file. Returns whether the file is a restored backup.
-    pub(super) fn check_snapshot_file(&mut self) -> bool {
-        let file = match self.copy.loaded_file {
-            LoadedFile::None => None,
-            LoadedFile::Snapshot(checksum) => Some(checksum),
-            // The snapshot file may be read at the next start, so what is known about it must stay.
-            LoadedFile::AppendOnly => return false,
-        };
-        let restored = self.election.durable().snapshots.is_backup(file.flatten());
-        self.election.set_snapshot(file);
-        restored
-    }
 }

@@ -9,6 +9,7 @@ use crate::error::Error;
 use crate::log::Log;
 use crate::replication::{Author, Founding};
 use tanist_config::ServerConfig;
+use tanist_recovery::start::standing::has_log_of_group;
 use tanist_replication::{Fidelity, Members};
 use tanist_types::Rng;
 
@@ -160,7 +161,9 @@ impl Repl {
 
     /// B13: whether this node would found a second group beside one whose members take it for their primary.
     pub(crate) fn is_sought(&self, log: &Log) -> bool {
-        self.copy.founding == Founding::Sought && self.election.standing().is_blank() && !log.has_members()
+        self.copy.founding == Founding::Sought
+            && !has_log_of_group(self.election.standing())
+            && !log.has_members()
     }
 
     /// The error for commands that need data while this node knows no members.
@@ -171,14 +174,19 @@ impl Repl {
     /// Whether this node may be the primary without an election. A member may lack what the others have acknowledged,
     /// and so may the one that it would copy.
     pub(crate) fn may_lead_unelected(&self, log: &Log) -> bool {
-        let stored = self.election.durable();
-        let is_alone = |members: &Members| members.is_only(stored.node);
         // A group with replicas has a single member only while it grows or replaces one, so that is no single server.
-        let may_decide = stored.peers.replicas().is_empty() || self.election.voting(log.end_with_epoch());
+        let may_decide =
+            self.election.durable().peers.replicas().is_empty() || self.election.voting(log.end_with_epoch());
         match self.latest_members(log) {
-            Some(latest) => may_decide && (is_alone(latest) || log.members().is_some_and(is_alone)),
+            Some(_) => may_decide && self.is_sole_member(log),
             None => !self.awaits_group(log),
         }
+    }
+
+    /// Whether the latest list of members, or that of the log, has this node alone.
+    pub(crate) fn is_sole_member(&self, log: &Log) -> bool {
+        let mut lists = self.latest_members(log).into_iter().chain(log.members());
+        lists.any(|members| members.is_only(self.election.durable().node))
     }
 
     /// M1: removes the members from a loaded log if the state file shows that quorum commit has ended later in that log.
@@ -190,15 +198,6 @@ impl Repl {
         if has_ended && log.has_members() && !self.settings.wants_quorum {
             log.lineage.set_members(None);
             self.adopt_loaded_log(log, config, rng);
-        }
-    }
-
-    /// B5: a node without a state file is a new one, so it does not lead the members in its data files. That also holds
-    /// for a list of one: the group may have grown since the files were written.
-    pub(crate) fn check_loaded_members(&mut self, log: &Log) {
-        if log.has_members() && !self.is_replica() {
-            self.election.await_members();
-            self.copy.currency.withhold();
         }
     }
 }

@@ -9,7 +9,7 @@
 //!   `throttle`: writers that wait for them; `differences`: the keys for those whose logs have diverged.
 //! - `local_copy`: how far the data can be trusted; `stall`: entries that cannot be applied; `backoff`: pauses between
 //!   full resyncs that fail; `durability`: what counts for a majority; `restore`: backups.
-//! - `start`: the role and the standing after a start; `standby`: how an observer finds its primary.
+//! - `standby`: how an observer finds its primary.
 //! - `membership`: how far quorum commit binds this node; `preconditions`: whose log it accepts; `commit_points`: what it has
 //!   seen committed.
 //! - `state_file`: writes the persistent state; `disk`: whether the files can be written.
@@ -39,7 +39,6 @@ mod role;
 mod search;
 mod stall;
 mod standby;
-mod start;
 mod state_file;
 mod sync;
 mod throttle;
@@ -55,13 +54,12 @@ pub(crate) use failover::{CatchUp, FailoverStep, TakeOver};
 pub(crate) use local_copy::{Author, Founding, LoadedFile, SavedLog};
 pub(crate) use membership::Membership;
 pub use node_status::{NodeStatus, QuorumStatus};
-pub(crate) use preconditions::Source;
-pub(crate) use restore::Files;
 pub(crate) use role::{Hold, Primary, Recovering, Replica, Role};
 pub(crate) use search::{POSITION, is_question};
 pub(crate) use stall::Stalls;
-pub(crate) use start::{Configured, ShardAtStart, Start, StartFacts, StartRole};
 pub(crate) use sync::{Dataset, Extent, FullSync, LoadPlan, SyncStart};
+pub(crate) use tanist_recovery::copy::Source;
+pub(crate) use tanist_recovery::start::Files;
 pub(crate) use upstream::{HeldBy, Purpose, TakeOverRequest, Upstream, attach_request, attempt_of};
 pub(crate) use wait::{Waiter, Waiters, write_count};
 
@@ -71,8 +69,9 @@ use crate::output::Outputs;
 use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_config::choice::AppendFsync;
+use tanist_recovery::start::before_loading;
 use tanist_replication::{
-    Address, Backlog, BacklogConfig, DurableRole, ElectionState, Lineage, PersistId, PersistentState, Service,
+    Address, Backlog, BacklogConfig, ElectionState, Lineage, PersistId, PersistentState,
 };
 use tanist_types::{ByteLen, Epoch, LogPos, Mono, NodeId, Now, ReplId, Rng, RunId};
 
@@ -167,20 +166,11 @@ impl Repl {
         started: Mono,
         rng: &mut Rng,
     ) -> (Repl, Log) {
-        let is_known =
-            durable.group.is_some() || durable.accepted > Epoch::ZERO || durable.service == Service::Replicas;
-        // A new replica may have stopped before it received its first log, and with it the members.
-        // A new node that was fenced has the name of its group, and nothing else.
-        let was_only_fenced = durable.role == DurableRole::Idle
-            && durable.accepted == Epoch::ZERO
-            && durable.service == Service::Clients;
-        let is_new_replica = (matches!(durable.role, DurableRole::Replica(_)) || was_only_fenced)
-            && durable.end == LogPos::ZERO;
-        let has_dependents = durable.has_dependents();
+        let stored = durable.facts();
         let (mut repl, mut log) = Repl::with(config, ElectionState::start(durable, run), started, rng);
         // Other nodes may continue from the entries of its append-only file.
-        log.backlog.note_replicas(has_dependents, started);
-        if is_known && !is_new_replica {
+        log.backlog.note_replicas(stored.has_dependents(), started);
+        if before_loading(&stored).may_found_group {
             repl.copy.founding = Founding::Permitted;
         }
         if repl.is_without_role() {

@@ -1,29 +1,14 @@
-//! Both ends of the comparison before a resync: the [`Preconditions`] of this node as a replica, and its [`Offer`] to one.
-//!
-//! Addresses are reused, and a primary that has lost its files may start as an empty standalone node. A sealed id tells the
-//! group from all others. Node ids do that for earlier versions and before the seal, and tell the nodes of one group apart: a
-//! member of quorum commit expects one of its members, and any other replica with a Tanist sentinel the node that it has followed.
+//! Both ends of the comparison before a resync: collects the facts for [`may_copy`], and passes the identity on.
 //!
 //! Rules (`docs/internals/invariants.md`): ID1, ID3, R8, R9.
 
-use super::{Repl, Upstream};
+use super::{Repl, Source, Upstream};
 use crate::log::Log;
-use crate::output::Outputs;
+use crate::output::{LogLevel, Outputs};
 use tanist_protocol::{Identity, Seal, SyncRefusal};
-use tanist_replication::{LinkId, Members, Observer, Offer, Preconditions, PsyncRequest, Sender};
+use tanist_recovery::copy::{Offer, Preconditions, Refusal, Replica, may_copy};
+use tanist_replication::{LinkId, Members, Observer, PsyncRequest, Relation, Sender};
 use tanist_types::{GroupId, LogPos, NodeId, Rng, ShardId};
-
-/// Whose log a replica accepts.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Source {
-    /// That of its group.
-    Group,
-    /// Also that of the node that the sentinels have elected, which may have founded the group again. The sealed id and the
-    /// commit point still apply.
-    Elected(NodeId),
-    /// Any: an operator has chosen the address, or this node has compared the logs before.
-    Any,
-}
 
 impl Repl {
     /// Once this node has the log of the chosen primary, it belongs to that group.
@@ -48,38 +33,25 @@ impl Repl {
         (members.majority() > 1 && members.contains(stored.node)).then_some(members)
     }
 
-    /// Returns what this node requires of the log at the address of its primary.
-    pub(super) fn preconditions(&self, log: &Log) -> Preconditions {
-        let elected = match self.role.upstream().map(|up| up.source) {
-            None | Some(Source::Any) => return Preconditions::default(),
-            Some(_) if self.is_standby() => return self.preconditions_of_standby(log),
-            Some(Source::Group) => None,
-            Some(Source::Elected(primary)) => Some(primary),
-        };
-        let (stored, members) = (self.election.durable(), self.fellow_members(log));
-        let mut group_of: Vec<NodeId> = match members {
-            Some(members) => members.nodes().iter().map(|member| member.id).collect(),
-            None => stored.followed.into_iter().collect(),
-        };
-        // R9: the primary of the epoch of its last entry has lost none of them, unless it runs with an old copy of its files.
-        let keeps_log = members
-            .is_some_and(|members| elected.is_none_or(|primary| members.contains(primary)))
-            && log.has_members()
-            && !self.election.standing().is_blank();
-        group_of.extend(elected.filter(|_| !group_of.is_empty()));
-        // An empty node has nothing to keep from the primary that its sentinels name, as in a cache that has a new id.
-        let is_free =
-            elected.is_some() && members.is_none() && log.end() == LogPos::ZERO && self.copy.erased.is_none();
-        let identity = self.election.sealed_identity().filter(|_| !is_free);
-        Preconditions {
-            identity,
-            // The commit point of a replica that moves to another shard is about the log of its former one.
-            commit_point: identity
-                .and(self.commit_point(log))
-                .filter(|_| !self.election.standing().is_blank()),
-            group_of,
-            kept_epoch: keeps_log.then(|| log.end_with_epoch().epoch),
-            is_of_standby: false,
+    /// Describes this node as a replica that accepts the log of `source`.
+    pub(super) fn as_replica(&self, source: Source, log: &Log) -> Replica {
+        let stored = self.election.durable();
+        Replica {
+            source,
+            is_standby: self.is_standby(),
+            is_in_shard: self.stored_shard().is_some(),
+            identity: stored.identity,
+            standing: self.election.standing(),
+            commit_point: self.commit_point(log),
+            followed: stored.followed,
+            members: self
+                .fellow_members(log)
+                .iter()
+                .flat_map(|all| all.nodes())
+                .map(|member| member.id)
+                .collect(),
+            epoch_with_members: log.has_members().then(|| log.end_with_epoch().epoch),
+            is_empty: log.end() == LogPos::ZERO && self.copy.erased.is_none(),
         }
     }
 
@@ -98,17 +70,26 @@ impl Repl {
         log: &Log,
         rng: &mut Rng,
         outs: &mut Outputs,
-    ) -> Result<(), SyncRefusal> {
+    ) -> Result<(), Refusal> {
         let Some(info) = self.replicas.links.get(link).map(|link| &link.info) else { return Ok(()) };
-        let (mut preconditions, leads_it) =
-            (info.preconditions.clone(), !self.is_replica() && info.tanist && info.keeps_data());
+        let mut own = info.preconditions.clone();
+        let leads_it = !self.is_replica() && info.tanist && info.keeps_data();
         let is_standby = info.observer == Some(Observer::Standby);
-        if let Some(theirs) = preconditions.identity.filter(|_| leads_it) {
-            self.meet_sealed_replica(theirs, preconditions.is_related(request, &self.offer(log)), rng, outs);
+        if let Some(theirs) = own.identity.filter(|_| leads_it) {
+            let offer = self.offer(&own, request, log);
+            let is_related =
+                offer.has_common_member || offer.relation.is_some_and(|to| to != Relation::Unknown);
+            self.meet_sealed_replica(theirs, is_related, rng, outs);
         }
         // In a cluster the map decides, and its shards have been compared.
-        preconditions.identity.take_if(|_| self.settings.is_in_cluster);
-        preconditions.check(request, &self.offer(log))?;
+        own.identity.take_if(|_| self.settings.is_in_cluster);
+        if let Err(why) = may_copy(&own, &self.offer(&own, request, log)) {
+            outs.log(
+                LogLevel::Verbose,
+                format!("Replica {} is refused: {why}", self.replicas.replica_name(link)),
+            );
+            return Err(why);
+        }
         if leads_it || is_standby {
             self.election.propose_identity(rng);
         }
@@ -131,16 +112,23 @@ impl Repl {
         }
     }
 
-    fn offer<'a>(&'a self, log: &'a Log) -> Offer<'a> {
+    /// Compares this node with the replica that has sent these preconditions and this request.
+    fn offer(&self, replica: &Preconditions, request: PsyncRequest, log: &Log) -> Offer {
         let stored = self.election.durable();
+        let is_member = |id: &NodeId| {
+            self.restore.former_members.contains(id) || log.members().is_some_and(|all| all.contains(*id))
+        };
+        let position = if let PsyncRequest::From { id, pos } = request { Some((id, pos)) } else { None };
         Offer {
             node: stored.node,
             identity: stored.identity,
             epoch: self.election.epoch(),
             is_elected: stored.promised.leader.is_some(),
-            lineage: &log.lineage,
-            end: log.end(),
-            former_members: &self.restore.former_members,
+            has_common_member: replica.group_of.iter().any(|id| *id != stored.node && is_member(id)),
+            relation: position.map(|(id, pos)| log.lineage.relation(id, pos, log.end())),
+            is_replica_empty: position.is_some_and(|(_, pos)| pos == LogPos::ZERO),
+            lacks_commit_point: replica.commit_point.and_then(|point| log.lineage.contains(point, log.end()))
+                == Some(false),
         }
     }
 

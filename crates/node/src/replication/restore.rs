@@ -4,12 +4,11 @@
 //! Rule (`docs/internals/invariants.md`): B6. Design: `2026-12-26-restoring-a-backup.md` among the decisions.
 
 use super::former_members::Patience;
-use super::start::{Found, LoadedLog};
 use super::{LoadedFile, Membership, Repl};
 use crate::log::Log;
-use crate::output::{LogLevel, Outputs};
 use std::time::Duration;
 use tanist_config::ServerConfig;
+use tanist_recovery::start::{Files, LoadedLog, Start, standing};
 use tanist_replication::{DurableRole, Restoration, RestoreSource, Standing};
 use tanist_types::{Epoch, LogPos, Mono, NodeId, Now};
 
@@ -48,80 +47,50 @@ enum SnapshotPath {
     Moved,
 }
 
-/// What the data files of a start are.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(crate) enum Files {
-    /// This node's own ones, or none.
-    #[default]
-    Own,
-    /// The whole log of a primary that was shut down.
-    Complete,
-    /// An append-only file without the flush that had emptied the primary before it was shut down.
-    Cut,
-    /// A snapshot that this node has not saved.
-    Replaced,
-    /// Those of a member of quorum commit, without its state file.
-    WithoutState,
-}
-
 impl Repl {
-    /// Records what the loaded files are, and returns the vote if they have everything. Called once, at the start.
-    pub(crate) fn check_files(&mut self, log: &Log, config: &ServerConfig) {
-        let is_new = !self.is_replica() && log.has_members() && config.replicaof.is_none();
-        // A new node may have the address of a primary whose state file was lost, and older data than that had.
-        if !self.is_replica() && (self.settings.wants_quorum || log.has_members()) || self.awaits_group(log) {
-            self.copy.currency.withhold();
-        }
-        let was_primary = self.election.durable().role == DurableRole::Primary;
-        self.election.forget_resync();
-        let closed_at =
-            self.election.take_file_end().filter(|_| self.copy.loaded_file == LoadedFile::AppendOnly);
-        let is_replaced = self.check_snapshot_file();
-        let is_complete = self.return_vote(log);
+    /// Records what the start has found. Called once, before the repairs.
+    pub(crate) fn end_loading(&mut self, start: &Start, log: &Log, config: &ServerConfig) {
+        self.election.end_loading(start);
         self.election.check_loaded_changes(log.end_with_epoch());
+        match self.copy.loaded_file {
+            LoadedFile::None => self.election.set_snapshot(None),
+            LoadedFile::Snapshot(checksum) => self.election.set_snapshot(Some(checksum)),
+            // The snapshot file may be read at the next start, so its record must stay.
+            LoadedFile::AppendOnly => {}
+        }
+        self.restore.files = start.files;
         self.restore.dir.clone_from(&config.dir);
         self.restore.snapshot = SnapshotPath::Same(config.dbfilename.clone());
         self.follow_paths(config);
-        self.restore.files = match was_primary {
-            _ if is_new => Files::WithoutState,
-            _ if is_replaced => Files::Replaced,
-            true if closed_at.is_some_and(|end| log.end() < end) => Files::Cut,
-            true if is_complete => Files::Complete,
-            _ => Files::Own,
-        };
     }
 
-    /// Compares the loaded log with the state file. Called before [`Repl::check_files`].
-    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    /// Compares the loaded log with the state file.
     pub(crate) fn loaded_log(&self, log: &Log, config: &ServerConfig) -> LoadedLog {
-        let stored = self.election.durable();
+        let (election, stored) = (&self.election, self.election.durable());
+        let (lineage, end, file) = (&log.lineage, log.end(), self.copy.loaded_file);
         let has_saved = stored.snapshots.checksums().is_some_and(|sums| !sums.is_empty());
-        let is_in_shard = self.stored_shard().is_some();
+        let floor_at_shutdown = election.floor_at_shutdown(lineage, end);
         LoadedLog {
-            found: match self.copy.loaded_file {
-                LoadedFile::Snapshot(sum) if stored.snapshots.is_backup(sum) => Found::Backup,
-                LoadedFile::Snapshot(_) | LoadedFile::AppendOnly => Found::Files,
-                LoadedFile::None if !config.has_persistence() => Found::NothingStored,
-                LoadedFile::None if !config.appendonly && !has_saved => Found::NothingSaved,
-                LoadedFile::None => Found::Missing,
+            files: match file {
+                LoadedFile::None if !config.has_persistence() => Files::NotConfigured,
+                LoadedFile::None if !config.appendonly && !has_saved => Files::NotSavedYet,
+                LoadedFile::None => Files::Missing,
+                LoadedFile::Snapshot(sum) if stored.snapshots.is_backup(sum) => Files::Replaced,
+                _ if stored.role != DurableRole::Primary => Files::Own,
+                LoadedFile::AppendOnly if stored.file_end.is_some_and(|flushed| end < flushed) => Files::Cut,
+                _ if floor_at_shutdown.is_some() => Files::Complete,
+                _ => Files::Own,
             },
-            was_primary: stored.role == DurableRole::Primary,
-            is_in_shard,
-            precedes_resync: self.election.precedes_resync(&log.lineage, log.end()),
-            was_replaced: self.election.was_replaced(&log.lineage, log.end()),
+            is_append_only: file == LoadedFile::AppendOnly,
+            end: log.end_with_epoch(),
+            members: stored.listed_in(log.members()),
+            is_to_be_restored: self.is_restore_requested(),
+            floor_at_shutdown,
+            is_other_log: election.was_replaced(lineage, end),
+            is_unrelated: election.is_unrelated(lineage),
+            precedes_resync: election.precedes_resync(lineage, end),
+            precedes_restore: election.precedes_restore(lineage, matches!(file, LoadedFile::Snapshot(_))),
         }
-    }
-
-    /// Whether this is one of several members, and the loaded log has no history in common with the one that it had,
-    /// or was restored elsewhere from a backup of it.
-    pub(crate) fn has_foreign_files(&self, log: &Log) -> bool {
-        let stored = self.election.durable();
-        let is_member =
-            stored.members().is_some_and(|list| list.contains(stored.node) && !list.is_only(stored.node));
-        let is_known = |id| stored.lineage.segments().iter().any(|segment| segment.id == id);
-        let is_unrelated = !log.lineage.segments().iter().any(|segment| is_known(segment.id))
-            || stored.was_restored_elsewhere(&log.lineage);
-        is_member && log.end() > LogPos::ZERO && is_unrelated
     }
 
     /// Follows the directives that decide which files the next start reads.
@@ -141,11 +110,6 @@ impl Repl {
         checksum.filter(|_| !matches!(self.restore.snapshot, SnapshotPath::Moved))
     }
 
-    /// Whether the state file has a request of `tanist restore`, for whichever files.
-    pub(crate) fn has_restore_request(&self) -> bool {
-        matches!(self.election.durable().restoration, Some(Restoration::Requested(_)))
-    }
-
     /// Whether `tanist restore` has requested a restore of the loaded files.
     pub(crate) fn is_restore_requested(&self) -> bool {
         let Some(Restoration::Requested(source)) = self.election.durable().restoration else { return false };
@@ -155,18 +119,6 @@ impl Repl {
             LoadedFile::AppendOnly => Some(RestoreSource::Log(self.restore.log_size)),
         };
         loaded.is_some() && (source.is_none() || source == loaded)
-    }
-
-    /// Drops a request for other files than the loaded ones: the operator has changed them since, and they must not replace
-    /// the data of the group.
-    pub(crate) fn drop_outdated_request(&mut self, outs: &mut Outputs) {
-        if !self.has_restore_request() || self.is_restore_requested() {
-            return;
-        }
-        self.election.drop_restore_request();
-        let text = "Nothing is restored: the data files have changed since 'tanist restore'. To restore these \
-                    ones, run it again";
-        outs.log(LogLevel::Warning, text);
     }
 
     /// Records that the running command flushes keys.
@@ -206,13 +158,8 @@ impl Repl {
     }
 
     /// Returns how the data of this node relates to that of its group.
-    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn standing(&self) -> Standing {
-        match self.election.standing() {
-            _ if self.claims_group() => Standing::Restored,
-            Standing::Regular if self.election.offers_restore() => Standing::Lapsed,
-            other => other,
-        }
+        standing::reported(self.election.standing(), self.claims_group(), self.election.offers_restore())
     }
 
     /// Ends what is over. A replica with the restored data may be elected and accept writes, which a claim must not

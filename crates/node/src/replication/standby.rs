@@ -5,7 +5,7 @@
 use super::{Repl, Source};
 use crate::log::Log;
 use tanist_config::ServerConfig;
-use tanist_replication::{Address, DurableRole, LinkFault, NodeList, Observer, Preconditions};
+use tanist_replication::{Address, DurableRole, LinkFault, NodeList, Observer};
 
 /// Which address a standby tries next.
 #[derive(Debug, Default)]
@@ -104,19 +104,6 @@ impl Repl {
         }
         self.election.note_followed(up.primary_state().and_then(|primary| primary.node));
         moved.map(|(_, found)| found)
-    }
-
-    /// OB3: returns what a standby requires of a log.
-    pub(super) fn preconditions_of_standby(&self, log: &Log) -> Preconditions {
-        let stored = self.election.durable();
-        let (identity, group_of) = (stored.identity, stored.followed.into_iter().collect());
-        Preconditions {
-            identity,
-            commit_point: self.commit_point(log),
-            group_of,
-            kept_epoch: None,
-            is_of_standby: true,
-        }
     }
 
     /// Has a primary log its replicas and its commit point again, because the snapshot of a new standby has neither.

@@ -8,13 +8,6 @@ use tanist_replication::{Address, Basis, Verdict};
 use tanist_types::Now;
 
 impl Node {
-    /// Starts to search for a role; `configured` is the configured primary.
-    pub(super) fn begin_search(&mut self, configured: Option<Address>, now: Now, outs: &mut Outputs) {
-        self.take_role(outs);
-        self.repl.begin_search(configured, &self.log, &self.config, now);
-        self.search_role(now, outs);
-    }
-
     /// Continues the search and applies its verdict.
     pub(crate) fn search_role(&mut self, now: Now, outs: &mut Outputs) {
         match self.repl.next_verdict(&self.log, &self.clients, &self.config, now, outs) {

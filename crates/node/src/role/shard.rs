@@ -7,15 +7,17 @@ use super::NewRole;
 use crate::cluster::VACANCY;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
-use crate::replication::{Files, ShardAtStart, ShardRecord};
+use crate::replication::ShardRecord;
 use std::collections::BTreeSet;
 use tanist_cluster::{Member, Place, Primary, group_name};
+use tanist_recovery::start::Shard;
+use tanist_recovery::start::standing::has_log_of_group;
 use tanist_replication::{DurableRole, ReplicaInfo};
 use tanist_types::{Epoch, HashSlot, LogPos, Now};
 
 /// What a node does with the data of the shard that it leaves.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Belongings {
+pub(super) enum OldData {
     Kept,
     Deleted,
 }
@@ -34,104 +36,29 @@ impl Node {
         is_other && place.primary != Primary::Own && !matches!(stored.role, DurableRole::Replica(_))
     }
 
-    /// Returns what the map means for the start.
-    pub(super) fn shard_at_start(&self) -> ShardAtStart {
-        let Some(cluster) = &self.cluster else { return ShardAtStart::None };
-        let (place, stored) = (cluster.core.place(), self.repl.election.durable());
-        let is_in_other_group = stored.group.is_some() && !self.has_state_of_shard();
-        // A member of quorum commit that has lost its state file has another id than the one in its log.
-        let is_sole_member = self.log.members().is_none_or(|members| members.is_only(stored.node));
-        let has_never_shared =
-            place.is_alone && place.primary == Primary::Own && stored.group.is_none() && is_sole_member;
-        if is_in_other_group || has_never_shared && !self.awaits_first_role() {
-            return if cluster.found.map { ShardAtStart::Unshared } else { ShardAtStart::None };
-        }
-        // B9: it may have lost data that only a node has which is down, or is still loading it.
-        let may_lack_data = stored.group == Some(group_name(place.shard))
-            && (!cluster.found.log && self.repl.restore.files != Files::Complete
-                || self.config.primary_resume_timeout == 0)
-            && !self.repl.expects_members(&self.log);
-        ShardAtStart::Shared { may_lack_data }
-    }
-
-    /// Whether this is a new node with quorum commit, which begins without a role, and gets one from its map.
-    fn awaits_first_role(&self) -> bool {
-        self.is_replica()
-            && self.cluster.as_ref().is_some_and(|cluster| !cluster.found.state)
-            && self.data.total_keys() == 0
-    }
-
-    /// Takes the role after a start in a shard that has or had other nodes.
-    ///
-    /// CL1: a former primary waits for an election. It may have lost its data, or have been replaced.
-    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    pub(super) fn start_in_shard(&mut self, now: Now, outs: &mut Outputs) {
-        let Some(cluster) = &self.cluster else { return };
-        let (place, stored) = (cluster.core.place(), self.repl.election.durable().clone());
-        // Redis keeps no more than the file, and would have continued as the primary too.
-        let has_files = cluster.found.log || cluster.found.snapshot;
-        let is_migrated =
-            cluster.core.is_migrated() && !cluster.found.state && has_files && !self.awaits_first_role();
-        let is_own = stored.group == Some(group_name(place.shard));
-        if is_own && place.primary != Primary::Own && self.has_files_of_former_shard() {
-            return self.quit_shard(Belongings::Deleted, now, outs);
-        }
-        if self.repl.restore.files == Files::Replaced {
-            outs.log(
-                LogLevel::Warning,
-                "The snapshot is not one that this node has saved. In a cluster that is no restore, and the data of another \
-                 node may replace it. To go back to a backup, use 'tanist restore'.",
-            );
-        }
-        match stored.role {
-            DurableRole::Replica(primary) if is_own => {
-                self.change_role(NewRole::Replica(primary), None, now, outs)
-            }
-            _ if is_migrated && place.primary == Primary::Own => {
-                self.lead_unelected(now, outs);
-                // The snapshot of Redis may have no position, with which it would lose the election after a crash.
-                self.saving.scheduled |= !self.config.appendonly;
-            }
-            role => {
-                if self.repl.election.standing().is_blank() && place.primary == Primary::Own {
-                    self.begin_log_of_data();
-                }
-                self.repl.election.forget_primary();
-                self.repl.election.await_assignment();
-                self.change_role(NewRole::Fenced, None, now, outs);
-                self.repl.copy.currency.withhold();
-                // The file of the map may lack its last promotion.
-                if let Some(cluster) =
-                    self.cluster.as_mut().filter(|_| is_own && role == DurableRole::Primary)
-                {
-                    cluster.core.promoted(stored.accepted, now);
-                }
-            }
-        }
-        if !is_own && stored.group.is_some() && place.primary == Primary::Own {
-            self.quit_shard(Belongings::Kept, now, outs);
-        }
+    /// Returns the place of this node in its map, for the start.
+    pub(super) fn shard_at_start(&self) -> Option<Shard> {
+        let cluster = self.cluster.as_ref()?;
+        let place = cluster.core.place();
+        Some(Shard {
+            has_map_file: cluster.found.map,
+            is_from_redis: cluster.core.is_migrated(),
+            has_had_role: cluster.found.state,
+            is_alone: place.is_alone,
+            is_primary: place.primary == Primary::Own,
+            has_keys: self.data.total_keys() > 0,
+            has_keys_of_shard: HashSlot::all()
+                .any(|slot| self.data.slot_len(slot) > 0 && cluster.core.is_in_own_shard(slot)),
+        })
     }
 
     /// B7: a primary that has never had a replica keeps no log. Its data must still outrank an empty node in an election.
-    fn begin_log_of_data(&mut self) {
+    pub(super) fn begin_log_of_data(&mut self) {
         let has_data = || self.data.total_keys() > 0 || !self.library_codes().is_empty();
         if self.log.end() == LogPos::ZERO && !self.repl.replicas.links.any_attached() && has_data() {
             self.keep_backlog();
             self.log.append_marker(self.repl.election.durable().group.as_deref());
         }
-    }
-
-    /// CL2: whether a crash has come between the state file of this replica's new shard and the new data files. The old
-    /// log is unrelated to the shard's, and has none of its keys, but it could win an election.
-    fn has_files_of_former_shard(&self) -> bool {
-        let stored = self.repl.election.durable();
-        let is_own = |slot| self.cluster.as_ref().is_some_and(|cluster| cluster.core.is_in_own_shard(slot));
-        stored.standing.is_blank()
-            && stored.promised.epoch.max(stored.accepted) == Epoch::ZERO
-            && stored.role != DurableRole::Primary
-            && self.log.end() > LogPos::ZERO
-            && !HashSlot::all().any(|slot| self.data.slot_len(slot) > 0 && is_own(slot))
     }
 
     /// Gives this node the group and the role that the map has for it, and reports its state to the map.
@@ -202,7 +129,7 @@ impl Node {
             None => is_replica && self.data.total_keys() == 0 && !self.repl.claims_group(),
         };
         if has_moved {
-            self.quit_shard(Belongings::Deleted, now, outs);
+            self.quit_shard(OldData::Deleted, now, outs);
         }
         if is_replica || !place.is_alone {
             self.repl.election.join_group(&group);
@@ -244,7 +171,7 @@ impl Node {
     }
 
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    fn lead_unelected(&mut self, now: Now, outs: &mut Outputs) {
+    pub(super) fn lead_unelected(&mut self, now: Now, outs: &mut Outputs) {
         self.repl.election.enter_group();
         // CL7: without its state file it would begin in epoch 0, which the log of any former replica outranks.
         if let Some(cluster) = &self.cluster {
@@ -255,11 +182,11 @@ impl Node {
     }
 
     /// Continues as a new node without a role.
-    fn quit_shard(&mut self, belongings: Belongings, now: Now, outs: &mut Outputs) {
+    pub(super) fn quit_shard(&mut self, data: OldData, now: Now, outs: &mut Outputs) {
         self.change_role(NewRole::Fenced, None, now, outs);
         self.repl.end_claim();
         self.repl.replicas.close_all(outs);
-        if belongings == Belongings::Deleted {
+        if data == OldData::Deleted {
             if let keys @ 1.. = self.data.total_keys() {
                 outs.log(
                     LogLevel::Warning,
@@ -304,7 +231,10 @@ impl Node {
             .as_ref()
             .is_some_and(|cluster| self.repl.stored_shard() == Some(cluster.core.own().shard));
         !self.is_replica()
-            || is_own && !election.standing().is_blank() && copy.currency.is_readable() && !copy.is_broken()
+            || is_own
+                && has_log_of_group(election.standing())
+                && copy.currency.is_readable()
+                && !copy.is_broken()
     }
 
     /// Tells the cluster that this node has left its role, or is the primary of an epoch.

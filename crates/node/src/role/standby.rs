@@ -10,14 +10,6 @@ use tanist_config::{PrimaryAddr, ServerConfig};
 use tanist_replication::{Address, DurableRole, PersistentState};
 use tanist_types::Now;
 
-const IN_CLUSTER: &str =
-    "'replica-observer yes' does not work with 'cluster-enabled yes': a cluster cannot have a standby";
-const NO_PRIMARY: &str = "'replica-observer yes' needs 'replicaof' with the address of a node of the group";
-const HAS_TAKEN_PART: &str = "'replica-observer yes' is set, but the state file is that of a primary or an ordinary replica, \
-    on which a group may rely. To make this node a standby, remove it from its group, and delete its state file";
-const RESTORE: &str =
-    "A standby cannot restore a backup. Remove 'replica-observer' and 'replicaof' from its configuration";
-
 /// OB4: removes the directives with which a promoted standby would follow its former group. Returns whether there were any.
 pub(super) fn drop_outdated_directives(config: &mut ServerConfig, stored: &PersistentState) -> bool {
     let Some(record) = stored.standby.as_ref().filter(|record| record.is_promoted) else { return false };
@@ -34,21 +26,6 @@ pub(super) fn drop_outdated_directives(config: &mut ServerConfig, stored: &Persi
 }
 
 impl Node {
-    /// Checks that a node with `replica-observer yes` can be a standby.
-    pub(super) fn check_standby(&self) -> Result<(), &'static str> {
-        let stored = self.repl.election.durable();
-        match &self.config {
-            config if !config.replica_observer => Ok(()),
-            config if config.cluster_enabled => Err(IN_CLUSTER),
-            config if config.replicaof.is_none() => Err(NO_PRIMARY),
-            _ if self.repl.has_restore_request() => Err(RESTORE),
-            _ if self.repl.keeps_state() && stored.standby.is_none() && !stored.is_blank() => {
-                Err(HAS_TAKEN_PART)
-            }
-            _ => Ok(()),
-        }
-    }
-
     /// Lets a standby search for its primary, beginning at this address. Unlike another replica, it keeps its preconditions.
     pub(crate) fn observe_group(
         &mut self,
@@ -91,7 +68,8 @@ impl Node {
                 "ERR this standby has deleted its data for a full resync. Restart it to load its files, and try again",
             ));
         }
-        let is_new = self.repl.copy.author == Author::ThisProcess || self.repl.election.durable().is_blank();
+        let is_new =
+            self.repl.copy.author == Author::ThisProcess || self.repl.election.durable().facts().is_unused();
         if is_new && self.data.total_keys() == 0 && !self.repl.is_fresh_replica() {
             return Err(Error::fixed("ERR this standby has no copy of the data of its group"));
         }

@@ -1,17 +1,15 @@
-//! The role of a node after a start (rules T4, T5 and B5). `docs/operate/restarts.md` describes it for operators.
+//! Collects the facts of a start, and carries out what [`tanist_recovery::start`](mod@tanist_recovery::start) decides.
 
 use super::NewRole;
+use super::shard::OldData;
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
-use crate::replication::{
-    Configured, Files, LoadedFile, Membership, Repl, Source, Start, StartFacts, StartRole,
-};
+use crate::replication::{Membership, Repl, Source};
+use std::time::Duration;
+use tanist_recovery::Reason;
+use tanist_recovery::start::{Config, Facts, Repair, Role, StoredShard, check_restore, may_start, start};
 use tanist_replication::{Address, DurableRole, PersistentState};
 use tanist_types::Now;
-
-const UNCONFIRMED_RESTORE: &str = "This node has ended during a restore, before its group had the data. The group may have \
-    accepted writes since, which a start would discard. To restore anyway, run `tanist restore` again. To keep the data of \
-    the group, empty the directory of this node, and add it as a new one";
 
 const PROMOTED_STANDBY: &str = "This node was promoted from a standby, so it ignores 'replicaof' and 'replica-observer'. Remove \
     them from its configuration. To make it a standby again, stop it and delete its state file";
@@ -34,28 +32,22 @@ impl Node {
     /// Checks the state file and the configuration before the data is loaded.
     ///
     /// # Errors
-    /// B12: if a restore has not reached the members, and no other one is requested. OB1: if the node cannot be a standby.
-    pub fn check_before_loading(&self) -> Result<(), &'static str> {
-        self.check_standby()?;
-        self.check_earlier_restore(self.repl.has_restore_request())
+    /// The text for the log, if the node must not start.
+    pub fn check_before_loading(&self) -> Result<(), String> {
+        let stored = self.repl.election.durable().facts();
+        may_start(self.repl.keeps_state().then_some(&stored), &self.config_at_start()).map_err(sentences)
     }
 
     /// Checks the loaded files before [`Node::start_replication`].
     ///
     /// # Errors
-    /// B12: if a restore has not reached the members, and the next one was requested for other files.
-    pub fn check_after_loading(&self) -> Result<(), &'static str> {
-        self.check_earlier_restore(self.repl.is_restore_requested())
+    /// The text for the log, if the node must not start.
+    pub fn check_after_loading(&self) -> Result<(), String> {
+        let (stored, config) = (self.repl.election.durable().facts(), self.config_at_start());
+        check_restore(&stored, &config, self.repl.is_restore_requested()).map_err(sentences)
     }
 
-    fn check_earlier_restore(&self, is_repeated: bool) -> Result<(), &'static str> {
-        let is_unconfirmed =
-            self.repl.election.durable().has_unconfirmed_restore(self.config.cluster_enabled);
-        if is_unconfirmed && !is_repeated { Err(UNCONFIRMED_RESTORE) } else { Ok(()) }
-    }
-
-    /// Resumes the stored role, or starts to search for one. Called once, after the data is loaded.
-    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    /// Makes the repairs and takes the role that the start decides. Called once, after the data is loaded.
     pub fn start_replication(&mut self, now: Now, outs: &mut Outputs) {
         self.log.is_starting = false;
         self.start_users(outs);
@@ -63,68 +55,122 @@ impl Node {
         if self.repl.settings.has_outdated_directives {
             outs.log(LogLevel::Warning, PROMOTED_STANDBY);
         }
-        self.repl.drop_outdated_request(outs);
-        let is_requested = self.repl.is_restore_requested();
-        let is_snapshot = matches!(self.repl.copy.loaded_file, LoadedFile::Snapshot(_));
-        if self.repl.election.precedes_restore(&self.log.lineage, is_snapshot) {
-            self.confine_ledger(outs);
-        }
-        if !is_requested {
-            self.disown_foreign_files(outs);
-        }
         self.repl.drop_ended_members(&mut self.log, &self.config, &mut self.rng);
-        let log = self.repl.loaded_log(&self.log, &self.config);
-        self.repl.check_files(&self.log, &self.config);
+        let start = start(self.facts_of_start());
+        self.repl.end_loading(&start, &self.log, &self.config);
         self.adopt_stored_setting();
-        if self.config.replicaof.is_none() {
-            self.repl.check_loaded_members(&self.log);
-            if self.repl.awaits_group(&self.log) {
-                self.repl.election.await_assignment();
-            }
-            if !self.is_replica() && !self.repl.election.is_primary() {
+        // A standalone node takes part in no election.
+        let level = if start.role == Role::Standalone { LogLevel::Verbose } else { LogLevel::Notice };
+        for repair in start.repairs {
+            log_reason(repair, level, outs);
+            self.repair(repair, outs);
+        }
+        log_reason(start.why, level, outs);
+        self.take_first_role(start.role, now, outs);
+        self.keep_replaced_snapshot(outs);
+        self.repl.replicas.refresh_min_replicas(now);
+        self.after_replication(now, outs);
+    }
+
+    fn facts_of_start(&self) -> Facts {
+        let shard_in_map = self.cluster.as_ref().map(|cluster| cluster.core.place().shard);
+        Facts {
+            stored: self.repl.election.durable().facts(),
+            config: self.config_at_start(),
+            log: self.repl.loaded_log(&self.log, &self.config),
+            shard: self.shard_at_start(),
+            stored_shard: match self.repl.stored_shard() {
+                None => StoredShard::None,
+                stored if stored == shard_in_map => StoredShard::Same,
+                Some(_) => StoredShard::Other,
+            },
+            is_primary: !self.is_replica(),
+            standing: self.repl.election.standing(),
+            awaits_group: self.repl.awaits_group(&self.log),
+            is_sole_member: self.repl.is_sole_member(&self.log),
+        }
+    }
+
+    fn config_at_start(&self) -> Config {
+        Config {
+            primary: self
+                .config
+                .replicaof
+                .as_ref()
+                .map(|at| Address { host: at.host.clone(), port: at.port }),
+            is_declared_primary: self.repl.settings.is_declared_primary,
+            is_standby: self.config.replica_observer,
+            is_cluster: self.config.cluster_enabled,
+            has_quorum_commit: self.repl.settings.wants_quorum,
+            never_times_out: self.config.primary_resume_timeout == 0,
+        }
+    }
+
+    fn repair(&mut self, repair: Repair, outs: &mut Outputs) {
+        match repair {
+            Repair::DropRestoreRequest => self.repl.election.drop_restore_request(),
+            Repair::ConfineMoves => self.confine_ledger(outs),
+            Repair::RenewId => self.identity.node_id = self.repl.election.renew_id(&mut self.rng),
+            Repair::DistrustFile => self.repl.election.stop_relying_on_disk(),
+            Repair::WithholdData => self.repl.copy.currency.withhold(),
+            Repair::AwaitMembers | Repair::AwaitGroup => {
+                self.repl.election.step_down();
                 self.take_role(outs);
             }
+            // The others change at most the floor and the standing.
+            _ => {}
         }
-        let start = Start::decide(&StartFacts {
-            stored: self.repl.election.durable(),
-            log,
-            files: self.repl.restore.files,
-            configured: match &self.config.replicaof {
-                Some(at) if self.repl.is_standby() => {
-                    Configured::Observed(Address { host: at.host.clone(), port: at.port })
-                }
-                Some(at) => Configured::Primary(Address { host: at.host.clone(), port: at.port }),
-                None if self.repl.settings.is_declared_primary => Configured::NoOne,
-                None => Configured::Nothing,
-            },
-            shard: self.shard_at_start(),
-            membership: self.repl.membership(&self.log),
-            is_restore_requested: is_requested,
-            is_standalone: !self.is_replica(),
-            may_lead_unelected: self.repl.may_lead_unelected(&self.log),
-        });
-        self.repl.election.lower_standing(start.standing);
-        match start.role {
-            StartRole::Restore => self.restore(None, now, outs),
-            StartRole::ServeBackup => self.serve_backup(now, outs),
-            StartRole::LeadShard => self.promote_manually(now, outs),
-            StartRole::JoinShard => self.start_in_shard(now, outs),
-            StartRole::FollowStored(primary) => self.change_role(NewRole::Replica(primary), None, now, outs),
-            StartRole::FollowConfigured(primary) => self.follow_configured(primary, now, outs),
-            StartRole::Observe(first) => self.observe_group(first, None, now, outs),
-            StartRole::Search(configured) => {
-                self.repl.election.forget_primary();
-                self.begin_search(configured, now, outs);
-            }
-            StartRole::Standalone => {
+    }
+
+    fn take_first_role(&mut self, role: Role, now: Now, outs: &mut Outputs) {
+        match role {
+            Role::Standalone => {
                 self.repl.copy.note_current();
                 self.repl.mark_loaded_snapshot(&mut self.log);
                 self.log.backlog.note_replicas(self.repl.replicas.links.any_attached(), now.mono);
             }
+            Role::Restore => self.restore(None, now, outs),
+            Role::ServeBackup => {
+                self.promote_manually(now, outs);
+                self.found_again(outs);
+            }
+            Role::LeadShard => self.promote_manually(now, outs),
+            Role::LeadMigratedShard => {
+                self.lead_unelected(now, outs);
+                // The snapshot of Redis may have no position, with which it would lose the election after a crash.
+                self.saving.scheduled |= !self.config.appendonly;
+            }
+            Role::FollowStored(primary) => self.change_role(NewRole::Replica(primary), None, now, outs),
+            Role::FollowConfigured(primary) => self.follow_configured(primary, now, outs),
+            Role::Observe(first) => self.observe_group(first, None, now, outs),
+            Role::AwaitElection { logs_data, was_primary } => {
+                if logs_data {
+                    self.begin_log_of_data();
+                }
+                self.repl.election.forget_primary();
+                self.repl.election.await_assignment();
+                self.change_role(NewRole::Fenced, None, now, outs);
+                self.repl.copy.currency.withhold();
+                if let Some(cluster) = self.cluster.as_mut().filter(|_| was_primary) {
+                    cluster.core.promoted(self.repl.election.durable().accepted, now);
+                }
+            }
+            Role::LeaveShard { logs_data } => {
+                if logs_data {
+                    self.begin_log_of_data();
+                }
+                self.quit_shard(OldData::Kept, now, outs);
+            }
+            Role::DeleteCopy => self.quit_shard(OldData::Deleted, now, outs),
+            Role::Search { configured, may_time_out } => {
+                let timeout =
+                    may_time_out.then(|| Duration::from_secs(self.config.primary_resume_timeout.into()));
+                self.repl.election.forget_primary();
+                self.take_role(outs);
+                self.repl.begin_search(configured, timeout, &self.log, now);
+                self.search_role(now, outs);
+            }
         }
-        self.keep_replaced_snapshot(outs);
-        self.repl.replicas.refresh_min_replicas(now);
-        self.after_replication(now, outs);
     }
 
     pub(super) fn follow_configured(&mut self, primary: Address, now: Now, outs: &mut Outputs) {
@@ -159,33 +205,18 @@ impl Node {
         }
         Source::Any
     }
+}
 
-    /// B4: a member that starts with the data of another group continues as a new node, which is not elected.
-    fn disown_foreign_files(&mut self, outs: &mut Outputs) {
-        if self.repl.has_foreign_files(&self.log) {
-            self.identity.node_id = self.repl.election.renew_id(&mut self.rng);
-            let text = "The data files are not from this node's group, so it joins that group as a new node. To make \
-                        them the data of the group, see 'tanist restore --help'";
-            outs.log(LogLevel::Warning, text);
-        }
-    }
+/// Logs a reason, as a warning if it has a remedy.
+fn log_reason(reason: impl Reason, level: LogLevel, outs: &mut Outputs) {
+    outs.log(if reason.remedy().is_some() { LogLevel::Warning } else { level }, sentences(reason));
+}
 
-    /// Becomes the primary with a backup: the operator replaced the snapshot file or cut a flush off the append-only file
-    /// while the node was down, so that data is served although replicas have newer data. Sentinels that have elected
-    /// another primary since are overridden only by an explicit restore.
-    fn serve_backup(&mut self, now: Now, outs: &mut Outputs) {
-        let what = match self.repl.restore.files {
-            Files::Cut => "The flush that emptied this node was cut off its append-only file",
-            _ => "The snapshot file is not the one that this node saved",
-        };
-        outs.log(
-            LogLevel::Warning,
-            format!("{what}: it serves that data as the primary, and replicas copy it"),
-        );
-        if !self.repl.election.durable().is_watched() {
-            return self.restore(None, now, outs);
-        }
-        self.promote_manually(now, outs);
-        self.found_again(outs);
+fn sentences(reason: impl Reason) -> String {
+    let mut text = reason.message().to_owned();
+    text[..1].make_ascii_uppercase();
+    match reason.remedy() {
+        Some(remedy) => format!("{text}. {remedy}"),
+        None => text,
     }
 }

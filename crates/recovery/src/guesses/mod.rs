@@ -5,6 +5,7 @@
 mod classic;
 mod history;
 mod member_lists;
+pub(crate) mod node;
 mod replication_ids;
 
 pub use classic::{ClassicGroup, ClassicNode, FailedPrimary};

@@ -4,6 +4,8 @@
 //! all others are the input. The first comment of each file explains its input.
 
 mod choose;
+mod may_copy;
+mod start;
 
 use tanist_recovery::Reason;
 

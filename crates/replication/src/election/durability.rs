@@ -3,7 +3,7 @@
 //! The state file records this when the disk also has everything that counted before. The record is removed, durably,
 //! before anything counts from memory again.
 
-use super::{AckFloor, ElectionState, PersistId};
+use super::{ElectionState, PersistId};
 use crate::lineage::LogEnd;
 use std::time::Duration;
 use tanist_types::Mono;
@@ -50,16 +50,6 @@ impl ElectionState {
         if self.durable.synced.take().is_some() {
             self.changed();
             self.durability.revoked = self.newest;
-        }
-    }
-
-    /// Returns the vote after a start if the last process counted only synced entries. `loaded` is the end of the
-    /// append-only file. One that is shorter than recorded was damaged or replaced.
-    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    pub fn return_vote_of_disk(&mut self, loaded: Option<LogEnd>) {
-        match self.durable.synced {
-            Some(synced) if loaded >= Some(synced) => self.durable.floor = Some(AckFloor(synced)),
-            _ => self.stop_relying_on_disk(),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! ID1, ID2, ID4, ID5: how a node gets and changes its identity, and stores its commit point.
 
 use super::ElectionState;
-use crate::commit_point::CommitPoint;
+use tanist_protocol::CommitPoint;
 use tanist_protocol::{Identity, Seal};
 use tanist_resp::encode_command;
 use tanist_types::{GroupId, Rng};

@@ -28,9 +28,9 @@ pub use fence::{FenceAnswer, FenceGrant};
 
 pub use restore::{Restoration, RestoreSource};
 pub use tanist_protocol::{Address, Promise, Refusal, Standing};
+pub use tanist_recovery::start::{AckFloor, DurableRole};
 pub use unlogged::{Fidelity, UnloggedChanges};
 
-use crate::commit_point::CommitPoint;
 use crate::lease::Grants;
 use crate::lineage::{Lineage, LogEnd};
 use crate::members::Members;
@@ -40,31 +40,9 @@ use crate::roster::Roster;
 use crate::standby::StandbyRecord;
 use durability::Durability;
 use prepare::Prepared;
+use tanist_protocol::CommitPoint;
 use tanist_protocol::Identity;
 use tanist_types::{BootCount, Epoch, LogPos, NodeId, ReplId, RunId};
-
-/// A log whose end is at least this contains everything that the node ever acknowledged.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct AckFloor(pub LogEnd);
-
-impl AckFloor {
-    /// The floor that only logs of a later epoch than `epoch` reach.
-    #[must_use]
-    pub const fn after(epoch: Epoch) -> AckFloor {
-        AckFloor(LogEnd { epoch, pos: LogPos(i64::MAX as u64) })
-    }
-}
-
-/// The role stored for the next start.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum DurableRole {
-    /// It was a primary.
-    Primary,
-    /// It follows this primary.
-    Replica(Address),
-    /// It had no role.
-    Idle,
-}
 
 /// Whom a node has served.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -212,8 +190,8 @@ pub struct ElectionState {
     resumed: bool,
     /// M3: what the snapshot from which the data stems has said about itself.
     source: Fidelity,
-    /// B7: the process began without a record of other nodes, which makes it blank until it shares its log.
-    initial: Standing,
+    /// B7: the stored standing, together with that which the start has derived.
+    standing: Standing,
     /// The identity that the last fence has named.
     identity_of_leader: Option<Identity>,
     /// The newest state.

@@ -3,6 +3,7 @@
 use super::{ElectionState, PersistentState, Standing};
 use crate::lineage::{Lineage, Relation};
 use tanist_protocol::Seal;
+use tanist_recovery::start::standing;
 use tanist_types::{Epoch, LogPos, ReplId};
 
 impl PersistentState {
@@ -33,21 +34,19 @@ impl ElectionState {
     /// Returns how the data relates to that of the group.
     #[must_use]
     pub fn standing(&self) -> Standing {
-        self.initial.and(self.durable.standing)
+        self.standing
     }
 
     /// Records that this node shares its log with its group: it has that of a primary, has replicas, or is elected.
     pub fn enter_group(&mut self) {
-        self.initial = Standing::Regular;
-        if std::mem::take(&mut self.durable.standing) != Standing::Regular {
-            self.changed();
-        }
+        self.change_standing(|_| Standing::default());
     }
 
-    /// Records a defect of the data, which lasts until [`Self::enter_group`].
-    pub fn lower_standing(&mut self, defect: Standing) {
-        let lower = self.durable.standing.and(defect);
-        if std::mem::replace(&mut self.durable.standing, lower) != lower {
+    /// Changes the standing by one of the functions in [`standing`].
+    pub fn change_standing(&mut self, change: impl Fn(Standing) -> Standing) {
+        self.standing = change(self.standing);
+        let stored = change(self.durable.standing);
+        if std::mem::replace(&mut self.durable.standing, stored) != stored {
             self.changed();
         }
     }
@@ -59,7 +58,7 @@ impl ElectionState {
         // ID1: the id belongs to the data, which stays until another log has arrived.
         self.durable.identity = self.durable.identity.map(|identity| identity.with_seal(Seal::Proposed));
         self.changed();
-        self.lower_standing(Standing::Blank);
+        self.change_standing(standing::after_move);
     }
 
     /// Records that a full resync has replaced the log by one that ends here. The state file also gets its lineage. By both,
@@ -78,10 +77,18 @@ impl ElectionState {
     }
 
     /// Removes the record of the last full resync: a start has checked the data files, or an operator has chosen them.
-    pub fn forget_resync(&mut self) {
+    pub(super) fn forget_resync(&mut self) {
         if self.durable.resync.take().is_some() {
             self.changed();
         }
+    }
+
+    /// Returns whether a loaded log has no history in common with the stored one, or was restored elsewhere from a backup of it.
+    #[must_use]
+    pub fn is_unrelated(&self, loaded: &Lineage) -> bool {
+        let is_known = |id| self.durable.lineage.segments().iter().any(|segment| segment.id == id);
+        !loaded.segments().iter().any(|segment| is_known(segment.id))
+            || self.durable.was_restored_elsewhere(loaded)
     }
 
     /// Returns whether a loaded log, which ends at `end`, is one that the last process had replaced.

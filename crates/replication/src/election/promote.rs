@@ -1,10 +1,9 @@
 //! Promotion by the leader of an election (T1 to T3) or by an operator.
 
-use super::{
-    DurableRole, ElectionState, Granted, Pending, Promise, Refusal, RequestId, Role, Service, Standing,
-};
+use super::{DurableRole, ElectionState, Granted, Pending, Promise, Refusal, RequestId, Role, Service};
 use crate::lineage::LogEnd;
 use tanist_protocol::PromoteRequest;
+use tanist_recovery::start::standing;
 use tanist_types::Epoch;
 
 impl ElectionState {
@@ -72,11 +71,8 @@ impl ElectionState {
         if let Role::Primary(current) = self.role {
             return current;
         }
-        // B7: the files that a restarted primary had from before its full resync are the data of the group now.
-        if self.durable.role == DurableRole::Primary && self.durable.standing.is_behind() {
-            self.enter_group();
-        }
-        self.durable.standing = Standing::with_defects(self.durable.standing.is_blank(), false);
+        let was_primary = self.durable.role == DurableRole::Primary;
+        self.change_standing(|standing| standing::after_manual_promotion(standing, was_primary));
         let known = self.durable.promised.epoch.max(self.durable.accepted);
         self.prepared = None;
         let epoch = if known == Epoch::ZERO { known } else { known.next().unwrap_or(known) };

@@ -70,13 +70,6 @@ impl PersistentState {
     pub fn awaits_copies(&self, is_in_cluster: bool) -> bool {
         self.former_members.is_some() && (is_in_cluster || !self.peers.sentinels().is_empty())
     }
-
-    /// B12: whether an earlier process has begun a restore that the members have not copied. Its epoch would replace whatever
-    /// the group has accepted since.
-    #[must_use]
-    pub fn has_unconfirmed_restore(&self, is_in_cluster: bool) -> bool {
-        !matches!(self.role, DurableRole::Replica(_)) && self.awaits_copies(is_in_cluster)
-    }
 }
 
 impl ElectionState {
@@ -161,11 +154,10 @@ impl ElectionState {
         self.renew_id(rng)
     }
 
-    /// B5: gives up the role and the vote of a standalone node whose files turn out to be those of a member.
-    pub fn await_members(&mut self) {
+    /// B5: gives up the role of a standalone node that may be a member of a group.
+    pub fn step_down(&mut self) {
         self.role = Role::Idle;
         self.durable.role = DurableRole::Idle;
-        self.durable.floor = Some(AckFloor::after(self.durable.accepted));
         self.changed();
     }
 }

@@ -1,6 +1,6 @@
 //! A node of a cluster, whose map decides which group it belongs to.
 
-use super::{Address, DurableRole, ElectionState, Role, Service, Standing};
+use super::{Address, DurableRole, ElectionState, Role, Service};
 use crate::lineage::LogEnd;
 use tanist_types::{NodeId, Rng};
 
@@ -18,7 +18,9 @@ impl ElectionState {
         (self.role, self.prepared) = (Role::Idle, None);
         let state = &mut self.durable;
         (state.group, state.role, state.followed, state.identity) = (None, DurableRole::Idle, None, None);
-        (state.service, state.standing, state.resync) = (Service::Clients, Standing::Blank, None);
+        (state.service, state.resync) = (Service::Clients, None);
+        // The defects of its former data end. `start_over` makes it blank.
+        self.enter_group();
         self.start_over(log_end, rng)
     }
 

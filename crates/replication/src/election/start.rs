@@ -1,14 +1,17 @@
-//! B1 and T4: the role of a node after a start.
+//! What a start reads from the persistent state, and what a process leaves there for the next one.
 
 use super::durability::Durability;
 use super::{
-    AckFloor, DurableRole, ElectionState, PersistId, PersistentState, Promise, Role, Service, Standing,
+    AckFloor, DurableRole, ElectionState, PersistId, PersistentState, Promise, Restoration, Role, Service,
+    Standing,
 };
 use crate::lease::Grants;
 use crate::lineage::Lineage;
+use crate::members::Members;
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::Peers;
 use crate::roster::Roster;
+use tanist_recovery::start::{Listed, Start, Stored, before_loading, standing};
 use tanist_types::{BootCount, Epoch, LogPos, NodeId, ReplId, Rng, RunId};
 
 /// Maximum number of ports in the state.
@@ -42,7 +45,7 @@ impl PersistentState {
             ports: Vec::new(),
             unlogged: None,
             followed: None,
-            standing: Standing::Regular,
+            standing: Standing::default(),
             resync: None,
             former_members: None,
             identity: None,
@@ -55,65 +58,69 @@ impl PersistentState {
     /// have more than its data files (B9).
     #[must_use]
     pub fn after_loss(rng: &mut Rng) -> PersistentState {
-        PersistentState { role: DurableRole::Idle, standing: Standing::Behind, ..PersistentState::fresh(rng) }
+        let standing = standing::with_outdated_files(Standing::default());
+        PersistentState { role: DurableRole::Idle, standing, ..PersistentState::fresh(rng) }
     }
 
-    /// Returns whether the node has only waited so far, for a role or for its first log. A sentinel may have fenced it.
+    /// Returns the facts that a start depends on.
     #[must_use]
-    pub fn is_blank(&self) -> bool {
-        self.role != DurableRole::Primary
-            && self.accepted == Epoch::ZERO
-            && self.service == Service::Clients
-            && self.members().is_none()
-            && self.end == LogPos::ZERO
+    pub fn facts(&self) -> Stored {
+        Stored {
+            role: self.role.clone(),
+            has_group: self.group.is_some(),
+            has_sentinels: !self.peers.sentinels().is_empty(),
+            has_replicas: !self.peers.replicas().is_empty(),
+            has_served_replicas: self.service == Service::Replicas,
+            has_identity: self.identity.is_some(),
+            was_standby: self.standby.is_some(),
+            promised: self.promised.epoch,
+            accepted: self.accepted,
+            members: self.listed_in(self.members()),
+            needs_majority: self.majority,
+            end: self.end,
+            floor: self.floor,
+            synced: self.synced,
+            standing: self.standing,
+            has_restore_request: matches!(self.restoration, Some(Restoration::Requested(_))),
+            awaits_copies: self.former_members.is_some(),
+        }
     }
 
-    /// Returns whether sentinels have monitored the node.
+    /// Returns how a list of members has this node.
     #[must_use]
-    pub fn is_watched(&self) -> bool {
-        self.group.is_some() || !self.peers.sentinels().is_empty()
+    pub fn listed_in(&self, members: Option<&Members>) -> Listed {
+        match members {
+            None => Listed::NoList,
+            Some(members) if members.is_only(self.node) => Listed::Alone,
+            Some(members) if members.contains(self.node) => Listed::WithOthers,
+            Some(_) => Listed::Absent,
+        }
     }
 
     /// Returns whether others may rely on what this node acknowledged.
     #[must_use]
     pub fn has_dependents(&self) -> bool {
-        let standalone = self.role == DurableRole::Primary && self.service == Service::Clients;
-        self.group.is_some() || self.accepted > Epoch::ZERO || !standalone || self.lineage.members().is_some()
+        self.facts().has_dependents()
     }
 }
 
 impl ElectionState {
-    /// Starts a new run with this persistent state and counts the start. The log is in memory, so everything
-    /// acknowledged before may be lost (B1).
-    ///
-    /// A primary that others rely on has no role until it is assigned one (T4) or resumes (T5). A replica follows its
-    /// last primary. A standalone node is a primary.
+    /// Starts a new run with this persistent state and counts the start. The node is what [`before_loading`] decides.
     #[must_use]
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn start(mut durable: PersistentState, run: RunId) -> ElectionState {
         durable.boot.0 += 1;
         durable.ports.clear();
-        let role = match (&durable.role, durable.has_dependents()) {
-            (DurableRole::Primary, false) => Role::Primary(durable.accepted),
-            (DurableRole::Replica(_), _) => Role::Replica,
-            _ => Role::Idle,
+        let loading = before_loading(&durable.facts());
+        let role = match durable.role {
+            _ if loading.is_primary => Role::Primary(durable.accepted),
+            DurableRole::Replica(_) => Role::Replica,
+            DurableRole::Primary | DurableRole::Idle => Role::Idle,
         };
         let closed_floor = std::mem::take(&mut durable.closed).then_some(durable.floor);
-        if durable.has_dependents() {
-            durable.floor = Some(AckFloor::after(durable.accepted));
-        }
-        // A node that waited for its role in vain has a state file, too.
-        let is_unassigned = durable.role == DurableRole::Idle && durable.is_blank();
-        // So has the founder of a group that no other node has joined.
-        let is_founder = durable.role == DurableRole::Primary
-            && durable.accepted == Epoch::ZERO
-            && durable.service == Service::Clients
-            && durable.peers.replicas().is_empty()
-            && durable.members().is_some_and(|members| members.is_only(durable.node));
-        let is_new = !durable.has_dependents() || is_unassigned || is_founder;
-
+        durable.floor = loading.floor;
         ElectionState {
-            initial: if is_new { Standing::Blank } else { Standing::Regular },
+            standing: loading.standing.and(durable.standing),
             durable,
             run,
             role,
@@ -135,19 +142,24 @@ impl ElectionState {
         }
     }
 
-    /// Returns the vote of a node that was stopped after it had saved everything, if its files still have all of it: the
-    /// loaded log has this lineage and end. Returns whether they do.
-    pub fn return_vote(&mut self, lineage: &Lineage, end: LogPos) -> bool {
-        let Some(floor) = self.closed_floor.take() else { return false };
+    /// Returns the floor of the last process, if it was shut down with exactly the loaded log, which ends at `end`.
+    #[must_use]
+    pub fn floor_at_shutdown(&self, loaded: &Lineage, end: LogPos) -> Option<Option<AckFloor>> {
         let stored = &self.durable;
-        let is_complete = lineage.current().id == stored.lineage.current().id && end == stored.end;
-        if is_complete {
-            self.durable.floor = floor;
+        self.closed_floor.filter(|_| loaded.current().id == stored.lineage.current().id && end == stored.end)
+    }
+
+    /// Takes the floor and the standing that the start has decided, and removes the records that were meant for it.
+    pub fn end_loading(&mut self, start: &Start) {
+        self.durable.floor = start.floor;
+        self.change_standing(|standing| standing.and(start.standing));
+        self.forget_resync();
+        self.forget_file_end();
+        // The state file must lose the record of the shutdown before this node acknowledges entries or sends them to replicas.
+        if self.closed_floor.take().is_some() {
+            self.changed();
+            self.standalone_until = self.newest;
         }
-        // The state file must lose the record before this node acknowledges entries or sends them to replicas.
-        self.changed();
-        self.standalone_until = self.newest;
-        is_complete
     }
 
     /// Records the ports on which the process listens; zero stands for none.
@@ -167,11 +179,10 @@ impl ElectionState {
         self.changed();
     }
 
-    /// Returns and removes that record.
-    pub fn take_file_end(&mut self) -> Option<LogPos> {
-        let end = self.durable.file_end.take()?;
-        self.changed();
-        Some(end)
+    fn forget_file_end(&mut self) {
+        if self.durable.file_end.take().is_some() {
+            self.changed();
+        }
     }
 
     /// Records that the process ends, and that its files have the whole log. It must not acknowledge anything after that.
@@ -182,7 +193,7 @@ impl ElectionState {
 
     /// The process continues after all.
     pub fn reopen(&mut self) {
-        self.take_file_end();
+        self.forget_file_end();
         if std::mem::take(&mut self.durable.closed) {
             self.changed();
         }

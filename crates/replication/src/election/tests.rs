@@ -609,8 +609,8 @@ fn b11_former_files_do_not_return_the_vote_of_a_member_that_copies_restored_data
         w.attach(epoch, 900, kind).unwrap();
         assert!(!w.election.voting(w.log_end()));
         let durable = w.on_disk();
+        assert_eq!(durable.synced, None, "with this record, the next start would return the vote");
         w.restart(durable);
-        w.election.return_vote_of_disk(Some(w.log_end()));
         assert!(!w.election.voting(w.log_end()));
     }
 }

@@ -18,12 +18,12 @@ mod tests;
 
 use crate::election::Fidelity;
 use crate::observer::Observer;
-use crate::preconditions::Preconditions;
 use crate::wire::{self, Ack, PrimaryState, PsyncReply, PsyncRequest};
 use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::time::Duration;
 use tanist_protocol::SyncRefusal;
+use tanist_recovery::copy::Preconditions;
 use tanist_resp::encode_command;
 use tanist_text::lossless;
 use tanist_types::{BootCount, Epoch, LogPos, Mono, NodeId, RunId};

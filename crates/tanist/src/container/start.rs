@@ -111,7 +111,7 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Vec<Compan
         let file = state_file(&all, &this);
         let state = read_state(&file);
         let is_first = group.topology.nodes.first().is_some_and(|first| first.is(&this));
-        let has_waited = is_first && state.as_ref().is_some_and(PersistentState::is_blank);
+        let has_waited = is_first && state.as_ref().is_some_and(|state| state.facts().is_unused());
         if !is_replica && !group.topology.nodes.is_empty() && (has_waited || !file.exists()) {
             // A new group. The replicas and the data files keep this setting for later starts.
             defaults.set("replicate-users", "yes");
@@ -223,7 +223,7 @@ fn prepare_quorum(
     config: &mut Configuration,
 ) -> Quorum {
     config.line(SYNC_ALWAYS);
-    let is_new = state.is_none_or(PersistentState::is_blank);
+    let is_new = state.is_none_or(|state| state.facts().is_unused());
     if is_new {
         // It serves no data until it has a group. Any other node has the setting in its files if its group has it; with the
         // directive, the nodes of a group that is not converted yet would wait for an operator after a restart of all.

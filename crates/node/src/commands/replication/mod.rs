@@ -12,6 +12,7 @@ use crate::commands::prelude::*;
 use crate::output::LogLevel;
 use crate::replication::{Founding, Membership};
 use tanist_protocol::SyncRefusal;
+use tanist_recovery::start::standing::has_log_of_group;
 use tanist_replication::{
     Address, LinkId, Observer, PsyncReply, PsyncRequest, Replconf, Role, SyncRequest, parse_psync,
 };
@@ -210,7 +211,7 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
     let node = &mut *ctx.node;
     node.repl
         .check_preconditions(link, request.request, &node.log, &mut node.rng, ctx.outs)
-        .map_err(|why| Error::fixed(why.error()))?;
+        .map_err(|why| Error::fixed(why.on_wire().error()))?;
     if ctx.node.repl.replicas.links.get(link).is_some_and(|link| ctx.node.is_forgotten_replica(&link.info)) {
         return Err(Error::fixed("ERR this node's cluster does not list the replica; CLUSTER MEET adds it"));
     }
@@ -267,7 +268,7 @@ fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             return Err(Error::fixed("ERR a cluster cannot have a standby"));
         }
         Replconf::Stored => {
-            if info.preconditions.group_of.len() > 1 && ctx.node.repl.election.standing().is_blank() {
+            if info.preconditions.group_of.len() > 1 && !has_log_of_group(ctx.node.repl.election.standing()) {
                 ctx.node.repl.copy.founding = Founding::Sought;
             }
             // The replica must tell this log from that of an earlier version, which accepts any reply here.

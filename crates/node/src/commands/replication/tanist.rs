@@ -12,8 +12,9 @@ use tanist_cluster::Ticket;
 use tanist_protocol::session::{Attach, Confirm};
 use tanist_protocol::{
     Address, FenceRequest, FollowRequest, PickPolicy, Preparation, PrepareRequest, PromoteRequest, Refusal,
-    Request, STATE_CHANNEL, Standing, WitnessCall, WitnessRecord,
+    Request, STATE_CHANNEL, WitnessCall, WitnessRecord,
 };
+use tanist_recovery::start::standing::yields_restored_data;
 use tanist_replication::RequestId;
 use tanist_types::{NodeId, ShardId};
 
@@ -260,7 +261,7 @@ fn follow(ctx: &mut Ctx<'_>, mut request: FollowRequest) -> Outcome {
         return Err(super::replicaof::RESTORED);
     }
     // So has a working primary once the claim has lapsed. No other node relies on the epochs that the restore has skipped.
-    let has_lapsed = ctx.node.repl.standing() == Standing::Lapsed;
+    let has_lapsed = yields_restored_data(ctx.node.repl.standing());
     let promised = ctx.node.repl.election.durable().promised;
     if has_lapsed && promised.leader.is_none() {
         request.epoch = request.epoch.max(promised.epoch);

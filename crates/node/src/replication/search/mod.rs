@@ -16,6 +16,7 @@ pub(crate) use questions::{POSITION, peer_password};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_config::ServerConfig;
+use tanist_recovery::start::standing::has_outdated_files;
 use tanist_replication::{Address, Awaited, Basis, Observed, PeerIx, RoleSearch, Verdict};
 use tanist_types::{Mono, Now, RunId};
 
@@ -71,24 +72,12 @@ impl Repl {
     pub(crate) fn begin_search(
         &mut self,
         configured: Option<Address>,
+        timeout: Option<Duration>,
         log: &Log,
-        config: &ServerConfig,
         now: Now,
     ) {
-        let seconds = config.primary_resume_timeout;
-        let election = &self.election;
-        // There is no timeout if a leader has this node's promise and has probably promoted another node, or if the
-        // sentinels guarantee more than a node that resumes by itself can. B9: a state file that could not be written may
-        // not show that this node has handed its role over.
-        let is_replaced = !election.may_resume() && !self.settings.is_declared_primary;
-        let stored = election.durable();
-        // After the loss of the state file, the configuration can still decide.
-        let is_declared =
-            self.settings.is_declared_primary && stored.role == tanist_replication::DurableRole::Idle;
-        let is_unlimited = stored.majority || is_replaced || stored.standing.is_behind() && !is_declared;
-        let timeout = (seconds > 0 && !is_unlimited).then(|| super::secs(seconds));
-        let mut core = RoleSearch::new(election.durable(), (&log.lineage, log.end()), timeout, now.mono);
-        if let Some(primary) = configured.clone().filter(|_| !self.election.durable().is_watched()) {
+        let mut core = RoleSearch::new(self.election.durable(), (&log.lineage, log.end()), timeout, now.mono);
+        if let Some(primary) = configured.clone().filter(|_| !self.election.durable().facts().is_watched()) {
             core.prefer_configured(primary);
         }
         let search = Some(Box::new(Search {
@@ -173,7 +162,8 @@ impl Repl {
     /// Returns the configured primary, once, unless it is a replica of this node.
     pub(crate) fn take_configured_primary(&mut self, now: Now, outs: &mut Outputs) -> Option<Address> {
         // Without sentinels the search gets here only if it is one.
-        let (is_watched, was_elected) = (self.election.durable().is_watched(), self.belongs_to_group());
+        let (is_watched, was_elected) =
+            (self.election.durable().facts().is_watched(), self.belongs_to_group());
         let search = self.role.search_mut()?;
         let primary = search.configured.take()?;
         // An election does not rewrite the configuration file, and that address may belong to another group by now.
@@ -296,7 +286,7 @@ impl Repl {
             _ if self.stored_shard().is_some() => {
                 "Start the other nodes of its shard. To restore a backup, see 'tanist restore --help'."
             }
-            Membership::None if self.election.durable().standing.is_behind() => {
+            Membership::None if has_outdated_files(self.election.standing()) => {
                 "Its files are outdated or damaged, so others may have more. Start the other nodes, or make it the primary with \
                  the data it has now by 'REPLICAOF NO ONE'."
             }

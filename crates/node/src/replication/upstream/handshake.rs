@@ -8,7 +8,7 @@ use crate::replication::search::peer_password;
 use crate::replication::{Author, Repl, Source};
 use tanist_config::ServerConfig;
 use tanist_keyspace::KeyList;
-use tanist_protocol::SyncRefusal;
+use tanist_recovery::copy::{Preconditions, may_copy_from_redis};
 use tanist_replication::{AttachKind, Handshake, LinkFault, Observer, PrimaryState, PsyncRequest, Sender};
 use tanist_types::{LogPos, Now};
 
@@ -107,6 +107,7 @@ impl Repl {
         } else {
             PsyncRequest::From { id, pos }
         };
+        let source = self.role.upstream().map_or(Source::Any, |up| up.source);
         Handshake {
             user: config.masteruser.clone(),
             password: config.masterauth.clone(),
@@ -121,7 +122,7 @@ impl Repl {
             request,
             restore: false,
             observer: self.is_standby().then_some(Observer::Standby),
-            preconditions: self.preconditions(log),
+            preconditions: Preconditions::of(&self.as_replica(source, log)),
             fidelity: self.election.fidelity(),
         }
     }
@@ -139,12 +140,9 @@ impl Repl {
         if primary.is_none() && self.is_standby() {
             return Err(LinkFault::NoObservers("it is not a Tanist node".into()));
         }
-        // R8: Redis ignores the nodes in the handshake. It is no member, no node of a shard, and not the node that was followed.
-        let needs_tanist = self.fellow_members(log).is_some()
-            || self.stored_shard().is_some()
-            || self.election.durable().followed.is_some();
-        if primary.is_none() && up.source != Source::Any && needs_tanist {
-            return Err(LinkFault::Unfit(SyncRefusal::Foreign));
+        if primary.is_none() {
+            may_copy_from_redis(&self.as_replica(up.source, log))
+                .map_err(|why| LinkFault::Unfit(why.on_wire()))?;
         }
         up.sync_refusal = None;
         let log_end = log.end_with_epoch();

@@ -9,8 +9,8 @@ mod handshake;
 mod retry;
 mod stream;
 
+use super::Source;
 use super::located::Located;
-use super::preconditions::Source;
 use super::standby::Rotation;
 use super::sync::FullSync;
 use super::{Repl, ShardRecord};

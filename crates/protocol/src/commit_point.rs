@@ -2,9 +2,8 @@
 //!
 //! Elections never remove a committed entry, so a primary that lacks the commit point proves a fault, such as an old image of a disk.
 
-use crate::lineage::Lineage;
+use crate::Generation;
 use std::fmt;
-use tanist_protocol::Generation;
 use tanist_resp::encode_command;
 use tanist_types::{LogPos, ReplId};
 
@@ -23,12 +22,6 @@ pub struct CommitPoint {
 }
 
 impl CommitPoint {
-    /// Returns whether the log with this lineage and end has the entry; `None` if the lineage does not go back that far.
-    #[must_use]
-    pub fn is_in(&self, lineage: &Lineage, end: LogPos) -> Option<bool> {
-        lineage.segment_before(self.pos).map(|segment| segment.id == self.history && self.pos <= end)
-    }
-
     /// Appends the commit point as a log entry.
     pub fn put(&self, out: &mut Vec<u8>) {
         encode_command(out, &[b"PING", format!("{PREFIX}{self}").as_bytes()]);
@@ -41,7 +34,8 @@ impl CommitPoint {
     }
 
     /// Parses `generation:history:position`.
-    pub(crate) fn parse(text: &str) -> Option<CommitPoint> {
+    #[must_use]
+    pub fn parse(text: &str) -> Option<CommitPoint> {
         let mut fields = text.split(':');
         let (generation, history) = (Generation::parse(fields.next()?)?, fields.next()?.parse().ok()?);
         Some(CommitPoint { generation, history, pos: LogPos(fields.next()?.parse().ok()?) })

@@ -1,0 +1,231 @@
+//! The role of a node after its repairs. The first of the [`RULES`] that has a result decides. Otherwise the node searches.
+
+use super::{DurableRole, Facts, Files, Listed, Shard, StoredShard};
+use crate::guesses::node::was_primary_in_redis;
+use crate::reason::reasons;
+use tanist_protocol::Address;
+use tanist_types::{Epoch, LogPos};
+
+/// The first role of a node.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[allow(missing_docs)]
+pub enum Role {
+    /// It stays a primary without other nodes.
+    Standalone,
+    /// It becomes the primary, and its data replaces that of its group.
+    Restore,
+    /// It becomes the primary with a backup, unless its sentinels have elected another one since.
+    ServeBackup,
+    /// It becomes the primary of a shard that has never had another node.
+    LeadShard,
+    /// It becomes the primary of a shard that Redis or Valkey has led.
+    LeadMigratedShard,
+    /// It follows this primary, and stays in its group.
+    FollowStored(Address),
+    /// It follows this primary, as after `REPLICAOF`.
+    FollowConfigured(Address),
+    /// It is a standby, and searches for its primary from this address on.
+    Observe(Address),
+    /// It is idle until the map or an election assigns its role. `logs_data`: it first logs a marker, so that data without a log
+    /// outranks an empty node. `was_primary`: it reports its last promotion, which the file of the map may lack.
+    AwaitElection { logs_data: bool, was_primary: bool },
+    /// It continues as a new node of the shard in its map, with its data.
+    LeaveShard { logs_data: bool },
+    /// The same, without its data.
+    DeleteCopy,
+    /// T5: it is idle, and asks its sentinels and former replicas. It follows a primary that has replaced it, or else the
+    /// `configured` one. Otherwise it copies newer data back and resumes, with `may_time_out` even if replies are missing.
+    Search { configured: Option<Address>, may_time_out: bool },
+}
+
+reasons! {
+    /// Why a node has its first role.
+    Why {
+        RestoreRequested: "'tanist restore' was run for these files, so they replace the data of the group",
+        Standby: "this node is a standby, so it searches for the primary of its group",
+        FormerShard: "the data files are those of the shard that this node has left",
+        NewShard: "the map has this node as the primary of another shard than its state file, so it continues as a new node",
+        MigratedShard: "the files are those of a primary of Redis or Valkey, so this node continues as the primary of its shard",
+        SharedShard: "the shard has or had other nodes, so this node waits for the map or an election to assign its role",
+        StoredPrimary: "this node was a replica, so it follows its last primary",
+        ConfiguredPrimary: "the configuration names a primary, so this node follows it",
+        OutdatedConfiguration: "the primary in the configuration may have been replaced, so this node asks the other nodes first",
+        NoDependents: "no other node relies on this one, so it starts as a primary",
+        UnsharedShard: "no other node has been in this shard, so this node is its primary",
+        ReplacedSnapshot: "the snapshot file is not the one that this node saved: it serves that data as the primary, and \
+            replicas copy it" => "If that was a mistake, see 'tanist set-aside --help' for the data of the replicas.",
+        CutFlush: "the flush that emptied this node was cut off its append-only file: it serves that data as the primary, and \
+            replicas copy it" => "If that was a mistake, repeat the flush.",
+        Restarted: "other nodes may have newer data or another primary, so this node asks them first",
+    }
+}
+
+type Choice = (Role, Why);
+
+const RULES: &[fn(&Facts) -> Option<Choice>] = &[
+    restore_on_request,
+    observe_as_standby,
+    delete_copy_of_former_shard,
+    follow_in_shard,
+    leave_former_shard,
+    lead_migrated_shard,
+    await_election_in_shard,
+    follow_stored_primary,
+    doubt_configured_primary,
+    follow_configured_primary,
+    stay_standalone,
+    lead_unshared_shard,
+    serve_replaced_snapshot,
+    serve_file_without_flush,
+];
+
+pub(super) fn choose(facts: &Facts) -> Choice {
+    RULES.iter().find_map(|rule| rule(facts)).unwrap_or_else(|| (search(facts), Why::Restarted))
+}
+
+/// B6: an operator restores a backup to undo a mistake. With any other role, the node would copy the mistake from its group.
+fn restore_on_request(facts: &Facts) -> Option<Choice> {
+    facts.log.is_to_be_restored.then_some((Role::Restore, Why::RestoreRequested))
+}
+
+/// OB3: the configured address may be that of a node which has left the group, so a standby with data begins at its last primary.
+fn observe_as_standby(facts: &Facts) -> Option<Choice> {
+    let configured = facts.config.primary.as_ref().filter(|_| facts.config.is_standby)?;
+    let first = match &facts.stored.role {
+        DurableRole::Replica(last) if facts.stored.has_identity => last,
+        _ => configured,
+    };
+    Some((Role::Observe(first.clone()), Why::Standby))
+}
+
+/// Returns the shard of this node, if other nodes may have its data. A new node with quorum commit cannot rule that out, and
+/// neither can a member that has lost its state file: its log lists its former id.
+pub(super) fn shared_shard(facts: &Facts) -> Option<&Shard> {
+    let shard = facts.shard.as_ref()?;
+    if facts.stored.has_group {
+        return (facts.stored_shard != StoredShard::None).then_some(shard);
+    }
+    let is_only_node =
+        shard.is_alone && shard.is_primary && matches!(facts.log.members, Listed::NoList | Listed::Alone);
+    (!is_only_node || awaits_first_role(facts, shard)).then_some(shard)
+}
+
+fn awaits_first_role(facts: &Facts, shard: &Shard) -> bool {
+    !facts.is_primary && !shard.has_had_role && !shard.has_keys
+}
+
+/// CL2: a replica moves to another shard, and crashes before its data files are replaced. Its old log has no key of the new
+/// shard, but could win an election there.
+fn delete_copy_of_former_shard(facts: &Facts) -> Option<Choice> {
+    let (shard, stored) = (shared_shard(facts)?, &facts.stored);
+    let is_new_replica = facts.stored_shard == StoredShard::Same
+        && !shard.is_primary
+        && stored.role != DurableRole::Primary
+        && stored.standing.is_blank()
+        && stored.promised.max(stored.accepted) == Epoch::ZERO;
+    let has_other_log = facts.log.end.pos > LogPos::ZERO && !shard.has_keys_of_shard;
+    (is_new_replica && has_other_log).then_some((Role::DeleteCopy, Why::FormerShard))
+}
+
+/// The map may be older than the state file, and name a primary that an election has replaced.
+fn follow_in_shard(facts: &Facts) -> Option<Choice> {
+    let DurableRole::Replica(primary) = &facts.stored.role else { return None };
+    (facts.stored_shard == StoredShard::Same)
+        .then(|| (Role::FollowStored(primary.clone()), Why::StoredPrimary))
+}
+
+/// CL2: a node is reset, and crashes before its state file shows that. Its old epochs would outrank those of its new shard.
+fn leave_former_shard(facts: &Facts) -> Option<Choice> {
+    let has_left = shared_shard(facts)?.is_primary && facts.stored_shard == StoredShard::Other;
+    has_left.then_some((Role::LeaveShard { logs_data: facts.standing.is_blank() }, Why::NewShard))
+}
+
+/// The other nodes of the shard may still run Redis. They would never elect this node, so its slots would stay unserved.
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+fn lead_migrated_shard(facts: &Facts) -> Option<Choice> {
+    let shard = shared_shard(facts)?;
+    let is_migrated = was_primary_in_redis(shard, facts.log.files) && !awaits_first_role(facts, shard);
+    is_migrated.then_some((Role::LeadMigratedShard, Why::MigratedShard))
+}
+
+/// CL1: a primary restarts with an old snapshot, or was replaced while it was down. Its map still has it as the primary, but if
+/// it resumed, its replicas would give up their newer data.
+fn await_election_in_shard(facts: &Facts) -> Option<Choice> {
+    let logs_data = shared_shard(facts)?.is_primary && facts.standing.is_blank();
+    let was_primary = facts.stored_shard == StoredShard::Same && facts.stored.role == DurableRole::Primary;
+    Some((Role::AwaitElection { logs_data, was_primary }, Why::SharedShard))
+}
+
+/// An election does not rewrite configuration files. The address there may belong to another group by now.
+fn follow_stored_primary(facts: &Facts) -> Option<Choice> {
+    let DurableRole::Replica(primary) = &facts.stored.role else { return None };
+    let is_current = match facts.config.primary {
+        Some(_) => facts.stored.has_group,
+        None => !facts.config.is_declared_primary,
+    };
+    is_current.then(|| (Role::FollowStored(primary.clone()), Why::StoredPrimary))
+}
+
+/// A replica was promoted, and restarts with `replicaof` still in its file. If it followed its former primary, it would give up
+/// all writes since the promotion.
+fn doubt_configured_primary(facts: &Facts) -> Option<Choice> {
+    let stored = &facts.stored;
+    let may_have_led = match stored.role {
+        DurableRole::Primary => stored.is_watched() || stored.has_replicas,
+        DurableRole::Idle => stored.is_watched(),
+        DurableRole::Replica(_) => false,
+    };
+    (facts.config.primary.is_some() && !facts.is_primary && may_have_led)
+        .then(|| (search(facts), Why::OutdatedConfiguration))
+}
+
+/// Nothing contradicts the operator's choice.
+fn follow_configured_primary(facts: &Facts) -> Option<Choice> {
+    Some((Role::FollowConfigured(facts.config.primary.clone()?), Why::ConfiguredPrimary))
+}
+
+/// No other node has data that this one could lack.
+fn stay_standalone(facts: &Facts) -> Option<Choice> {
+    facts.is_primary.then_some((Role::Standalone, Why::NoDependents))
+}
+
+/// Its replicas are not nodes of the cluster, so none of them can have taken over the slots.
+fn lead_unshared_shard(facts: &Facts) -> Option<Choice> {
+    let is_assigned = facts.stored.has_group || matches!(facts.stored.role, DurableRole::Replica(_));
+    (facts.shard.as_ref()?.has_map_file && !is_assigned).then_some((Role::LeadShard, Why::UnsharedShard))
+}
+
+/// As with Redis, an operator stops the primary and replaces `dump.rdb` by a backup. A search would copy the newer data back. But a
+/// file can also be replaced by mistake, so other members of quorum commit give up their writes only for `tanist restore`.
+fn serve_replaced_snapshot(facts: &Facts) -> Option<Choice> {
+    let stored = &facts.stored;
+    let may_decide = if facts.has_members() {
+        // A sole member with replicas may have added one of them, in an entry that it has lost.
+        facts.is_sole_member
+            && (!stored.has_replicas || stored.floor.is_none_or(|floor| facts.log.end >= floor.0))
+    } else {
+        !facts.awaits_group || !stored.is_watched()
+    };
+    if stored.role != DurableRole::Primary || facts.log.files != Files::Replaced || !may_decide {
+        return None;
+    }
+    Some((if stored.is_watched() { Role::ServeBackup } else { Role::Restore }, Why::ReplacedSnapshot))
+}
+
+/// An operator undoes `FLUSHALL` by cutting it off the append-only file. A search would copy the flush back from a replica.
+fn serve_file_without_flush(facts: &Facts) -> Option<Choice> {
+    let may_decide = !facts.stored.is_watched() && !facts.has_members() && !facts.awaits_group;
+    (facts.log.files == Files::Cut && may_decide).then_some((Role::Restore, Why::CutFlush))
+}
+
+/// T5: a primary restarts with an old snapshot, and copies the rest from a replica. It may give up on silent nodes, unless one
+/// of them has probably been promoted, or is known to have more.
+fn search(facts: &Facts) -> Role {
+    let (stored, is_declared) = (&facts.stored, facts.config.is_declared_primary);
+    let was_fenced = stored.promised > stored.accepted && !is_declared;
+    // B9: a state file that could not be written may not show that this node has handed its role over. After the loss of that
+    // file, `replicaof no one` can still decide.
+    let is_behind = stored.standing.is_behind() && !(is_declared && stored.role == DurableRole::Idle);
+    let must_wait = facts.config.never_times_out || stored.needs_majority || was_fenced || is_behind;
+    Role::Search { configured: facts.config.primary.clone(), may_time_out: !must_wait }
+}
