@@ -62,10 +62,10 @@ pub fn state(bytes: &[u8]) -> Result<Vec<String>> {
     };
     Ok(vec![
         format!("state file, good: {role}"),
-        format!("node {}, started {} times", state.node, state.boot.0),
+        format!("node {}, started {} times", state.node, state.process.boot.0),
         format!(
             "epoch promised {}, accepted {}; log end {}",
-            state.promised.epoch, state.accepted, state.end
+            state.vote.promised.epoch, state.vote.accepted, state.log.end
         ),
     ])
 }

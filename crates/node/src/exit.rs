@@ -218,7 +218,7 @@ impl Node {
 
     /// Whether elections need the votes of a majority: with quorum commit or `pick-policy majority`.
     fn is_counted_by_majority(&self) -> bool {
-        self.log.has_members() || self.repl.election.durable().majority
+        self.log.has_members() || self.repl.election.durable().vote.majority
     }
 
     /// Continues the shutdown as far as possible. Called after acknowledgements, deadlines and saves.

@@ -43,7 +43,7 @@ impl Node {
                     || repl.replicas.count_is_enough(),
                 "a primary that accepts writes has enough replicas",
             ),
-            (stored.accepted <= stored.promised.epoch, "the accepted epoch is promised"),
+            (stored.vote.accepted <= stored.vote.promised.epoch, "the accepted epoch is promised"),
             (log.file.durable() <= Some(log.end()), "the durable part of the log is a part of it"),
             (
                 !is_primary || self.copies().committed() <= log.end(),

@@ -87,15 +87,13 @@ pub(crate) struct Grants {
 impl ElectionState {
     /// Called when the process starts: the one before may have granted leases.
     pub fn await_former_leases(&mut self, now: Mono) {
-        self.grants.until = now + Duration::from_millis(self.durable.lease.into());
+        self.grants.until = now + Duration::from_millis(self.durable().vote.lease.into());
     }
 
     /// Grants the primary a lease from `now` on. Returns false if the next process would not know of it yet.
     pub fn grant_lease(&mut self, ms: u32, now: Mono) -> bool {
-        if self.durable.lease < ms {
-            self.durable.lease = ms;
-            self.changed();
-            self.grants.saved = self.newest;
+        if self.durable().vote.lease < ms {
+            self.grants.saved = self.store.update(|state| state.vote.lease = ms);
         }
         let is_known = self.is_written(self.grants.saved);
         if is_known {
@@ -173,7 +171,7 @@ mod tests {
         let mut node = ElectionState::start(durable, run);
         assert!(!node.grant_lease(LEASE, ms(0)), "not saved yet");
         assert_eq!(node.lease_left(ms(0)), Duration::ZERO);
-        let (id, saved) = node.take_write(&node.durable().lineage.clone(), LogPos(0)).unwrap();
+        let (id, saved) = node.take_write(&node.durable().log.lineage.clone(), LogPos(0)).unwrap();
         node.persisted(id);
         assert!(node.grant_lease(LEASE, ms(10)));
         assert_eq!(node.lease_left(ms(50)), Duration::from_millis(60));

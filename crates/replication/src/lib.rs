@@ -24,6 +24,7 @@ mod observer;
 mod own_snapshots;
 mod pace;
 mod peers;
+mod persistent;
 mod primary_link;
 mod replica_info;
 mod replica_link;
@@ -42,8 +43,7 @@ pub use backlog::{Backlog, BacklogConfig, Checkpoint};
 pub use blocks::BLOCK;
 pub use election::{
     AckFloor, Address, AttachKind, DurableRole, ElectionState, FenceAnswer, FenceGrant, Fidelity, Granted,
-    PersistId, PersistentState, Promise, Refusal, RequestId, Restoration, RestoreSource, Role, Service,
-    Standing, UnloggedChanges,
+    Promise, Refusal, RequestId, Restoration, RestoreSource, Role, Standing, UnloggedChanges,
 };
 pub use lease::Leases;
 pub use lineage::{BadLineage, Lineage, LogEnd, MAX_SEGMENTS, Relation, Segment};
@@ -51,6 +51,10 @@ pub use members::{BadMembers, Member, Members, MembersEntry, Reached};
 pub use observer::{HeldSlots, Observer, Timestamp};
 pub use own_snapshots::OwnSnapshots;
 pub use peers::{KnownSentinel, Peers};
+pub use persistent::{
+    Contacts, FileRecord, LogRecord, PersistId, PersistentState, ProcessRecord, RestoreRecord, Service,
+    VoteRecord,
+};
 pub use primary_link::{Handshake, Incoming, LinkAction, LinkFault, PrimaryLink};
 pub use replica_info::{
     BadReplconf, Dialect, Replconf, ReplicaInfo, SnapshotFilter, SnapshotNeeds, TanistId,

@@ -28,27 +28,21 @@ impl OwnSnapshots {
         checksum.is_some_and(|sum| self.0.as_ref().is_some_and(|own| !own.contains(&sum)))
     }
 
-    /// Adds the checksum of a file that is about to replace the current one. Returns whether the record changed.
-    pub(crate) fn add_next(&mut self, checksum: Option<u64>) -> bool {
-        let before = self.0.clone();
-        match (&mut self.0, checksum) {
-            (Some(own), Some(sum)) if !own.contains(&sum) => own.push(sum),
-            (Some(_), Some(_)) => {}
-            _ => self.0 = None,
+    /// Returns the record with the checksum of a file that is about to replace the current one.
+    pub(crate) fn with_next(&self, checksum: Option<u64>) -> OwnSnapshots {
+        let (Some(mut own), Some(sum)) = (self.0.clone(), checksum) else { return OwnSnapshots(None) };
+        if !own.contains(&sum) {
+            own.push(sum);
         }
-        self.0 != before
+        OwnSnapshots(Some(own))
     }
 
-    /// Replaces the record with the checksum of the current file; `None` if there is no file. Returns whether the
-    /// record changed.
-    pub(crate) fn set_current(&mut self, file: Option<Option<u64>>) -> bool {
-        let now = match file {
+    /// Returns the record with only the checksum of the current file; `None` if there is no file.
+    pub(crate) fn only(file: Option<Option<u64>>) -> OwnSnapshots {
+        OwnSnapshots(match file {
             None => Some(Vec::new()),
             Some(checksum) => checksum.map(|sum| vec![sum]),
-        };
-        let changed = self.0 != now;
-        self.0 = now;
-        changed
+        })
     }
 }
 
@@ -58,24 +52,19 @@ mod tests {
 
     #[test]
     fn file_with_unrecorded_checksum_is_backup() {
-        let mut own = OwnSnapshots::default();
-        assert!(!own.is_backup(Some(1)), "no record");
-        assert!(own.set_current(None));
+        assert!(!OwnSnapshots::default().is_backup(Some(1)), "no record");
+        let own = OwnSnapshots::only(None);
         assert!(own.is_backup(Some(1)), "there was no file");
-        assert!(own.add_next(Some(1)));
-        assert!(!own.is_backup(Some(1)));
-        assert!(own.set_current(Some(Some(1))) | !own.set_current(Some(Some(1))));
-        assert!(own.add_next(Some(2)));
+        assert!(!own.with_next(Some(1)).is_backup(Some(1)));
+        let own = OwnSnapshots::only(Some(Some(1))).with_next(Some(2));
         assert!(!own.is_backup(Some(1)) && !own.is_backup(Some(2)), "either may be the current file");
-        assert!(own.set_current(Some(Some(2))));
+        let own = OwnSnapshots::only(Some(Some(2)));
         assert!(own.is_backup(Some(1)) && !own.is_backup(Some(2)));
         assert!(!own.is_backup(None), "a file without a checksum");
     }
 
     #[test]
     fn file_without_checksum_clears_the_record() {
-        let mut own = OwnSnapshots::new(Some(vec![1]));
-        assert!(own.add_next(None));
-        assert!(!own.is_backup(Some(7)));
+        assert!(!OwnSnapshots::new(Some(vec![1])).with_next(None).is_backup(Some(7)));
     }
 }

@@ -76,7 +76,7 @@ impl PersistentState {
     /// The stored members of quorum commit. They can be newer than those of a log that has lost its end.
     #[must_use]
     pub fn members(&self) -> Option<&Members> {
-        self.lineage.members()
+        self.log.lineage.members()
     }
 
     /// Handles that this state was read from a copy of the file. A copy of a running member may lack what that has promised
@@ -84,7 +84,7 @@ impl PersistentState {
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn note_copied(&mut self, rng: &mut Rng) -> bool {
         // The stored list may be from before this node was added.
-        let is_new = !self.closed && self.members().is_some_and(|members| !members.is_only(self.node));
+        let is_new = !self.files.closed && self.members().is_some_and(|members| !members.is_only(self.node));
         if is_new {
             self.node = NodeId::random(rng);
         }
@@ -97,24 +97,24 @@ impl ElectionState {
     pub fn adopt_roster(&mut self, mut roster: Roster) {
         let mut has_new_process = false;
         for new in &mut roster.0 {
-            match self.durable.roster.get(new.process.node) {
+            match self.durable().contacts.roster.get(new.process.node) {
                 Some(known) if known.process.boot.0 > new.process.boot.0 => new.clone_from(known),
                 Some(known) if known.process.run == new.process.run => {}
                 _ => has_new_process = true,
             }
         }
-        self.durable.roster = roster;
-        // New epochs are stored with the next change: a failover has better uses for the disk.
         if has_new_process {
-            self.changed();
+            self.store.update(|state| state.contacts.roster = roster);
+        } else {
+            // Only epochs are new, and a failover has better uses for the disk.
+            self.store.update_with_next_write(|state| state.contacts.roster = roster);
         }
     }
 
     /// Continues as a new node, because the primary has recognised a copy. Returns the new id.
     pub fn renew_id(&mut self, rng: &mut Rng) -> NodeId {
-        self.durable.node = NodeId::random(rng);
-        self.changed();
-        self.durable.node
+        self.store.update(|state| state.node = NodeId::random(rng));
+        self.durable().node
     }
 }
 

@@ -3,8 +3,7 @@
 //! No sentinel knows a standby, so it finds a new primary itself, among the addresses that the former one has logged.
 
 use crate::election::{Address, ElectionState};
-use crate::peers::Peers;
-use crate::roster::Roster;
+use crate::persistent::Contacts;
 use crate::state_file::{encode_address, parse_address};
 use tanist_protocol::{Identity, Seal};
 use tanist_resp::encode_command;
@@ -49,30 +48,32 @@ pub struct StandbyRecord {
 impl ElectionState {
     /// Records whether this node starts as a standby. The record of a promotion stays.
     pub fn set_standby(&mut self, is_standby: bool) {
-        if is_standby != self.durable.standby.as_ref().is_some_and(|record| !record.is_promoted) {
-            self.durable.standby = is_standby.then(StandbyRecord::default);
-            self.changed();
+        if is_standby != self.durable().contacts.standby.as_ref().is_some_and(|record| !record.is_promoted) {
+            self.store.update(|state| state.contacts.standby = is_standby.then(StandbyRecord::default));
         }
     }
 
     /// Stores the addresses that the primary of a standby has logged.
     pub fn adopt_nodes(&mut self, NodeList(mut nodes): NodeList) {
-        let Some(record) = self.durable.standby.as_mut().filter(|record| !record.is_promoted) else { return };
+        let Some(record) = self.durable().contacts.standby.as_ref().filter(|record| !record.is_promoted)
+        else {
+            return;
+        };
         let unlisted = record.nodes.iter().filter(|known| !nodes.contains(known));
         let unlisted: Vec<Address> = unlisted.take(MAX_UNLISTED).cloned().collect();
         nodes.extend(unlisted);
-        if nodes != record.nodes {
-            record.nodes = nodes;
-            self.changed();
-        }
+        self.store
+            .set(|state| &mut state.contacts.standby, Some(StandbyRecord { nodes, is_promoted: false }));
     }
 
     /// Records that a standby has found another primary than `former`, which may be elected again.
     pub fn replace_observed_primary(&mut self, former: Address, found: &Address) {
-        if let Some(record) = &mut self.durable.standby {
-            record.nodes.retain(|known| *known != former && known != found);
-            record.nodes.insert(0, former);
-        }
+        self.store.update(|state| {
+            if let Some(record) = &mut state.contacts.standby {
+                record.nodes.retain(|known| *known != former && known != found);
+                record.nodes.insert(0, former);
+            }
+        });
         self.set_primary(found);
     }
 
@@ -82,12 +83,13 @@ impl ElectionState {
     pub fn leave_observed_group(&mut self, nodes: Vec<Address>, rng: &mut Rng) {
         self.stop_relying_on_disk();
         self.enter_group();
-        let state = &mut self.durable;
-        state.standby = Some(StandbyRecord { nodes, is_promoted: true });
-        state.identity = Some(Identity::new(GroupId::random(rng), Seal::Sealed));
-        (state.peers, state.roster, state.majority) = (Peers::default(), Roster::default(), false);
-        (state.followed, state.commit_point) = (None, None);
-        self.changed();
+        self.store.update(|state| {
+            state.contacts =
+                Contacts { standby: Some(StandbyRecord { nodes, is_promoted: true }), ..Contacts::default() };
+            state.log.identity = Some(Identity::new(GroupId::random(rng), Seal::Sealed));
+            state.log.commit_point = None;
+            state.vote.majority = false;
+        });
     }
 }
 
@@ -121,10 +123,10 @@ mod tests {
         state.adopt_nodes(NodeList((1..=6).map(at).collect()));
         state.replace_observed_primary(at(9), &at(1));
         state.adopt_nodes(NodeList(vec![at(6)]));
-        assert_eq!(state.durable.standby.as_ref().unwrap().nodes, [6, 9, 2, 3].map(at));
-        assert_eq!(decode_state(&encode_state(&state.durable)).unwrap(), state.durable);
+        assert_eq!(state.durable().contacts.standby.as_ref().unwrap().nodes, [6, 9, 2, 3].map(at));
+        assert_eq!(decode_state(&encode_state(state.durable())).unwrap(), *state.durable());
         state.leave_observed_group(vec![at(1)], rng);
         state.set_standby(false);
-        assert!(decode_state(&encode_state(&state.durable)).unwrap().standby.unwrap().is_promoted);
+        assert!(decode_state(&encode_state(state.durable())).unwrap().contacts.standby.unwrap().is_promoted);
     }
 }

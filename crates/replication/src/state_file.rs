@@ -10,9 +10,10 @@ use crate::election::{
     AckFloor, Address, DurableRole, PersistentState, Promise, Restoration, RestoreSource, Service, Standing,
     UnloggedChanges,
 };
-use crate::lineage::{Lineage, LogEnd};
+use crate::lineage::LogEnd;
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::{KnownSentinel, Peers};
+use crate::persistent::VoteRecord;
 use crate::roster::Roster;
 use crate::standby::StandbyRecord;
 use crc_fast::{CrcAlgorithm, checksum};
@@ -52,8 +53,8 @@ pub enum StateFileError {
 #[must_use]
 pub fn encode_state(state: &PersistentState) -> Vec<u8> {
     let mut text = format!("{HEADER}\n");
-    let promised = state.promised.leader.map_or("-".into(), |l| l.to_string());
-    let floor = state.floor.map_or("-".into(), |f| format!("{} {}", f.0.epoch, f.0.pos));
+    let promised = state.vote.promised.leader.map_or("-".into(), |l| l.to_string());
+    let floor = state.vote.floor.map_or("-".into(), |f| format!("{} {}", f.0.epoch, f.0.pos));
     let role = match &state.role {
         DurableRole::Primary => "primary".into(),
         DurableRole::Idle => "idle".into(),
@@ -62,22 +63,26 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
     let group = state.group.as_deref().map_or("-".into(), |g| format!("={}", escape(g)));
     let lines = [
         ("node-id", state.node.to_string()),
-        ("boot", state.boot.0.to_string()),
+        ("boot", state.process.boot.0.to_string()),
         ("group", group),
-        ("promised", format!("{} {promised}", state.promised.epoch)),
-        ("accepted", state.accepted.to_string()),
+        ("promised", format!("{} {promised}", state.vote.promised.epoch)),
+        ("accepted", state.vote.accepted.to_string()),
         ("floor", floor),
         ("role", role),
         ("had-replicas", if state.service == Service::Replicas { "yes" } else { "no" }.into()),
-        ("lineage", state.lineage.to_string()),
-        ("end", state.end.to_string()),
-        ("sentinels", encode_list(state.peers.sentinels(), encode_sentinel)),
-        ("replicas", encode_list(state.peers.replicas(), encode_address)),
-        ("own-address", state.peers.own_address().map_or("-".into(), encode_address)),
-        ("majority", if state.majority { "yes" } else { "no" }.into()),
+        ("lineage", state.log.lineage.to_string()),
+        ("end", state.log.end.to_string()),
+        ("sentinels", encode_list(state.contacts.peers.sentinels(), encode_sentinel)),
+        ("replicas", encode_list(state.contacts.peers.replicas(), encode_address)),
+        ("own-address", state.contacts.peers.own_address().map_or("-".into(), encode_address)),
+        ("majority", if state.vote.majority { "yes" } else { "no" }.into()),
         (
             "snapshots",
-            state.snapshots.checksums().map_or("?".into(), |sums| encode_list(sums, |s| format!("{s:016x}"))),
+            state
+                .files
+                .snapshots
+                .checksums()
+                .map_or("?".into(), |sums| encode_list(sums, |s| format!("{s:016x}"))),
         ),
     ];
     for (name, value) in lines {
@@ -85,22 +90,22 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
         let _ = writeln!(text, "{name} {value}");
     }
     // Versions that do not know these lines ignore them.
-    if state.closed {
+    if state.files.closed {
         text.push_str("closed yes\n");
     }
-    if state.lease > 0 {
-        let _ = writeln!(text, "lease {}", state.lease);
+    if state.vote.lease > 0 {
+        let _ = writeln!(text, "lease {}", state.vote.lease);
     }
-    if let Some(LogEnd { epoch, pos }) = state.synced {
+    if let Some(LogEnd { epoch, pos }) = state.files.synced {
         let _ = writeln!(text, "synced {epoch} {pos}");
     }
-    if !state.roster.0.is_empty() {
-        let _ = writeln!(text, "roster {}", state.roster);
+    if !state.contacts.roster.0.is_empty() {
+        let _ = writeln!(text, "roster {}", state.contacts.roster);
     }
-    if let Some(created) = state.created {
+    if let Some(created) = state.process.created {
         let _ = writeln!(text, "created {created}");
     }
-    match state.restoration {
+    match state.restore.last {
         Some(Restoration::Requested(source)) => {
             text.push_str("restore requested\n");
             let _ = match source {
@@ -113,44 +118,44 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
         Some(Restoration::Began(id)) => text.push_str(&format!("restore {id}\n")),
         None => {}
     }
-    for port in &state.ports {
+    for port in &state.process.ports {
         let _ = writeln!(text, "port {port}");
     }
-    if let Some(end) = state.file_end {
+    if let Some(end) = state.files.file_end {
         let _ = writeln!(text, "flushed-end {end}");
     }
-    match state.unlogged {
+    match state.log.unlogged {
         Some(UnloggedChanges::Present) => text.push_str("unlogged yes\n"),
         Some(UnloggedChanges::Until(end)) => {
             text.push_str(&format!("unlogged-until {} {}\n", end.epoch, end.pos))
         }
         None => {}
     }
-    if let Some(primary) = state.followed {
+    if let Some(primary) = state.contacts.followed {
         let _ = writeln!(text, "followed {primary}");
     }
-    if state.standing.is_blank() {
+    if state.log.standing.is_blank() {
         text.push_str("outsider yes\n");
     }
-    if let Some((id, end)) = state.resync {
+    if let Some((id, end)) = state.files.resync {
         text.push_str(&format!("resync {id} {end}\n"));
     }
-    if let Some(members) = &state.former_members {
+    if let Some(members) = &state.restore.former_members {
         let _ = writeln!(text, "former-members {members}");
     }
-    if state.standing.is_behind() {
+    if state.log.standing.is_behind() {
         text.push_str("outdated yes\n");
     }
-    if let Some(identity) = state.identity {
+    if let Some(identity) = state.log.identity {
         let _ = writeln!(text, "identity {identity}");
     }
-    if let Some(commit_point) = state.commit_point {
+    if let Some(commit_point) = state.log.commit_point {
         let _ = writeln!(text, "mark {commit_point}");
     }
-    for replica in state.peers.departed() {
+    for replica in state.contacts.peers.departed() {
         let _ = writeln!(text, "departed {}", encode_address(replica));
     }
-    if let Some(StandbyRecord { nodes, is_promoted }) = &state.standby {
+    if let Some(StandbyRecord { nodes, is_promoted }) = &state.contacts.standby {
         let name = if *is_promoted { "promoted-standby" } else { "standby" };
         let _ = writeln!(text, "{name} {}", encode_list(nodes, encode_address));
     }
@@ -188,106 +193,104 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
         let value = lines.next().and_then(|l| l.strip_prefix(name)?.strip_prefix(' '));
         value.map(|v| (name, v)).ok_or(StateFileError::Field(name))
     };
-    let mut durable = PersistentState {
-        node: parse(next("node-id")?)?,
-        boot: BootCount(parse(next("boot")?)?),
-        group: parse_with(next("group")?, parse_group)?,
+    let node = parse(next("node-id")?)?;
+    let boot = BootCount(parse(next("boot")?)?);
+    let group = parse_with(next("group")?, parse_group)?;
+    let vote = VoteRecord {
         promised: parse_with(next("promised")?, parse_promise)?,
         accepted: Epoch(parse(next("accepted")?)?),
         floor: parse_with(next("floor")?, parse_floor)?,
-        role: parse_with(next("role")?, parse_role)?,
-        service: if parse_with(next("had-replicas")?, parse_yes_no)? {
-            Service::Replicas
-        } else {
-            Service::Clients
-        },
-        lineage: parse::<Lineage>(next("lineage")?)?,
-        end: LogPos(parse(next("end")?)?),
-        peers: Peers::default(),
-        snapshots: OwnSnapshots::default(),
-        majority: false,
-        closed: false,
-        lease: 0,
-        synced: None,
-        roster: Roster::default(),
-        created: None,
-        restoration: None,
-        file_end: None,
-        ports: Vec::new(),
-        unlogged: None,
-        followed: None,
-        standing: Standing::Regular,
-        resync: None,
-        former_members: None,
-        identity: None,
-        commit_point: None,
-        standby: None,
+        ..VoteRecord::default()
     };
+    let role = parse_with(next("role")?, parse_role)?;
+    let service =
+        if parse_with(next("had-replicas")?, parse_yes_no)? { Service::Replicas } else { Service::Clients };
+    let mut durable = PersistentState {
+        group,
+        role,
+        service,
+        vote,
+        ..PersistentState::new(node, parse(next("lineage")?)?)
+    };
+    durable.process.boot = boot;
+    durable.log.end = LogPos(parse(next("end")?)?);
     if head == HEADER_V1 {
         return Ok(durable);
     }
-    let mut peers = Peers::new(
+    durable.contacts.peers = Peers::new(
         parse_with(next("sentinels")?, |v| parse_list(v, parse_sentinel))?,
         parse_with(next("replicas")?, |v| parse_list(v, parse_address))?,
         parse_with(next("own-address")?, |v| if v == "-" { Some(None) } else { parse_address(v).map(Some) })?,
     );
-    let majority = parse_with(next("majority")?, parse_yes_no)?;
+    durable.vote.majority = parse_with(next("majority")?, parse_yes_no)?;
     let snapshots = parse_with(next("snapshots")?, |v| match v {
         "?" => Some(None),
         _ => parse_list(v, |sum| u64::from_str_radix(sum, 16).ok()).map(Some),
     })?;
+    durable.files.snapshots = OwnSnapshots::new(snapshots);
     for line in lines {
         match line.split_once(' ') {
-            Some(("closed", value)) => durable.closed = value == "yes",
-            Some(("lease", value)) => durable.lease = parse(("lease", value))?,
-            Some(("synced", value)) => durable.synced = Some(parse_with(("synced", value), parse_log_end)?),
-            Some(("roster", value)) => durable.roster = parse_with(("roster", value), Roster::parse)?,
-            Some(("created", value)) => durable.created = Some(parse(("created", value))?),
-            Some(("restore", "requested")) => durable.restoration = Some(Restoration::Requested(None)),
+            Some(("closed", value)) => durable.files.closed = value == "yes",
+            Some(("lease", value)) => durable.vote.lease = parse(("lease", value))?,
+            Some(("synced", value)) => {
+                durable.files.synced = Some(parse_with(("synced", value), parse_log_end)?)
+            }
+            Some(("roster", value)) => {
+                durable.contacts.roster = parse_with(("roster", value), Roster::parse)?
+            }
+            Some(("created", value)) => durable.process.created = Some(parse(("created", value))?),
+            Some(("restore", "requested")) => durable.restore.last = Some(Restoration::Requested(None)),
             Some(("restore-snapshot", sum)) => {
                 let sum = Some(parse(("restore-snapshot", sum))?).filter(|sum| *sum != 0);
-                durable.restoration = Some(Restoration::Requested(Some(RestoreSource::Snapshot(sum))));
+                durable.restore.last = Some(Restoration::Requested(Some(RestoreSource::Snapshot(sum))));
             }
             Some(("restore-log", size)) => {
                 let source = RestoreSource::Log(parse(("restore-log", size))?);
-                durable.restoration = Some(Restoration::Requested(Some(source)));
+                durable.restore.last = Some(Restoration::Requested(Some(source)));
             }
-            Some(("unlogged", "yes")) => durable.unlogged = Some(UnloggedChanges::Present),
+            Some(("unlogged", "yes")) => durable.log.unlogged = Some(UnloggedChanges::Present),
             Some(("unlogged-until", value)) => {
                 let end = parse_with(("unlogged-until", value), parse_log_end)?;
-                durable.unlogged = Some(UnloggedChanges::Until(end));
+                durable.log.unlogged = Some(UnloggedChanges::Until(end));
             }
-            Some(("followed", id)) => durable.followed = Some(parse(("followed", id))?),
-            Some(("outsider", "yes")) => durable.standing = durable.standing.and(Standing::Blank),
-            Some(("resync", value)) => durable.resync = Some(parse_with(("resync", value), parse_position)?),
+            Some(("followed", id)) => durable.contacts.followed = Some(parse(("followed", id))?),
+            Some(("outsider", "yes")) => durable.log.standing = durable.log.standing.and(Standing::Blank),
+            Some(("resync", value)) => {
+                durable.files.resync = Some(parse_with(("resync", value), parse_position)?)
+            }
             Some(("former-members", value)) => {
-                durable.former_members =
+                durable.restore.former_members =
                     Some(parse_with(("former-members", value), |text| text.parse().ok())?)
             }
-            Some(("outdated", "yes")) => durable.standing = durable.standing.and(Standing::Behind),
+            Some(("outdated", "yes")) => durable.log.standing = durable.log.standing.and(Standing::Behind),
             Some(("departed", value)) => {
-                _ = peers.set_departed(&parse_with(("departed", value), parse_address)?, true)
+                _ = durable
+                    .contacts
+                    .peers
+                    .set_departed(&parse_with(("departed", value), parse_address)?, true)
             }
-            Some(("port", port)) => durable.ports.push(parse(("port", port))?),
-            Some(("restore", id)) => durable.restoration = Some(Restoration::Began(parse(("restore", id))?)),
+            Some(("port", port)) => durable.process.ports.push(parse(("port", port))?),
+            Some(("restore", id)) => durable.restore.last = Some(Restoration::Began(parse(("restore", id))?)),
             Some(("restore-offered", value)) => {
-                durable.restoration = Some(Restoration::Offered(parse(("restore-offered", value))?))
+                durable.restore.last = Some(Restoration::Offered(parse(("restore-offered", value))?))
             }
             Some(("identity", value)) => {
-                durable.identity = Some(parse_with(("identity", value), Identity::parse)?)
+                durable.log.identity = Some(parse_with(("identity", value), Identity::parse)?)
             }
             Some(("mark", value)) => {
-                durable.commit_point = Some(parse_with(("mark", value), CommitPoint::parse)?)
+                durable.log.commit_point = Some(parse_with(("mark", value), CommitPoint::parse)?)
             }
             Some((name @ ("standby" | "promoted-standby"), value)) => {
                 let nodes = parse_with(("standby", value), |list| parse_list(list, parse_address))?;
-                durable.standby = Some(StandbyRecord { nodes, is_promoted: name != "standby" });
+                durable.contacts.standby = Some(StandbyRecord { nodes, is_promoted: name != "standby" });
             }
-            Some(("flushed-end", value)) => durable.file_end = Some(LogPos(parse(("flushed-end", value))?)),
+            Some(("flushed-end", value)) => {
+                durable.files.file_end = Some(LogPos(parse(("flushed-end", value))?))
+            }
             _ => {}
         }
     }
-    Ok(PersistentState { peers, majority, snapshots: OwnSnapshots::new(snapshots), ..durable })
+    Ok(durable)
 }
 
 /// Encodes the items, separated by spaces; `-` if there are none.
@@ -414,63 +417,59 @@ mod tests {
     fn full() -> PersistentState {
         let mut rng = Rng::from_seed(5);
         let mut durable = PersistentState::fresh(&mut rng);
-        durable.boot = BootCount(7);
+        durable.process.boot = BootCount(7);
         durable.group = Some("my group\n%-ö".into());
-        durable.promised = Promise { epoch: Epoch(9), leader: Some(RunId::random(&mut rng)) };
-        durable.accepted = Epoch(8);
-        durable.floor = Some(AckFloor::after(Epoch(8)));
+        durable.vote.promised = Promise { epoch: Epoch(9), leader: Some(RunId::random(&mut rng)) };
+        durable.vote.accepted = Epoch(8);
+        durable.vote.floor = Some(AckFloor::after(Epoch(8)));
         durable.role = DurableRole::Replica(Address { host: "a b%\r\n::1".into(), port: 6379 });
         durable.service = Service::Replicas;
-        durable.lineage.start_segment(ReplId::random(&mut rng), Epoch(8), LogPos(500));
-        durable.end = LogPos(u64::MAX);
+        durable.log.lineage.start_segment(ReplId::random(&mut rng), Epoch(8), LogPos(500));
+        durable.log.end = LogPos(u64::MAX);
         let address = |host: &str| Address { host: host.into(), port: 26379 };
         let sentinel = |group: &str, host| KnownSentinel {
             id: RunId::random(&mut Rng::from_seed(6)),
             address: address(host),
             group: group.into(),
         };
-        durable.peers = Peers::new(
+        durable.contacts.peers = Peers::new(
             vec![sentinel("my group, the first", "::1"), sentinel("", "10.0.0.1")],
             vec![address("a,b"), address("-")],
             Some(address("10.0.0.2")),
         );
-        durable.snapshots = OwnSnapshots::new(Some(vec![0, u64::MAX]));
-        durable.majority = true;
-        durable.standing = Standing::Damaged;
+        durable.files.snapshots = OwnSnapshots::new(Some(vec![0, u64::MAX]));
+        durable.vote.majority = true;
+        durable.log.standing = Standing::Damaged;
         let identity = Identity::new(tanist_types::GroupId::random(&mut rng), tanist_protocol::Seal::Sealed);
-        durable.identity = Some(identity);
-        durable.commit_point = Some(CommitPoint {
+        durable.log.identity = Some(identity);
+        durable.log.commit_point = Some(CommitPoint {
             generation: identity.generation,
             history: ReplId::random(&mut rng),
             pos: LogPos(7),
         });
-        durable.resync = Some((durable.lineage.current().id, LogPos(7)));
+        durable.files.resync = Some((durable.log.lineage.current().id, LogPos(7)));
         let member = crate::Member { id: durable.node, address: Some(address("h")) };
-        durable.former_members = Some(crate::Members::founded_by(member, None));
-        durable.peers.set_departed(&address("a,b"), true);
-        durable.followed = Some(tanist_types::NodeId::random(&mut rng));
-        durable.closed = true;
-        durable.lease = 900;
-        durable.synced = Some(LogEnd { epoch: Epoch(8), pos: LogPos(600) });
-        durable.roster = crate::roster::tests::random(&mut rng);
-        durable.created = Some(1 << 70);
-        durable.restoration = Some(Restoration::Began(ReplId::random(&mut rng)));
-        durable.file_end = Some(LogPos(600));
-        durable.ports = vec![6380, 6379];
-        durable.unlogged = durable.synced.map(UnloggedChanges::Until);
+        durable.restore.former_members = Some(crate::Members::founded_by(member, None));
+        durable.contacts.peers.set_departed(&address("a,b"), true);
+        durable.contacts.followed = Some(tanist_types::NodeId::random(&mut rng));
+        durable.files.closed = true;
+        durable.vote.lease = 900;
+        durable.files.synced = Some(LogEnd { epoch: Epoch(8), pos: LogPos(600) });
+        durable.contacts.roster = crate::roster::tests::random(&mut rng);
+        durable.process.created = Some(1 << 70);
+        durable.restore.last = Some(Restoration::Began(ReplId::random(&mut rng)));
+        durable.files.file_end = Some(LogPos(600));
+        durable.process.ports = vec![6380, 6379];
+        durable.log.unlogged = durable.files.synced.map(UnloggedChanges::Until);
         durable
     }
 
     #[test]
     fn state_round_trips() {
         let fresh = PersistentState::fresh(&mut Rng::from_seed(1));
-        let odd = PersistentState {
-            group: Some("-".into()),
-            role: DurableRole::Idle,
-            restoration: Some(Restoration::Requested(Some(RestoreSource::Snapshot(Some(u64::MAX))))),
-            snapshots: OwnSnapshots::new(Some(Vec::new())),
-            ..fresh.clone()
-        };
+        let mut odd = PersistentState { group: Some("-".into()), role: DurableRole::Idle, ..fresh.clone() };
+        odd.restore.last = Some(Restoration::Requested(Some(RestoreSource::Snapshot(Some(u64::MAX)))));
+        odd.files.snapshots = OwnSnapshots::new(Some(Vec::new()));
         for durable in [full(), fresh, odd] {
             assert_eq!(decode_state(&encode_state(&durable)), Ok(durable));
         }
@@ -527,29 +526,11 @@ mod tests {
         let text = String::from_utf8(encode_state(&stored)).unwrap().replace(HEADER, HEADER_V1);
         let body = &text[..text.find("sentinels").unwrap()];
         let old = format!("{body}checksum {}\n", crc(body.as_bytes()));
-        let fresh = PersistentState::fresh(&mut Rng::from_seed(1));
-        let (peers, snapshots) = (fresh.peers, fresh.snapshots);
-        let expected = PersistentState {
-            peers,
-            snapshots,
-            majority: false,
-            closed: false,
-            lease: 0,
-            synced: None,
-            roster: Roster::default(),
-            created: None,
-            restoration: None,
-            file_end: None,
-            ports: Vec::new(),
-            unlogged: None,
-            followed: None,
-            standing: Standing::Regular,
-            resync: None,
-            former_members: None,
-            identity: None,
-            commit_point: None,
-            ..stored
-        };
+        let mut expected = PersistentState::new(stored.node, stored.log.lineage);
+        (expected.group, expected.role, expected.service) = (stored.group, stored.role, stored.service);
+        expected.process.boot = stored.process.boot;
+        expected.vote = VoteRecord { majority: false, lease: 0, ..stored.vote };
+        expected.log.end = stored.log.end;
         assert_eq!(decode_state(old.as_bytes()), Ok(expected));
     }
 

@@ -231,7 +231,7 @@ fn serve(
     files.claim(node.config())?;
     files.mark_snapshot(node.config());
     let is_restore =
-        durable.as_ref().is_some_and(|state| matches!(state.restoration, Some(Restoration::Requested(_))));
+        durable.as_ref().is_some_and(|state| matches!(state.restore.last, Some(Restoration::Requested(_))));
     if let Some(durable) = durable {
         node.restore_state(durable);
     }

@@ -96,7 +96,7 @@ impl<F: FileSystem> StateFile<F> {
         let all = if_accessible(Self::all_in(fs, dir).await)?;
         for mut other in all.into_iter().filter(|other| other.path != self.path) {
             let bytes = if_accessible(read_whole(fs, &other.path, MAX_FILE_BYTES).await)?.unwrap_or_default();
-            let used = decode_state(&bytes).map(|state| state.ports).unwrap_or_default();
+            let used = decode_state(&bytes).map(|state| state.process.ports).unwrap_or_default();
             if ports().any(|port| used.contains(&port) || Self::new(dir, port).path == other.path)
                 && other.lock(fs).is_ok()
             {
@@ -143,10 +143,11 @@ impl<F: FileSystem> StateFile<F> {
     pub async fn distrust_log(&self, fs: &F, rng: &mut Rng) -> io::Result<()> {
         let _lock = fs.lock(&self.lock_path())?;
         let bytes = read_whole(fs, &self.path, MAX_FILE_BYTES).await?.unwrap_or_default();
-        let Some(state) = decode_state(&bytes).ok().filter(|state| state.synced.is_some()) else {
+        let Some(state) = decode_state(&bytes).ok().filter(|state| state.files.synced.is_some()) else {
             return Ok(());
         };
-        let state = PersistentState { synced: None, ..renew_if_copied(fs, &self.path, state, rng).await? };
+        let mut state = renew_if_copied(fs, &self.path, state, rng).await?;
+        state.files.synced = None;
         write(fs, &self.path, &encode_state(&state)).await
     }
 
@@ -193,7 +194,7 @@ impl<F: FileSystem> StateFile<F> {
                 let mut state =
                     read(fs, &self.path, rng).await.map_err(|error| unreadable(&self.path, &error))?;
                 if let Some(state) = state.as_mut().filter(|_| self.is_outdated) {
-                    state.standing = with_outdated_files(state.standing);
+                    state.log.standing = with_outdated_files(state.log.standing);
                 }
                 Ok(state)
             }
@@ -235,7 +236,7 @@ impl<F: FileSystem> StateFile<F> {
             self.is_outdated = if_found(fs.remove(&name).await).is_err();
         } else if result.is_err()
             && !self.is_outdated
-            && decode_state(bytes).is_ok_and(|state| has_outdated_files(state.standing))
+            && decode_state(bytes).is_ok_and(|state| has_outdated_files(state.log.standing))
         {
             self.is_outdated = fs.link(&fs.target(&self.path).0, &name).await.is_ok();
             // The caller gets the error of the write.
@@ -274,7 +275,7 @@ async fn try_to_create(fs: &impl FileSystem, path: &Path) -> io::Result<()> {
 async fn rewrite(fs: &impl FileSystem, path: &Path, rng: &mut Rng) -> io::Result<()> {
     let Some(bytes) = read_whole(fs, path, MAX_FILE_BYTES).await? else { return Ok(()) };
     match decode_state(&bytes) {
-        Ok(state) if state.created.is_some() => {
+        Ok(state) if state.process.created.is_some() => {
             write(fs, path, &encode_state(&renew_if_copied(fs, path, state, rng).await?)).await
         }
         _ => replace(fs, path, |_| &bytes, Access::Public).await,
@@ -284,9 +285,11 @@ async fn rewrite(fs: &impl FileSystem, path: &Path, rng: &mut Rng) -> io::Result
 /// Writes a state. That of a member of quorum commit gets the creation time of its file.
 async fn write(fs: &impl FileSystem, path: &Path, bytes: &[u8]) -> io::Result<()> {
     match decode_state(bytes) {
-        Ok(state) if state.lineage.members().is_some() => {
+        Ok(state) if state.log.lineage.members().is_some() => {
             let dated = |created: Option<SystemTime>| {
-                encode_state(&PersistentState { created: created.and_then(nanos), ..state.clone() })
+                let mut state = state.clone();
+                state.process.created = created.and_then(nanos);
+                encode_state(&state)
             };
             replace(fs, path, dated, Access::Public).await
         }
@@ -302,7 +305,8 @@ async fn renew_if_copied(
     rng: &mut Rng,
 ) -> io::Result<PersistentState> {
     let created = fs.metadata(path).await?.created.and_then(nanos);
-    let is_copy = state.created.take().zip(created).is_some_and(|(stored, created)| stored != created);
+    let is_copy =
+        state.process.created.take().zip(created).is_some_and(|(stored, created)| stored != created);
     if is_copy && state.note_copied(rng) {
         tracing::warn!(
             "The state file {} was copied from a member of quorum commit that was not shut down. This node may lack what \
@@ -390,12 +394,12 @@ mod tests {
         let dir = temporary.path();
         let mut rng = Rng::from_seed(1);
         let (mut state, other) = (PersistentState::fresh(&mut rng), PersistentState::fresh(&mut rng));
-        state.lineage.set_members(format!("2:{}+{}", state.node, other.node).parse().ok());
+        state.log.lineage.set_members(format!("2:{}+{}", state.node, other.node).parse().ok());
         let mut id =
             |port| run_blocking(StateFile::new(dir, port).read(&Os, None, &mut rng)).unwrap().unwrap().node;
         let has_times = dir.metadata().unwrap().created().is_ok();
         for closed in [false, true] {
-            state.closed = closed;
+            state.files.closed = closed;
             run_blocking(StateFile::new(dir, 1).replace(&Os, &encode_state(&state))).unwrap();
             // File times advance in steps.
             std::thread::sleep(std::time::Duration::from_millis(20));
@@ -430,7 +434,7 @@ mod tests {
         for is_behind in [true, false] {
             let mut file = StateFile::new(dir, 1);
             assert_eq!(
-                has_outdated_files(run_blocking(file.read(&Os, None, rng)).unwrap().unwrap().standing),
+                has_outdated_files(run_blocking(file.read(&Os, None, rng)).unwrap().unwrap().log.standing),
                 is_behind
             );
             run_blocking(file.replace(&Os, &state)).unwrap();

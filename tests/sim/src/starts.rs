@@ -102,7 +102,7 @@ impl World {
     /// append-only file, so the manual has operators delete it.
     fn would_notice_older_data(&self, id: HostId, end: LogEnd) -> bool {
         let state = self.hosts.get(id).and_then(|host| decode_state(&host.disk.read(STATE)?).ok());
-        state.and_then(|state| state.synced).is_none_or(|synced| synced > end)
+        state.and_then(|state| state.files.synced).is_none_or(|synced| synced > end)
     }
 
     /// Ends a data node, and changes a byte in the last block of its append-only file.

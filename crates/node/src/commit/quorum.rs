@@ -201,14 +201,14 @@ impl<'a> Copies<'a> {
 
     /// Where a member was last seen.
     pub(crate) fn last_address(&self, member: &'a Member) -> Option<&'a Address> {
-        let known = self.own.roster.get(member.id);
+        let known = self.own.contacts.roster.get(member.id);
         known.and_then(|known| known.address.as_ref()).or(member.address.as_ref())
     }
 
     /// The current address of this node, or of a connected replica, if it is known.
     pub(crate) fn address_of(&self, id: NodeId) -> Option<Address> {
         if id == self.own.node {
-            return self.own.peers.own_address().cloned();
+            return self.own.contacts.peers.own_address().cloned();
         }
         let (_, link) = self.replicas.online().find(|(_, link)| node_of(link) == Some(id))?;
         let (host, port) = link.address();

@@ -137,7 +137,7 @@ impl Node {
     /// new: one that serves data without quorum commit, or that has elected the last one of several members.
     pub(crate) fn end_forming(&mut self) {
         let is_old = || {
-            let has_elected = self.repl.election.durable().accepted > Epoch::ZERO;
+            let has_elected = self.repl.election.durable().vote.accepted > Epoch::ZERO;
             match self.log.lineage.members() {
                 Some(members) => has_elected && !members.is_founding(),
                 None => (has_elected || self.repl.is_fresh_replica()) && self.data.total_keys() > 0,

@@ -42,7 +42,7 @@ impl Node {
 
     /// Returns the notes for a snapshot. As in Redis, a standalone node stores none.
     pub(crate) fn snapshot_notes(&self, replies: Replies) -> Vec<Vec<u8>> {
-        if self.repl.election.durable().identity.is_none() {
+        if self.repl.election.durable().log.identity.is_none() {
             return Vec::new();
         }
         let proxied = self.proxied.records.notes(self.log.end(), replies).into_iter();

@@ -19,7 +19,7 @@ pub(crate) enum ScriptUse {
 impl Node {
     /// Returns whether this is a primary that has or had a Tanist replica, or is in a cluster.
     pub(crate) fn logs_scripts(&self) -> bool {
-        !self.is_replica() && self.repl.election.durable().identity.is_some()
+        !self.is_replica() && self.repl.election.durable().log.identity.is_some()
     }
 
     /// Makes a cached script one of the group's. While the log accepts no entry, that is left to the script's next use.

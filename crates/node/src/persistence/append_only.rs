@@ -27,7 +27,7 @@ impl Node {
     /// Records that this start has not loaded the snapshot file, which has this checksum. If it is a backup, it must not
     /// count as a restore when a later start loads it because the append-only file is lost.
     pub fn skip_snapshot(&mut self, checksum: Option<u64>) {
-        if self.repl.election.durable().snapshots.is_backup(checksum) {
+        if self.repl.election.durable().files.snapshots.is_backup(checksum) {
             self.repl.election.set_snapshot(Some(None));
         }
     }

@@ -76,7 +76,7 @@ impl Node {
     /// Returns the checksums that the state file has for the node's own snapshot file, if it has a record of that.
     #[must_use]
     pub fn saved_snapshots(&self) -> Option<&[u64]> {
-        self.repl.election.durable().snapshots.checksums()
+        self.repl.election.durable().files.snapshots.checksums()
     }
 
     /// Returns the checksums of the snapshots that count more than an older append-only file of another server: those

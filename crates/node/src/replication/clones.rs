@@ -25,7 +25,7 @@ impl Repl {
         };
         let own = self.election.durable();
         new.node == own.node
-            || own.roster.get(new.node).is_some_and(|known| known.process.rules_out(&new))
+            || own.contacts.roster.get(new.node).is_some_and(|known| known.process.rules_out(&new))
             || self.replicas.links.attached().any(is_twin)
     }
 
@@ -33,7 +33,7 @@ impl Repl {
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn update_roster(&mut self, log: &mut Log) {
         let Some(members) = log.members() else { return };
-        let before = &self.election.durable().roster;
+        let before = &self.election.durable().contacts.roster;
         let last_known = |member: &Member| {
             let known = before.get(member.id);
             let processes = known.map(|known| known.process).into_iter().chain(self.process(member.id));
@@ -54,7 +54,7 @@ impl Repl {
     fn process(&self, node: NodeId) -> Option<Incarnation> {
         let (own, epoch) = (self.election.durable(), self.election.epoch());
         if node == own.node {
-            return Some(Incarnation { node, boot: own.boot, run: self.election.run(), epoch });
+            return Some(Incarnation { node, boot: own.process.boot, run: self.election.run(), epoch });
         }
         let links = self.replicas.links.online().filter(|(_, link)| link.acked().received > LogPos::ZERO);
         links.filter_map(|(_, link)| process_of(link, epoch)).filter(|process| process.node == node).last()

@@ -56,8 +56,9 @@ impl Repl {
     pub(crate) fn repeat_commit_point(&mut self, log: &Log) {
         let stored = self.election.durable();
         let has_writes = stored
+            .log
             .commit_point
-            .zip(stored.identity)
+            .zip(stored.log.identity)
             .is_some_and(|(commit_point, own)| commit_point.generation == own.generation);
         if let Some(primary) = self.role.primary_mut().filter(|_| has_writes) {
             primary.commit_points.planned.get_or_insert(log.end());
@@ -66,7 +67,7 @@ impl Repl {
 
     /// Returns the commit point, as far as a log with quorum commit has it. The loaded files may end before the stored one.
     pub(super) fn commit_point(&self, log: &Log) -> Option<CommitPoint> {
-        let stored = self.election.durable().commit_point.filter(|_| log.has_members())?;
+        let stored = self.election.durable().log.commit_point.filter(|_| log.has_members())?;
         let commit_point = CommitPoint { pos: stored.pos.min(log.end()), ..stored };
         log.lineage.contains(commit_point, log.end())?.then_some(commit_point)
     }

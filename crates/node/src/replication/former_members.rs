@@ -50,7 +50,7 @@ impl Repl {
 
     /// Ends the wait when the members without the restored data are no majority, or do not come.
     pub(crate) fn track_copies(&mut self, now: Now, outs: &mut Outputs) {
-        let Some(former) = &self.election.durable().former_members else {
+        let Some(former) = &self.election.durable().restore.former_members else {
             self.restore.patience = Patience::Unused;
             return;
         };

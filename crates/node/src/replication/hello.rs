@@ -30,7 +30,7 @@ impl Repl {
         // its predecessor.
         if !self.is_replica()
             && !self.claims_group()
-            && !self.election.durable().peers.replicas().contains(&hello.primary)
+            && !self.election.durable().contacts.peers.replicas().contains(&hello.primary)
         {
             self.election.note_own_address(&hello.primary);
         }
@@ -42,7 +42,7 @@ impl Repl {
         let Some(config_epoch) = self.last_seen.hello.as_ref().map(|hello| hello.config_epoch) else {
             return;
         };
-        let before = (self.election.durable().promised, self.election.durable().accepted);
+        let before = (self.election.durable().vote.promised, self.election.durable().vote.accepted);
         self.last_seen.promotion = Some(UnfencedPromotion { before, config_epoch });
         if is_by_sentinel {
             self.election.note_past_epoch(Epoch(config_epoch.0));

@@ -175,8 +175,8 @@ impl Repl {
     /// and so may the one that it would copy.
     pub(crate) fn may_lead_unelected(&self, log: &Log) -> bool {
         // A group with replicas has a single member only while it grows or replaces one, so that is no single server.
-        let may_decide =
-            self.election.durable().peers.replicas().is_empty() || self.election.voting(log.end_with_epoch());
+        let may_decide = self.election.durable().contacts.peers.replicas().is_empty()
+            || self.election.voting(log.end_with_epoch());
         match self.latest_members(log) {
             Some(_) => may_decide && self.is_sole_member(log),
             None => !self.awaits_group(log),
@@ -193,8 +193,8 @@ impl Repl {
     /// A primary then continues under a new replication id, like any other.
     pub(crate) fn drop_ended_members(&mut self, log: &mut Log, config: &ServerConfig, rng: &mut Rng) {
         let stored = self.election.durable();
-        let continues = stored.lineage.segments().iter().any(|s| s.id == log.lineage.current().id);
-        let has_ended = continues && stored.end > log.end() && stored.members().is_none();
+        let continues = stored.log.lineage.segments().iter().any(|s| s.id == log.lineage.current().id);
+        let has_ended = continues && stored.log.end > log.end() && stored.members().is_none();
         if has_ended && log.has_members() && !self.settings.wants_quorum {
             log.lineage.set_members(None);
             self.adopt_loaded_log(log, config, rng);

@@ -78,8 +78,8 @@ impl Repl {
         NodeStatus {
             run: self.election.run(),
             role: self.reported_role(),
-            promised: durable.promised,
-            accepted: durable.accepted,
+            promised: durable.vote.promised,
+            accepted: durable.vote.accepted,
             log_end,
             voting: self.election.voting(log_end)
                 && !self.is_standby()
@@ -93,7 +93,7 @@ impl Repl {
             members: log.members().map_or(0, |members| members.nodes().len()),
             is_member: log.members().is_some_and(|members| members.contains(durable.node)),
             standing: self.standing(),
-            identity: durable.identity.as_ref(),
+            identity: durable.log.identity.as_ref(),
             sync_refusal: self.sync_refusal(),
             is_starting: log.is_starting,
             is_unsaved: self.disk.state_error.is_some(),
@@ -132,13 +132,13 @@ impl Repl {
         tanist_protocol::NodeStatus {
             node_id: durable.node,
             run_id: s.run,
-            boot: durable.boot,
+            boot: durable.process.boot,
             group: durable.group.clone().unwrap_or_default(),
             role: s.role,
             promised: s.promised,
             accepted: s.accepted,
             log_end,
-            floor: durable.floor.map(|floor| floor.0),
+            floor: durable.vote.floor.map(|floor| floor.0),
             voting: s.voting,
             ex_primary: s.ex_primary,
             history: Some(s.history),
@@ -154,18 +154,19 @@ impl Repl {
                 .filter(|up| up.link.is_streaming())
                 .map(|up| now.since(up.link.last_seen())),
             priority: self.priority(config),
-            majority: Some(durable.majority),
+            majority: Some(durable.vote.majority),
             members: log.members().map(|members| members.nodes().iter().map(|m| m.id).collect()),
             witnesses: log.members().map_or_else(Vec::new, |members| members.witnesses().to_vec()),
             dropped: log.members().and_then(Members::dropped),
             seeks_witnesses: self.seeks_witnesses(log, commit),
             quorum_commit: self.expects_members(log),
             is_isolated: self.is_isolated(log, commit),
-            processes: durable.roster.0.iter().map(|known| known.process).collect(),
+            processes: durable.contacts.roster.0.iter().map(|known| known.process).collect(),
             requests_handover: self.requests_handover(log),
             sync_refusal: s.sync_refusal,
-            identity: durable.identity,
+            identity: durable.log.identity,
             former_replicas: durable
+                .contacts
                 .peers
                 .present_replicas()
                 .filter(|_| self.is_resuming())

@@ -46,7 +46,7 @@ impl Repl {
         self.last_seen.sentinels.insert(sentinel.id, now.mono);
         self.election.note_sentinel(sentinel);
         self.forget_silent_sentinels(now);
-        let known = self.election.durable().peers.sentinels();
+        let known = self.election.durable().contacts.peers.sentinels();
         self.last_seen.sentinels.retain(|id, _| known.iter().any(|s| s.id == *id));
     }
 
@@ -59,7 +59,7 @@ impl Repl {
         let started = self.last_seen.started;
         let last_seen = &self.last_seen.sentinels;
         let silence = |id: &RunId| now.mono.since(last_seen.get(id).copied().unwrap_or(started));
-        let known = self.election.durable().peers.sentinels();
+        let known = self.election.durable().contacts.peers.sentinels();
         let present = known.iter().filter(|s| silence(&s.id) < SENTINEL_PRESENT).count();
         if present * 2 > known.len() {
             self.election.retain_peers(|s| silence(&s.id) < SENTINEL_SILENCE, |_| true);
@@ -81,13 +81,13 @@ impl Repl {
         let last = |a: &Address| last_seen.get(&(a.host.clone(), a.port)).copied().unwrap_or(started);
         self.election.retain_peers(|_| true, |a| now.mono.since(last(a)) < REPLICA_ABSENCE);
         // Replicas that come and go must not displace one that is still connected.
-        let peers = &self.election.durable().peers;
+        let peers = &self.election.durable().contacts.peers;
         let longest_gone = peers.replicas().iter().min_by_key(|a| last(a));
         if let Some(displaced) = longest_gone.filter(|_| peers.lacks_room_for(&address)).cloned() {
             self.election.retain_peers(|_| true, |a| *a != displaced);
         }
         self.election.note_replica(address);
-        let known = self.election.durable().peers.replicas();
+        let known = self.election.durable().contacts.peers.replicas();
         self.last_seen
             .replicas
             .retain(|(host, port), _| known.iter().any(|a| (&a.host, a.port) == (host, *port)));

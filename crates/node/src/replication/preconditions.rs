@@ -20,7 +20,7 @@ impl Repl {
         if up.source == Source::Any {
             up.source = Source::Group;
         }
-        if self.last_seen.has_tanist_sentinel || self.election.durable().followed.is_some() {
+        if self.last_seen.has_tanist_sentinel || self.election.durable().contacts.followed.is_some() {
             let primary = up.primary_state().filter(|state| state.sender == Sender::Primary);
             self.election.note_followed(primary.and_then(|state| state.node));
         }
@@ -40,10 +40,10 @@ impl Repl {
             source,
             is_standby: self.is_standby(),
             is_in_shard: self.stored_shard().is_some(),
-            identity: stored.identity,
+            identity: stored.log.identity,
             standing: self.election.standing(),
             commit_point: self.commit_point(log),
-            followed: stored.followed,
+            followed: stored.contacts.followed,
             members: self
                 .fellow_members(log)
                 .iter()
@@ -100,8 +100,8 @@ impl Repl {
     /// restore also replaces the generation of that replica.
     fn meet_sealed_replica(&mut self, theirs: Identity, is_related: bool, rng: &mut Rng, outs: &mut Outputs) {
         let stored = self.election.durable();
-        let lacks_id = stored.identity.is_none_or(|own| !own.is_sealed() && own.group != theirs.group);
-        if lacks_id && is_related && (stored.promised.leader.is_some() || self.claims_group()) {
+        let lacks_id = stored.log.identity.is_none_or(|own| !own.is_sealed() && own.group != theirs.group);
+        if lacks_id && is_related && (stored.vote.promised.leader.is_some() || self.claims_group()) {
             self.election.join_identity(theirs);
             // The other replicas get the id when they reconnect.
             self.replicas.close_all(outs);
@@ -121,9 +121,9 @@ impl Repl {
         let position = if let PsyncRequest::From { id, pos } = request { Some((id, pos)) } else { None };
         Offer {
             node: stored.node,
-            identity: stored.identity,
+            identity: stored.log.identity,
             epoch: self.election.epoch(),
-            is_elected: stored.promised.leader.is_some(),
+            is_elected: stored.vote.promised.leader.is_some(),
             has_common_member: replica.group_of.iter().any(|id| *id != stored.node && is_member(id)),
             relation: position.map(|(id, pos)| log.lineage.relation(id, pos, log.end())),
             is_replica_empty: position.is_some_and(|(_, pos)| pos == LogPos::ZERO),

@@ -113,8 +113,8 @@ impl Repl {
         line("repl_backlog_histlen", &first.map_or(0, |_| log.backlog.histlen().0));
         line("tanist_role", &self.reported_role().word());
         line("tanist_epoch", &self.election.epoch());
-        line("tanist_promised_epoch", &self.election.durable().promised.epoch);
-        if let Some(identity) = self.election.durable().identity {
+        line("tanist_promised_epoch", &self.election.durable().vote.promised.epoch);
+        if let Some(identity) = self.election.durable().log.identity {
             line("tanist_group_id", &identity.group);
             line("tanist_group_sealed", &u8::from(identity.is_sealed()));
             line("tanist_generation", &identity.generation);

@@ -68,16 +68,18 @@ impl Repl {
     pub(crate) fn loaded_log(&self, log: &Log, config: &ServerConfig) -> LoadedLog {
         let (election, stored) = (&self.election, self.election.durable());
         let (lineage, end, file) = (&log.lineage, log.end(), self.copy.loaded_file);
-        let has_saved = stored.snapshots.checksums().is_some_and(|sums| !sums.is_empty());
+        let has_saved = stored.files.snapshots.checksums().is_some_and(|sums| !sums.is_empty());
         let floor_at_shutdown = election.floor_at_shutdown(lineage, end);
         LoadedLog {
             files: match file {
                 LoadedFile::None if !config.has_persistence() => Files::NotConfigured,
                 LoadedFile::None if !config.appendonly && !has_saved => Files::NotSavedYet,
                 LoadedFile::None => Files::Missing,
-                LoadedFile::Snapshot(sum) if stored.snapshots.is_backup(sum) => Files::Replaced,
+                LoadedFile::Snapshot(sum) if stored.files.snapshots.is_backup(sum) => Files::Replaced,
                 _ if stored.role != DurableRole::Primary => Files::Own,
-                LoadedFile::AppendOnly if stored.file_end.is_some_and(|flushed| end < flushed) => Files::Cut,
+                LoadedFile::AppendOnly if stored.files.file_end.is_some_and(|flushed| end < flushed) => {
+                    Files::Cut
+                }
                 _ if floor_at_shutdown.is_some() => Files::Complete,
                 _ => Files::Own,
             },
@@ -112,7 +114,7 @@ impl Repl {
 
     /// Whether `tanist restore` has requested a restore of the loaded files.
     pub(crate) fn is_restore_requested(&self) -> bool {
-        let Some(Restoration::Requested(source)) = self.election.durable().restoration else { return false };
+        let Some(Restoration::Requested(source)) = self.election.durable().restore.last else { return false };
         let loaded = match self.copy.loaded_file {
             LoadedFile::None => None,
             LoadedFile::Snapshot(checksum) => Some(RestoreSource::Snapshot(checksum)),
@@ -142,7 +144,7 @@ impl Repl {
         let stored = self.election.durable();
         let own = stored.members().filter(|members| members.contains(stored.node));
         // An earlier restore has left only this node in the list.
-        let former = stored.former_members.as_ref().or(own).or(self.latest_members(log)).cloned();
+        let former = stored.restore.former_members.as_ref().or(own).or(self.latest_members(log)).cloned();
         self.election.note_former_members(former);
         self.restore.patience = Patience::Unused;
     }
@@ -175,7 +177,7 @@ impl Repl {
         // With quorum commit, sentinels elect only among members.
         let takes_any = !self.claims_group()
             || self.restore.former_members.is_empty()
-            || self.election.durable().peers.sentinels().is_empty();
+            || self.election.durable().contacts.peers.sentinels().is_empty();
         let is_copied = self.replicas.links.online().map(|(_, link)| &link.info).any(|info| {
             info.keeps_data()
                 && (takes_any || info.id.as_ref().is_some_and(|id| self.is_former_member(id.node)))
@@ -190,11 +192,11 @@ impl Repl {
     /// backup. No group relies on its promise, which would keep it from following any primary.
     pub(crate) fn is_restored_alone(&self, log: &Log) -> bool {
         let stored = self.election.durable();
-        stored.restoration.and_then(Restoration::history).is_some()
-            && stored.promised.epoch > Epoch::ZERO
-            && stored.promised.leader.is_none()
+        stored.restore.last.and_then(Restoration::history).is_some()
+            && stored.vote.promised.epoch > Epoch::ZERO
+            && stored.vote.promised.leader.is_none()
             && stored.group.is_none()
-            && stored.peers.replicas().is_empty()
+            && stored.contacts.peers.replicas().is_empty()
             && matches!(self.membership(log), Membership::None | Membership::Alone)
     }
 

@@ -67,7 +67,7 @@ impl Repl {
     /// Returns the addresses at which a standby may find its primary, each once.
     pub(crate) fn observed_nodes(&self, log: &Log) -> Vec<Address> {
         let stored = self.election.durable();
-        let listed = stored.standby.iter().flat_map(|record| &record.nodes);
+        let listed = stored.contacts.standby.iter().flat_map(|record| &record.nodes);
         let members = log.members().into_iter().flat_map(|members| members.nodes());
         let last = if let DurableRole::Replica(primary) = &stored.role { Some(primary) } else { None };
         let all = listed.chain(members.filter_map(|member| member.address.as_ref()));
@@ -117,7 +117,7 @@ impl Repl {
 
     /// Appends the addresses of a primary's replicas to the log, if they have changed and a standby is connected.
     pub(crate) fn log_nodes(&mut self, log: &mut Log) {
-        let replicas = self.election.durable().peers.replicas();
+        let replicas = self.election.durable().contacts.peers.replicas();
         let mut observers = self.replicas.links.observers();
         if let Some(primary) = self.role.primary_mut()
             && primary.logged_nodes.as_ref().is_none_or(|logged| logged.0 != replicas)

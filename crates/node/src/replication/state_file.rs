@@ -75,7 +75,7 @@ impl Repl {
         let stored = self.election.durable();
         let keeps_stored = self.is_resuming() || log.is_starting || self.copy.erased.is_some();
         let (end, mut lineage) = match keeps_stored || stored.is_behind(&log.lineage) {
-            true => (stored.end, stored.lineage.clone()),
+            true => (stored.log.end, stored.log.lineage.clone()),
             false => (log.end(), log.lineage.clone()),
         };
         // A log that was lost in a restart does not say that the group has ended.

@@ -87,8 +87,8 @@ impl Node {
         let stored = self.repl.election.durable();
         let member = Member {
             needs_confirmed_map: matches!(stored.role, DurableRole::Replica(_))
-                || stored.followed.is_some()
-                || !stored.peers.replicas().is_empty(),
+                || stored.contacts.followed.is_some()
+                || !stored.contacts.peers.replicas().is_empty(),
             may_succeed: is_recent || is_compared || self.config.cluster_replica_validity_factor == 0,
             id: stored.node,
             is_primary: !self.is_replica(),
@@ -141,7 +141,7 @@ impl Node {
         match &place.primary {
             // CL3: a later promise means that an election has replaced that primary, or is about to.
             Primary::Other { epoch, member, address }
-                if *epoch >= self.repl.election.durable().promised.epoch
+                if *epoch >= self.repl.election.durable().vote.promised.epoch
                     && !self.repl.is_following(address)
                     && !self.repl.claims_group() =>
             {

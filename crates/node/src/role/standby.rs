@@ -12,11 +12,14 @@ use tanist_types::Now;
 
 /// OB4: removes the directives with which a promoted standby would follow its former group. Returns whether there were any.
 pub(super) fn drop_outdated_directives(config: &mut ServerConfig, stored: &PersistentState) -> bool {
-    let Some(record) = stored.standby.as_ref().filter(|record| record.is_promoted) else { return false };
+    let Some(record) = stored.contacts.standby.as_ref().filter(|record| record.is_promoted) else {
+        return false;
+    };
     let is_former =
         |at: &PrimaryAddr| record.nodes.iter().any(|node| node.host == at.host && node.port == at.port);
     // Its file can name a primary from before its time as a standby. Until its group has grown, no node can have replaced it.
-    let is_alone = stored.peers == Default::default() && !matches!(stored.role, DurableRole::Replica(_));
+    let is_alone =
+        stored.contacts.peers == Default::default() && !matches!(stored.role, DurableRole::Replica(_));
     let is_outdated =
         config.replica_observer || config.replicaof.as_ref().is_some_and(|at| is_alone || is_former(at));
     if is_outdated {
@@ -41,7 +44,7 @@ impl Node {
         let stored = self.repl.election.durable();
         match stored.role.clone() {
             // The operator may have named a wrong address.
-            DurableRole::Replica(last) if last != first && stored.identity.is_some() => {
+            DurableRole::Replica(last) if last != first && stored.log.identity.is_some() => {
                 self.repl.election.replace_observed_primary(last, &first)
             }
             _ => self.repl.election.set_primary(&first),

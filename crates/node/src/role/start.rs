@@ -152,7 +152,7 @@ impl Node {
                 self.change_role(NewRole::Fenced, None, now, outs);
                 self.repl.copy.currency.withhold();
                 if let Some(cluster) = self.cluster.as_mut().filter(|_| was_primary) {
-                    cluster.core.promoted(self.repl.election.durable().accepted, now);
+                    cluster.core.promoted(self.repl.election.durable().vote.accepted, now);
                 }
             }
             Role::LeaveShard { logs_data } => {

@@ -716,13 +716,13 @@ fn loading_keeps_what_is_known_about_the_snapshot_file() {
     let (mut w, mut files, c) = start(AppendFsync::EverySec);
     work(&mut w, &mut files, c);
     let mut durable = w.node.repl.election.durable().clone();
-    durable.snapshots = tanist_replication::OwnSnapshots::new(Some(vec![7]));
+    durable.files.snapshots = tanist_replication::OwnSnapshots::new(Some(vec![7]));
     let mut copy = World::with(config(AppendFsync::EverySec));
     copy.node.restore_state(durable);
     copy.node.load_files_begin(0, copy.now, &mut copy.outs);
     copy.node.load_files_end(copy.now, &mut copy.outs);
     copy.node.start_replication(copy.now, &mut copy.outs);
-    assert_eq!(copy.node.repl.election.durable().snapshots.checksums(), Some(&[7][..]));
+    assert_eq!(copy.node.repl.election.durable().files.snapshots.checksums(), Some(&[7][..]));
 }
 
 #[test]

@@ -72,7 +72,7 @@ fn disabled_keeps_old_data_until_all_is_received() {
             }
             LOADING => {
                 let state = c.members[1].states.last().expect("a state file");
-                assert!(crate::decode_state(state).expect("a state").floor.is_some());
+                assert!(crate::decode_state(state).expect("a state").vote.floor.is_some());
                 assert!(c.members[1].held, "the log after the snapshot is not read yet");
                 loading += 1;
             }
@@ -104,7 +104,7 @@ fn broken_stream_keeps_the_old_data() {
     assert!(c.members[1].spills.is_empty(), "the partial file is removed");
     assert_eq!((query(&mut c, "GET old"), c.end(1)), ("1".into(), end));
     let state = c.members[1].states.last().map(|bytes| crate::decode_state(bytes).expect("a state"));
-    assert!(state.is_none_or(|state| state.floor.is_none()), "the node can still vote");
+    assert!(state.is_none_or(|state| state.vote.floor.is_none()), "the node can still vote");
     c.run_until_idle();
     c.advance_ms(2000);
     assert_eq!(c.run(1, "DBSIZE"), ":300");

@@ -184,7 +184,7 @@ fn replica_that_has_left_a_connection_behind_counts_once() {
 fn connected_replica_stays_stored_while_others_come_and_go() {
     let mut w = primary(&[]);
     let is_stored =
-        |w: &World| w.node.repl.election.durable().peers.replicas().iter().any(|at| at.port == 7001);
+        |w: &World| w.node.repl.election.durable().contacts.peers.replicas().iter().any(|at| at.port == 7001);
     let half_open = w.replica_with("listening-port 7001");
     w.replica_with("listening-port 7001");
     w.step(Input::Closed(half_open));

@@ -695,7 +695,7 @@ fn flush_before_load_revokes_the_vote_first() {
                 assert!(replica.run(reader, "INFO persistence").contains("\nloading:1\r"));
                 assert_eq!(replica.node.log.end().0, 0, "the position in the old log is gone");
                 let state = c.members[1].states.last().expect("a state file");
-                assert!(crate::decode_state(state).expect("a state").floor.is_some());
+                assert!(crate::decode_state(state).expect("a state").vote.floor.is_some());
                 flushed = true;
             }
         }
@@ -939,7 +939,7 @@ fn replica_accepts_the_epoch_of_a_primary_that_is_elected_again() {
     c.run(0, "SET a 1");
     assert_eq!((c.run(1, "GET a"), c.field(1, "last-epoch")), ("1".into(), "4".into()));
     let state = crate::decode_state(c.members[1].states.last().expect("a state")).expect("a good state");
-    assert_eq!(state.accepted, tanist_types::Epoch(4));
+    assert_eq!(state.vote.accepted, tanist_types::Epoch(4));
     assert_eq!(c.members[0].world.node.stats.sync_full, 1);
 }
 
@@ -980,7 +980,7 @@ fn fence_stores_the_promise_in_the_state_file() {
     let mut c = Group::new(1);
     c.run(0, &format!("TANIST FENCE g 4 {} 0", leader("1")));
     let state = crate::decode_state(c.members[0].states.last().expect("a state")).expect("a good state");
-    assert_eq!(state.promised.epoch, tanist_types::Epoch(4));
+    assert_eq!(state.vote.promised.epoch, tanist_types::Epoch(4));
     assert_eq!(state.group.as_deref(), Some("g"));
 }
 
@@ -1015,7 +1015,7 @@ fn preparation_ends_by_timeout_or_resume() {
         let mut c = Group::replicated(2);
         let promised = |c: &Group| {
             let state = c.members[1].states.last().expect("a state");
-            crate::decode_state(state).expect("a good state").promised.epoch.0
+            crate::decode_state(state).expect("a good state").vote.promised.epoch.0
         };
         c.run(1, &format!("TANIST PREPARE g 4 {} 500", leader("1")));
         assert_eq!(promised(&c), 4);
@@ -1148,11 +1148,9 @@ fn fenced_replica_does_not_follow_the_old_primary() {
 #[test]
 fn node_without_vote_is_promoted_only_by_force() {
     let mut c = Group::new(2);
-    let fresh = crate::PersistentState::fresh(&mut Rng::from_seed(9));
-    c.members[0]
-        .world
-        .node
-        .restore_state(crate::PersistentState { accepted: tanist_types::Epoch(3), ..fresh });
+    let mut state = crate::PersistentState::fresh(&mut Rng::from_seed(9));
+    state.vote.accepted = tanist_types::Epoch(3);
+    c.members[0].world.node.restore_state(state);
     for i in 0..2 {
         c.run(i, &format!("TANIST FENCE g 4 {} 0", leader("1")));
     }

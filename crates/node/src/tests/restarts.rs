@@ -225,7 +225,8 @@ fn hello_of_unprivileged_client_is_ignored() {
     c.members[0].world.run(id, "AUTH chat x");
     let hello = format!("PUBLISH __sentinel__:hello 10.0.0.9,8000,{},0,g,10.0.0.1,7000,0", leader("1"));
     c.members[0].world.run(id, &hello);
-    let sentinels = |c: &Group| c.members[0].world.node.repl.election.durable().peers.sentinels().len();
+    let sentinels =
+        |c: &Group| c.members[0].world.node.repl.election.durable().contacts.peers.sentinels().len();
     assert_eq!(sentinels(&c), 0);
     c.members[0].world.run(id, "AUTH default x");
     c.run(0, &hello);
@@ -477,7 +478,7 @@ fn node_that_is_moved_to_another_primary_forgets_its_sentinels() {
         c.follow(1, 0);
         c.hello(1, 0);
         c.run(1, line);
-        assert_eq!(c.members[1].world.node.repl.election.durable().peers.sentinels(), [], "{line}");
+        assert_eq!(c.members[1].world.node.repl.election.durable().contacts.peers.sentinels(), [], "{line}");
     }
 }
 
@@ -601,7 +602,7 @@ fn node_with_a_damaged_state_file_waits_unless_it_is_declared_the_primary() {
 #[test]
 fn record_of_a_full_resync_is_used_at_one_start_only() {
     let mut c = pair();
-    let record = |c: &Group| c.members[1].world.node.repl.election.durable().resync;
+    let record = |c: &Group| c.members[1].world.node.repl.election.durable().files.resync;
     assert!(record(&c).is_some());
     (0..2).for_each(|i| c.stop(i));
     c.start(1, 2);

@@ -93,7 +93,7 @@ fn replica_with_a_snapshot_of_its_own_group_gets_the_epoch_back() {
     c.stop(1);
     // The state file of a process that has loaded the snapshot, but never reached the primary.
     let mut state = crate::PersistentState::fresh(&mut tanist_types::Rng::from_seed(51));
-    state.lineage = c.members[0].world.node.log.lineage.clone();
+    state.log.lineage = c.members[0].world.node.log.lineage.clone();
     (c.members[1].states, c.members[1].dump) = (vec![crate::encode_state(&state)], Some(snapshot));
     c.start(1, 8);
     assert_eq!(c.field(1, "last-epoch"), "0");

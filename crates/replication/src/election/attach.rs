@@ -33,18 +33,18 @@ impl ElectionState {
         id: RequestId,
     ) -> Result<(), Refusal> {
         if let Some(PrimaryState { epoch, end, sender, identity, .. }) = primary {
-            let promised = self.durable.promised;
+            let promised = self.durable().vote.promised;
             if epoch < promised.epoch {
                 return Err(Refusal::Fenced(promised));
             }
             if !promised.epoch.may_jump_to(epoch) {
                 return Err(Refusal::Jump(epoch));
             }
-            let before = (promised, self.durable.accepted, self.durable.floor);
+            let mut vote = self.durable().vote;
             if epoch > promised.epoch {
-                self.durable.promised = super::Promise { epoch, leader: None };
+                vote.promised = super::Promise { epoch, leader: None };
             }
-            self.durable.accepted = self.durable.accepted.max(epoch);
+            vote.accepted = vote.accepted.max(epoch);
             let of_group = identity.and_then(|source| Some((self.identity_in(source.group)?, source)));
             let is_overridden = match of_group {
                 Some((own, source)) => own.generation != source.generation,
@@ -57,21 +57,19 @@ impl ElectionState {
             // B11: the election of a member with its former data would undo the override.
             let is_superseded = kind != AttachKind::Partial
                 && sender == Sender::Primary
-                && self.durable.members().is_some()
+                && self.durable().members().is_some()
                 && is_overridden;
             if is_superseded {
                 // B3 would return the vote at the next start.
                 self.stop_relying_on_disk();
             }
             if !self.voting(log_end) || kind == AttachKind::FlushFirst || is_superseded {
-                self.durable.floor = Some(AckFloor(LogEnd { epoch, pos: end }));
+                vote.floor = Some(AckFloor(LogEnd { epoch, pos: end }));
             } else if kind == AttachKind::LoadAside && epoch > Epoch::ZERO {
                 // The source may be a replica that lacks what this node has acknowledged.
-                self.durable.floor = Some(AckFloor(log_end));
+                vote.floor = Some(AckFloor(log_end));
             }
-            if before != (self.durable.promised, self.durable.accepted, self.durable.floor) {
-                self.changed();
-            }
+            self.store.set(|state| &mut state.vote, vote);
         }
         if primary.is_none_or(|primary| primary.sender != Sender::Primary) {
             self.stop_relying_on_disk();

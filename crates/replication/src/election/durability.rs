@@ -27,7 +27,7 @@ impl ElectionState {
     /// Whether the next process may rely on the append-only file. Then only synced entries may count.
     #[must_use]
     pub fn relies_on_disk(&self) -> bool {
-        self.durable.synced.is_some() || !self.is_written(self.durability.revoked)
+        self.durable().files.synced.is_some() || !self.is_written(self.durability.revoked)
     }
 
     /// Records that only synced entries count. The log ends at `log_end`, its synced part at `synced`.
@@ -36,20 +36,20 @@ impl ElectionState {
         if synced < since || !self.voting(synced) {
             return;
         }
-        let recorded = self.durability.recorded.or(self.durable.synced.replace(synced));
+        let recorded = self.durability.recorded.or(self.durable().files.synced);
+        self.store.update_with_next_write(|state| state.files.synced = Some(synced));
         self.durability.recorded = recorded;
         if recorded != Some(synced) && now >= self.durability.next_record {
             (self.durability.recorded, self.durability.next_record) = (Some(synced), now + RECORD_PERIOD);
-            self.changed();
+            self.store.rewrite();
         }
     }
 
     /// Prepares to count entries from memory. They may count when [`Self::relies_on_disk`] returns false.
     pub fn stop_relying_on_disk(&mut self) {
         self.durability = Durability { revoked: self.durability.revoked, ..Durability::default() };
-        if self.durable.synced.take().is_some() {
-            self.changed();
-            self.durability.revoked = self.newest;
+        if self.durable().files.synced.is_some() {
+            self.durability.revoked = self.store.update(|state| state.files.synced = None);
         }
     }
 }
@@ -66,9 +66,9 @@ mod tests {
         let mut state = ElectionState::start(PersistentState::fresh(&mut rng), RunId::random(&mut rng));
         let mut written_after = |pos, millis| {
             let (end, lineage) =
-                (LogEnd { epoch: Epoch::ZERO, pos: LogPos(pos) }, state.durable.lineage.clone());
+                (LogEnd { epoch: Epoch::ZERO, pos: LogPos(pos) }, state.durable().log.lineage.clone());
             state.rely_on_disk(end, end, Mono::from_millis(millis));
-            state.take_write(&lineage, end.pos).and_then(|(_, written)| Some(written.synced?.pos.0))
+            state.take_write(&lineage, end.pos).and_then(|(_, written)| Some(written.files.synced?.pos.0))
         };
         assert_eq!(written_after(10, 0), Some(10));
         assert_eq!(written_after(20, 1), None);

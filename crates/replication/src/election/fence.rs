@@ -1,6 +1,6 @@
 //! F1 to F3: the leader of an election requests a promise.
 
-use super::{ElectionState, Granted, Pending, Promise, Refusal, RequestId};
+use super::{ElectionState, Granted, Pending, PersistentState, Promise, Refusal, RequestId};
 use crate::election::{AckFloor, DurableRole, Role};
 use crate::lineage::LogEnd;
 use tanist_protocol::FenceRequest;
@@ -36,7 +36,7 @@ impl FenceGrant {
             id: self.id,
             epoch: self.epoch,
             log_end,
-            floor: election.durable.floor,
+            floor: election.durable().vote.floor,
             ex_primary: election.ex_primary(),
         }
     }
@@ -51,14 +51,14 @@ impl ElectionState {
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn fence(&mut self, request: &FenceRequest, id: RequestId) -> Result<(), Refusal> {
         self.check_group(&request.group)?;
-        if let Some((own, known)) = self.durable.identity.zip(request.identity)
+        if let Some((own, known)) = self.durable().log.identity.zip(request.identity)
             && own.excludes(known.group)
         {
             return Err(Refusal::WrongGroup(own.group.to_string()));
         }
         let new = Promise { epoch: request.epoch, leader: Some(request.leader) };
-        let promised = self.durable.promised;
-        if new == promised && self.durable.accepted < request.epoch {
+        let promised = self.durable().vote.promised;
+        if new == promised && self.durable().vote.accepted < request.epoch {
             self.wait(Pending::Fence { id, epoch: request.epoch });
             return Ok(());
         }
@@ -68,16 +68,20 @@ impl ElectionState {
         if !promised.epoch.may_jump_to(request.epoch) {
             return Err(Refusal::Jump(request.epoch));
         }
-        self.durable.promised = new;
         self.identity_of_leader = request.identity;
-        self.durable.group = Some(request.group.clone());
-        self.durable.role = DurableRole::Idle;
         self.leave_role();
-        let state = self.prepared_promise(&request.group, new).unwrap_or_else(|| {
+        let promise = |state: &mut PersistentState| {
+            state.vote.promised = new;
+            state.group = Some(request.group.clone());
+            state.role = DurableRole::Idle;
+        };
+        let state = if let Some(prepared) = self.prepared_promise(&request.group, new) {
+            self.store.update_with_next_write(promise);
+            prepared
+        } else {
             self.prepared = None;
-            self.changed();
-            self.newest
-        });
+            self.store.update(promise)
+        };
         self.wait_for(state, Pending::Fence { id, epoch: request.epoch });
         Ok(())
     }
@@ -86,11 +90,11 @@ impl ElectionState {
     pub(super) fn grant_fence(&self, id: RequestId, epoch: Epoch) -> Granted {
         // Otherwise a later promise has replaced it, or the node already follows that epoch's primary and its log keeps
         // changing.
-        let current = self.durable.promised.epoch == epoch && self.durable.accepted < epoch;
+        let current = self.durable().vote.promised.epoch == epoch && self.durable().vote.accepted < epoch;
         if current && self.role == Role::Idle {
             Granted::Fence(FenceGrant { id, epoch })
         } else {
-            Granted::Superseded { id, refusal: Refusal::Fenced(self.durable.promised) }
+            Granted::Superseded { id, refusal: Refusal::Fenced(self.durable().vote.promised) }
         }
     }
 }

@@ -12,7 +12,7 @@ impl ElectionState {
     /// If a higher epoch is promised, or this node was elected as the primary of that epoch. Nothing has changed then.
     pub fn follow(&mut self, request: &FollowRequest, id: RequestId) -> Result<(), Refusal> {
         // Without an election, operators may have promoted more than one node in an epoch.
-        self.follow_unless_elected(request, id, self.durable.promised.leader.is_some())
+        self.follow_unless_elected(request, id, self.durable().vote.promised.leader.is_some())
     }
 
     /// [`ElectionState::follow`] for a node whose configuration declares it a primary. It may have resumed in an epoch in
@@ -32,7 +32,7 @@ impl ElectionState {
         is_elected: bool,
     ) -> Result<(), Refusal> {
         self.check_group(&request.group)?;
-        let promised = self.durable.promised;
+        let promised = self.durable().vote.promised;
         let is_its_primary = is_elected && self.role == Role::Primary(request.epoch);
         if request.epoch < promised.epoch || is_its_primary {
             return Err(Refusal::Fenced(promised));
@@ -40,7 +40,7 @@ impl ElectionState {
         if !promised.epoch.may_jump_to(request.epoch) {
             return Err(Refusal::Jump(request.epoch));
         }
-        self.durable.group = Some(request.group.clone());
+        self.join_group(&request.group);
         self.set_primary(&request.primary);
         self.wait(Pending::Follow { id });
         Ok(())
@@ -53,9 +53,11 @@ impl ElectionState {
 
     /// Follows this primary on an operator's command. Leaves the group.
     pub fn follow_manually(&mut self, primary: &Address) {
-        self.durable.group = None;
-        // `tanist leave` names port 0. The node may then begin another group, which needs an id of its own.
-        self.durable.identity.take_if(|_| primary.port == 0);
+        self.store.update(|state| {
+            state.group = None;
+            // `tanist leave` names port 0. The node may then begin another group, which needs an id of its own.
+            state.log.identity.take_if(|_| primary.port == 0);
+        });
         self.set_primary(primary);
     }
 
@@ -65,18 +67,14 @@ impl ElectionState {
         self.leave_role();
         self.prepared = None;
         self.role = Role::Replica;
-        if self.durable.role != role {
-            self.durable.followed = None;
+        if self.durable().role != role {
+            self.note_followed(None);
         }
-        self.durable.role = role;
-        self.changed();
+        self.store.update(|state| state.role = role);
     }
 
     /// R8: records the node whose log this one receives from the address of its primary.
     pub fn note_followed(&mut self, primary: Option<NodeId>) {
-        if self.durable.followed != primary {
-            self.durable.followed = primary;
-            self.changed();
-        }
+        self.store.set(|state| &mut state.contacts.followed, primary);
     }
 }

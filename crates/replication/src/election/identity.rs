@@ -13,20 +13,21 @@ impl ElectionState {
     /// Returns the identity if it is sealed.
     #[must_use]
     pub fn sealed_identity(&self) -> Option<Identity> {
-        self.durable.identity.filter(Identity::is_sealed)
+        self.durable().log.identity.filter(Identity::is_sealed)
     }
 
     /// Replaces the identity.
     pub fn set_identity(&mut self, identity: Option<Identity>) {
-        if std::mem::replace(&mut self.durable.identity, identity) != identity {
-            self.changed();
-        }
+        self.store.set(|state| &mut state.log.identity, identity);
     }
 
     /// Draws a group id unless this node has one. Returns its identity.
     pub fn propose_identity(&mut self, rng: &mut Rng) -> Identity {
-        let identity =
-            self.durable.identity.unwrap_or_else(|| Identity::new(GroupId::random(rng), Seal::Proposed));
+        let identity = self
+            .durable()
+            .log
+            .identity
+            .unwrap_or_else(|| Identity::new(GroupId::random(rng), Seal::Proposed));
         self.set_identity(Some(identity));
         identity
     }
@@ -56,8 +57,8 @@ impl ElectionState {
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn begin_generation(&mut self, rng: &mut Rng) {
         let mut identity = self.propose_identity(rng);
-        if identity.generation.tag == 0 || identity.generation.epoch != self.durable.accepted {
-            identity.begin_generation(self.durable.accepted, rng);
+        if identity.generation.tag == 0 || identity.generation.epoch != self.durable().vote.accepted {
+            identity.begin_generation(self.durable().vote.accepted, rng);
             self.set_identity(Some(identity));
         }
     }
@@ -66,7 +67,7 @@ impl ElectionState {
     /// sealed.
     pub fn begin_logged_generation(&mut self, rng: &mut Rng) -> Option<Vec<u8>> {
         let (mut identity, mut entry) = (self.sealed_identity()?, Vec::new());
-        identity.begin_generation(self.durable.accepted, rng);
+        identity.begin_generation(self.durable().vote.accepted, rng);
         self.set_identity(Some(identity));
         encode_command(&mut entry, &[b"PING", format!("{PREFIX}{identity}").as_bytes()]);
         Some(entry)
@@ -105,17 +106,17 @@ impl ElectionState {
 
     /// ID5: replaces the commit point. It is stored with the next change, because the append-only file has it too.
     pub fn set_commit_point(&mut self, commit_point: CommitPoint) {
-        self.durable.commit_point = Some(commit_point);
+        self.store.update_with_next_write(|state| state.log.commit_point = Some(commit_point));
     }
 
     /// Stores the commit point, because a rewrite removes it from the append-only file.
     pub fn store_commit_point(&mut self) {
-        if self.durable.commit_point.is_some() {
-            self.changed();
+        if self.durable().log.commit_point.is_some() {
+            self.store.rewrite();
         }
     }
 
     pub(super) fn identity_in(&self, group: GroupId) -> Option<Identity> {
-        self.durable.identity.filter(|own| own.group == group)
+        self.durable().log.identity.filter(|own| own.group == group)
     }
 }

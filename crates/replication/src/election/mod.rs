@@ -33,92 +33,12 @@ pub use unlogged::{Fidelity, UnloggedChanges};
 
 use crate::lease::Grants;
 use crate::lineage::{Lineage, LogEnd};
-use crate::members::Members;
-use crate::own_snapshots::OwnSnapshots;
-use crate::peers::Peers;
-use crate::roster::Roster;
-use crate::standby::StandbyRecord;
+use crate::persistent::Store;
+pub(crate) use crate::persistent::{PersistId, PersistentState, Service};
 use durability::Durability;
 use prepare::Prepared;
-use tanist_protocol::CommitPoint;
 use tanist_protocol::Identity;
-use tanist_types::{BootCount, Epoch, LogPos, NodeId, ReplId, RunId};
-
-/// Whom a node has served.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Service {
-    /// Only clients, so no other node has any of its log.
-    Clients,
-    /// Also replicas, which may have entries that it loses in a restart.
-    Replicas,
-}
-
-/// The persistent state, stored in the state file.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct PersistentState {
-    /// The node id, generated together with the file.
-    pub node: NodeId,
-    /// Number of starts with this file.
-    pub boot: BootCount,
-    /// The node's group.
-    pub group: Option<String>,
-    /// The current promise.
-    pub promised: Promise,
-    /// The highest epoch in which it followed a stream or was the primary.
-    pub accepted: Epoch,
-    /// The log end from which on its log may be counted; `None` if it always may.
-    pub floor: Option<AckFloor>,
-    /// Its role.
-    pub role: DurableRole,
-    /// Whom it has served since it was last promoted manually.
-    pub service: Service,
-    /// The lineage of its log when the file was written.
-    pub lineage: Lineage,
-    /// The end of its log when the file was written: a lower bound of what it had.
-    pub end: LogPos,
-    /// The sentinels and replicas from which it finds out its role after a restart.
-    pub peers: Peers,
-    /// Identifies its snapshot file, so that a replacement is detected.
-    pub snapshots: OwnSnapshots,
-    /// Whether the sentinels promote only nodes that have everything a majority acknowledged (`pick-policy majority`).
-    /// Then this node must not resume as the primary by itself.
-    pub majority: bool,
-    /// The process has ended after it had saved its whole log. The next one sets this back before it acknowledges anything.
-    pub closed: bool,
-    /// Q2: the longest lease in milliseconds that the process may have granted. The next one promises nothing for that
-    /// long.
-    pub lease: u32,
-    /// B3: the append-only file has everything that has counted for a majority, and ends here or later.
-    pub synced: Option<LogEnd>,
-    /// B4: the last known processes of the members.
-    pub roster: Roster,
-    /// B4: when the file with this state was created, in nanoseconds since 1970. A copy of it has another time.
-    pub created: Option<u128>,
-    /// B6: its last restore.
-    pub restoration: Option<Restoration>,
-    /// The process has ended as a primary that a flush had emptied, and its append-only file ended here.
-    /// The next one removes this.
-    pub file_end: Option<LogPos>,
-    /// The last ports on which the process has listened. The next one may be started with any of them, and must find
-    /// this state although the file is named after another.
-    pub ports: Vec<u16>,
-    /// M3: changes of its data that are not in the log.
-    pub unlogged: Option<UnloggedChanges>,
-    /// R8: the node whose log it has received from the address of its primary, if a Tanist sentinel monitors it.
-    pub followed: Option<NodeId>,
-    /// B7, B9: the defects of its data, which the next process would load again.
-    pub standing: Standing,
-    /// B7: the end of the log after its last full resync. The next start compares the data files with it.
-    pub resync: Option<(ReplId, LogPos)>,
-    /// B11: the members before its last restore, until enough of them have the restored data.
-    pub former_members: Option<Members>,
-    /// ID1: the group and the generation of its data.
-    pub identity: Option<Identity>,
-    /// ID5: the last write that it has seen committed.
-    pub commit_point: Option<CommitPoint>,
-    /// OB3, OB4: the group that it observes as a standby, or has observed.
-    pub standby: Option<StandbyRecord>,
-}
+use tanist_types::{Epoch, LogPos, RunId};
 
 /// The current role.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -130,10 +50,6 @@ pub enum Role {
     /// It follows a primary or tries to connect to it.
     Replica,
 }
-
-/// Number of a persistent state, ascending.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
-pub struct PersistId(pub u64);
 
 /// Identifies the request that a reply belongs to; the node uses its session numbers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -181,7 +97,7 @@ pub enum Granted {
 /// A node's state in elections, and the pending replies.
 #[derive(Debug)]
 pub struct ElectionState {
-    pub(crate) durable: PersistentState,
+    pub(crate) store: Store,
     run: RunId,
     pub(crate) role: Role,
     /// X3: the epoch in which it was the primary, without interruption until it was fenced.
@@ -194,8 +110,6 @@ pub struct ElectionState {
     standing: Standing,
     /// The identity that the last fence has named.
     identity_of_leader: Option<Identity>,
-    /// The newest state.
-    pub(crate) newest: PersistId,
     /// The newest state returned by [`take_write`](Self::take_write).
     handed_out: PersistId,
     /// The newest durable state.
@@ -218,7 +132,7 @@ impl ElectionState {
     /// The persistent state, as it is in memory.
     #[must_use]
     pub fn durable(&self) -> &PersistentState {
-        &self.durable
+        self.store.get()
     }
 
     /// The current run.
@@ -243,7 +157,7 @@ impl ElectionState {
     #[inline]
     #[must_use]
     pub fn newest(&self) -> PersistId {
-        self.newest
+        self.store.newest()
     }
 
     /// The epoch in which this node is the primary or follows one.
@@ -251,7 +165,7 @@ impl ElectionState {
     pub fn epoch(&self) -> Epoch {
         match self.role {
             Role::Primary(epoch) => epoch,
-            Role::Idle | Role::Replica => self.durable.accepted,
+            Role::Idle | Role::Replica => self.durable().vote.accepted,
         }
     }
 
@@ -267,20 +181,21 @@ impl ElectionState {
     /// X3: the uninterrupted epoch that a primary of `epoch` reports. In epoch zero, which has no election, every new
     /// node is briefly a primary; it counts only if it had replicas. A node that has resumed (T5) was interrupted.
     fn uninterrupted(&self, epoch: Epoch) -> Option<Epoch> {
-        (!self.resumed && (epoch > Epoch::ZERO || self.durable.service == Service::Replicas)).then_some(epoch)
+        (!self.resumed && (epoch > Epoch::ZERO || self.durable().service == Service::Replicas))
+            .then_some(epoch)
     }
 
     /// Returns whether a log that ends at `log_end` may be counted: it contains everything that this node ever
     /// acknowledged.
     #[must_use]
     pub fn voting(&self, log_end: LogEnd) -> bool {
-        self.durable.floor.is_none_or(|floor| log_end >= floor.0)
+        self.durable().vote.floor.is_none_or(|floor| log_end >= floor.0)
     }
 
     /// Returns whether [`take_write`](Self::take_write) has a new state.
     #[must_use]
     pub fn needs_write(&self) -> bool {
-        self.handed_out != self.newest
+        self.handed_out != self.newest()
     }
 
     /// Returns whether a reply waits for the disk.
@@ -292,23 +207,23 @@ impl ElectionState {
     /// Returns the state to write, unless it was returned before. A state includes all earlier ones.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn take_write(&mut self, lineage: &Lineage, end: LogPos) -> Option<(PersistId, PersistentState)> {
-        if self.handed_out == self.newest {
+        if self.handed_out == self.newest() {
             return None;
         }
-        self.handed_out = self.newest;
+        self.handed_out = self.newest();
         if self.closed_floor.is_none() {
-            self.durable.lineage = lineage.clone();
-            self.durable.end = end;
+            self.store
+                .update_with_next_write(|state| (state.log.lineage, state.log.end) = (lineage.clone(), end));
         }
-        let mut written = self.durable.clone();
+        let mut written = self.durable().clone();
         // A process that is still loading acknowledges nothing, so the record of the clean shutdown stays valid.
         if let Some(floor) = self.closed_floor {
-            (written.closed, written.floor) = (true, floor);
+            (written.files.closed, written.vote.floor) = (true, floor);
         }
         if let Some(prepared) = &self.prepared {
             prepared.put(&mut written);
         }
-        Some((self.newest, written))
+        Some((self.newest(), written))
     }
 
     /// Records that state `id` is durable. Returns the replies and actions that waited for it, in the order of their
@@ -326,7 +241,7 @@ impl ElectionState {
     /// relies on a majority of durable promises. The node may have the only copy of some writes, which would be lost
     /// if another one were elected.
     pub fn grant_unsaved(&mut self, id: PersistId) -> Vec<Granted> {
-        if self.durable.majority || self.durable.members().is_some() {
+        if self.durable().vote.majority || self.durable().members().is_some() {
             return Vec::new();
         }
         let is_ready = |(at, pending): &mut (PersistId, Pending)| {
@@ -345,7 +260,7 @@ impl ElectionState {
             prepared.note_failure(id);
         }
         // The disk has an older state than memory: no reply may depend on it without another write.
-        self.newest = PersistId(self.newest.0 + 1);
+        self.store.rewrite();
         let failed: Vec<(PersistId, Pending)> = failed;
         failed.into_iter().map(|(_, pending)| pending.id()).collect()
     }
@@ -355,12 +270,11 @@ impl ElectionState {
         if self.is_primary() {
             self.enter_group();
         }
-        if self.durable.service == Service::Clients {
-            let was_known = self.durable.has_dependents();
-            self.durable.service = Service::Replicas;
-            self.changed();
+        if self.durable().service == Service::Clients {
+            let was_known = self.durable().has_dependents();
+            let state = self.store.update(|state| state.service = Service::Replicas);
             if !was_known {
-                self.standalone_until = self.newest;
+                self.standalone_until = state;
             }
         }
     }
@@ -384,14 +298,9 @@ impl ElectionState {
         self.written >= state
     }
 
-    /// Marks the state as changed, so that it is written.
-    pub(crate) fn changed(&mut self) {
-        self.newest = PersistId(self.newest.0 + 1);
-    }
-
     /// Queues a reply until the current state is durable.
     fn wait(&mut self, pending: Pending) {
-        self.wait_for(self.newest, pending);
+        self.wait_for(self.newest(), pending);
     }
 
     /// Queues a reply until `state` is durable.
@@ -422,7 +331,7 @@ impl ElectionState {
     }
 
     fn check_group(&self, group: &str) -> Result<(), Refusal> {
-        match &self.durable.group {
+        match &self.durable().group {
             Some(mine) if mine != group => Err(Refusal::WrongGroup(mine.clone())),
             _ => Ok(()),
         }

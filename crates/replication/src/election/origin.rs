@@ -11,9 +11,9 @@ impl PersistentState {
     /// still be the copy of another group's, with which this one began. With its epoch they would outrank all later writes.
     #[must_use]
     pub fn epoch_of(&self, loaded: &Lineage) -> Option<Epoch> {
-        let known = self.lineage.segments().iter().find(|segment| segment.id == loaded.current().id)?;
+        let known = self.log.lineage.segments().iter().find(|segment| segment.id == loaded.current().id)?;
         // A replica may have stored the lineage before it received the marker that lowers it.
-        let epoch = if known.epoch > self.accepted { Epoch::ZERO } else { known.epoch };
+        let epoch = if known.epoch > self.vote.accepted { Epoch::ZERO } else { known.epoch };
         // No group begins with members. A node that has lost its state file keeps their epoch, by which they recognise it.
         // One that has given up a restore has stored a lower one.
         (loaded.members().is_none() || known.epoch < loaded.current().epoch).then_some(epoch)
@@ -23,8 +23,8 @@ impl PersistentState {
     /// ahead of the state file at a crash. If it were stored now, [`Self::epoch_of`] would take it for another group's.
     #[must_use]
     pub fn is_behind(&self, log: &Lineage) -> bool {
-        let stored = self.lineage.current();
-        (stored.epoch..log.current().epoch).contains(&self.accepted)
+        let stored = self.log.lineage.current();
+        (stored.epoch..log.current().epoch).contains(&self.vote.accepted)
             && log.segments().contains(&stored)
             && log.members().is_none()
     }
@@ -45,61 +45,52 @@ impl ElectionState {
     /// Changes the standing by one of the functions in [`standing`].
     pub fn change_standing(&mut self, change: impl Fn(Standing) -> Standing) {
         self.standing = change(self.standing);
-        let stored = change(self.durable.standing);
-        if std::mem::replace(&mut self.durable.standing, stored) != stored {
-            self.changed();
-        }
+        let stored = change(self.durable().log.standing);
+        self.store.set(|state| &mut state.log.standing, stored);
     }
 
     /// Records that an operator moves this node, perhaps to another group. The sentinels and replicas of the old one
     /// must not decide about its role after a restart.
     pub fn leave_group(&mut self) {
-        self.durable.peers = crate::peers::Peers::default();
-        // ID1: the id belongs to the data, which stays until another log has arrived.
-        self.durable.identity = self.durable.identity.map(|identity| identity.with_seal(Seal::Proposed));
-        self.changed();
+        self.store.update(|state| {
+            state.contacts.peers = crate::peers::Peers::default();
+            // ID1: the id belongs to the data, which stays until another log has arrived.
+            state.log.identity = state.log.identity.map(|identity| identity.with_seal(Seal::Proposed));
+        });
         self.change_standing(standing::after_move);
     }
 
     /// Records that a full resync has replaced the log by one that ends here. The state file also gets its lineage. By both,
     /// the next process recognises older data files.
     pub fn note_new_log(&mut self, id: ReplId, end: LogPos) {
-        self.durable.resync = Some((id, end));
-        self.changed();
+        self.store.update(|state| state.files.resync = Some((id, end)));
     }
 
     /// Returns whether a loaded log, which ends at `end`, lacks what the last full resync has brought.
     #[must_use]
     pub fn precedes_resync(&self, loaded: &Lineage, end: LogPos) -> bool {
-        self.durable.resync.is_some_and(|(id, at)| {
+        self.durable().files.resync.is_some_and(|(id, at)| {
             end < at || loaded.segments().iter().all(|s| s.id != id) && self.was_replaced(loaded, end)
         })
-    }
-
-    /// Removes the record of the last full resync: a start has checked the data files, or an operator has chosen them.
-    pub(super) fn forget_resync(&mut self) {
-        if self.durable.resync.take().is_some() {
-            self.changed();
-        }
     }
 
     /// Returns whether a loaded log has no history in common with the stored one, or was restored elsewhere from a backup of it.
     #[must_use]
     pub fn is_unrelated(&self, loaded: &Lineage) -> bool {
-        let is_known = |id| self.durable.lineage.segments().iter().any(|segment| segment.id == id);
+        let is_known = |id| self.durable().log.lineage.segments().iter().any(|segment| segment.id == id);
         !loaded.segments().iter().any(|segment| is_known(segment.id))
-            || self.durable.was_restored_elsewhere(loaded)
+            || self.durable().was_restored_elsewhere(loaded)
     }
 
     /// Returns whether a loaded log, which ends at `end`, is one that the last process had replaced.
     #[must_use]
     pub fn was_replaced(&self, loaded: &Lineage, end: LogPos) -> bool {
-        let stored = &self.durable.lineage;
+        let stored = &self.durable().log.lineage;
         // The state file may lack the last promotions. A copy that was restored elsewhere has left the log earlier.
-        let is_newer = loaded.relation(stored.current().id, self.durable.end, end) == Relation::Prefix
-            && !self.durable.was_restored_elsewhere(loaded);
+        let is_newer = loaded.relation(stored.current().id, self.durable().log.end, end) == Relation::Prefix
+            && !self.durable().was_restored_elsewhere(loaded);
         // Earlier versions did not store the lineage of a first sync.
-        let is_stored = self.durable.end > LogPos::ZERO || self.durable.followed.is_some();
+        let is_stored = self.durable().log.end > LogPos::ZERO || self.durable().contacts.followed.is_some();
         (is_stored || end == LogPos::ZERO) && !is_newer && !stored.continues(loaded, end, LogPos(u64::MAX))
     }
 }
@@ -123,24 +114,22 @@ mod tests {
     fn sealed_node_recognises_a_restore_by_its_replication_id_and_not_by_its_epoch() {
         let rng = &mut Rng::from_seed(9);
         let identity = Some(tanist_protocol::Identity::new(tanist_types::GroupId::random(rng), Seal::Sealed));
-        let mut stored = PersistentState { identity, ..PersistentState::fresh(rng) };
-        let mut loaded = stored.lineage.clone();
+        let mut stored = PersistentState::fresh(rng);
+        stored.log.identity = identity;
+        let mut loaded = stored.log.lineage.clone();
         loaded.start_segment(ReplId::random(rng), Epoch(1 << 29), LogPos(50));
         assert!(!stored.was_restored_elsewhere(&loaded));
         loaded.start_segment(crate::Restoration::new_history(rng), Epoch(1 << 29), LogPos(60));
         assert!(stored.was_restored_elsewhere(&loaded));
-        stored.lineage = loaded.clone();
+        stored.log.lineage = loaded.clone();
         assert!(!stored.was_restored_elsewhere(&loaded));
     }
 
     #[test]
     fn only_an_earlier_or_later_state_of_the_stored_log_was_not_replaced() {
         let (rng, first, second) = (&mut Rng::from_seed(1), (1, 0, 0), (2, 1, 50));
-        let stored = PersistentState {
-            lineage: lineage(&[first, second]),
-            end: LogPos(80),
-            ..PersistentState::fresh(rng)
-        };
+        let mut stored = PersistentState::fresh(rng);
+        (stored.log.lineage, stored.log.end) = (lineage(&[first, second]), LogPos(80));
         let state = ElectionState::start(stored, RunId::random(rng));
         for (segments, end, is_replaced, case) in [
             (&[first][..], 50, false, "an old snapshot"),

@@ -27,13 +27,13 @@ impl Prepared {
 
     /// Applies the changes to the state that is written.
     pub(super) fn put(&self, durable: &mut PersistentState) {
-        if durable.promised.epoch < self.promise.epoch {
+        if durable.vote.promised.epoch < self.promise.epoch {
             durable.group = Some(self.group.clone());
-            durable.promised = self.promise;
+            durable.vote.promised = self.promise;
             durable.role = DurableRole::Idle;
         }
-        if self.target && durable.promised == self.promise {
-            durable.accepted = durable.accepted.max(self.promise.epoch);
+        if self.target && durable.vote.promised == self.promise {
+            durable.vote.accepted = durable.vote.accepted.max(self.promise.epoch);
         }
     }
 }
@@ -46,7 +46,7 @@ impl ElectionState {
     /// If the fence would be refused (F1). Nothing has changed then.
     pub fn prepare(&mut self, request: &PrepareRequest) -> Result<bool, Refusal> {
         self.check_group(&request.group)?;
-        let promised = self.durable.promised;
+        let promised = self.durable().vote.promised;
         if request.epoch <= promised.epoch {
             return Err(Refusal::Fenced(promised));
         }
@@ -58,8 +58,7 @@ impl ElectionState {
         {
             return Ok(p.state <= self.written);
         }
-        self.changed();
-        let (group, target, state) = (request.group.clone(), request.target, self.newest);
+        let (group, target, state) = (request.group.clone(), request.target, self.store.rewrite());
         self.prepared = Some(Prepared { group, promise, target, state, has_failed: false });
         Ok(false)
     }
@@ -78,9 +77,9 @@ impl ElectionState {
 
     /// Cancels the preparation, also on disk. Does nothing after the fence, which needs it.
     pub fn forget_prepared(&mut self) {
-        if self.prepared.as_ref().is_some_and(|p| p.promise != self.durable.promised) {
+        if self.prepared.as_ref().is_some_and(|p| p.promise != self.durable().vote.promised) {
             self.prepared = None;
-            self.changed();
+            self.store.rewrite();
         }
     }
 

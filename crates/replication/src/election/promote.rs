@@ -20,15 +20,15 @@ impl ElectionState {
         id: RequestId,
     ) -> Result<(), Refusal> {
         self.check_group(&request.group)?;
-        let promised = self.durable.promised;
-        if request.node != self.durable.node || request.run != self.run {
+        let promised = self.durable().vote.promised;
+        if request.node != self.durable().node || request.run != self.run {
             return Err(Refusal::WrongRun(self.run));
         }
         if promised != (Promise { epoch: request.epoch, leader: Some(request.leader) }) {
             return Err(Refusal::NoPromise(promised));
         }
         // The epoch is accepted already: the node was, is or becomes its primary, or follows it.
-        if self.durable.accepted >= request.epoch {
+        if self.durable().vote.accepted >= request.epoch {
             return Err(Refusal::NoPromise(promised));
         }
         // An operator has named a primary since the fence.
@@ -41,11 +41,12 @@ impl ElectionState {
         if log_end != request.log_end {
             return Err(Refusal::Stale(log_end));
         }
-        self.durable.accepted = request.epoch;
-        self.durable.group = Some(request.group.clone());
-        self.durable.role = DurableRole::Primary;
-        self.changed();
-        let state = self.prepared_acceptance(promised).unwrap_or(self.newest);
+        let state = self.store.update(|state| {
+            state.vote.accepted = request.epoch;
+            state.group = Some(request.group.clone());
+            state.role = DurableRole::Primary;
+        });
+        let state = self.prepared_acceptance(promised).unwrap_or(state);
         let PromoteRequest { epoch, force, alone, .. } = *request;
         self.wait_for(state, Pending::Promote { id, epoch, force, alone });
         Ok(())
@@ -53,8 +54,8 @@ impl ElectionState {
 
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn grant_promote(&mut self, id: RequestId, epoch: Epoch, force: bool, alone: bool) -> Granted {
-        if self.durable.promised.epoch != epoch || self.role != Role::Idle {
-            return Granted::Superseded { id, refusal: Refusal::NoPromise(self.durable.promised) };
+        if self.durable().vote.promised.epoch != epoch || self.role != Role::Idle {
+            return Granted::Superseded { id, refusal: Refusal::NoPromise(self.durable().vote.promised) };
         }
         self.role = Role::Primary(epoch);
         self.resumed = false;
@@ -71,43 +72,39 @@ impl ElectionState {
         if let Role::Primary(current) = self.role {
             return current;
         }
-        let was_primary = self.durable.role == DurableRole::Primary;
+        let was_primary = self.durable().role == DurableRole::Primary;
         self.change_standing(|standing| standing::after_manual_promotion(standing, was_primary));
-        let known = self.durable.promised.epoch.max(self.durable.accepted);
+        let known = self.durable().vote.promised.epoch.max(self.durable().vote.accepted);
         self.prepared = None;
         let epoch = if known == Epoch::ZERO { known } else { known.next().unwrap_or(known) };
         self.role = Role::Primary(epoch);
         self.resumed = false;
         self.ex_primary = None;
-        if epoch > self.durable.promised.epoch {
-            self.durable.promised = Promise { epoch, leader: None };
-        }
-        self.durable.accepted = epoch;
-        self.durable.floor = None;
-        self.durable.group = None;
-        self.durable.role = DurableRole::Primary;
-        self.durable.service = Service::Clients;
-        self.changed();
-        self.standalone_until = self.newest;
-        self.promoted_since = self.newest;
+        self.note_past_epoch(epoch);
+        self.promoted_since = self.store.update(|state| {
+            state.vote.accepted = epoch;
+            state.vote.floor = None;
+            state.group = None;
+            state.role = DurableRole::Primary;
+            state.service = Service::Clients;
+        });
+        self.standalone_until = self.promoted_since;
         epoch
     }
 
     /// Records that the group has had this epoch, so that a promotion without an election begins a later one.
     pub fn note_past_epoch(&mut self, epoch: Epoch) {
-        if epoch > self.durable.promised.epoch {
-            self.durable.promised = Promise { epoch, leader: None };
-            self.changed();
+        if epoch > self.durable().vote.promised.epoch {
+            self.store.update(|state| state.vote.promised = Promise { epoch, leader: None });
         }
     }
 
     /// Takes back a promotion without an election, which the group has not adopted. `before` is the promise and the accepted
     /// epoch from before it. Returns `false` if a leader has a promise of this node since.
     pub fn withdraw_promotion(&mut self, before: (Promise, Epoch)) -> bool {
-        let is_own = matches!(self.role, Role::Primary(_)) && self.durable.promised.leader.is_none();
+        let is_own = matches!(self.role, Role::Primary(_)) && self.durable().vote.promised.leader.is_none();
         if is_own {
-            (self.durable.promised, self.durable.accepted) = before;
-            self.changed();
+            self.store.update(|state| (state.vote.promised, state.vote.accepted) = before);
         }
         is_own
     }

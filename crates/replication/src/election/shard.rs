@@ -7,18 +7,18 @@ use tanist_types::{NodeId, Rng};
 impl ElectionState {
     /// Records the group that this node shares with others. From then on a restart leaves it without a role.
     pub fn join_group(&mut self, group: &str) {
-        if self.durable.group.as_deref() != Some(group) {
-            self.durable.group = Some(group.to_owned());
-            self.changed();
+        if self.durable().group.as_deref() != Some(group) {
+            self.store.update(|state| state.group = Some(group.to_owned()));
         }
     }
 
     /// Continues as a new node without a group and without a role. Its log ends at `log_end`. Returns the new id.
     pub fn quit_group(&mut self, log_end: LogEnd, rng: &mut Rng) -> NodeId {
         (self.role, self.prepared) = (Role::Idle, None);
-        let state = &mut self.durable;
-        (state.group, state.role, state.followed, state.identity) = (None, DurableRole::Idle, None, None);
-        (state.service, state.resync) = (Service::Clients, None);
+        self.store.update(|state| {
+            (state.group, state.role, state.service) = (None, DurableRole::Idle, Service::Clients);
+            (state.contacts.followed, state.log.identity, state.files.resync) = (None, None, None);
+        });
         // The defects of its former data end. `start_over` makes it blank.
         self.enter_group();
         self.start_over(log_end, rng)

@@ -2,17 +2,14 @@
 
 use super::durability::Durability;
 use super::{
-    AckFloor, DurableRole, ElectionState, PersistId, PersistentState, Promise, Restoration, Role, Service,
-    Standing,
+    AckFloor, DurableRole, ElectionState, PersistId, PersistentState, Restoration, Role, Service, Standing,
 };
 use crate::lease::Grants;
 use crate::lineage::Lineage;
 use crate::members::Members;
-use crate::own_snapshots::OwnSnapshots;
-use crate::peers::Peers;
-use crate::roster::Roster;
+use crate::persistent::{LogRecord, Store};
 use tanist_recovery::start::{Listed, Start, Stored, before_loading, standing};
-use tanist_types::{BootCount, Epoch, LogPos, NodeId, ReplId, Rng, RunId};
+use tanist_types::{Epoch, LogPos, NodeId, ReplId, Rng, RunId};
 
 /// Maximum number of ports in the state.
 const MAX_PORTS: usize = 8;
@@ -21,36 +18,23 @@ impl PersistentState {
     /// The state of a node that has never run before.
     #[must_use]
     pub fn fresh(rng: &mut Rng) -> PersistentState {
+        let node = NodeId::random(rng);
+        PersistentState::new(node, Lineage::new(ReplId::random(rng), Epoch::ZERO, LogPos::ZERO))
+    }
+
+    pub(crate) fn new(node: NodeId, lineage: Lineage) -> PersistentState {
+        let (end, standing) = (LogPos::ZERO, Standing::default());
         PersistentState {
-            node: NodeId::random(rng),
-            boot: BootCount(0),
+            node,
             group: None,
-            promised: Promise::default(),
-            accepted: Epoch::ZERO,
-            floor: None,
             role: DurableRole::Primary,
             service: Service::Clients,
-            lineage: Lineage::new(ReplId::random(rng), Epoch::ZERO, LogPos::ZERO),
-            end: LogPos::ZERO,
-            peers: Peers::default(),
-            snapshots: OwnSnapshots::default(),
-            majority: false,
-            closed: false,
-            lease: 0,
-            synced: None,
-            roster: Roster::default(),
-            created: None,
-            restoration: None,
-            file_end: None,
-            ports: Vec::new(),
-            unlogged: None,
-            followed: None,
-            standing: Standing::default(),
-            resync: None,
-            former_members: None,
-            identity: None,
-            commit_point: None,
-            standby: None,
+            process: Default::default(),
+            vote: Default::default(),
+            log: LogRecord { lineage, end, identity: None, commit_point: None, unlogged: None, standing },
+            files: Default::default(),
+            contacts: Default::default(),
+            restore: Default::default(),
         }
     }
 
@@ -58,8 +42,9 @@ impl PersistentState {
     /// have more than its data files (B9).
     #[must_use]
     pub fn after_loss(rng: &mut Rng) -> PersistentState {
-        let standing = standing::with_outdated_files(Standing::default());
-        PersistentState { role: DurableRole::Idle, standing, ..PersistentState::fresh(rng) }
+        let mut state = PersistentState { role: DurableRole::Idle, ..PersistentState::fresh(rng) };
+        state.log.standing = standing::with_outdated_files(state.log.standing);
+        state
     }
 
     /// Returns the facts that a start depends on.
@@ -68,21 +53,21 @@ impl PersistentState {
         Stored {
             role: self.role.clone(),
             has_group: self.group.is_some(),
-            has_sentinels: !self.peers.sentinels().is_empty(),
-            has_replicas: !self.peers.replicas().is_empty(),
+            has_sentinels: !self.contacts.peers.sentinels().is_empty(),
+            has_replicas: !self.contacts.peers.replicas().is_empty(),
             has_served_replicas: self.service == Service::Replicas,
-            has_identity: self.identity.is_some(),
-            was_standby: self.standby.is_some(),
-            promised: self.promised.epoch,
-            accepted: self.accepted,
+            has_identity: self.log.identity.is_some(),
+            was_standby: self.contacts.standby.is_some(),
+            promised: self.vote.promised.epoch,
+            accepted: self.vote.accepted,
             members: self.listed_in(self.members()),
-            needs_majority: self.majority,
-            end: self.end,
-            floor: self.floor,
-            synced: self.synced,
-            standing: self.standing,
-            has_restore_request: matches!(self.restoration, Some(Restoration::Requested(_))),
-            awaits_copies: self.former_members.is_some(),
+            needs_majority: self.vote.majority,
+            end: self.log.end,
+            floor: self.vote.floor,
+            synced: self.files.synced,
+            standing: self.log.standing,
+            has_restore_request: matches!(self.restore.last, Some(Restoration::Requested(_))),
+            awaits_copies: self.restore.former_members.is_some(),
         }
     }
 
@@ -109,26 +94,25 @@ impl ElectionState {
     #[must_use]
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn start(mut durable: PersistentState, run: RunId) -> ElectionState {
-        durable.boot.0 += 1;
-        durable.ports.clear();
+        durable.process.boot.0 += 1;
+        durable.process.ports.clear();
         let loading = before_loading(&durable.facts());
         let role = match durable.role {
-            _ if loading.is_primary => Role::Primary(durable.accepted),
+            _ if loading.is_primary => Role::Primary(durable.vote.accepted),
             DurableRole::Replica(_) => Role::Replica,
             DurableRole::Primary | DurableRole::Idle => Role::Idle,
         };
-        let closed_floor = std::mem::take(&mut durable.closed).then_some(durable.floor);
-        durable.floor = loading.floor;
+        let closed_floor = std::mem::take(&mut durable.files.closed).then_some(durable.vote.floor);
+        durable.vote.floor = loading.floor;
         ElectionState {
-            standing: loading.standing.and(durable.standing),
-            durable,
+            standing: loading.standing.and(durable.log.standing),
+            store: Store::new(durable),
             run,
             role,
             ex_primary: None,
             resumed: false,
             identity_of_leader: None,
             source: super::Fidelity::Exact,
-            newest: PersistId(1),
             handed_out: PersistId(0),
             written: PersistId(0),
             standalone_until: PersistId(0),
@@ -145,57 +129,49 @@ impl ElectionState {
     /// Returns the floor of the last process, if it was shut down with exactly the loaded log, which ends at `end`.
     #[must_use]
     pub fn floor_at_shutdown(&self, loaded: &Lineage, end: LogPos) -> Option<Option<AckFloor>> {
-        let stored = &self.durable;
-        self.closed_floor.filter(|_| loaded.current().id == stored.lineage.current().id && end == stored.end)
+        let stored = self.durable();
+        self.closed_floor
+            .filter(|_| loaded.current().id == stored.log.lineage.current().id && end == stored.log.end)
     }
 
     /// Takes the floor and the standing that the start has decided, and removes the records that were meant for it.
     pub fn end_loading(&mut self, start: &Start) {
-        self.durable.floor = start.floor;
+        // Each start derives the floor again.
+        self.store.update_with_next_write(|state| state.vote.floor = start.floor);
         self.change_standing(|standing| standing.and(start.standing));
-        self.forget_resync();
-        self.forget_file_end();
+        self.store.set(|state| &mut state.files.resync, None);
+        self.store.set(|state| &mut state.files.file_end, None);
         // The state file must lose the record of the shutdown before this node acknowledges entries or sends them to replicas.
         if self.closed_floor.take().is_some() {
-            self.changed();
-            self.standalone_until = self.newest;
+            self.standalone_until = self.store.rewrite();
         }
     }
 
     /// Records the ports on which the process listens; zero stands for none.
     pub fn note_ports(&mut self, ports: [u16; 2]) {
         for port in ports {
-            if port != 0 && !self.durable.ports.contains(&port) {
-                self.durable.ports.insert(0, port);
-                self.durable.ports.truncate(MAX_PORTS);
-                self.changed();
+            if port != 0 && !self.durable().process.ports.contains(&port) {
+                self.store.update(|state| {
+                    state.process.ports.insert(0, port);
+                    state.process.ports.truncate(MAX_PORTS);
+                });
             }
         }
     }
 
     /// Records where the append-only file of a primary ends that is shut down after a flush.
     pub fn note_file_end(&mut self, end: LogPos) {
-        self.durable.file_end = Some(end);
-        self.changed();
-    }
-
-    fn forget_file_end(&mut self) {
-        if self.durable.file_end.take().is_some() {
-            self.changed();
-        }
+        self.store.update(|state| state.files.file_end = Some(end));
     }
 
     /// Records that the process ends, and that its files have the whole log. It must not acknowledge anything after that.
     pub fn close(&mut self) {
-        self.durable.closed = true;
-        self.changed();
+        self.store.update(|state| state.files.closed = true);
     }
 
     /// The process continues after all.
     pub fn reopen(&mut self) {
-        self.forget_file_end();
-        if std::mem::take(&mut self.durable.closed) {
-            self.changed();
-        }
+        self.store.set(|state| &mut state.files.file_end, None);
+        self.store.set(|state| &mut state.files.closed, false);
     }
 }

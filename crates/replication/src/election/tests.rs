@@ -20,7 +20,7 @@ impl World {
     fn new() -> World {
         let mut rng = Rng::from_seed(11);
         let durable = PersistentState::fresh(&mut rng);
-        let lineage = durable.lineage.clone();
+        let lineage = durable.log.lineage.clone();
         let election = ElectionState::start(durable, RunId::random(&mut rng));
         let (run_a, run_b) = (RunId::random(&mut rng), RunId::random(&mut rng));
         let mut world = World { election, lineage, end: LogPos(0), run_a, run_b };
@@ -118,7 +118,7 @@ fn f1_epoch_is_promised_once_and_never_lowered() {
     let promised = Promise { epoch: Epoch(5), leader: Some(w.run_a) };
     for (epoch, leader) in [(5, w.run_b), (4, w.run_a), (4, w.run_b), (0, w.run_a)] {
         assert_eq!(w.fence(epoch, leader), Err(Refusal::Fenced(promised)));
-        assert_eq!(w.election.durable().promised, promised);
+        assert_eq!(w.election.durable().vote.promised, promised);
     }
     assert_eq!((w.fence(6, w.run_b), w.election.role()), (Ok(()), Role::Idle));
 }
@@ -176,7 +176,7 @@ fn f2_state_is_written_again_after_a_failed_write() {
     w.election.persist_failed(id);
     assert!(w.election.granted_now().is_empty());
     let (retry, durable) = w.election.take_write(&w.lineage, w.end).unwrap();
-    assert!(retry > id && durable.promised.epoch == Epoch(5));
+    assert!(retry > id && durable.vote.promised.epoch == Epoch(5));
 }
 
 #[test]
@@ -218,11 +218,11 @@ fn f2_prepared_promise_is_answered_at_once() {
     let (durable, _) = written(&mut w);
     assert_eq!(prepare(&mut w, 6, false), Ok(true));
     assert!(w.election.take_write(&w.lineage, w.end).is_none(), "a repeated request changes nothing");
-    assert_eq!(durable.promised, Promise { epoch: Epoch(6), leader: Some(w.run_b) });
-    assert_eq!((durable.role, durable.accepted), (DurableRole::Idle, Epoch(5)));
+    assert_eq!(durable.vote.promised, Promise { epoch: Epoch(6), leader: Some(w.run_b) });
+    assert_eq!((durable.role, durable.vote.accepted), (DurableRole::Idle, Epoch(5)));
     // The state in memory is unchanged.
     assert_eq!(w.election.role(), Role::Primary(Epoch(5)));
-    assert_eq!(w.election.durable().promised.epoch, Epoch(5));
+    assert_eq!(w.election.durable().vote.promised.epoch, Epoch(5));
     assert_eq!((w.fence(6, w.run_b), w.election.role()), (Ok(()), Role::Idle));
     let answer = fence_answer(w.election.granted_now(), &w).expect("it is durable");
     assert_eq!(answer.epoch, Epoch(6));
@@ -251,7 +251,7 @@ fn f2_fence_after_a_failed_preparation_waits_for_a_write() {
     w.fence(6, w.run_b).unwrap();
     assert!(w.election.granted_now().is_empty());
     let (durable, granted) = written(&mut w);
-    assert_eq!(durable.promised.epoch, Epoch(6));
+    assert_eq!(durable.vote.promised.epoch, Epoch(6));
     assert!(fence_answer(granted, &w).is_some());
 }
 
@@ -265,7 +265,7 @@ fn f2_fence_of_another_promise_waits_for_a_write() {
         w.fence(epoch, leader).unwrap();
         assert!(w.election.granted_now().is_empty(), "epoch {epoch}");
         let (durable, granted) = written(&mut w);
-        assert_eq!(durable.promised, Promise { epoch: Epoch(epoch), leader: Some(leader) });
+        assert_eq!(durable.vote.promised, Promise { epoch: Epoch(epoch), leader: Some(leader) });
         assert!(fence_answer(granted, &w).is_some());
     }
 }
@@ -294,11 +294,11 @@ fn preparation_is_written_until_it_is_cancelled() {
     written(&mut w);
     w.election.note_replicas();
     let (durable, _) = written(&mut w);
-    assert_eq!((durable.promised.epoch, durable.accepted), (Epoch(6), Epoch(6)));
+    assert_eq!((durable.vote.promised.epoch, durable.vote.accepted), (Epoch(6), Epoch(6)));
     assert!(durable.service == crate::Service::Replicas);
     w.election.forget_prepared();
     let (durable, _) = written(&mut w);
-    assert_eq!((durable.promised.epoch, durable.accepted), (Epoch(0), Epoch(0)));
+    assert_eq!((durable.vote.promised.epoch, durable.vote.accepted), (Epoch(0), Epoch(0)));
     w.fence(6, w.run_b).unwrap();
     assert!(w.election.granted_now().is_empty());
     written(&mut w);
@@ -315,7 +315,7 @@ fn preparation_cannot_be_cancelled_after_the_fence() {
     w.election.forget_prepared();
     w.election.note_replicas();
     let (durable, _) = written(&mut w);
-    assert_eq!((durable.promised.epoch, durable.accepted), (Epoch(6), Epoch(6)));
+    assert_eq!((durable.vote.promised.epoch, durable.vote.accepted), (Epoch(6), Epoch(6)));
 }
 
 #[test]
@@ -325,7 +325,7 @@ fn manual_follow_cancels_the_preparation() {
     written(&mut w);
     w.election.follow_manually(&Address { host: "h".into(), port: 1 });
     let (durable, _) = written(&mut w);
-    assert_eq!(durable.promised.epoch, Epoch(0));
+    assert_eq!(durable.vote.promised.epoch, Epoch(0));
     assert!(matches!(durable.role, DurableRole::Replica(_)));
 }
 
@@ -417,7 +417,7 @@ fn manual_promotion_begins_an_unpromised_epoch() {
     w.write();
     assert_eq!(w.election.promote_manually(), Epoch(6));
     let durable = w.on_disk();
-    assert_eq!((durable.promised.epoch, durable.accepted), (Epoch(6), Epoch(6)));
+    assert_eq!((durable.vote.promised.epoch, durable.vote.accepted), (Epoch(6), Epoch(6)));
     assert!(matches!(w.promote(5, w.run_a), Err(Refusal::NoPromise(_))), "the leader is too late");
     assert_eq!(w.election.promote_manually(), Epoch(6), "a repetition changes nothing");
 }
@@ -457,14 +457,14 @@ fn t1_prepared_epoch_is_accepted_at_once() {
     let mut w = World::new();
     prepare(&mut w, 6, true).unwrap();
     let (durable, _) = written(&mut w);
-    assert_eq!((durable.accepted, w.election.durable().accepted), (Epoch(6), Epoch(0)));
+    assert_eq!((durable.vote.accepted, w.election.durable().vote.accepted), (Epoch(6), Epoch(0)));
     w.fence(6, w.run_b).unwrap();
     assert!(fence_answer(w.election.granted_now(), &w).is_some());
     w.promote(6, w.run_b).unwrap();
     let granted = w.election.granted_now();
     assert!(matches!(granted[..], [Granted::Promote { epoch: Epoch(6), .. }]), "{granted:?}");
     let (durable, _) = written(&mut w);
-    assert_eq!((durable.role, durable.accepted), (DurableRole::Primary, Epoch(6)));
+    assert_eq!((durable.role, durable.vote.accepted), (DurableRole::Primary, Epoch(6)));
 }
 
 #[test]
@@ -547,7 +547,7 @@ fn r1_stream_of_a_lower_epoch_is_refused() {
     let mut w = World::new();
     w.fence(5, w.run_a).unwrap();
     assert!(matches!(w.attach(4, 0, AttachKind::Partial), Err(Refusal::Fenced(_))));
-    assert_eq!(w.election.durable().accepted, Epoch(0));
+    assert_eq!(w.election.durable().vote.accepted, Epoch(0));
     assert_eq!(w.attach(5, 0, AttachKind::Partial), Ok(()));
 }
 
@@ -559,7 +559,7 @@ fn r1_no_acknowledgement_before_the_epoch_is_durable() {
     let granted = w.write();
     assert!(matches!(granted[..], [Granted::Attach(RequestId(7))]));
     let durable = w.election.durable();
-    assert_eq!((durable.promised.epoch, durable.accepted), (Epoch(5), Epoch(5)));
+    assert_eq!((durable.vote.promised.epoch, durable.vote.accepted), (Epoch(5), Epoch(5)));
     // The same epoch again needs no write.
     w.attach(5, 10, AttachKind::Partial).unwrap();
     assert!(matches!(w.election.granted_now()[..], [Granted::Attach(_)]));
@@ -609,7 +609,7 @@ fn b11_former_files_do_not_return_the_vote_of_a_member_that_copies_restored_data
         w.attach(epoch, 900, kind).unwrap();
         assert!(!w.election.voting(w.log_end()));
         let durable = w.on_disk();
-        assert_eq!(durable.synced, None, "with this record, the next start would return the vote");
+        assert_eq!(durable.files.synced, None, "with this record, the next start would return the vote");
         w.restart(durable);
         assert!(!w.election.voting(w.log_end()));
     }
@@ -670,7 +670,7 @@ fn x2_floor_includes_the_epoch_of_the_last_stream() {
     w.attach(7, 0, AttachKind::Partial).unwrap();
     let durable = w.on_disk();
     w.restart(durable);
-    assert_eq!(w.election.durable().floor, Some(AckFloor::after(Epoch(7))));
+    assert_eq!(w.election.durable().vote.floor, Some(AckFloor::after(Epoch(7))));
 }
 
 #[test]
@@ -754,14 +754,14 @@ fn fence_of_another_group_is_refused() {
     w.fence(5, w.run_a).unwrap();
     let request = FenceRequest { group: "other".into(), epoch: Epoch(9), leader: w.run_a, identity: None };
     assert_eq!(w.election.fence(&request, RequestId(1)), Err(Refusal::WrongGroup(GROUP.into())));
-    assert_eq!(w.election.durable().promised.epoch, Epoch(5));
+    assert_eq!(w.election.durable().vote.promised.epoch, Epoch(5));
 }
 
 #[test]
 fn epoch_far_ahead_is_refused() {
     let mut w = World::new();
     assert_eq!(w.fence(u64::MAX, w.run_a), Err(Refusal::Jump(Epoch(u64::MAX))));
-    assert_eq!(w.election.durable().promised.epoch, Epoch(0));
+    assert_eq!(w.election.durable().vote.promised.epoch, Epoch(0));
 }
 
 #[test]
@@ -770,5 +770,5 @@ fn t1_node_that_follows_a_primary_since_the_fence_is_not_promoted() {
     w.fence(1, w.run_a).unwrap();
     w.election.follow_manually(&Address { host: "h".into(), port: 1 });
     assert!(matches!(w.promote(1, w.run_a), Err(Refusal::NoPromise(_))));
-    assert_eq!(w.election.durable().accepted, Epoch::ZERO);
+    assert_eq!(w.election.durable().vote.accepted, Epoch::ZERO);
 }

@@ -40,29 +40,27 @@ impl ElectionState {
     /// Whether this node itself has made its data differ from that of other nodes with the same log.
     #[must_use]
     pub fn has_unlogged_changes(&self) -> bool {
-        self.durable.unlogged == Some(UnloggedChanges::Present)
+        self.durable().log.unlogged == Some(UnloggedChanges::Present)
     }
 
     /// Records a change that is not in the log.
     pub fn note_unlogged_change(&mut self) {
         if !self.has_unlogged_changes() {
-            self.durable.unlogged = Some(UnloggedChanges::Present);
-            self.changed();
+            self.store.update(|state| state.log.unlogged = Some(UnloggedChanges::Present));
         }
     }
 
     /// Records that the data is exactly that of the log which ends at `log_end`.
     pub fn end_unlogged_changes(&mut self, log_end: LogEnd) {
         self.source = Fidelity::Exact;
-        if self.durable.unlogged.is_some() {
-            self.durable.unlogged = Some(UnloggedChanges::Until(log_end));
-            self.changed();
+        if self.durable().log.unlogged.is_some() {
+            self.store.update(|state| state.log.unlogged = Some(UnloggedChanges::Until(log_end)));
         }
     }
 
     /// Checks whether the loaded files, which end at `log_end`, may be from before the changes ended.
     pub fn check_loaded_changes(&mut self, log_end: LogEnd) {
-        if matches!(self.durable.unlogged, Some(UnloggedChanges::Until(end)) if log_end <= end) {
+        if matches!(self.durable().log.unlogged, Some(UnloggedChanges::Until(end)) if log_end <= end) {
             self.note_unlogged_change();
         }
     }

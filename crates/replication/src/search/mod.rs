@@ -197,7 +197,7 @@ impl RoleSearch {
         timeout: Option<Duration>,
         now: Mono,
     ) -> RoleSearch {
-        let peers = &stored.peers;
+        let peers = &stored.contacts.peers;
         let sentinels = peers
             .sentinels()
             .iter()
@@ -210,8 +210,8 @@ impl RoleSearch {
             own_address: peers.own_address().cloned(),
             histories: Vec::new(),
             last_written: last_written(loaded, end, stored.group.as_deref()),
-            led: (stored.role == DurableRole::Primary).then(|| stored.lineage.current().id),
-            epoch: stored.accepted,
+            led: (stored.role == DurableRole::Primary).then(|| stored.log.lineage.current().id),
+            epoch: stored.vote.accepted,
             departed: peers.departed().to_vec(),
             peers: sentinels.chain(replicas).collect(),
             unknown_peers: stored.has_dependents()
@@ -219,15 +219,15 @@ impl RoleSearch {
                 && stored.members().is_none(),
             restored: None,
             configured: None,
-            needs_majority: stored.majority,
+            needs_majority: stored.vote.majority,
             has_all_data: false,
             informed: None,
             last_verdict: now,
         };
-        search.learn(&stored.lineage);
+        search.learn(&stored.log.lineage);
         search.learn(loaded);
         // B6: replicas that still have the data from before a restore must not bring it back.
-        if let Some(restored) = stored.restoration.and_then(Restoration::history) {
+        if let Some(restored) = stored.restore.last.and_then(Restoration::history) {
             let given_up = search.histories.iter().position(|id| *id == restored);
             search.histories.drain(..given_up.unwrap_or(0));
             search.restored = given_up.map(|_| restored);

@@ -40,13 +40,13 @@ impl World {
         let replicas = replicas.iter().map(|port| address(*port)).collect();
         let peers = Peers::new((0..sentinels).map(sentinel).collect(), replicas, Some(address(OWN)));
         let mut stored = PersistentState {
-            peers,
+            contacts: crate::Contacts { peers, ..Default::default() },
             service: crate::Service::Replicas,
             ..PersistentState::fresh(&mut Rng::from_seed(1))
         };
-        stored.lineage = Lineage::new(id(6), Epoch::ZERO, LogPos(0));
-        stored.lineage.start_segment(id(7), Epoch::ZERO, LogPos(50));
-        let search = RoleSearch::new(&stored, (&stored.lineage, stored.end), timeout, at(0));
+        stored.log.lineage = Lineage::new(id(6), Epoch::ZERO, LogPos(0));
+        stored.log.lineage.start_segment(id(7), Epoch::ZERO, LogPos(50));
+        let search = RoleSearch::new(&stored, (&stored.log.lineage, stored.log.end), timeout, at(0));
         World { search, own: (id(7), LogPos(100)) }
     }
 
@@ -369,9 +369,9 @@ fn copied_data_is_not_replaced_by_older_data() {
 
 #[test]
 fn loaded_history_that_the_state_file_lacks_is_the_latest() {
-    let stored =
-        PersistentState { lineage: lineage(&[6, 7]), ..PersistentState::fresh(&mut Rng::from_seed(1)) };
-    let search = RoleSearch::new(&stored, (&lineage(&[5, 6, 7, 8]), stored.end), None, at(0));
+    let mut stored = PersistentState::fresh(&mut Rng::from_seed(1));
+    stored.log.lineage = lineage(&[6, 7]);
+    let search = RoleSearch::new(&stored, (&lineage(&[5, 6, 7, 8]), stored.log.end), None, at(0));
     assert_eq!(search.histories, [5, 6, 7, 8].map(id));
 }
 
@@ -510,8 +510,12 @@ fn node_without_answers_resumes_after_the_timeout_or_waits() {
 fn peers_of_an_older_state_file_are_waited_for() {
     let mut stored = PersistentState::fresh(&mut Rng::from_seed(1));
     let verdict = |stored: &PersistentState, ms| {
-        let mut search =
-            RoleSearch::new(stored, (&stored.lineage, stored.end), Some(Duration::from_secs(3)), at(0));
+        let mut search = RoleSearch::new(
+            stored,
+            (&stored.log.lineage, stored.log.end),
+            Some(Duration::from_secs(3)),
+            at(0),
+        );
         search.verdict((id(7), LogPos(100)), Observed::default(), at(ms))
     };
     assert_eq!(verdict(&stored, 0), Verdict::Resume(Basis::Alone));

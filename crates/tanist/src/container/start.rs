@@ -162,7 +162,7 @@ pub(super) fn require_same_kind(group: &Group, args: &[String]) -> Result<()> {
     let host = group.host.as_ref().filter(|_| !group.topology.nodes.is_empty());
     // A node that has been in a group since then knows its sentinels.
     let is_of_cluster =
-        |state: PersistentState| Path::new(&votes).exists() && state.peers.sentinels().is_empty();
+        |state: PersistentState| Path::new(&votes).exists() && state.contacts.peers.sentinels().is_empty();
     let file = host.map(|host| state_file(&config, &Endpoint::new(host, port)));
     if file.is_some_and(|file| !file.exists() || read_state(&file).is_some_and(is_of_cluster)) {
         bail!(

@@ -320,9 +320,9 @@ fn stored_state(path: &Path) -> io::Result<Option<PersistentState>> {
 /// Writes the request into the state file, and returns the new state.
 fn request(path: &Path, source: RestoreSource, target: &Target) -> io::Result<PersistentState> {
     let mut rng = Rng::from_seed(tanist_runtime::seed::seed()?);
-    let stored = target.state(stored_state(path)?, &mut rng);
-    let state =
-        PersistentState { restoration: Some(Restoration::Requested(Some(source))), created: None, ..stored };
+    let mut state = target.state(stored_state(path)?, &mut rng);
+    state.restore.last = Some(Restoration::Requested(Some(source)));
+    state.process.created = None;
     durable::write(path, &encode_state(&state)).map(|()| state)
 }
 

@@ -57,11 +57,12 @@ impl Target {
 
     /// Returns the state with which the node is to start, given the stored one.
     pub(super) fn state(&self, stored: Option<PersistentState>, rng: &mut Rng) -> PersistentState {
-        // The seal keeps the sentinels of its former group away.
-        let identity = self.new_group.then(|| Identity::new(GroupId::random(rng), Seal::Sealed));
-        stored
-            .filter(|_| !self.new_group)
-            .unwrap_or_else(|| PersistentState { identity, ..PersistentState::fresh(rng) })
+        stored.filter(|_| !self.new_group).unwrap_or_else(|| {
+            let mut state = PersistentState::fresh(rng);
+            // The seal keeps the sentinels of its former group away.
+            state.log.identity = self.new_group.then(|| Identity::new(GroupId::random(rng), Seal::Sealed));
+            state
+        })
     }
 
     /// Returns what the restored data does, as the end of a sentence.
@@ -95,12 +96,12 @@ pub(super) fn reach(state: &PersistentState, config: &ServerConfig) -> String {
             map.display()
         );
     }
-    let sentinels = state.peers.sentinels();
+    let sentinels = state.contacts.peers.sentinels();
     if let Some(first) = sentinels.first() {
         let all: Vec<String> = sentinels.iter().map(|sentinel| sentinel.address.to_string()).collect();
         return format!("That group is {}, with the sentinels {}. {FOR_A_TEST}", first.group, all.join(", "));
     }
-    match (&state.role, state.peers.replicas().first(), &config.replicaof) {
+    match (&state.role, state.contacts.peers.replicas().first(), &config.replicaof) {
         (DurableRole::Replica(primary), ..) => format!("The node was a replica of {primary}. {FOR_A_TEST}"),
         (_, Some(replica), _) => format!("The node was the primary of {replica}. {FOR_A_TEST}"),
         (.., Some(primary)) => format!(

@@ -136,9 +136,9 @@ impl World {
         let disk = &mut self.hosts.get_mut(id)?.disk;
         disk.put_back(|path| path.contains("/appendonlydir") || path.ends_with("/dump.rdb"));
         let stored = disk.read(STATE).and_then(|file| decode_state(&file).ok());
-        let stored = stored.unwrap_or_else(|| PersistentState::fresh(&mut self.fault_rng));
-        let state =
-            PersistentState { restoration: Some(Restoration::Requested(None)), created: None, ..stored };
+        let mut state = stored.unwrap_or_else(|| PersistentState::fresh(&mut self.fault_rng));
+        state.restore.last = Some(Restoration::Requested(None));
+        state.process.created = None;
         self.put_file(id, STATE, &encode_state(&state));
         Some(ended)
     }

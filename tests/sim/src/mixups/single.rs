@@ -9,7 +9,7 @@ use crate::net::HostId;
 use crate::sentinel::FILE;
 use crate::world::{Failure, NODE_PORT, World};
 use tanist_protocol::{Identity, LinkState, NodeRole, Seal};
-use tanist_replication::{PersistentState, decode_state, encode_state};
+use tanist_replication::{decode_state, encode_state};
 use tanist_types::GroupId;
 
 /// The sentinels of the first group.
@@ -183,8 +183,10 @@ impl World {
         for (id, proposal) in [(a, 1), (b, 2), (c, 2)] {
             let stored = self.hosts.get(id).and_then(|host| decode_state(&host.disk.read(STATE)?).ok());
             let identity = Some(Identity::new(GroupId::from_bytes([proposal; 20]), Seal::Proposed));
-            let Some(stored) = stored else { continue };
-            self.put_file(id, STATE, &encode_state(&PersistentState { identity, created: None, ..stored }));
+            let Some(mut stored) = stored else { continue };
+            stored.log.identity = identity;
+            stored.process.created = None;
+            self.put_file(id, STATE, &encode_state(&stored));
         }
         for id in SENTINELS {
             let file = self.hosts.get(id).and_then(|host| host.disk.read(FILE)).unwrap_or_default();

@@ -716,7 +716,7 @@ fn drop_group(durable: &mut PersistentState) {
     if durable.role == DurableRole::Primary {
         durable.service = tanist_replication::Service::Clients;
         durable.group = None;
-        durable.accepted = Epoch::ZERO;
+        durable.vote.accepted = Epoch::ZERO;
     }
 }
 

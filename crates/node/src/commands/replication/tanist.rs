@@ -257,12 +257,12 @@ fn follow(ctx: &mut Ctx<'_>, mut request: FollowRequest) -> Outcome {
     let id = RequestId(ctx.session.id.0);
     // B6: an election in which this node was fenced has settled the claim, also if it has chosen another node.
     let has_claim = ctx.node.repl.claims_group();
-    if has_claim && ctx.node.repl.election.durable().promised.leader.is_none() {
+    if has_claim && ctx.node.repl.election.durable().vote.promised.leader.is_none() {
         return Err(super::replicaof::RESTORED);
     }
     // So has a working primary once the claim has lapsed. No other node relies on the epochs that the restore has skipped.
     let has_lapsed = yields_restored_data(ctx.node.repl.standing());
-    let promised = ctx.node.repl.election.durable().promised;
+    let promised = ctx.node.repl.election.durable().vote.promised;
     if has_lapsed && promised.leader.is_none() {
         request.epoch = request.epoch.max(promised.epoch);
     }
@@ -274,7 +274,7 @@ fn follow(ctx: &mut Ctx<'_>, mut request: FollowRequest) -> Outcome {
     ctx.node.follow_named(request.primary, ctx.session.id, ctx.now, ctx.outs);
     if has_claim || has_lapsed {
         // ID5: it stays in its group, and keeps the writes that it has committed since.
-        let identity = ctx.node.repl.election.durable().identity;
+        let identity = ctx.node.repl.election.durable().log.identity;
         ctx.node.abandon_restore("the sentinels have elected another node since the restore", ctx.outs);
         ctx.node.repl.election.set_identity(identity);
     }

@@ -65,7 +65,7 @@ impl Node {
     }
 
     fn accepts_attachment(&self, resume: Option<Resume>) -> Result<(), Rejection> {
-        let is_alone = self.repl.election.durable().identity.is_none() || !self.log.backlog.active();
+        let is_alone = self.repl.election.durable().log.identity.is_none() || !self.log.backlog.active();
         if self.cluster.is_some() || is_alone && !self.is_replica() && !self.is_loading() {
             return Err(Rejection::Unsupported);
         }

@@ -240,7 +240,7 @@ impl Repl {
     /// The primaries named in hello messages of Redis and Valkey sentinels that could not be reached.
     fn named_in_hellos(&self, clients: &Clients, now: Mono) -> Vec<Address> {
         let Some(search) = self.role.search() else { return Vec::new() };
-        let known = &self.election.durable().peers;
+        let known = &self.election.durable().contacts.peers;
         let answered = |id: &RunId| {
             let sentinel = known.sentinels().iter().find(|s| s.id == *id);
             sentinel.is_some_and(|s| search.core.has_answer(&s.address))
@@ -308,7 +308,7 @@ impl Repl {
     }
 
     fn awaited(&self, log: &Log) -> String {
-        let peers = &self.election.durable().peers;
+        let peers = &self.election.durable().contacts.peers;
         let Some(search) = self.role.search() else { return ASSIGNMENT.to_owned() };
         if let Some(from) = &search.restoring {
             return format!("newer data from its former replica {from}");

@@ -87,7 +87,7 @@ impl Repl {
         });
         let epoch = self.election.epoch();
         // A node that copies its data back does not count as a replica.
-        let is_closed = self.election.durable().closed;
+        let is_closed = self.election.durable().files.closed;
         let Some(up) = self.role.upstream_mut().filter(|up| !up.copies_back() && !is_closed) else { return };
         if !(always || up.acks.is_requested) {
             if up.primary_state().is_none() || up.acks.sent == Some((end, fsynced)) {

@@ -117,8 +117,8 @@ impl Repl {
             group: durable.group.clone(),
             node: durable.node,
             run: self.election.run(),
-            boot: durable.boot,
-            epochs: (durable.promised.epoch, durable.accepted),
+            boot: durable.process.boot,
+            epochs: (durable.vote.promised.epoch, durable.vote.accepted),
             request,
             restore: false,
             observer: self.is_standby().then_some(Observer::Standby),
@@ -146,12 +146,12 @@ impl Repl {
         }
         up.sync_refusal = None;
         let log_end = log.end_with_epoch();
-        let promised = self.election.durable().promised.epoch;
+        let promised = self.election.durable().vote.promised.epoch;
         // R7: a replica may lack what a majority has, so its data does not return this node's vote.
         let stored = self.election.durable();
         let is_relayed =
             primary.is_some_and(|state| state.sender == Sender::Replica) && stored.members().is_some();
-        let keeps_from_voting = is_relayed || up.copies_back() && stored.majority;
+        let keeps_from_voting = is_relayed || up.copies_back() && stored.vote.majority;
         let state = primary.map(|state| match keeps_from_voting {
             true => PrimaryState { end: LogPos(i64::MAX as u64), ..state },
             false => state,

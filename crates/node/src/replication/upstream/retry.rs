@@ -59,10 +59,10 @@ impl Repl {
         self.note_interrupted_load();
         let up = self.role.upstream_mut()?;
         let stored = self.election.durable();
-        let has_restored = stored.restoration.and_then(Restoration::history).is_some();
+        let has_restored = stored.restore.last.and_then(Restoration::history).is_some();
         let remedy = match fault {
             LinkFault::Unfit(why) => format!(". {}", why.remedy(&up.address.host, up.address.port)),
-            LinkFault::Fenced(epoch) if epoch == stored.promised.epoch && has_restored => format!(
+            LinkFault::Fenced(epoch) if epoch == stored.vote.promised.epoch && has_restored => format!(
                 ". This node has restored a backup. To discard its data and copy the primary, send it 'TANIST RESTORE \
                  FROM {} {}'",
                 up.address.host, up.address.port

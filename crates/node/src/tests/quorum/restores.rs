@@ -55,6 +55,6 @@ fn member_loses_its_vote_when_it_begins_to_copy_restored_data() {
     c.advance_times(7, 1_000);
     let epoch = c.members[0].world.node.node_status().accepted;
     let mut states = c.members[1].states.iter().map(|state| crate::decode_state(state).unwrap());
-    let attached = states.find(|state| state.accepted == epoch).unwrap();
-    assert_eq!(attached.floor.map(|floor| floor.0.epoch), Some(epoch));
+    let attached = states.find(|state| state.vote.accepted == epoch).unwrap();
+    assert_eq!(attached.vote.floor.map(|floor| floor.0.epoch), Some(epoch));
 }

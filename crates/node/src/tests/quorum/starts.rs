@@ -39,7 +39,7 @@ fn new_replica_that_stopped_before_its_first_log_founds_no_group() {
     (0..3).for_each(|i| c.stop(i));
     let mut state = crate::PersistentState::fresh(&mut tanist_types::Rng::from_seed(9));
     state.role = crate::DurableRole::Replica(crate::Address { host: "h".into(), port: 7000 });
-    (state.promised.epoch, state.accepted) = (tanist_types::Epoch(3), tanist_types::Epoch(3));
+    (state.vote.promised.epoch, state.vote.accepted) = (tanist_types::Epoch(3), tanist_types::Epoch(3));
     c.members[2].states = vec![tanist_replication::encode_state(&state)];
     c.start(2, 2);
     let world = &mut c.members[2].world;
@@ -133,7 +133,7 @@ fn restored_replica_stays_the_primary_and_is_copied() {
     c.stop(1);
     c.run(0, "SET a new");
     let mut state = crate::decode_state(c.members[1].states.last().unwrap()).unwrap();
-    state.restoration = Some(tanist_replication::Restoration::Requested(None));
+    state.restore.last = Some(tanist_replication::Restoration::Requested(None));
     c.members[1].states.push(tanist_replication::encode_state(&state));
     c.start(1, 2);
     assert!(c.run(1, "TANIST FOLLOW g 4 h 7000 -").starts_with("-RESTORED"));

@@ -221,7 +221,8 @@ fn restore_names_the_group_whose_data_it_replaces() {
         files.into_iter().find(|path| path.extension().is_some_and(|end| end == "state")).unwrap()
     };
     tanist_local::wait_until("the node has stored a sentinel", || {
-        decode_state(&fs::read(state(&group)).unwrap()).is_ok_and(|state| !state.peers.sentinels().is_empty())
+        decode_state(&fs::read(state(&group)).unwrap())
+            .is_ok_and(|state| !state.contacts.peers.sentinels().is_empty())
     });
     group.stop(1);
     let says = |backup, expected: &str| {
@@ -242,10 +243,12 @@ fn node_that_has_crashed_during_its_restore_starts_only_after_another_one() {
     let backup = group.back_up(&[0, 1, 2]);
     let path = group.file(0, &format!("tanist-{}.state", group.port(0)));
     let state = || decode_state(&fs::read(&path).unwrap()).unwrap();
-    tanist_local::wait_until("the node has stored a sentinel", || !state().peers.sentinels().is_empty());
+    tanist_local::wait_until("the node has stored a sentinel", || {
+        !state().contacts.peers.sentinels().is_empty()
+    });
     SENTINELS.into_iter().chain([1, 2, 0]).for_each(|i| group.kill(i));
     group.restore(0, Some(&backup));
-    tanist_local::wait_until("the restore is stored", || state().former_members.is_some());
+    tanist_local::wait_until("the restore is stored", || state().restore.former_members.is_some());
     group.kill(0);
     group.spawn(0);
     group.await_log(0, "has ended during a restore");
@@ -302,10 +305,8 @@ fn state_file_of_a_former_port_is_renamed_only_if_all_checks_pass() {
         group.file(NEW_HOST, "tanist-1.state"),
         group.file(NEW_HOST, &format!("tanist-{}.state", group.port(NEW_HOST))),
     );
-    let state = PersistentState {
-        ports: vec![1, group.port(NEW_HOST)],
-        ..PersistentState::fresh(&mut Rng::from_seed(1))
-    };
+    let mut state = PersistentState::fresh(&mut Rng::from_seed(1));
+    state.process.ports = vec![1, group.port(NEW_HOST)];
     fs::write(&former, encode_state(&state)).unwrap();
     let refuses = |backup: Option<&Path>, why: &str| {
         let output = group.run_restore(NEW_HOST, backup);
