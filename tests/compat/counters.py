@@ -1,13 +1,13 @@
-"""Compares the counters in INFO of two servers after each of many random commands, valid and invalid, from
-several connections.
+"""Compares the counters in INFO of two servers after each of many random commands, valid and invalid, from several
+connections.
 
-Both get the
-same commands, one at a time: in transactions, scripts and subscriptions, without permission, with wrong types
-and numbers of arguments, blocking, on expired keys, out of memory, or without replicas. (SCRIPT FLUSH is left
-out: Valkey's Lua engine is a module that calls CONFIG GET, which counts.) After each command, the counters of
-INFO must have changed alike, including those of each command and error. KNOWN lists the known differences
-with reasons. A failure prints the last steps at the first difference.
+Both get the same commands, one at a time: in transactions, scripts and subscriptions, without permission, with wrong
+types and numbers of arguments, blocking, on expired keys, out of memory, or without replicas. (SCRIPT FLUSH is left out:
+Valkey's Lua engine is a module that calls CONFIG GET, which counts.) After each command, the counters of INFO must have
+changed alike, including those of each command and error. KNOWN lists the known differences with reasons. A failure prints
+the last steps at the first difference.
 """
+
 import random
 import time
 

@@ -1,13 +1,13 @@
 """Prints which commands a server rejects in each state.
 
-In each state, each command is sent alone, in a
-transaction, and in a transaction that was queued before the state began. The output groups commands with
-equal results. It shows four results for each (alone, when queued, by EXEC, by EXEC of an older transaction:
-`ok`, `queued`, or the first word of the error) and their states: P primary, R replica, W writable replica; s
-cannot save, f too few replicas, m out of memory, o stale data. Valkey's results are stored in
-crates/node/src/tests/refusals.txt, and a test of the node compares them with Tanist's. PING is left out:
-Tanist answers it even if it cannot save.
+In each state, each command is sent alone, in a transaction, and in a transaction that was queued before the state began.
+The output groups commands with equal results. It shows four results for each (alone, when queued, by EXEC, by EXEC of an
+older transaction: `ok`, `queued`, or the first word of the error) and their states: P primary, R replica, W writable
+replica; s cannot save, f too few replicas, m out of memory, o stale data. Valkey's results are stored in
+crates/node/src/tests/refusals.txt, and a test of the node compares them with Tanist's. PING is left out: Tanist answers
+it even if it cannot save.
 """
+
 import itertools
 import pathlib
 

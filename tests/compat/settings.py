@@ -1,12 +1,12 @@
 """Compares how two servers accept, store and apply settings, in random order.
 
-Both get the
-same random CONFIG SET commands (valid, boundary and invalid values, several directives at once, the same one
-twice), alone, in pipelines and transactions, and between commands that depend on them. They also become
-replicas and primaries again, rewrite their configuration files and restart. Replies, CONFIG GET and messages
-on all connections must be the same. KNOWN lists the known differences, directives.LEFT_OUT the directives
-that are not set, both with reasons. A failure prints all steps up to the first difference.
+Both get the same random CONFIG SET commands (valid, boundary and invalid values, several directives at once, the same one
+twice), alone, in pipelines and transactions, and between commands that depend on them. They also become replicas and
+primaries again, rewrite their configuration files and restart. Replies, CONFIG GET and messages on all connections must
+be the same. KNOWN lists the known differences, directives.LEFT_OUT the directives that are not set, both with reasons. A
+failure prints all steps up to the first difference.
 """
+
 import random
 import time
 

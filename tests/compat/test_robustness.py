@@ -1,15 +1,14 @@
-"""Sends random calls, generated from the server's COMMAND DOCS, from many clients: no crash, no lost or
-foreign reply, no memory leak, and a replica with the same data.
+"""Sends random calls, generated from the server's COMMAND DOCS, from many clients: no crash, no lost or foreign reply, no
+memory leak, and a replica with the same data.
 
-In each round, the clients send
-batches in RESP2 and RESP3, with and without transactions, most of them valid; each batch must get all its
-replies in valid RESP, and neither the last reply nor a private message of another client. Between rounds these
-clients stop, and those of own_replies.py compare each reply and push while scripts are suspended. Afterwards
-each connection must have received nothing more, both servers must have the same DEBUG DIGEST, and no log may
-contain a panic. Then all data, functions, scripts and users are deleted, and the memory in use must be close
-to that after the first round. `--seconds` is the duration. random_calls.py explains
-which calls are left out.
+In each round, the clients send batches in RESP2 and RESP3, with and without transactions, most of them valid; each batch
+must get all its replies in valid RESP, and neither the last reply nor a private message of another client. Between rounds
+these clients stop, and those of own_replies.py compare each reply and push while scripts are suspended. Afterwards each
+connection must have received nothing more, both servers must have the same DEBUG DIGEST, and no log may contain a panic.
+Then all data, functions, scripts and users are deleted, and the memory in use must be close to that after the first
+round. `--seconds` is the duration. random_calls.py explains which calls are left out.
 """
+
 import collections
 import random
 import threading

@@ -1,14 +1,13 @@
 """Compares client-side caching of two servers: everything that each connection receives, command by command.
 
-Several connections,
-some with tracking in various modes and some as redirect targets, send the same random commands to both
-servers, one at a time. After each command, all connections must have received the same replies and
-invalidations in the same order. Two things have no defined order: the keys of an invalidation, and the
-invalidations that reach one connection on behalf of several others. Redirect targets are compared by name,
-since client ids differ. Which keys a server stops tracking above the limit is up to the server; here only the
-consistency of the client's reads, the invalidations and the server's count is checked. A failure
-prints all steps up to the first difference.
+Several connections, some with tracking in various modes and some as redirect targets, send the same random commands to
+both servers, one at a time. After each command, all connections must have received the same replies and invalidations in
+the same order. Two things have no defined order: the keys of an invalidation, and the invalidations that reach one
+connection on behalf of several others. Redirect targets are compared by name, since client ids differ. Which keys a
+server stops tracking above the limit is up to the server; here only the consistency of the client's reads, the
+invalidations and the server's count is checked. A failure prints all steps up to the first difference.
 """
+
 import random
 import time
 
