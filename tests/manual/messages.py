@@ -556,6 +556,7 @@ NO_TEST = {
     "SENTINEL FAILOVER name COORDINATED": "advice for Valkey's sentinels",
     "CLUSTER REPLICAS": "the successor of a command, in the command table",
     "tanist serve": "the status page names the command that serves it",
+    "tanist set-aside --help": "it only prints the help, and the check of names finds the subcommand",
 }
 
 
