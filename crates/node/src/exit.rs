@@ -6,7 +6,6 @@ use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::shutdown::{OnDiskFailure, Shutdown, ShutdownRequest, exit};
 use crate::snapshot::SaveKind;
-use std::time::Duration;
 use tanist_recovery::start::standing;
 use tanist_types::{Mono, Now};
 
@@ -31,17 +30,17 @@ impl Node {
             self.shutdown_step(now, outs);
             return self.follow_up(outs);
         }
-        let timeout = if request.now { 0 } else { self.config.shutdown_timeout };
-        let can_wait = timeout > 0 && !self.scripting.is_overdue();
+        let timeout = request.timeout(&self.config);
+        let can_wait = !timeout.is_zero() && !self.scripting.is_overdue();
         if self.must_hand_over(request) && !(can_wait && self.can_hand_over_shard(request)) {
             return self.shutdown.refuse("no replica can take them over", &mut self.clients, outs);
         }
         self.end_failover("this node is shutting down", now, outs);
-        let until = now.mono + Duration::from_secs(u64::from(timeout));
+        let until = now.mono + timeout;
         let hands_over = can_wait
             && (!self.is_replica() || self.repl.disk.has_failed())
             && self.expects_switchover(request);
-        let on_disk_failure = match timeout == 0 || hands_over && self.repl.disk.has_failed() {
+        let on_disk_failure = match timeout.is_zero() || hands_over && self.repl.disk.has_failed() {
             true => OnDiskFailure::Decide,
             false => OnDiskFailure::AwaitSwitchover,
         };

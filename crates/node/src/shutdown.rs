@@ -29,10 +29,18 @@ pub struct ShutdownRequest {
     pub force: bool,
     /// Refuse if the slots of this node would be left without a primary.
     pub is_safe: bool,
-    /// Hand over even to a replica that replaces its primary only on request.
+    /// Hand over even without a `shutdown-timeout`, and to a replica that replaces its primary only on request.
     pub requests_failover: bool,
     /// Try again if it fails: a supervisor waits for the exit, and sends no second signal.
     pub repeats: bool,
+}
+
+impl ShutdownRequest {
+    /// Returns for how long the shutdown waits for other processes.
+    pub(crate) fn timeout(self, config: &ServerConfig) -> Duration {
+        let configured = Duration::from_secs(if self.now { 0 } else { config.shutdown_timeout.into() });
+        if self.requests_failover { configured.max(SWITCHOVER_TIMEOUT) } else { configured }
+    }
 }
 
 /// The shutdown, if one is running or requested.
@@ -296,6 +304,7 @@ impl Shutdowns {
         ending.clients.extend(by);
         ending.request.save = request.save.or(ending.request.save);
         ending.request.force |= request.force;
+        ending.request.requests_failover |= request.requests_failover;
         ending.request.repeats |= request.repeats;
         if request.now {
             ending.until = now;

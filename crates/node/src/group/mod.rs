@@ -103,8 +103,9 @@ impl Node {
         self.repl.write_state_if_due(&self.log, now, outs);
         self.track_disk(now, outs);
         let is_stopping = self.shutdown.awaits_switchover() && !self.awaits_second_copy();
+        let shutdown = self.shutdown.running.as_ref().filter(|_| is_stopping).map(|ending| ending.request);
         if let Some(primary) = self.repl.role.primary_mut() {
-            primary.handover.is_stopping = is_stopping;
+            primary.handover.shutdown = shutdown;
         }
         self.repl.publish_state(&self.log, &self.commit, &self.clients, outs);
     }

@@ -7,19 +7,25 @@ use super::Repl;
 use crate::clients::Clients;
 use crate::commit::Commit;
 use crate::log::Log;
+use crate::shutdown::ShutdownRequest;
 use tanist_config::ServerConfig;
 use tanist_protocol::STATE_CHANNEL;
 
 /// The reasons for a primary to request a switchover.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Handover {
-    /// A shutdown waits for it.
-    pub(crate) is_stopping: bool,
+    /// The shutdown that waits for it.
+    pub(crate) shutdown: Option<ShutdownRequest>,
     /// This node was elected despite `replica-priority 0`, because no other one had its data (rule S3).
     pub(crate) is_stand_in: bool,
 }
 
 impl Handover {
+    /// Returns whether a shutdown leaves out the replicas that take over only on request.
+    pub(super) fn excludes_passive(self) -> bool {
+        self.shutdown.is_some_and(|request| !request.requests_failover)
+    }
+
     /// An operator who raises the priority lets the node keep its role.
     pub(super) fn configure(&mut self, config: &ServerConfig) {
         self.is_stand_in &= config.replica_priority == 0;
@@ -32,7 +38,7 @@ impl Repl {
         let handover = self.role.primary().map(|primary| primary.handover);
         let is_in_shard = || self.stored_shard().is_some();
         handover.is_some_and(|reason| {
-            reason.is_stopping && (log.has_members() || is_in_shard()) || reason.is_stand_in
+            reason.shutdown.is_some() && (log.has_members() || is_in_shard()) || reason.is_stand_in
         })
     }
 

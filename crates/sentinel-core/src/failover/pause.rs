@@ -7,7 +7,7 @@ use crate::group::{DataNode, Group, NodeIx, Role};
 use crate::links::Awaiting;
 use crate::monitor::takes_part;
 use crate::{Level, Sentinel, timing};
-use tanist_protocol::Request;
+use tanist_protocol::{NodeStatus, Request};
 use tanist_resp::Value;
 use tanist_types::{Epoch, RunId};
 
@@ -24,16 +24,16 @@ impl Group {
         n.is_reachable() && is_in_sync && n.info.priority != 0 && takes_part(self, n, me)
     }
 
-    /// Returns whether the running switchover, if any, may choose this node: the operator has named no other one.
+    /// Returns whether the running switchover, if any, may choose this node: the operator has named no other one. A replica
+    /// that takes over only on request needs `SHUTDOWN FAILOVER`, and comes after all others.
     pub(super) fn may_switch_to(&self, ix: NodeIx) -> bool {
         match self.failover.as_ref().map(|f| f.kind) {
             Some(Kind::Planned(Order::To(named))) => named == ix,
             _ => {
-                // Without another replica, a stopping primary requests a switchover only for `SHUTDOWN FAILOVER`.
-                let is_stopping =
-                    self.primary().status_of_run().is_some_and(|s| s.requests_handover && s.priority != 0);
+                let accepts_passive =
+                    |s: &NodeStatus| s.requests_handover && s.priority != 0 && !s.excludes_passive;
                 self.nodes.get(&ix).is_some_and(|n| n.may_take_over)
-                    || is_stopping && !self.replicas().any(|n| n.may_take_over && n.is_reachable())
+                    || self.primary().status_of_run().is_some_and(accepts_passive)
             }
         }
     }
@@ -46,7 +46,14 @@ impl Sentinel {
         g.replicas()
             .filter(|n| g.can_take_over(n, self.me) && g.may_switch_to(n.ix))
             .min_by_key(|n| {
-                (n.disk(), g.was_tried(n.ix), n.info.priority, std::cmp::Reverse(n.info.offset()), n.run_id)
+                (
+                    !n.may_take_over,
+                    n.disk(),
+                    g.was_tried(n.ix),
+                    n.info.priority,
+                    std::cmp::Reverse(n.info.offset()),
+                    n.run_id,
+                )
             })
             .map(|n| n.ix)
     }
