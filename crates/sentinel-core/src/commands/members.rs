@@ -3,7 +3,7 @@
 
 use super::{Call, Done, Outcome};
 use crate::election::distant_epoch;
-use crate::failover::{Abort, Failover, Kind, Order, Phase};
+use crate::failover::{Failover, Kind, Order};
 use crate::group::{DataNode, Group, NodeIx, PeerIx};
 use crate::links::Addr;
 use crate::peers::{EXCLUDED, Membership, usable};
@@ -68,8 +68,12 @@ impl Sentinel {
             _ => false,
         };
         // Sentinels with full disks cannot vote, so only a request, which needs no majority, ends such elections.
-        let can_yield =
-            |f: &Failover| f.kind == Kind::DiskFailure && matches!(f.phase, Phase::Electing { .. });
+        // A group that needs `ACCEPT-LOSS` keeps trying failovers of its own, which must not make that command fail.
+        let can_yield = |f: &Failover| match f.kind {
+            Kind::DiskFailure => f.asks_votes().is_some(),
+            Kind::Crash | Kind::Repair => kind == Kind::AcceptLoss,
+            _ => false,
+        };
         let is_busy = g.failover.as_ref().is_some_and(|f| !can_yield(f));
         let kind = match named {
             _ if is_busy || self.is_failed_over_elsewhere(g) => return Err(IN_PROGRESS.into()),
@@ -93,10 +97,7 @@ impl Sentinel {
         }
         let id = g.id;
         self.log(Level::Warning, format!("A client has requested a failover of '{}'", call.text(2)));
-        self.with_group(id, |s, g| {
-            s.abort_failover(g, Abort::NotElected);
-            s.start_election(g, kind);
-        });
+        self.with_group(id, |s, g| s.request_failover(g, kind));
         r.ok();
         Ok(Done::Now)
     }

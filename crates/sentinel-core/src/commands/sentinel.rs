@@ -203,6 +203,7 @@ impl Sentinel {
         g.outage.odown_since = None;
         g.repoint = None;
         g.candidacy.at = None;
+        g.candidacy.request = None;
         g.primary_mut().poll.is_due = true;
         self.event(g, Level::Warning, "+reset-master", Subject::Group, "");
     }

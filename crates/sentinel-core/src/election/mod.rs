@@ -3,9 +3,10 @@
 //! `schedule` starts an election, this file runs it as the candidate, and `voter` replies to other candidates.
 //!
 //! A failover that an operator requests needs no majority, but an epoch in which no other sentinel can be the
-//! leader.
+//! leader. `request` repeats its elections.
 
 mod epochs;
+mod request;
 mod schedule;
 mod unwritable;
 mod voter;
@@ -152,6 +153,7 @@ impl Sentinel {
                 would give up its writes"
             );
             self.log(Level::Warning, text);
+            g.candidacy.request = None;
         }
         let (timeout, wait) = (self.timing.election_timeout, g.candidacy.back_off());
         if !g.has_enough_voters() {

@@ -5,6 +5,7 @@
 //! step longer and is usually asked for its vote before that. After a lost election the next one starts after
 //! a random time.
 
+use super::request::Request;
 use crate::failover::{Abort, Kind};
 use crate::group::{DataNode, Group};
 use crate::peers::Membership;
@@ -24,11 +25,12 @@ pub(crate) struct Candidacy {
     pub(crate) failed_attempts: u32,
     /// Attempts for the current reason that have run out of time, although their voters and nodes were reachable.
     pub(crate) timeouts: u32,
+    pub(crate) request: Option<Request>,
 }
 
 impl Candidacy {
     pub(crate) fn new(now: Mono) -> Candidacy {
-        Candidacy { at: None, not_before: now, failed_attempts: 0, timeouts: 0 }
+        Candidacy { at: None, not_before: now, failed_attempts: 0, timeouts: 0, request: None }
     }
 
     /// S-VO4: returns a timeout, doubled for each earlier one, so that an attempt eventually outlasts a slow disk.
@@ -47,8 +49,12 @@ impl Candidacy {
 impl Sentinel {
     /// Returns the reason for a failover, if there is one.
     fn reason_for_failover(&self, g: &Group) -> Option<Kind> {
+        // A switchover needs the primary.
+        let is_possible = |kind: &Kind| !matches!(kind, Kind::Planned(_)) || !g.is_odown();
         if g.membership() != Membership::Member {
             None
+        } else if let Some(requested) = g.candidacy.request.map(|request| request.kind).filter(is_possible) {
+            Some(requested)
         } else if g.is_odown() {
             Some(Kind::Crash)
         } else if g.outage.unfinished || g.is_tanist() && self.needs_new_epoch(g) {
@@ -67,9 +73,16 @@ impl Sentinel {
         self.update_majorities(g);
         self.check_claims(g);
         self.update_stranded(g);
-        // Another leader has completed an epoch after our fence. If it promoted the same primary, no switch shows that.
+        self.review_request(g);
+        // The epoch of our last vote is complete. If its leader has promoted the same primary, no switch shows that.
         if g.failover.is_none() && g.config_epoch.0 >= g.ballot.vote.epoch.0 {
             g.outage.unfinished = false;
+            if g.candidacy.at.is_some()
+                && !g.primary().detector.down()
+                && self.reason_for_failover(g).is_none()
+            {
+                g.candidacy = Candidacy::new(self.now.mono);
+            }
         }
         let is_free =
             g.failover.is_none() && g.repoint.is_none() && g.candidacy.at.is_none() && !self.in_tilt();
@@ -109,8 +122,10 @@ impl Sentinel {
         u32::try_from((mine + epoch.0) % n).unwrap_or(0)
     }
 
-    /// Schedules another election after a random time between `low` and `high`.
+    /// Schedules another election after a random time between `low` and `high`, or after the delay of an operator's request.
     pub(crate) fn retry_election(&mut self, g: &mut Group, low: Duration, high: Duration) {
+        let (low, high) =
+            g.candidacy.request.map_or((low, high), |request| (request.delay(), request.delay() * 2));
         let wait = self.rng.between(low, high);
         g.candidacy.not_before = self.now.mono + wait;
         g.candidacy.at = Some(g.candidacy.not_before);
@@ -128,8 +143,10 @@ impl Sentinel {
         if g.failover.is_some() || self.abstains() {
             return;
         }
+        self.review_request(g);
+        let awaits_leader = g.candidacy.request.is_none() && self.awaits_leader(g);
         // With a failed disk its own vote would not count, and the others would wait for its failover.
-        if self.is_failed_over_elsewhere(g) || !self.disk.can_vote() || self.awaits_leader(g) {
+        if self.is_failed_over_elsewhere(g) || !self.disk.can_vote() || awaits_leader {
             return self.retry_election(g, timing::RANK_STEP * 2, timing::RANK_STEP * 4);
         }
         if let Some(kind) = self.reason_for_failover(g) {

@@ -45,6 +45,7 @@ impl Sentinel {
     pub(crate) fn abort_failover(&mut self, g: &mut Group, why: Abort) {
         let Some(f) = g.failover.take() else { return };
         self.record_failover(g, &f, Err(why));
+        self.request_aborted(g, f.kind, why);
         if f.kind == Kind::Handover && f.undo.preparation {
             // Each attempt may hold writes.
             g.handover_not_before = self.now.mono + g.settings.failover_timeout;
@@ -69,22 +70,32 @@ impl Sentinel {
     pub(crate) fn abort_attempt(&mut self, g: &mut Group, why: Abort) -> bool {
         let is_repeated = g.failover.as_ref().is_some_and(|f| f.kind.is_repeated());
         self.abort_failover(g, why);
-        g.is_odown() || is_repeated || g.outage.unfinished
+        g.is_odown() || is_repeated || g.outage.unfinished || g.candidacy.request.is_some()
     }
 
     /// Aborts a failover, and schedules the next attempt if its reason persists.
     pub(super) fn fail(&mut self, g: &mut Group, why: Abort) {
-        let has_primary =
-            g.failover.as_ref().is_some_and(|f| matches!(f.kind, Kind::Handover | Kind::DiskFailure));
+        let Some(kind) = g.failover.as_ref().map(|f| f.kind) else { return };
         g.candidacy.timeouts += u32::from(why == Abort::NoCandidate(Obstacle::SlowReplies));
-        if !self.abort_attempt(g, why) {
+        let persists = self.abort_attempt(g, why);
+        let Abort::NoCandidate(obstacle) = why else {
+            if persists {
+                self.retry_election_soon(g);
+            }
             return;
-        }
-        let Abort::NoCandidate(obstacle) = why else { return self.retry_election_soon(g) };
-        g.candidacy.failed_attempts = g.candidacy.failed_attempts.saturating_add(1);
-        // The first attempts also fail while nodes are starting.
-        if g.candidacy.failed_attempts == 3 && !has_primary {
+        };
+        g.candidacy.failed_attempts = g.candidacy.failed_attempts.saturating_add(u32::from(persists));
+        let is_explained = match kind {
+            Kind::Planned(_) | Kind::Forced | Kind::AcceptLoss => true,
+            Kind::Handover | Kind::DiskFailure => false,
+            // The first attempts also fail while nodes are starting.
+            Kind::Crash | Kind::Orphaned | Kind::Repair => persists && g.candidacy.failed_attempts == 3,
+        };
+        if is_explained {
             self.explain_wait(g, obstacle);
+        }
+        if !persists {
+            return;
         }
         let wait = g.candidacy.back_off();
         self.retry_election(g, wait, wait * 2);

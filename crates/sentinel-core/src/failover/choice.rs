@@ -3,7 +3,7 @@
 use super::{Abort, Failover, Kind, Phase};
 use crate::group::{DataNode, Group, NodeIx};
 use crate::monitor::takes_part;
-use crate::{Level, Sentinel, Subject, timing};
+use crate::{Level, Sentinel, timing};
 use std::time::Duration;
 use tanist_protocol::PickPolicy;
 use tanist_recovery::{
@@ -105,7 +105,10 @@ impl Sentinel {
     /// Makes a node the target, logs why, and sends it the promotion.
     pub(super) fn promote(&mut self, g: &mut Group, ix: NodeIx, why: Merit, gives_up_writes: bool) {
         self.set_target(g, ix);
-        self.log(Level::Notice, format!("Promoting {}: {why}", self.describe(g, Subject::Node(ix))));
+        self.log(
+            Level::Notice,
+            format!("Promoting {} in {}: {why}", self.address(&g.nodes[&ix].addr), g.name),
+        );
         self.begin_promotion(g, gives_up_writes);
     }
 

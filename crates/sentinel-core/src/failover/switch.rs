@@ -1,6 +1,7 @@
 //! Switches a group to another primary: `SENTINEL MASTER`, `get-master-addr-by-name` and `+switch-master`
 //! change together.
 
+use crate::election::Candidacy;
 use crate::group::{Group, NodeIx, Outage};
 use crate::links::Addr;
 use crate::{Level, Output, Sentinel, Subject};
@@ -81,7 +82,8 @@ impl Sentinel {
     fn reset_after_switch(&mut self, g: &mut Group) {
         let now = self.now.mono;
         g.outage = Outage::default();
-        (g.candidacy.at, g.candidacy.failed_attempts, g.candidacy.timeouts) = (None, 0, 0);
+        // S-VO5: the wait for the leader that has our vote must not delay the next failover.
+        g.candidacy = Candidacy::new(now);
         g.ballot.asked_at = None;
         g.repoint = None;
         g.hello_at = now;

@@ -299,6 +299,7 @@ impl Node {
             ("restored", u8::from(self.restored).to_string()),
             ("newcomer", u8::from(self.is_newcomer).to_string()),
             ("isolated", u8::from(self.is_isolated).to_string()),
+            ("starting", u8::from(self.loading).to_string()),
             ("role", role.into()),
             ("promised-epoch", self.promised.to_string()),
             ("promised-leader", self.leader.clone()),
