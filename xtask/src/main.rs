@@ -14,6 +14,7 @@ mod links;
 mod package;
 mod rules;
 mod sabotage;
+mod standing;
 mod verify;
 
 use std::path::{Path, PathBuf};

@@ -1,4 +1,33 @@
-//! The decisions that can lose data, as pure functions that return their reasons.
+//! The decisions that can lose data, as pure functions that return their [reasons](Reason).
+//!
+//! | function | caller | result |
+//! |---|---|---|
+//! | [`start()`] | a node that has loaded its files | its role, and the repairs to make first |
+//! | [`may_copy`] | a node from which a replica requests the log | permission, or a refusal |
+//! | [`choose()`] | the sentinel that leads a failover | promote, wait or refuse |
+//!
+//! [`guesses`] has what they infer about Redis, Valkey and earlier versions. [`forks`] and [`trust`] interpret the status of a
+//! node between failovers.
+//!
+//! # Words
+//!
+//! - A *group* is a primary with its replicas. All their data is the result of one *log* of writes.
+//! - Each promotion begins an *epoch*. Logs are compared by the epoch of their last entry first, and then by their length. A
+//!   *replication id* names the part of a log that one primary has written.
+//! - The *leader* is the sentinel that runs a failover. It *fences* the nodes: each promises to follow no primary of an earlier
+//!   epoch, gives up its role, and reports the end of its log.
+//! - A node has a *vote* if its log contains all that it has acknowledged. After a crash it usually has none, and reports a
+//!   *floor* instead: the end that a log must reach to contain all that.
+//! - A node is *blank* if its log may not be that of the group, and *behind* if it is known to lack data. That is its *standing*.
+//! - With *quorum commit*, a write is acknowledged when a majority of the *members* has it. The log lists them. Beside two data
+//!   nodes, three sentinels are *witnesses* that together count as a third member.
+//! - An operator's override, such as a restore or `ACCEPT-LOSS`, gives up acknowledged writes and begins a *generation*.
+//!
+//! # Adding a rule
+//!
+//! Write a function whose comment has an example of the loss that it prevents, call it where the order of its decision's rules is
+//! listed, and give it a reason in that decision's enum. The tests fail until a case in `tests/cases` has that reason, and the
+//! manual's page of reasons is generated from the enums. Names such as B6 refer to `docs/internals/invariants.md`.
 
 #![forbid(unsafe_code)]
 

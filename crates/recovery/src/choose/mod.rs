@@ -7,8 +7,6 @@
 //! | `order` | Which of the permitted nodes comes first? |
 //! | `last_resort` | Is a node promoted although none is permitted? |
 //! | `waits` | Could a reply that is still missing change the result? |
-//!
-//! Names such as B6 refer to `docs/internals/invariants.md`.
 
 mod candidates;
 mod facts;

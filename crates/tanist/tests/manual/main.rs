@@ -3,6 +3,7 @@
 //!
 //! The files are committed so that neither the program nor the build of a package needs the generators.
 
+mod recovery;
 mod reference;
 mod rules;
 
@@ -28,6 +29,7 @@ fn generate() -> BTreeMap<String, Vec<u8>> {
     }
     tanist.build();
     files.insert("docs/reference/command-line.md".to_owned(), reference::page(&tanist).into_bytes());
+    files.insert("docs/reference/recovery.md".to_owned(), recovery::page().into_bytes());
     files.insert("docs/reference/rules.md".to_owned(), rules::page().into_bytes());
     files.extend(reference::commands(&tanist).chain([&tanist]).map(manual_page));
     files

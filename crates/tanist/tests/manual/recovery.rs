@@ -1,0 +1,56 @@
+//! The reference of the reasons for roles, copies and promotions in Markdown.
+
+use std::fmt::Write as _;
+
+use tanist_recovery::{Awaited, Merit, Obstacle, Reason, copy, start};
+
+const INTRODUCTION: &str = "\
+<!-- Generated from the program. To update it: UPDATE_MANUAL=1 cargo test -p tanist --test manual -->
+
+# Reasons for roles, copies and promotions
+
+Nodes and sentinels log why they decide as they do, and `tanist status` and `tanist doctor` print the same reasons. This page \
+lists them all. [Failover rules and commands](failover.md) explains the rules behind them.
+";
+
+pub(crate) fn page() -> String {
+    let sections = [
+        table::<Merit>(
+            "Why a node is promoted",
+            "The leader logs `Promoting <address> in <group>` with one of these reasons.",
+        ),
+        table::<Obstacle>(
+            "Why no node is promoted",
+            "The leader logs `No node of <group> can be promoted` at its third attempt, or at once for an operator's request. \
+             It keeps trying. In a cluster, `CLUSTER FAILOVER TAKEOVER` on a remaining node takes the place of `ACCEPT-LOSS`.",
+        ),
+        table::<Awaited>(
+            "What a failover waits for",
+            "If a reply that it needs does not arrive, the leader logs `The failover of <group> has timed out`, and tries again.",
+        ),
+        table::<start::Refusal>("Why a node does not start", "The node logs the reason and exits."),
+        table::<start::Repair>(
+            "What a start repairs",
+            "The node makes these changes before it takes a role.",
+        ),
+        table::<start::Why>("Why a node has its first role", "The first reason that applies decides."),
+        table::<copy::Refusal>(
+            "Why a replica keeps its data",
+            "The source is the node that the replica was asked to follow. The replica does not copy it, and keeps trying.",
+        ),
+    ];
+    INTRODUCTION.to_owned() + &sections.concat()
+}
+
+fn table<R: Reason>(title: &str, introduction: &str) -> String {
+    let has_remedies = R::ALL.iter().any(|reason| reason.remedy().is_some());
+    let header = if has_remedies { "| Reason | Remedy |\n|---|---|" } else { "| Reason |\n|---|" };
+    let mut out = format!("\n## {title}\n\n{introduction}\n\n{header}\n");
+    for reason in R::ALL {
+        let (first, rest) = reason.message().split_at(1);
+        let remedy = format!(" {} |", reason.remedy().unwrap_or("None is needed."));
+        let _ =
+            writeln!(out, "| {}{rest}. |{}", first.to_uppercase(), if has_remedies { &remedy } else { "" });
+    }
+    out
+}
