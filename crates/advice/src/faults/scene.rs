@@ -475,14 +475,13 @@ impl<'a> Scene<'_, 'a> {
         let surprise =
             surprise.map(|(loss, how)| (loss, format!("if a replica is promoted all the same, {how}")));
         let (loss, rest) = surprise.into_iter().fold((loss, rest), worse);
-        let downtime =
-            match self.obstacle_to_restart().or_else(|| self.obstacle_to_resuming().map(str::to_owned)) {
-                _ if self.lacks_electors() => (Downtime::UntilRepair, why.clone()),
-                Some(obstacle) if self.fault == Fault::Process => {
-                    (Downtime::UntilRepair, format!("{why}; {obstacle}"))
-                }
-                _ => self.until_return(why.clone()),
-            };
+        let obstacle =
+            || self.obstacle_to_restart().or_else(|| self.obstacle_to_resuming().map(str::to_owned));
+        let downtime = match (self.fault == Fault::Process).then(obstacle).flatten() {
+            _ if self.lacks_electors() => (Downtime::UntilRepair, why.clone()),
+            Some(obstacle) => (Downtime::UntilRepair, format!("{why}; {obstacle}")),
+            None => self.until_return(why.clone()),
+        };
         Effect { loss: (loss, format!("{why}; {rest}")), downtime }
     }
 

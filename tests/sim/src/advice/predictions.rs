@@ -5,6 +5,7 @@ use crate::clock::ms;
 use crate::disk::StopKind;
 use crate::host::Process;
 use crate::net::HostId;
+use crate::node::NodeProcess;
 use crate::world::{Failure, World};
 use std::collections::BTreeSet;
 use tanist_advice::{Deployment, Fault, Loss, Prediction, Report};
@@ -108,9 +109,8 @@ impl World {
         let primary = self.holder(victim).unwrap_or(victim);
         let absent: Vec<HostId> = self.members().filter(|id| !self.is_running(*id)).collect();
         if attempt % 2 == 1 && matches!(fault, Fault::Process | Fault::Power) {
-            self.stall_disks(&hit)?;
-        }
-        if attempt < ATTEMPTS && hit.contains(&primary) && !fault.is_partition() {
+            self.stall_disks(&hit, primary)?;
+        } else if attempt < ATTEMPTS && hit.contains(&primary) && !fault.is_partition() {
             self.delay_replicas(primary, |id| fault == Fault::Power || !hit.contains(&id))?;
         }
         match fault {
@@ -151,15 +151,23 @@ impl World {
         }
     }
 
-    /// Slows the disks of these nodes down, while the clients continue.
-    fn stall_disks(&mut self, nodes: &[HostId]) -> Result<(), Failure> {
-        for id in nodes {
-            if let Some(Process::Node(node)) = self.hosts.get_mut(*id).and_then(|host| host.process.as_mut())
-            {
-                node.stall_disk();
+    /// Slows the disks of these nodes down. Waits for up to six seconds until writes are acknowledged while that of the primary is busy.
+    fn stall_disks(&mut self, nodes: &[HostId], primary: HostId) -> Result<(), Failure> {
+        nodes.iter().filter_map(|id| self.node_process(*id)).for_each(NodeProcess::stall_disk);
+        let progress =
+            |w: &World| (w.oracle.tally.done, w.node_process(primary).map(NodeProcess::file_changes));
+        for _ in 0..60 {
+            let (writes, changes) = progress(self);
+            self.run_for(ms(100))?;
+            if progress(self).0 >= writes + 3 && progress(self).1 == changes {
+                break;
             }
         }
-        self.run_for(ms(3_500))
+        Ok(())
+    }
+
+    fn node_process(&self, id: HostId) -> Option<&NodeProcess> {
+        if let Some(Process::Node(node)) = &self.hosts.get(id)?.process { Some(node) } else { None }
     }
 
     /// Keeps the next writes of a primary from some replicas, and discards them as if they had never left its process.

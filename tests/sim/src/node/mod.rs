@@ -414,6 +414,11 @@ impl NodeProcess {
         speed.set(speed.get().map(|usual| DiskPlan { fsync: Duration::from_secs(3), ..usual }));
     }
 
+    /// Returns the number of its calls that have changed a file.
+    pub(crate) fn file_changes(&self) -> u64 {
+        self.shared.calls.changes.get()
+    }
+
     /// Returns the replies to commands without side effects. Work that was due anyway is done with the next input.
     pub(crate) fn answer(&mut self, now: Now, session: u64, commands: &[u8]) -> Vec<u8> {
         let (mut batch, mut out) = (Batch::new(), Vec::new());
