@@ -252,6 +252,24 @@ impl Member {
     }
 }
 
+impl AsRef<Member> for Member {
+    fn as_ref(&self) -> &Member {
+        self
+    }
+}
+
+impl AsRef<Member> for Node {
+    fn as_ref(&self) -> &Member {
+        &self.member
+    }
+}
+
+impl AsRef<Member> for Sentinel {
+    fn as_ref(&self) -> &Member {
+        &self.member
+    }
+}
+
 /// The snapshot or the append-only file of a node.
 pub(crate) struct DataFile {
     /// Its host and its place there.

@@ -13,56 +13,33 @@ use crate::outcome::Fault;
 use crate::survey::crowded_place;
 use crate::units::{counted, time};
 
+#[rustfmt::skip]
 pub(super) const RULES: &[Rule] = &[
-    Rule::new(
-        "unprotected-shard",
-        unprotected,
-        [
-            "Sharding alone is not high availability. By default, one shard that is down stops all others.",
-            "Give each shard a replica on another host, with `tanist cluster add --replicas 1` or `redis-cli --cluster add-node --cluster-slave`. If the shards have replicas already, raise that number, or new shards are made.",
-            "operate/cluster.md#when-a-whole-shard-is-down",
-        ],
-    ),
-    Rule::new(
-        "cluster-down",
-        down,
-        [
-            "The cluster refuses commands now, without any further fault.",
-            "Run `tanist status` for the cluster; it names the slots or the shard that are missing.",
-            "operate/cluster.md#when-a-whole-shard-is-down",
-        ],
-    )
-    .seen_in(Source::Members),
-    Rule::new(
-        "open-slot",
-        open_slot,
-        [
-            "The keys of a slot that is being moved are divided between two nodes. The replicas of Redis do not know that, so a failover hides a part of them.",
-            "Let the resharding end. If it was interrupted, back up both nodes, and run `redis-cli --cluster fix` before either restarts.",
-            "operate/resharding.md#other-tools",
-        ],
-    )
-    .seen_in(Source::Members),
-    Rule::new(
-        "stale-replica",
-        stale,
-        [
-            "A replica of Redis or Valkey that has lost its primary for too long does not run for election.",
-            "Restore its link to the primary; its log has the reason.",
-            "operate/cluster.md#failover",
-        ],
-    )
-    .seen_in(Source::Members)
-    .spoiling_replicas(),
-    Rule::new(
-        "bus-port",
-        bus,
-        [
-            "Nodes elect each other over the bus, so it must be open to all of them and to no other program.",
-            "Let the nodes, and only them, reach each other on their `cluster-port`.",
-            "operate/cluster.md#the-bus",
-        ],
-    ),
+    Rule::new("unprotected-shard", unprotected, [
+        "Sharding alone is not high availability. By default, one shard that is down stops all others.",
+        "Give each shard a replica on another host, with `tanist cluster add --replicas 1` or `redis-cli --cluster add-node --cluster-slave`. If the shards have replicas already, raise that number, or new shards are made.",
+        "operate/cluster.md#when-a-whole-shard-is-down",
+    ]),
+    Rule::new("cluster-down", down, [
+        "The cluster refuses commands now, without any further fault.",
+        "Run `tanist status` for the cluster; it names the slots or the shard that are missing.",
+        "operate/cluster.md#when-a-whole-shard-is-down",
+    ]).seen_in(Source::Members),
+    Rule::new("open-slot", open_slot, [
+        "The keys of a slot that is being moved are divided between two nodes. The replicas of Redis do not know that, so a failover hides a part of them.",
+        "Let the resharding end. If it was interrupted, back up both nodes, and run `redis-cli --cluster fix` before either restarts.",
+        "operate/resharding.md#other-tools",
+    ]).seen_in(Source::Members),
+    Rule::new("stale-replica", stale, [
+        "A replica of Redis or Valkey that has lost its primary for too long does not run for election.",
+        "Restore its link to the primary; its log has the reason.",
+        "operate/cluster.md#failover",
+    ]).seen_in(Source::Members).spoiling_replicas(),
+    Rule::new("bus-port", bus, [
+        "Nodes elect each other over the bus, so it must be open to all of them and to no other program.",
+        "Let the nodes, and only them, reach each other on their `cluster-port`.",
+        "operate/cluster.md#the-bus",
+    ]),
 ];
 
 /// Reports the Tanist nodes whose place the others misjudge, so that a shard can get most of its voters in one.
@@ -122,12 +99,12 @@ fn unprotected(case: &Case<'_>, found: &mut Found) {
                 .causes(case.spans_hosts().then_some(Effect::Defect));
         } else if let Some(host) = crowded_place(&hosts).filter(|_| shard[0].knows_quorum_commit()) {
             let evidence = format!("its shard has no majority for quorum commit without the host {host}");
-            found.at(member, of_voters, evidence, Fix::text("Remove a node there.")).causes(Effect::Defect);
+            found.at(member, of_voters, evidence, "Remove a node there.").causes(Effect::Defect);
         }
         if shard.len() > 1 && shard[1..].iter().all(|node| node.config.cluster_replica_no_failover) {
             let evidence = "no replica would replace it automatically; they have the flag nofailover";
             found
-                .at(member, Note, evidence, Fix::text("Set `cluster-replica-no-failover no` on one."))
+                .at(member, Note, evidence, "Set `cluster-replica-no-failover no` on one.")
                 .causes(Effect::Surprise);
         }
         if shard[0]
@@ -160,7 +137,7 @@ fn unprotected(case: &Case<'_>, found: &mut Found) {
     } else {
         return;
     };
-    found.add(severity, evidence, Fix::text(fix)).causes(Effect::Defect);
+    found.add(severity, evidence, fix).causes(Effect::Defect);
 }
 
 fn down(case: &Case<'_>, found: &mut Found) {
@@ -170,7 +147,7 @@ fn down(case: &Case<'_>, found: &mut Found) {
             0 => "it reports that the cluster is down".to_owned(),
             count => format!("its map has no owner for {}", counted(count.into(), "slot")),
         };
-        found.at(&node.member, Critical, evidence, Fix::Remedy);
+        found.at(node, Critical, evidence, Fix::Remedy);
     }
 }
 
@@ -233,7 +210,7 @@ fn bus(case: &Case<'_>, found: &mut Found) {
         let nodes = case.configured().chain(case.spare());
         for (node, why) in nodes.filter_map(|node| Some((node, mismatch(first, node)?))) {
             let evidence = format!("it has {why} than {}, so they refuse new links", first.member.name);
-            found.at(&node.member, Critical, evidence, Fix::text("Use the same on all nodes."));
+            found.at(node, Critical, evidence, "Use the same on all nodes.");
         }
     }
     let replies = |name: &&String| {
@@ -248,7 +225,7 @@ fn bus(case: &Case<'_>, found: &mut Found) {
         let broken = cluster.map.nodes().iter().filter(|other| other.is_disconnected);
         if let Some(other) = broken.map(|other| &other.address).find(replies) {
             found.at(
-                &node.member,
+                node,
                 Critical,
                 format!("its bus link to {other} is down, although that node replies to clients"),
                 Fix::Remedy,
@@ -263,8 +240,7 @@ fn bus(case: &Case<'_>, found: &mut Found) {
                 member,
                 Warning,
                 "tls-port is set, but tls-cluster is no",
-                Fix::text("Set `tls-cluster yes` on all nodes at the same time; nodes that differ cannot reach each other."),
-            );
+                "Set `tls-cluster yes` on all nodes at the same time; nodes that differ cannot reach each other.");
         } else if !is_guarded && listens_widely(config) {
             found.at(member, Note, "its bus accepts any program that reaches the port", Fix::Remedy);
         }

@@ -45,16 +45,10 @@ fn node_down(case: &Case<'_>, found: &mut Found) {
         .iter()
         .filter(|node| node.sync_problem != Some(SyncProblem::Primary) && !is_hidden(case, node))
     {
-        if let Some((sync_refusal, primary)) =
-            node.info().and_then(|info| info.sync_refusal.zip(info.primary()))
-        {
-            let evidence =
-                format!("it keeps its data, because its primary {primary} {}", sync_refusal.cause());
-            let remedy = sync_refusal.remedy(&quoted(&primary.host), primary.port);
-            found
-                .at(&node.member, Critical, evidence, Fix::Text(remedy + "."))
-                .causes(Effect::Defect)
-                .guards_data = true;
+        if let Some((refusal, primary)) = node.info().and_then(|info| info.sync_refusal.zip(info.primary())) {
+            let evidence = format!("it keeps its data, because its primary {primary} {}", refusal.cause());
+            let remedy = refusal.remedy(&quoted(&primary.host), primary.port);
+            found.at(node, Critical, evidence, remedy + ".").causes(Effect::Defect).guards_data = true;
             continue;
         }
         let problem = node.sync_problem.map(|problem| format!("it {}", problem.text()));
@@ -69,13 +63,13 @@ fn node_down(case: &Case<'_>, found: &mut Found) {
                 || node.sync_problem == Some(SyncProblem::Fuller)
                 || is_down_beside_empty_primary(case, node);
             let severity = if may_be_only_copy { Critical } else { Warning.only_if(!is_intended) };
-            found.at(&node.member, severity, evidence, return_of(case, node)).guards_data = may_be_only_copy;
+            found.at(node, severity, evidence, return_of(case, node)).guards_data = may_be_only_copy;
         }
     }
     if case.deployment.unlisted_replicas() > 0 {
         let evidence = "the sentinels monitor a replica that they do not list, as with replica-announced no, and that has no link";
         let fix = "Their logs have its address. Back up its data, and restore its link, or remove it for good. Until then they can promote it with old data.";
-        found.add(Critical, evidence, Fix::text(fix)).guards_data = true;
+        found.add(Critical, evidence, fix).guards_data = true;
     }
 }
 
@@ -135,16 +129,11 @@ fn return_of(case: &Case<'_>, node: &Node) -> Fix {
 
 fn not_one_primary(case: &Case<'_>, found: &mut Found) {
     if let Some((evidence, fix)) = election::deadlock(case) {
-        found.add(Critical, evidence, Fix::Text(fix)).causes(Effect::Deadlock);
+        found.add(Critical, evidence, fix).causes(Effect::Deadlock);
     }
     for (node, _) in case.running().filter(|(node, state)| node.is_primary && state.info.is_replica) {
         let fix = "Unless a failover or a start is in progress, back up all nodes, and find out which has the latest data before you promote one.";
-        found.at(
-            &node.member,
-            Critical,
-            "it is named as the primary, but is a replica itself",
-            Fix::text(fix),
-        );
+        found.at(node, Critical, "it is named as the primary, but is a replica itself", fix);
     }
     for node in case.deployment.nodes.iter().filter(|node| node.sync_problem == Some(SyncProblem::Primary)) {
         let fix = match case.deployment.is_cluster {
@@ -155,15 +144,13 @@ fn not_one_primary(case: &Case<'_>, found: &mut Found) {
                 "If it belongs to another deployment, leave it alone, and move the node that follows it. Otherwise save any writes that only it has, because it discards them as a replica, and give it `replicaof`."
             }
         };
-        found
-            .at(&node.member, Critical, format!("it {}", SyncProblem::Primary.text()), Fix::text(fix))
-            .guards_data = true;
+        found.at(node, Critical, format!("it {}", SyncProblem::Primary.text()), fix).guards_data = true;
     }
     for node in case.configured().filter(|node| node.is_primary && node.config.quorum_commit_forming) {
         if case.deployment.is_running || !node.config.quorum_commit {
             let fix =
                 Fix::text("Add its replicas and turn on quorum commit, or else turn that directive off.");
-            found.at(&node.member, Critical, "quorum-commit-forming is yes, so it refuses writes", fix);
+            found.at(node, Critical, "quorum-commit-forming is yes, so it refuses writes", fix);
         }
     }
     for (node, state) in case.running().filter(|(node, _)| node.is_primary) {
@@ -172,7 +159,7 @@ fn not_one_primary(case: &Case<'_>, found: &mut Found) {
             let is_surveyed = case.deployment.is_cluster
                 && !state.refusal.as_ref().is_some_and(WriteRefusal::is_pause_or_limit);
             let effect = (!is_surveyed && !state.info.is_replica).then_some(Effect::Outage);
-            found.at(&node.member, Critical, evidence, fix).causes(effect);
+            found.at(node, Critical, evidence, fix).causes(effect);
         }
     }
 }
@@ -226,7 +213,7 @@ fn quorum_commit(case: &Case<'_>, found: &mut Found) {
             "To replace it, run `{}` on its host, with all hosts.",
             invocation.suggest_local("join HOST...")
         );
-        found.at(&sentinel.member, Warning, evidence, Fix::Text(fix)).causes(Effect::Risk);
+        found.at(sentinel, Warning, evidence, fix).causes(Effect::Risk);
     }
     let node_of = |member: &QuorumMember| {
         let by_id = case.running().find(|(_, state)| state.has_id(&member.id));
@@ -302,7 +289,7 @@ fn group_id(case: &Case<'_>, found: &mut Found) {
             let evidence = format!("the nodes have the ids of different groups: {}", ids.join(", "));
             let fix = "The sentinels leave those of another group alone. Give such a node another address, or send it \
                        `TANIST RESTORE FROM HOST PORT` with the address of this group's primary.";
-            found.add(Critical, evidence, Fix::text(fix)).causes(Effect::Defect);
+            found.add(Critical, evidence, fix).causes(Effect::Defect);
         }
     } else if ids().next().is_some() && case.running().all(|(node, _)| node.member.is_tanist()) {
         let (cause, fix) = match case.running().find(|(_, state)| state.info.identity.is_none()) {
@@ -314,7 +301,7 @@ fn group_id(case: &Case<'_>, found: &mut Found) {
             None => ("a node does not reply", "Start it, or remove it from the group."),
         };
         let evidence = format!("the group id does not protect against reused addresses yet, because {cause}");
-        found.add(Note, evidence, Fix::text(fix)).causes(Effect::Surprise);
+        found.add(Note, evidence, fix).causes(Effect::Surprise);
     }
 }
 

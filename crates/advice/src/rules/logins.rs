@@ -58,7 +58,7 @@ fn cannot_rejoin(case: &Case<'_>, found: &mut Found) {
             let effect =
                 if node.is_primary || case.deployment.is_cluster { Effect::Surprise } else { Effect::Defect };
             found
-                .at(&node.member, Critical, format!("other nodes require a password, but {evidence}"), fix)
+                .at(node, Critical, format!("other nodes require a password, but {evidence}"), fix)
                 .causes(other.may_lead().then_some(effect));
         }
         let needs_tls =
@@ -66,9 +66,7 @@ fn cannot_rejoin(case: &Case<'_>, found: &mut Found) {
         if !node.config.tls_replication && others.clone().any(|other| needs_tls(&other)) {
             let evidence =
                 "it has tls-replication no, so it cannot become a replica of the nodes that accept only TLS";
-            found
-                .at(&node.member, Critical, evidence, Fix::set("tls-replication", "yes"))
-                .causes(Effect::Defect);
+            found.at(node, Critical, evidence, Fix::set("tls-replication", "yes")).causes(Effect::Defect);
         }
     }
 }
@@ -92,12 +90,7 @@ fn command_missing(case: &Case<'_>, found: &mut Found) {
                 let fix = format!("Send `ACL SETUSER {} +psync +replconf +ping`, and save it.", quoted(user));
                 let effect = if other.is_primary { Effect::Surprise } else { Effect::Defect };
                 found
-                    .at(
-                        &node.member,
-                        Critical,
-                        format!("the user {user} of the replicas may not replicate"),
-                        Fix::Text(fix),
-                    )
+                    .at(node, Critical, format!("the user {user} of the replicas may not replicate"), fix)
                     .causes((node.may_lead() && !std::ptr::eq(*other, *node)).then_some(effect));
             }
         }
@@ -105,7 +98,7 @@ fn command_missing(case: &Case<'_>, found: &mut Found) {
             let rules: Vec<String> = commands.iter().map(|name| quoted(&format!("+{name}"))).collect();
             let fix = format!("Send `ACL SETUSER {} {}`, and save it.", quoted(user), rules.join(" "));
             let evidence = format!("the user {user} of the sentinels lacks the permissions for a failover");
-            found.at(&node.member, Critical, evidence, Fix::Text(fix)).causes(Effect::Defect);
+            found.at(node, Critical, evidence, fix).causes(Effect::Defect);
         }
         let renamed = node.renames().into_iter().flatten().map(|rename| rename.old.to_ascii_lowercase());
         let sent = || case.sentinels().filter_map(|sentinel| sentinel.renamed.as_ref());
@@ -144,7 +137,7 @@ fn command_missing(case: &Case<'_>, found: &mut Found) {
         if !needed.is_empty() {
             found
                 .at(
-                    &node.member,
+                    node,
                     Critical,
                     format!("renamed, or denied to the sentinels: {}", needed.join(", ").to_uppercase()),
                     Fix::Remedy,
@@ -160,7 +153,7 @@ fn cannot_log_in(case: &Case<'_>, found: &mut Found) {
         case.sentinels().filter(|sentinel| case.configured().any(|node| sentinel.is_refused_by(node)))
     {
         let fix = Fix::Watch("auth-pass", PASSWORD.to_owned());
-        found.at(&sentinel.member, Critical, "its auth-pass is not the password of the nodes", fix);
+        found.at(sentinel, Critical, "its auth-pass is not the password of the nodes", fix);
     }
     for sentinel in case.sentinels() {
         if let Some(user) = sentinel.denies_votes_to.as_deref().map(quoted) {
@@ -168,7 +161,7 @@ fn cannot_log_in(case: &Case<'_>, found: &mut Found) {
             let fix = format!(
                 "Give the others another sentinel-user. If no client uses this one, you can instead send `ACL SETUSER {user} +sentinel`, and save it."
             );
-            found.at(&sentinel.member, Critical, evidence, Fix::Text(fix));
+            found.at(sentinel, Critical, evidence, fix);
         }
     }
     let nodes = case.deployment.nodes.iter().map(|node| (&node.member, false));
@@ -197,7 +190,7 @@ fn new_connections(case: &Case<'_>, found: &mut Found) {
         format!("Send it `SENTINEL SET {} auth-pass {PASSWORD}`.", quoted(&case.deployment.name));
     for (sentinel, state) in case.running_sentinels() {
         let mut report = |evidence: String, fix: &str| {
-            found.at(&sentinel.member, Critical, evidence, Fix::text(fix)).causes(Effect::Defect);
+            found.at(sentinel, Critical, evidence, fix).causes(Effect::Defect);
         };
         let locked = case.configured().find(|node| state.user() == Some("") && node.refuses("", ""));
         let refused = state.listed.iter().find_map(|listed| Some((listed, listed.refusal.as_ref()?)));

@@ -15,147 +15,78 @@ use crate::for_shell;
 use crate::outcome::{Downtime, Fault, Loss};
 use crate::requirements::{Input, Usage};
 
+#[rustfmt::skip]
 pub(super) const RULES: &[Rule] = &[
-    Rule::new(
-        "no-persistence",
-        no_persistence,
-        [
-            "A node without files restarts empty. The replicas of a Redis or Valkey primary then copy that.",
-            "Turn on the append-only file.",
-            "operate/guarantees.md#all-nodes-fail-at-the-same-time",
-        ],
-    ),
-    Rule::new(
-        "isolated-primary-writes",
-        isolated_primary,
-        [
-            "A primary that is cut off keeps acknowledging writes, and discards them when it returns.",
-            "Turn on quorum commit, or limit the loss with `min-replicas-to-write`.",
-            "operate/guarantees.md#the-primary-is-cut-off-together-with-some-clients",
-        ],
-    ),
-    Rule::new(
-        "snapshots-only",
-        snapshots_only,
-        [
-            "When all nodes stop, the writes since the last snapshot are lost.",
-            "Turn on the append-only file.",
-            "operate/persistence.md#the-append-only-file",
-        ],
-    ),
-    Rule::new(
-        "append-only-not-active",
-        append_only_not_active,
-        [
-            "The next start loads a missing or outdated append-only file instead of the data.",
-            "Turn the file on in the running node before it restarts.",
-            "operate/persistence.md#a-snapshot-beside-the-file",
-        ],
-    )
-    .seen_in(Source::Host)
-    .casting_doubt(),
-    Rule::new(
-        "saving-fails",
-        saving_fails,
-        [
-            "The node refuses writes, or accepts writes that a restart loses.",
-            "Free or repair the disk, and send `BGSAVE`. The log of the node has the error.",
-            "operate/persistence.md#when-the-disk-is-full-or-fails",
-        ],
-    )
-    .seen_in(Source::Members)
-    .spoiling_replicas()
-    .casting_doubt(),
-    Rule::new(
-        "unsafe-restart",
-        unsafe_restart,
-        [
-            "The node runs, but its next start would fail, or would not find its data.",
-            "Have it write its files again, and repair its configuration file.",
-            "operate/persistence.md",
-        ],
-    )
-    .seen_in(Source::Host)
-    .casting_doubt(),
-    Rule::new(
-        "shared-files",
-        shared_files,
-        [
-            "Nodes with the same directory and file names overwrite each other's data, and load that of another node.",
-            "Give each node a `dir` of its own. Do not restart a running one, whose files may have another node's data. Start a replica of it with its own `dir`, and move the clients there.",
-            "operate/persistence.md#snapshots",
-        ],
-    ),
-    Rule::new(
-        "weak-sync",
-        weak_sync,
-        [
-            "A power failure loses more than `appendfsync` suggests.",
-            "Keep syncing during rewrites, and use a disk that keeps up.",
-            "operate/persistence.md#the-append-only-file",
-        ],
-    ),
-    Rule::new(
-        "store-evicts",
-        store_evicts,
-        [
-            "Eviction silently removes jobs, locks and other keys that exist nowhere else.",
-            "Use `noeviction`, and give caches a deployment of their own.",
-            "operate/memory.md",
-        ],
-    ),
-    Rule::new(
-        "writable-replica",
-        writable_replica,
-        [
-            "A replica acknowledges the writes of misdirected clients, and loses them in its next resync.",
-            "Make replicas read-only.",
-            "operate/guarantees.md#faults-that-lose-nothing",
-        ],
-    ),
-    Rule::new(
-        "unsaved-settings",
-        unsaved::settings,
-        [
-            "The next restart undoes directives that were changed with `CONFIG SET`.",
-            "Send `CONFIG REWRITE`, or change the file, the files that it includes, and the options that start the node.",
-            "operate/maintenance.md#other-procedures",
-        ],
-    )
-    .seen_in(Source::Host)
-    .casting_doubt(),
-    Rule::new(
-        "unpredictable-setting",
-        unpredictable,
-        [
-            "This value changes how a node connects, stores or stops, in a way that the table of faults does not cover.",
-            "Use the default, or measure the faults with drills.",
-            "operate/doctor.md#what-met-means",
-        ],
-    )
-    .casting_doubt(),
-    Rule::new(
-        "replica-rejects-commands",
-        rejects_commands,
-        [
-            "A replica that cannot run a command of its primary lacks that write.",
-            "Give the replica the version and the commands of its primary, and let it copy the data again.",
-            "operate/replication.md#entries-that-a-node-cannot-apply",
-        ],
-    )
-    .seen_in(Source::Members)
-    .spoiling_replicas()
-    .casting_doubt(),
-    Rule::new(
-        "no-backup",
-        no_backup,
-        [
-            "A wrong command such as `FLUSHALL` reaches every replica, and only a backup can undo it.",
-            "Keep a backup running that follows the log. If you take single backups on a schedule, ignore this note.",
-            "operate/backups.md",
-        ],
-    )
-    .seen_in(Source::Members),
+    Rule::new("no-persistence", no_persistence, [
+        "A node without files restarts empty. The replicas of a Redis or Valkey primary then copy that.",
+        "Turn on the append-only file.",
+        "operate/guarantees.md#all-nodes-fail-at-the-same-time",
+    ]),
+    Rule::new("isolated-primary-writes", isolated_primary, [
+        "A primary that is cut off keeps acknowledging writes, and discards them when it returns.",
+        "Turn on quorum commit, or limit the loss with `min-replicas-to-write`.",
+        "operate/guarantees.md#the-primary-is-cut-off-together-with-some-clients",
+    ]),
+    Rule::new("snapshots-only", snapshots_only, [
+        "When all nodes stop, the writes since the last snapshot are lost.",
+        "Turn on the append-only file.",
+        "operate/persistence.md#the-append-only-file",
+    ]),
+    Rule::new("append-only-not-active", append_only_not_active, [
+        "The next start loads a missing or outdated append-only file instead of the data.",
+        "Turn the file on in the running node before it restarts.",
+        "operate/persistence.md#a-snapshot-beside-the-file",
+    ]).seen_in(Source::Host).casting_doubt(),
+    Rule::new("saving-fails", saving_fails, [
+        "The node refuses writes, or accepts writes that a restart loses.",
+        "Free or repair the disk, and send `BGSAVE`. The log of the node has the error.",
+        "operate/persistence.md#when-the-disk-is-full-or-fails",
+    ]).seen_in(Source::Members).spoiling_replicas().casting_doubt(),
+    Rule::new("unsafe-restart", unsafe_restart, [
+        "The node runs, but its next start would fail, or would not find its data.",
+        "Have it write its files again, and repair its configuration file.",
+        "operate/persistence.md",
+    ]).seen_in(Source::Host).casting_doubt(),
+    Rule::new("shared-files", shared_files, [
+        "Nodes with the same directory and file names overwrite each other's data, and load that of another node.",
+        "Give each node a `dir` of its own. Do not restart a running one, whose files may have another node's data. Start a replica of it with its own `dir`, and move the clients there.",
+        "operate/persistence.md#snapshots",
+    ]),
+    Rule::new("weak-sync", weak_sync, [
+        "A power failure loses more than `appendfsync` suggests.",
+        "Keep syncing during rewrites, and use a disk that keeps up.",
+        "operate/persistence.md#the-append-only-file",
+    ]),
+    Rule::new("store-evicts", store_evicts, [
+        "Eviction silently removes jobs, locks and other keys that exist nowhere else.",
+        "Use `noeviction`, and give caches a deployment of their own.",
+        "operate/memory.md",
+    ]),
+    Rule::new("writable-replica", writable_replica, [
+        "A replica acknowledges the writes of misdirected clients, and loses them in its next resync.",
+        "Make replicas read-only.",
+        "operate/guarantees.md#faults-that-lose-nothing",
+    ]),
+    Rule::new("unsaved-settings", unsaved::settings, [
+        "The next restart undoes directives that were changed with `CONFIG SET`.",
+        "Send `CONFIG REWRITE`, or change the file, the files that it includes, and the options that start the node.",
+        "operate/maintenance.md#other-procedures",
+    ]).seen_in(Source::Host).casting_doubt(),
+    Rule::new("unpredictable-setting", unpredictable, [
+        "This value changes how a node connects, stores or stops, in a way that the table of faults does not cover.",
+        "Use the default, or measure the faults with drills.",
+        "operate/doctor.md#what-met-means",
+    ]).casting_doubt(),
+    Rule::new("replica-rejects-commands", rejects_commands, [
+        "A replica that cannot run a command of its primary lacks that write.",
+        "Give the replica the version and the commands of its primary, and let it copy the data again.",
+        "operate/replication.md#entries-that-a-node-cannot-apply",
+    ]).seen_in(Source::Members).spoiling_replicas().casting_doubt(),
+    Rule::new("no-backup", no_backup, [
+        "A wrong command such as `FLUSHALL` reaches every replica, and only a backup can undo it.",
+        "Keep a backup running that follows the log. If you take single backups on a schedule, ignore this note.",
+        "operate/backups.md",
+    ]).seen_in(Source::Members),
 ];
 
 fn no_persistence(case: &Case<'_>, found: &mut Found) {
@@ -169,7 +100,7 @@ fn no_persistence(case: &Case<'_>, found: &mut Found) {
         let severity =
             if empties_replicas && !may_lose_all { Critical } else { Warning.only_if(case.needs.is_store()) };
         found.at(
-            &node.member,
+            node,
             severity,
             "appendonly is no, and there are no save points",
             Fix::set("appendonly", "yes"),
@@ -210,7 +141,7 @@ fn isolated_primary(case: &Case<'_>, found: &mut Found) {
                 &[("min-replicas-to-write", "1"), ("min-replicas-max-lag", "1")],
             ),
         };
-        found.at(&node.member, severity, "it has neither quorum commit nor min-replicas-to-write", fix);
+        found.at(node, severity, "it has neither quorum commit nor min-replicas-to-write", fix);
     }
 }
 
@@ -236,12 +167,7 @@ fn no_backup(case: &Case<'_>, found: &mut Found) {
                 "If you take single backups on a schedule, or this is a cache, ignore this note. Otherwise keep \
                  `{command}` running. The package, the chart and the Compose files have a service for that."
             ));
-            found.at(
-                &node.member,
-                Note,
-                "no backup follows its log; single backups cannot be seen from here",
-                fix,
-            );
+            found.at(node, Note, "no backup follows its log; single backups cannot be seen from here", fix);
         }
     }
 }
@@ -261,7 +187,7 @@ fn snapshots_only(case: &Case<'_>, found: &mut Found) {
             node.setting("save")
         );
         let severity = Warning.only_if(is_too_much || needs.forbids_loss(Fault::Power, Loss::Unlimited));
-        found.at(&node.member, severity, evidence, Fix::set("appendonly", "yes"));
+        found.at(node, severity, evidence, Fix::set("appendonly", "yes"));
     }
 }
 
@@ -269,14 +195,10 @@ fn append_only_not_active(case: &Case<'_>, found: &mut Found) {
     for (node, _) in case.running().filter(|(_, state)| !state.info.has_aof) {
         if node.host().and_then(|host| host.file.as_ref()).is_some_and(|file| file.config.appendonly) {
             let severity = if node.member.is_tanist() { Warning } else { Critical };
-            found.at(
-                &node.member,
+            found.at(node,
                 severity,
-                "its file has appendonly yes, but aof_enabled is 0", Fix::text(
-                "If the node has the current data, and no other node uses its `dir`, send `CONFIG SET appendonly yes`, which replaces any append-only file. If \
-                 that file has the data instead, back it up and restart the node.",
-            ),
-            );
+                "its file has appendonly yes, but aof_enabled is 0", "If the node has the current data, and no other node uses its `dir`, send `CONFIG SET appendonly yes`, which replaces any append-only file. If \
+                 that file has the data instead, back it up and restart the node.");
         }
     }
 }
@@ -296,35 +218,26 @@ fn saving_fails(case: &Case<'_>, found: &mut Found) {
         ] {
             if has_failed {
                 let evidence = format!("it cannot write its files: {field} is err");
-                found.at(&node.member, Critical, evidence, fix).causes(Effect::Defect);
+                found.at(node, Critical, evidence, fix).causes(Effect::Defect);
             }
         }
         if info.process.disk == Some(DiskCondition::StateFailed) || info.process.is_disk_full() {
             let evidence = "it could not store its data or a new role, because its disk is full, read-only or has failed";
             let fix = Fix::text("Free some space in its `dir`, or make that writable again.");
-            found.at(&node.member, Critical, evidence, fix).causes(Effect::Defect);
+            found.at(node, Critical, evidence, fix).causes(Effect::Defect);
         } else if node.state.as_ref().is_some_and(NodeState::has_slow_disk) {
             found
-                .at(
-                    &node.member,
-                    Critical,
-                    "its disk is slow or hangs",
-                    Fix::text("Repair or relieve that disk."),
-                )
+                .at(node, Critical, "its disk is slow or hangs", "Repair or relieve that disk.")
                 .causes(node.member.is_tanist().then_some(Effect::Defect));
         } else if node.host().is_some_and(|host| host.has_read_only_dir) {
             let needs_files = node.member.is_tanist()
                 || node.config.cluster_enabled
                 || node.config.appendonly
                 || !node.config.save.is_empty();
-            found.at(
-                &node.member,
+            found.at(node,
                 Warning.only_if(needs_files),
                 "it cannot write to its dir",
-                Fix::text(
-                    "Make its `dir` writable for its user, with free space. Do not restart it before it has saved its data.",
-                ),
-            );
+                "Make its `dir` writable for its user, with free space. Do not restart it before it has saved its data.");
         }
     }
 }
@@ -340,11 +253,11 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
     }
     for node in case.configured().filter(|node| node.config.appendonly && !node.config.aof_load_truncated) {
         let evidence = "aof-load-truncated is no, so it may not start after a power failure";
-        found.at(&node.member, Warning, evidence, Fix::set("aof-load-truncated", "yes"));
+        found.at(node, Warning, evidence, Fix::set("aof-load-truncated", "yes"));
     }
     for node in case.configured() {
         if let Some((evidence, remedy)) = obstacle_to_replay(node) {
-            found.at(&node.member, Critical, evidence, Fix::text(remedy)).guards_data = true;
+            found.at(node, Critical, evidence, remedy).guards_data = true;
         }
     }
     let needs = case.needs;
@@ -355,7 +268,7 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
         .filter(|node| node.state.is_none() && Path::new(&node.config.dir).starts_with("/tmp"))
     {
         let evidence = "its dir is in /tmp, which many systems empty when they boot";
-        found.at(&node.member, Warning.only_if(keeps_data), evidence, Fix::text("Give it a lasting `dir`."));
+        found.at(node, Warning.only_if(keeps_data), evidence, "Give it a lasting `dir`.");
     }
     for (node, state @ NodeState { info, .. }) in case.running() {
         let Some(host) = node.host() else { continue };
@@ -366,7 +279,7 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
             );
             found
                 .at(
-                    &node.member,
+                    node,
                     Critical,
                     "the append-only file that it writes is not in its dir, or was cut short",
                     fix,
@@ -374,12 +287,7 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
                 .guards_data = true;
         }
         if node.is_primary && node.lacks_snapshot() && !node.config.save.is_empty() {
-            found.at(
-                &node.member,
-                Warning,
-                "its snapshot file is missing or outdated",
-                Fix::text("Send `BGSAVE`."),
-            );
+            found.at(node, Warning, "its snapshot file is missing or outdated", "Send `BGSAVE`.");
         }
         let has_files = node.config.appendonly || !node.config.save.is_empty();
         for (holds, evidence, remedy) in [
@@ -387,7 +295,7 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
             (host.has_dir_in_overlay, "its files are deleted with its container", "Give it a volume."),
         ] {
             if holds && has_files {
-                found.at(&node.member, Warning.only_if(keeps_data), evidence, Fix::at_restart(remedy));
+                found.at(node, Warning.only_if(keeps_data), evidence, Fix::at_restart(remedy));
             }
         }
         if host.lacks_state_file && node.is_primary && state.replicas().next().is_some() {
@@ -395,18 +303,18 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
             let fix = Fix::text(
                 "If its configuration file has another port, change that back. Otherwise let a replica take over, or send `SAVE` without writers and restart the node.",
             );
-            found.at(&node.member, Critical, evidence, fix).guards_data = true;
+            found.at(node, Critical, evidence, fix).guards_data = true;
         }
         if host.lacks_state_file && !node.is_primary && node.knows_quorum_commit() {
             let evidence = "its next start would find no state file for its port, so it would have no vote";
             let fix = Fix::text("Restart it while all other nodes run, and wait until it is a member again.");
-            found.at(&node.member, Warning, evidence, fix);
+            found.at(node, Warning, evidence, fix);
         }
         if let Some(evidence) = conflict_with_files(node).filter(|_| has_files && !node.has_left_snapshot()) {
             let fix = Fix::text(
                 "Make that file agree with the running node before its next start, unless its command line overrides the file.",
             );
-            found.at(&node.member, Warning, evidence, fix);
+            found.at(node, Warning, evidence, fix);
         }
         if let Some(directive) = host.missing_file {
             let fix = match directive {
@@ -416,11 +324,11 @@ fn unsafe_restart(case: &Case<'_>, found: &mut Found) {
                 _ => "Restore that file, its directory or their permissions, or correct the directive.",
             };
             let evidence = format!("its next start would not find its {directive}");
-            found.at(&node.member, Critical, evidence, Fix::text(fix));
+            found.at(node, Critical, evidence, fix);
         }
         if host.has_invalid_line {
             let fix = Fix::text("Restore or correct that file; `tanist check` names the line.");
-            found.at(&node.member, Critical, "its configuration file is missing or has an invalid line", fix);
+            found.at(node, Critical, "its configuration file is missing or has an invalid line", fix);
         }
     }
 }
@@ -433,12 +341,7 @@ fn shared_files(case: &Case<'_>, found: &mut Found) {
         if path.is_absolute() && !maps.insert((&member.host, path)) {
             let evidence =
                 "another node of its host has the same cluster-config-file, so only one of them starts";
-            found.at(
-                member,
-                Critical,
-                evidence,
-                Fix::text("Give each node a `cluster-config-file` of its own."),
-            );
+            found.at(member, Critical, evidence, "Give each node a `cluster-config-file` of its own.");
         }
     }
     for node in case.configured().filter(|node| case.shares_files(node)) {
@@ -450,9 +353,9 @@ fn shared_files(case: &Case<'_>, found: &mut Found) {
         if node.state.is_some() && node.host().is_none() {
             let fix =
                 "Run this command on that host. In containers, the same path can be different directories.";
-            found.at(&node.member, Warning, evidence, Fix::text(fix));
+            found.at(node, Warning, evidence, fix);
         } else {
-            found.at(&node.member, Critical, evidence, Fix::Remedy);
+            found.at(node, Critical, evidence, Fix::Remedy);
         }
     }
 }
@@ -463,7 +366,7 @@ fn weak_sync(case: &Case<'_>, found: &mut Found) {
     {
         if node.config.no_appendfsync_on_rewrite {
             found.at(
-                &node.member,
+                node,
                 Warning,
                 "no-appendfsync-on-rewrite is yes",
                 Fix::set("no-appendfsync-on-rewrite", "no"),
@@ -472,10 +375,10 @@ fn weak_sync(case: &Case<'_>, found: &mut Found) {
         if let Some(delays @ 1..) = node.info().and_then(|info| info.delayed_syncs) {
             let evidence = format!("aof_delayed_fsync is {delays}: syncs have taken more than two seconds");
             found.at(
-                &node.member,
+                node,
                 Warning.only_if(delays >= 10),
                 evidence,
-                Fix::text("Use a faster disk, or one that the node does not share."),
+                "Use a faster disk, or one that the node does not share.",
             );
         }
     }
@@ -491,7 +394,7 @@ fn store_evicts(case: &Case<'_>, found: &mut Found) {
         };
         let evidence = format!("maxmemory-policy is {}, and {content}", node.setting("maxmemory-policy"));
         let severity = if case.needs.is_store() { Critical } else { Warning };
-        let finding = found.at(&node.member, severity, evidence, Fix::set("maxmemory-policy", "noeviction"));
+        let finding = found.at(node, severity, evidence, Fix::set("maxmemory-policy", "noeviction"));
         let input = if case.needs.checks(Input::Use) { Input::Use } else { Input::MaxLoss };
         finding.requirement = case.needs.is_store().then(|| case.needs.option(input));
     }
@@ -500,7 +403,7 @@ fn store_evicts(case: &Case<'_>, found: &mut Found) {
 fn writable_replica(case: &Case<'_>, found: &mut Found) {
     for node in case.replicated().filter(|node| !node.config.replica_read_only && !node.config.quorum_commit)
     {
-        found.at(&node.member, Warning, "replica-read-only is no", Fix::set("replica-read-only", "yes"));
+        found.at(node, Warning, "replica-read-only is no", Fix::set("replica-read-only", "yes"));
     }
 }
 
@@ -515,14 +418,14 @@ fn unpredictable(case: &Case<'_>, found: &mut Found) {
             && !node.member.is_tanist()
         {
             let evidence = "replica-ignore-maxmemory is no, so at its maxmemory it skips writes as a replica";
-            found.at(&node.member, Critical, evidence, Fix::set("replica-ignore-maxmemory", "yes"));
+            found.at(node, Critical, evidence, Fix::set("replica-ignore-maxmemory", "yes"));
         }
         if !node.member.is_tanist() && node.has_only_snapshots() && !has("repl-diskless-load", "disabled") {
             let evidence =
                 "with its repl-diskless-load, a full resync leaves a snapshot of any age on its disk";
             let fix =
                 Fix::text("Send `CONFIG SET repl-diskless-load disabled`, `BGSAVE` and `CONFIG REWRITE`.");
-            found.at(&node.member, Warning, evidence, fix);
+            found.at(node, Warning, evidence, fix);
         }
         let (source, own) = (&node.config.bind_source_addr, &node.member.host);
         let is_foreign = source != own && case.deployment.members().any(|member| member.host == *source)
@@ -538,7 +441,7 @@ fn unpredictable(case: &Case<'_>, found: &mut Found) {
         ] {
             if is_unusual {
                 let evidence = format!("{name} is '{}'", node.setting(name));
-                found.at(&node.member, Warning, evidence, Fix::set(name, usual));
+                found.at(node, Warning, evidence, Fix::set(name, usual));
             }
         }
     }
@@ -568,7 +471,7 @@ fn lacks_commands(primary: &Node, replica: &Node, found: &mut Found) {
     let names = lacking[..lacking.len().min(SHOWN)].join(", ");
     let evidence =
         format!("it lacks write commands of its primary, so a failover can lose such writes: {names}{rest}");
-    found.at(&replica.member, if is_same_server { Critical } else { Warning }, evidence, Fix::Remedy);
+    found.at(replica, if is_same_server { Critical } else { Warning }, evidence, Fix::Remedy);
 }
 
 fn rejects_commands(case: &Case<'_>, found: &mut Found) {
@@ -578,7 +481,7 @@ fn rejects_commands(case: &Case<'_>, found: &mut Found) {
                 "it has renamed {}, which its primary sends in the place of other commands",
                 name.to_uppercase()
             );
-            found.at(&replica.member, Critical, evidence, Fix::at_restart("Remove that `rename-command` line from all nodes, and let the replicas copy the data again. Deny commands with ACL users instead."));
+            found.at(replica, Critical, evidence, Fix::at_restart("Remove that `rename-command` line from all nodes, and let the replicas copy the data again. Deny commands with ACL users instead."));
         }
         lacks_commands(primary, replica, found);
         let Some(NodeState { info, .. }) = &replica.state else { continue };
@@ -592,15 +495,10 @@ fn rejects_commands(case: &Case<'_>, found: &mut Found) {
             let evidence = format!("it has skipped commands of its primary: {field} is {count}");
             // Tanist copies the data again by itself.
             let effect = (!replica.member.is_tanist()).then_some(Effect::Surprise);
-            found.at(&replica.member, Critical, evidence, Fix::Remedy).causes(effect);
+            found.at(replica, Critical, evidence, Fix::Remedy).causes(effect);
         }
         if primary.member.program == replica.member.program && version(replica) < version(primary) {
-            found.at(
-                &replica.member,
-                Warning,
-                "it runs an older version than its primary",
-                Fix::text("Upgrade it."),
-            );
+            found.at(replica, Warning, "it runs an older version than its primary", "Upgrade it.");
         }
     }
 }

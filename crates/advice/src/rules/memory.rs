@@ -96,29 +96,24 @@ fn memory_limit(case: &Case<'_>, found: &mut Found) {
         if node.is_primary && limit.0 > 0 && !node.evicts() && used >= limit.0 - limit.0 / 50 {
             let fix = Fix::text("Delete keys, or give all nodes more memory and a higher limit.");
             found.at(
-                &node.member,
+                node,
                 Critical,
                 format!("it has used up its maxmemory of {limit}, and refuses writes"),
                 fix,
             );
         } else if limit.0 == 0 {
-            found.at(&node.member, Warning.only_if(exceeds(used).is_some()), "maxmemory is not set", fix);
+            found.at(node, Warning.only_if(exceeds(used).is_some()), "maxmemory is not set", fix);
         } else if let Some(memory) = exceeds(limit.0) {
             // Tests and drills run a design for larger hosts with little data.
             let severity = Warning
                 .only_if(case.spans_hosts() || limit <= memory || exceeds(used.saturating_mul(4)).is_some());
-            found.at(
-                &node.member,
-                severity,
-                format!("maxmemory is {limit}, and the node may use {memory}"),
-                fix,
-            );
+            found.at(node, severity, format!("maxmemory is {limit}, and the node may use {memory}"), fix);
         } else if let Some((limits, total)) = crowded_host(case, node, share) {
             let evidence =
                 format!("the limits of the nodes on its host add up to {limits}, and the host has {total}");
             let fix =
                 Fix::text("Move a node to another host, or lower the limits as far as the data allows.");
-            found.at(&node.member, Warning.only_if(case.spans_hosts()), evidence, fix);
+            found.at(node, Warning.only_if(case.spans_hosts()), evidence, fix);
         }
     }
 }
@@ -154,7 +149,7 @@ fn nothing_to_evict(case: &Case<'_>, found: &mut Found) {
                 "If every key may be lost, send every node `CONFIG SET maxmemory-policy allkeys-lru` and `CONFIG REWRITE`. Otherwise make it noeviction.",
                 &[("maxmemory-policy", "allkeys-lru")],
             );
-            found.at(&node.member, Warning, evidence, fix);
+            found.at(node, Warning, evidence, fix);
         }
     }
 }
@@ -163,21 +158,11 @@ fn kernel(case: &Case<'_>, found: &mut Found) {
     let forking = case.running().filter(|(node, _)| !node.member.is_tanist());
     for (node, host) in forking.filter_map(|(node, state)| Some((node, state.host.as_ref()?))) {
         if host.limits_commit {
-            found.at(
-                &node.member,
-                Warning,
-                "vm.overcommit_memory is not 1",
-                Fix::text("Run `sysctl vm.overcommit_memory=1`."),
-            );
+            found.at(node, Warning, "vm.overcommit_memory is not 1", "Run `sysctl vm.overcommit_memory=1`.");
         }
         if host.has_huge_pages && !node.config.disable_thp {
             let fix = Fix::text("Run `echo madvise >/sys/kernel/mm/transparent_hugepage/enabled`.");
-            found.at(
-                &node.member,
-                Warning,
-                "transparent huge pages are always on, and disable-thp is no",
-                fix,
-            );
+            found.at(node, Warning, "transparent huge pages are always on, and disable-thp is no", fix);
         }
     }
 }
@@ -218,7 +203,7 @@ fn habits(case: &Case<'_>, found: &mut Found) {
                 member,
                 Note,
                 format!("KEYS was called {} times", count(calls)),
-                Fix::text("Use `SCAN` in the application."),
+                "Use `SCAN` in the application.",
             );
         }
         if state.is_monitored {

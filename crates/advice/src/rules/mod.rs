@@ -284,9 +284,16 @@ impl Fix {
     }
 }
 
+impl<T: AsRef<str>> From<T> for Fix {
+    fn from(text: T) -> Fix {
+        Fix::text(text.as_ref())
+    }
+}
+
 impl Found {
     /// Adds a finding about the whole deployment.
-    fn add(&mut self, severity: Severity, evidence: impl ToString, fix: Fix) -> &mut Finding {
+    fn add(&mut self, severity: Severity, evidence: impl ToString, fix: impl Into<Fix>) -> &mut Finding {
+        let fix = fix.into();
         let changes = fix.changes();
         let fix = match (fix, &self.running) {
             (Fix::Set("appendonly", _), Some(_)) => {
@@ -338,8 +345,14 @@ impl Found {
     }
 
     /// Adds a finding about a member. Members with the same evidence share one.
-    fn at(&mut self, member: &Member, severity: Severity, evidence: impl ToString, fix: Fix) -> &mut Finding {
-        let finding = self.add(severity, evidence, fix);
+    fn at(
+        &mut self,
+        member: impl AsRef<Member>,
+        severity: Severity,
+        evidence: impl ToString,
+        fix: impl Into<Fix>,
+    ) -> &mut Finding {
+        let (member, finding) = (member.as_ref(), self.add(severity, evidence, fix));
         if finding.members.last() != Some(&member.name) {
             finding.members.push(member.name.clone());
         }

@@ -11,45 +11,28 @@ use crate::units::{Bytes, time};
 /// A backlog should bridge an interruption of this length.
 const MIN_BACKLOG_TIME: Duration = Duration::from_secs(10);
 
+#[rustfmt::skip]
 pub(super) const RULES: &[Rule] = &[
-    Rule::new(
-        "short-backlog",
-        short_backlog,
-        [
-            "A replica that was away for longer than the backlog lasts copies all data again.",
-            "Give the backlog the writes of a minute.",
-            "operate/replication.md#size-the-backlog",
-        ],
-    ),
-    Rule::new(
-        "endless-resync",
-        endless_resync,
-        [
-            "If the writes during a full resync exceed the output limit of a replica, the resync fails and begins again.",
-            "Raise the limit of replicas above the writes of one resync.",
-            "operate/replication.md#slow-replicas",
-        ],
-    ),
-    Rule::new(
-        "idle-link-timeout",
-        idle_link,
-        [
-            "Without writes, only the pings of the primary keep a replica from timing out.",
-            "Keep `repl-timeout` well above `repl-ping-replica-period`.",
-            "operate/replication.md",
-        ],
-    ),
-    Rule::new(
-        "clocks-differ",
-        clocks,
-        [
-            "Keys expire by the clock of the primary, so a failover moves their expiry.",
-            "Synchronise the clocks of the hosts, for example with `timedatectl set-ntp true`.",
-            "operate/troubleshooting.md#other-faults",
-        ],
-    )
-    .seen_in(Source::Members)
-    .spoiling_replicas(),
+    Rule::new("short-backlog", short_backlog, [
+        "A replica that was away for longer than the backlog lasts copies all data again.",
+        "Give the backlog the writes of a minute.",
+        "operate/replication.md#size-the-backlog",
+    ]),
+    Rule::new("endless-resync", endless_resync, [
+        "If the writes during a full resync exceed the output limit of a replica, the resync fails and begins again.",
+        "Raise the limit of replicas above the writes of one resync.",
+        "operate/replication.md#slow-replicas",
+    ]),
+    Rule::new("idle-link-timeout", idle_link, [
+        "Without writes, only the pings of the primary keep a replica from timing out.",
+        "Keep `repl-timeout` well above `repl-ping-replica-period`.",
+        "operate/replication.md",
+    ]),
+    Rule::new("clocks-differ", clocks, [
+        "Keys expire by the clock of the primary, so a failover moves their expiry.",
+        "Synchronise the clocks of the hosts, for example with `timedatectl set-ntp true`.",
+        "operate/troubleshooting.md#other-faults",
+    ]).seen_in(Source::Members).spoiling_replicas(),
 ];
 
 fn short_backlog(case: &Case<'_>, found: &mut Found) {
@@ -71,7 +54,7 @@ fn short_backlog(case: &Case<'_>, found: &mut Found) {
                     Fix::everywhere(text, &[("maxmemory", &limit), ("repl-backlog-size", &backlog)])
                 }
             };
-            found.at(&node.member, Warning, evidence, fix);
+            found.at(node, Warning, evidence, fix);
         }
     }
 }
@@ -99,7 +82,7 @@ fn endless_resync(case: &Case<'_>, found: &mut Found) {
                 "client-output-buffer-limit",
                 format!("replica {} 0 0", writes.times(2.0).directive()),
             );
-            found.at(&node.member, Warning, evidence, fix);
+            found.at(node, Warning, evidence, fix);
         }
     }
 }
@@ -113,12 +96,7 @@ fn idle_link(case: &Case<'_>, found: &mut Found) {
                 "repl-timeout is {}, and repl-ping-replica-period is {period}",
                 node.config.repl_timeout
             );
-            found.at(
-                &node.member,
-                Warning,
-                evidence,
-                Fix::set("repl-timeout", (u64::from(period) * 3).max(60)),
-            );
+            found.at(node, Warning, evidence, Fix::set("repl-timeout", (u64::from(period) * 3).max(60)));
         }
     }
 }
@@ -129,7 +107,7 @@ fn clocks(case: &Case<'_>, found: &mut Found) {
             (replica.clock_lead(primary), "ahead of").max((primary.clock_lead(replica), "behind"));
         if skew > MAX_SKEW {
             let evidence = format!("its clock is {} {direction} that of its primary", time(skew));
-            found.at(&replica.member, Warning, evidence, Fix::Remedy);
+            found.at(replica, Warning, evidence, Fix::Remedy);
         }
     }
 }

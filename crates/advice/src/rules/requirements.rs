@@ -85,7 +85,7 @@ fn data(case: &Case<'_>, found: &mut Found) {
         let (need, limit) = (need(case, node), Bytes(node.config.maxmemory));
         if limit.0 > 0 && limit < need {
             let evidence = format!("maxmemory is {limit}, but the keys and the backlog need about {need}");
-            found.at(&node.member, Critical, evidence, Fix::set("maxmemory", need.times(1.1).directive()));
+            found.at(node, Critical, evidence, Fix::set("maxmemory", need.times(1.1).directive()));
         }
     }
 }

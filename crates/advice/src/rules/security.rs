@@ -13,6 +13,7 @@ const RENEWAL: Duration = Duration::from_secs(14 * 86_400);
 
 pub(super) const OPEN: &str = "open-to-the-network";
 
+#[rustfmt::skip]
 pub(super) const RULES: &[Rule] = &[
     Rule::new(
         OPEN,
@@ -23,15 +24,11 @@ pub(super) const RULES: &[Rule] = &[
             "operate/security.md#passwords-and-users",
         ],
     ),
-    Rule::new(
-        "partial-tls",
-        partial_tls,
-        [
-            "Data and passwords still cross the network unencrypted, or will stop crossing it when a certificate expires.",
-            "Follow the steps of the manual in their order. If you only close the plain port, the replicas lose their primary.",
-            "operate/security.md#encrypt-a-running-group",
-        ],
-    ),
+    Rule::new("partial-tls", partial_tls, [
+        "Data and passwords still cross the network unencrypted, or will stop crossing it when a certificate expires.",
+        "Follow the steps of the manual in their order. If you only close the plain port, the replicas lose their primary.",
+        "operate/security.md#encrypt-a-running-group",
+    ]),
 ];
 
 fn open(case: &Case<'_>, found: &mut Found) {
@@ -52,33 +49,28 @@ fn open(case: &Case<'_>, found: &mut Found) {
                     "Send every node `CONFIG SET masterauth PASSWORD requirepass PASSWORD` and `CONFIG REWRITE`, and give the password to the sentinels and clients."
                 }
             });
-            found.at(&node.member, Critical, evidence, fix);
+            found.at(node, Critical, evidence, fix);
         }
     }
     for sentinel in case.sentinels().filter(|sentinel| sentinel.is_open) {
         let fix = Fix::text("Give all sentinels the same `requirepass`.");
-        found.at(
-            &sentinel.member,
-            Warning,
-            "it listens to other hosts, and the user default has no password",
-            fix,
-        );
+        found.at(sentinel, Warning, "it listens to other hosts, and the user default has no password", fix);
     }
 }
 
 fn partial_tls(case: &Case<'_>, found: &mut Found) {
     for node in case.configured().filter(|node| node.config.tls_port != 0) {
         if node.config.port != 0 {
-            found.at(&node.member, Warning, "tls-port is set, but the plain port is open too", Fix::Remedy);
+            found.at(node, Warning, "tls-port is set, but the plain port is open too", Fix::Remedy);
         }
         if case.has_replicas && !node.config.tls_replication {
-            found.at(&node.member, Warning, "tls-port is set, but tls-replication is no", Fix::Remedy);
+            found.at(node, Warning, "tls-port is set, but tls-replication is no", Fix::Remedy);
         }
         let Some(info) = node.info() else { continue };
         if let Some(problem) = &info.tls_problem {
             let evidence = format!("other members would refuse its certificate: {problem}");
             let fix = Fix::text("Give it a valid certificate for servers and clients.");
-            found.at(&node.member, Critical, evidence, fix).causes(Effect::Defect);
+            found.at(node, Critical, evidence, fix).causes(Effect::Defect);
         }
         let (own, others) = (
             info.server_certificate_seconds,
@@ -95,10 +87,10 @@ fn partial_tls(case: &Case<'_>, found: &mut Found) {
                 _ => continue,
             };
         found.at(
-            &node.member,
+            node,
             severity,
             evidence,
-            Fix::text("Renew the certificate, and set `tls-cert-file` again with `CONFIG SET`."),
+            "Renew the certificate, and set `tls-cert-file` again with `CONFIG SET`.",
         );
     }
 }

@@ -110,7 +110,7 @@ fn too_few(case: &Case<'_>, found: &mut Found) {
                 quoted(user)
             ));
             found.at(
-                &sentinel.member,
+                sentinel,
                 Critical,
                 "it cannot find other sentinels, because its user lacks their channel",
                 fix,
@@ -139,7 +139,7 @@ fn quorum(case: &Case<'_>, found: &mut Found) {
         if state.votes.is_some_and(|votes| votes < reached && votes < loss + watch.quorum.max(majority(all)))
         {
             let evidence = "it cannot vote, so no failover is possible after the next failure";
-            found.at(member, Warning, evidence, Fix::text("Its log has the reason.")).causes(Effect::Risk);
+            found.at(member, Warning, evidence, "Its log has the reason.").causes(Effect::Risk);
         }
     }
     let is_asynchronous =
@@ -225,7 +225,7 @@ fn departed(case: &Case<'_>, found: &mut Found) {
         if member.has_failed_by(Cause::LacksGroup) {
             let evidence = "it does not monitor this group, but the other sentinels still count it";
             let fix = "Let it monitor the current primary, with the name and the settings that the others have, or remove it.";
-            found.at(member, Warning, evidence, Fix::text(fix)).causes(Effect::Risk);
+            found.at(member, Warning, evidence, fix).causes(Effect::Risk);
         } else if views(case, member).any(|(_, is_unusable)| is_unusable) {
             let fix = match case.sentinels().all(|sentinel| sentinel.member.is_tanist()) {
                 true => format!("Start it, or run `{}`", case.deployment.invocation.leave(&member.name)),
@@ -251,7 +251,7 @@ fn foreign(case: &Case<'_>, found: &mut Found) {
     for sentinel in case.sentinels().filter(|sentinel| !sentinel.member.is_tanist()) {
         for name in &sentinel.other_names {
             found.at(
-                &sentinel.member,
+                sentinel,
                 Critical,
                 format!("it also monitors these nodes as {}", quoted(name)),
                 Fix::Remedy,
@@ -284,14 +284,14 @@ fn listed_in_other_groups(case: &Case<'_>, found: &mut Found) {
                 "it also lists {address} in the group {}, and can give it that group's data",
                 quoted(name)
             );
-            found.at(&sentinel.member, Critical, evidence, Fix::text(FIX));
+            found.at(sentinel, Critical, evidence, FIX);
             is_explained = true;
         }
     }
     // The other group may hide the node, or know it by another address.
     for name in deployment.other_groups.iter().filter(|_| !is_explained) {
         let evidence = format!("the sentinels also monitor one of these nodes in the group {}", quoted(name));
-        found.add(Critical, evidence, Fix::text(FIX));
+        found.add(Critical, evidence, FIX);
     }
 }
 
@@ -308,7 +308,7 @@ fn renamed(case: &Case<'_>, found: &mut Found) {
                 state.group.quorum,
                 case.deployment.name
             );
-            found.at(&sentinel.member, Critical, evidence, Fix::Text(fix)).causes(Effect::Risk);
+            found.at(sentinel, Critical, evidence, fix).causes(Effect::Risk);
         }
     }
 }
@@ -316,12 +316,7 @@ fn renamed(case: &Case<'_>, found: &mut Found) {
 fn copied(case: &Case<'_>, found: &mut Found) {
     for sentinel in case.sentinels().filter(|sentinel| !sentinel.id.is_empty()) {
         if case.sentinels().filter(|other| other.id == sentinel.id).count() > 1 {
-            found.at(
-                &sentinel.member,
-                Critical,
-                format!("they have the same id, {}", sentinel.id),
-                Fix::Remedy,
-            );
+            found.at(sentinel, Critical, format!("they have the same id, {}", sentinel.id), Fix::Remedy);
         }
     }
 }
@@ -355,7 +350,7 @@ fn unsettled(case: &Case<'_>, found: &mut Found) {
             Some(_) => ("it has not found all members yet".to_owned(), Fix::text("Wait for a few seconds.")),
             None => continue,
         };
-        found.at(&sentinel.member, Note, evidence, fix).causes(Effect::Risk);
+        found.at(sentinel, Note, evidence, fix).causes(Effect::Risk);
     }
 }
 
@@ -379,12 +374,7 @@ fn disagree(case: &Case<'_>, found: &mut Found) {
             "it names the primary {} to the replicas and clients of other hosts",
             sentinel.watch.primary
         );
-        found.at(
-            &sentinel.member,
-            Critical,
-            evidence,
-            Fix::text("Give all `sentinel monitor` lines the same address."),
-        );
+        found.at(sentinel, Critical, evidence, "Give all `sentinel monitor` lines the same address.");
     }
     // Files may name the same primary differently, or any node.
     for (name, value) in settings.into_iter().skip(usize::from(!case.deployment.is_running)) {
@@ -406,7 +396,7 @@ fn disagree(case: &Case<'_>, found: &mut Found) {
                 }
                 _ => (Warning, Fix::Watch(name, usual.clone())),
             };
-            found.at(&sentinel.member, severity, format!("{name} is {own} here, but {usual} on others"), fix);
+            found.at(sentinel, severity, format!("{name} is {own} here, but {usual} on others"), fix);
         }
     }
 }
@@ -417,12 +407,12 @@ fn cannot_save(case: &Case<'_>, found: &mut Found) {
             let evidence = "it cannot vote, because its disk is full, read-only or has failed";
             let fix =
                 Fix::text("Free some space beside its configuration file, or make that writable again.");
-            found.at(&sentinel.member, Warning, evidence, fix).causes(Effect::Defect);
+            found.at(sentinel, Warning, evidence, fix).causes(Effect::Defect);
         } else if let Some(problem) = &state.file_problem {
             // After a restart, those of Redis and Valkey name a former primary for good.
             let is_fatal = !sentinel.member.is_tanist()
                 && case.needs.forbids_downtime(Fault::Power, Downtime::UntilRepair);
-            found.at(&sentinel.member, if is_fatal { Critical } else { Warning }, problem, Fix::Remedy);
+            found.at(sentinel, if is_fatal { Critical } else { Warning }, problem, Fix::Remedy);
         }
     }
 }
@@ -450,7 +440,7 @@ fn unknown_replicas(shard: &[&Node], found: &mut Found) {
         let fix = Fix::text(
             "`CLIENT LIST TYPE replica` shows where its replicas are. Let each announce its own address.",
         );
-        found.at(&primary.member, if primary.min_replicas() > 0 { Critical } else { Warning }, evidence, fix);
+        found.at(primary, if primary.min_replicas() > 0 { Critical } else { Warning }, evidence, fix);
     }
 }
 
@@ -465,7 +455,7 @@ fn same_announcements(case: &Case<'_>, found: &mut Found) {
         let address = (ip, if port == 0 { config.main_port() } else { port });
         if !ip.is_empty() && *hosts.entry(address).or_insert(&member.host) != &member.host {
             let evidence = format!("it announces {ip} with the same port as a node on another host");
-            found.at(member, Critical, evidence, Fix::text("Let each node announce its own address."));
+            found.at(member, Critical, evidence, "Let each node announce its own address.");
         }
     }
 }
@@ -475,7 +465,7 @@ fn unreachable(case: &Case<'_>, found: &mut Found) {
     if case.deployment.connected_sentinels > 0 && case.deployment.sentinels.is_empty() {
         let evidence =
             "sentinels are connected to the nodes, but none was found, so the table lacks their failovers";
-        found.add(Critical, evidence, Fix::text("Run this command with `--sentinel`."));
+        found.add(Critical, evidence, "Run this command with `--sentinel`.");
     }
     for sentinel in case.sentinels().filter(|sentinel| !sentinel.member.is_tanist()) {
         let (mut seen, listed) = (BTreeSet::new(), sentinel.state.iter().flat_map(|state| &state.listed));
@@ -486,11 +476,11 @@ fn unreachable(case: &Case<'_>, found: &mut Found) {
                 "Give that node `replica-announce-ip`. Then send `SENTINEL RESET {}` to one sentinel every 30 seconds.",
                 quoted(&case.deployment.name)
             );
-            found.at(&sentinel.member, Critical, evidence, Fix::Text(fix));
+            found.at(sentinel, Critical, evidence, fix);
         }
     }
     for (member, why) in &case.deployment.contradictions {
-        found.at(member, Critical, *why, Fix::text("Remove that directive."));
+        found.at(member, Critical, *why, "Remove that directive.");
     }
     case.shards.iter().for_each(|shard| unknown_replicas(shard, found));
     for node in case.deployment.nodes.iter().filter(|node| node.is_unseen && !case.deployment.is_running) {
@@ -499,7 +489,7 @@ fn unreachable(case: &Case<'_>, found: &mut Found) {
             || case.configured().any(|other| other.config.quorum_commit || other.min_replicas() > 0);
         let evidence =
             "with its bind, protected-mode, ports and announced address, most sentinels cannot reach it";
-        found.at(&node.member, Critical.only_if(counts), evidence, Fix::Remedy);
+        found.at(node, Critical.only_if(counts), evidence, Fix::Remedy);
     }
     let has_other_hosts =
         case.deployment.members().any(|member| member.is_up() && !is_loopback(&member.host));
@@ -507,7 +497,7 @@ fn unreachable(case: &Case<'_>, found: &mut Found) {
         if is_hidden(case, node) {
             let why = node.member.failure.as_ref().map_or("", |absence| &absence.text);
             found.at(
-                &node.member,
+                node,
                 Critical,
                 format!(
                     "it is connected to its primary, unless it has just frozen, but this address fails: {why}"
@@ -521,7 +511,7 @@ fn unreachable(case: &Case<'_>, found: &mut Found) {
             && views(case, &node.member).next().is_some()
         {
             found.at(
-                &node.member,
+                node,
                 Critical,
                 "the sentinels send clients on other hosts to this loopback address",
                 Fix::Remedy,

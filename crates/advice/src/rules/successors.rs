@@ -85,12 +85,10 @@ fn no_successor(case: &Case<'_>, found: &mut Found) {
             for node in &shard[1..] {
                 let evidence = "it has replica-priority 0, like all other replicas";
                 let severity = Critical.only_if(obstacles.is_some());
-                found
-                    .at(&node.member, severity, evidence, Fix::set("replica-priority", 100))
-                    .causes(Effect::Risk);
+                found.at(node, severity, evidence, Fix::set("replica-priority", 100)).causes(Effect::Risk);
             }
         } else if let Some(obstacles) = obstacles {
-            found.at(&shard[0].member, Critical, obstacles.join("; "), unless_foreign(shard, Fix::Remedy));
+            found.at(shard[0], Critical, obstacles.join("; "), unless_foreign(shard, Fix::Remedy));
         }
     }
     if let Some(nodes) = case.monitored() {
@@ -103,9 +101,7 @@ fn lacks_candidate(case: &Case<'_>, nodes: &[&Node], found: &mut Found) {
     let (primary, add_host) = (nodes[0], case.deployment.invocation.add_host() + ".");
     // The requirements of a design decide whether it needs a successor.
     let mut report = |severity: Severity, evidence: &str, fix: &str| {
-        found
-            .add(severity.only_if(case.deployment.is_running), evidence, Fix::text(fix))
-            .causes(Effect::Risk);
+        found.add(severity.only_if(case.deployment.is_running), evidence, fix).causes(Effect::Risk);
     };
     let candidates: Vec<&Node> = nodes[1..].iter().copied().filter(|node| node.may_lead()).collect();
     let all_candidates =
@@ -158,7 +154,7 @@ fn paused(case: &Case<'_>, found: &mut Found) {
     for (node, state) in case.running() {
         if state.info.is_paused && node.why_not_promoted(case.deployment).is_none() {
             let effect = (!node.is_primary && node.may_lead()).then_some(Effect::Risk);
-            found.at(&node.member, Critical, "a client has paused it", Fix::Remedy).causes(effect);
+            found.at(node, Critical, "a client has paused it", Fix::Remedy).causes(effect);
         }
     }
 }
@@ -168,7 +164,7 @@ fn users_differ(case: &Case<'_>, found: &mut Found) {
         let names = replica.differing_users(primary);
         if !names.is_empty() {
             let evidence = format!("these users are not as on its primary: {}", names.join(", "));
-            found.at(&replica.member, Warning, evidence, Fix::Remedy).causes(Effect::Surprise);
+            found.at(replica, Warning, evidence, Fix::Remedy).causes(Effect::Surprise);
         }
     }
     // The shards of a cluster do not share their users.
@@ -177,7 +173,7 @@ fn users_differ(case: &Case<'_>, found: &mut Found) {
     for (primary, users) in primaries() {
         if let Some(name) = all.iter().find(|name| !users.contains_key(*name)) {
             let evidence = format!("it lacks the user {name} of other shards");
-            found.at(&primary.member, Warning, evidence, Fix::Remedy).causes(Effect::Surprise);
+            found.at(primary, Warning, evidence, Fix::Remedy).causes(Effect::Surprise);
         }
     }
 }
@@ -226,7 +222,7 @@ fn settings_differ(case: &Case<'_>, found: &mut Found) {
                     && safety(replica, name) < safety(primary, name)
                     && (name == "databases" || !replica.member.is_tanist());
             found
-                .at(&node.member, if is_short { Critical } else { Warning }, evidence, fix)
+                .at(node, if is_short { Critical } else { Warning }, evidence, fix)
                 .causes(Effect::Surprise)
                 .differing = Some(name);
         }
@@ -250,7 +246,7 @@ fn lacks_memory(primary: &Node, replica: &Node, found: &mut Found) {
         let fix = Fix::text(
             "Raise the limit of all nodes, or give it the directives for encodings that its primary has, and a full resync.",
         );
-        found.at(&replica.member, Critical, evidence, fix).causes(shortage.map(|_| Effect::Risk));
+        found.at(replica, Critical, evidence, fix).causes(shortage.map(|_| Effect::Risk));
     }
 }
 
@@ -263,12 +259,7 @@ fn payloads_differ(primary: &Node, replica: &Node, found: &mut Found) {
     };
     for module in modules(primary).symmetric_difference(&modules(replica)) {
         let evidence = format!("only one of it and its primary loads the module {module}");
-        found.at(
-            &replica.member,
-            Critical,
-            evidence,
-            Fix::text("Give all nodes the same `loadmodule` lines."),
-        );
+        found.at(replica, Critical, evidence, "Give all nodes the same `loadmodule` lines.");
     }
     let version = |node: &Node| node.info().map(|info| info.process.valkey_version.clone());
     let is_alike = primary.member.program == replica.member.program && version(primary) == version(replica);
@@ -277,7 +268,7 @@ fn payloads_differ(primary: &Node, replica: &Node, found: &mut Found) {
     if is_alike && !replica.member.is_tanist() && is_strict(&primary) != is_strict(&replica) {
         let node = if is_strict(&replica) { replica } else { primary };
         let evidence = "rdb-version-check is 'strict' only here, so as a replica it skips restored keys";
-        found.at(&node.member, Critical, evidence, Fix::set("rdb-version-check", "relaxed"));
+        found.at(node, Critical, evidence, Fix::set("rdb-version-check", "relaxed"));
     }
 }
 
@@ -287,7 +278,7 @@ fn clients_differ(primary: &Node, replica: &Node, found: &mut Found) {
     let limit = replica.config.maxclients;
     if limit < primary.config.maxclients && Some(u64::from(limit)) < clients {
         let evidence = format!("maxclients is {limit}, which is less than the clients of its primary");
-        found.at(&replica.member, Warning, evidence, Fix::set("maxclients", primary.config.maxclients));
+        found.at(replica, Warning, evidence, Fix::set("maxclients", primary.config.maxclients));
     }
     // With other servers, such a line breaks replication too, which has a finding of its own.
     let renames = replica.renames().filter(|_| replica.member.is_tanist() && primary.renames().is_some());
@@ -295,7 +286,7 @@ fn clients_differ(primary: &Node, replica: &Node, found: &mut Found) {
     {
         let evidence = format!("it has renamed {}, which clients can use on its primary", old.to_uppercase());
         found.at(
-            &replica.member,
+            replica,
             Warning,
             evidence,
             Fix::at_restart("Give all nodes the same `rename-command` lines."),
@@ -325,7 +316,7 @@ fn renames_differ(primary: &Node, replica: &Node, found: &mut Found) {
         let fix = Fix::at_restart(
             "Give it the `rename-command` lines of its primary, and then a full resync, because it may lack writes.",
         );
-        found.at(&replica.member, Critical, evidence, fix);
+        found.at(replica, Critical, evidence, fix);
     }
 }
 
@@ -385,7 +376,7 @@ fn min_replicas_outage(case: &Case<'_>, found: &mut Found) {
                 ),
                 _ => Fix::set("min-replicas-to-write", left - 1),
             };
-            found.at(&node.member, severity, evidence, fix).causes(Effect::Risk);
+            found.at(node, severity, evidence, fix).causes(Effect::Risk);
         }
     }
 }

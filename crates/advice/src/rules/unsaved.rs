@@ -22,12 +22,12 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
     for (node, _) in case.running().filter(|(_, state)| state.info.process.is_before_redis_7()) {
         let evidence = "it is older than Redis 7, so what it would load at its next start cannot be checked";
         let fix = Fix::at_restart("Upgrade it. The commands of the other fixes may need Redis 7 too.");
-        found.at(&node.member, Warning, evidence, fix);
+        found.at(node, Warning, evidence, fix);
     }
     for (node, state) in case.running().filter(|(node, _)| !node.is_config_hidden) {
         if state.info.process.config_file.is_none() {
             found.at(
-                &node.member,
+                node,
                 Note,
                 "it has no configuration file",
                 Fix::at_restart("Give it a configuration file with its present settings."),
@@ -44,12 +44,12 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
             let fix = Fix::text(
                 "Change or remove that option where the node is started, before its next start. `CONFIG REWRITE` does not change it.",
             );
-            found.at(&node.member, severity, format!("its command line has another value of {name}"), fix);
+            found.at(node, severity, format!("its command line has another value of {name}"), fix);
         }
         if state.info.options(true).any(|name| name == "include") {
             let evidence = "its command line includes a file, which may have changed since its start";
             found.at(
-                &node.member,
+                node,
                 Warning,
                 evidence,
                 Fix::at_restart("Include that in its configuration file instead."),
@@ -59,16 +59,12 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
             let fix = Fix::text(
                 "Move the directory back before any other fix, because a rewrite of its file would save the former path. If a volume was mounted on it instead, find out whether the node or the volume has the data, and unmount the volume if the node has it.",
             );
-            found
-                .at(&node.member, Critical, "its dir was moved or replaced after its start", fix)
-                .guards_data = true;
+            found.at(node, Critical, "its dir was moved or replaced after its start", fix).guards_data = true;
         } else if state.host.as_ref().is_some_and(|host| host.has_left_dir) {
-            found.at(
-                &node.member,
+            found.at(node,
                 Critical,
                 "its file or its command line names another dir than the one that it uses",
-                Fix::text("Send `BGREWRITEAOF`, or `SAVE` if appendonly is no. When that has succeeded, send `CONFIG REWRITE`, or correct the option `--dir` if it has one; earlier, the new dir may lack the data. But if a volume was mounted on its dir after its start, send neither. Find out first whether the node or the volume has the data, and unmount the volume if the node has it."),
-            );
+                "Send `BGREWRITEAOF`, or `SAVE` if appendonly is no. When that has succeeded, send `CONFIG REWRITE`, or correct the option `--dir` if it has one; earlier, the new dir may lack the data. But if a volume was mounted on its dir after its start, send neither. Find out first whether the node or the volume has the data, and unmount the volume if the node has it.");
         }
         let Some(file) = state.host.as_ref().and_then(|host| host.file.as_ref()) else { continue };
         let file_id = |node: &Node| node.host().and_then(|host| host.file_id);
@@ -76,19 +72,13 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
             let fix = Fix::at_restart(
                 "Give each a file of its own with its present settings, and a `dir` of its own. Until then, rewriting the file for one of them, as sentinels do, breaks the next start of the others.",
             );
-            found.at(&node.member, Critical, "several nodes use one configuration file", fix).guards_data =
-                true;
+            found.at(node, Critical, "several nodes use one configuration file", fix).guards_data = true;
             continue;
         }
         if node.has_left_snapshot() {
             let fix =
                 Fix::text("Send `SAVE`, and then `CONFIG REWRITE`; earlier, the new file may lack the data.");
-            found.at(
-                &node.member,
-                Critical,
-                "its file names another dbfilename than the one that it uses",
-                fix,
-            );
+            found.at(node, Critical, "its file names another dbfilename than the one that it uses", fix);
         }
         let has_newer_file = node.host().is_some_and(|host| host.has_newer_file);
         let was_removed = |name: &str| has_newer_file && !state.info.options(true).any(|kept| kept == name);
@@ -97,7 +87,7 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
             .filter(|name| file.seen.contains_key(name) || state.was_reconfigured() || was_removed(name))
         {
             if file.config.get(name) != node.config.get(name) {
-                found.at(&node.member, Warning, format!("{name} is not the one in its file"), Fix::Remedy);
+                found.at(node, Warning, format!("{name} is not the one in its file"), Fix::Remedy);
             }
         }
         // Tanist stores its primary in its state file.
@@ -107,7 +97,7 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
             && !node.is_primary
             && file.config.replicaof.is_none()
         {
-            found.at(&node.member, Warning, "it is a replica, but its file lacks replicaof", Fix::Remedy);
+            found.at(node, Warning, "it is a replica, but its file lacks replicaof", Fix::Remedy);
         }
         if node.member.is_tanist()
             && !node.is_primary
@@ -116,14 +106,14 @@ pub(super) fn settings(case: &Case<'_>, found: &mut Found) {
         {
             let evidence =
                 "it is a replica, but its file has replicaof no one, so it can restart as a second primary";
-            found.at(&node.member, Critical, evidence, Fix::Remedy);
+            found.at(node, Critical, evidence, Fix::Remedy);
         }
         if case.would_follow_again(node) && file.config.replicaof.is_some() {
-            found.at(&node.member, Critical, "it is the primary, but its file has replicaof", Fix::Remedy);
+            found.at(node, Critical, "it is the primary, but its file has replicaof", Fix::Remedy);
         }
         if case.would_follow_outsider(node) && !node.would_revert("replicaof") {
             found.at(
-                &node.member,
+                node,
                 Critical,
                 "the replicaof in its file names a server outside of the group",
                 Fix::Remedy,
@@ -185,6 +175,6 @@ fn differences(node: &Node, state: &NodeState, file: &Loaded, found: &mut Found)
             ),
             false => Fix::Remedy,
         };
-        found.at(&node.member, Warning.only_if(is_in_file || has_changed), evidence, fix);
+        found.at(node, Warning.only_if(is_in_file || has_changed), evidence, fix);
     }
 }
