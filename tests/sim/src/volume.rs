@@ -152,6 +152,14 @@ impl Volume {
         self.changes.clear();
     }
 
+    /// Discards the content that is not durable, as the worst power failure does.
+    pub(crate) fn drop_unsynced_data(&self) {
+        for inode in self.paths().filter_map(|path| self.file(path)) {
+            let mut file = inode.borrow_mut();
+            (file.content, file.dirty, file.cut) = (file.durable.clone(), Vec::new(), None);
+        }
+    }
+
     /// Returns what a power failure may leave.
     pub(crate) fn after_power_failure(&self, rng: &mut Rng) -> Volume {
         let (mut names, mut lost) = (self.durable_names.clone(), BTreeSet::new());

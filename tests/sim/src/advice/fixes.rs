@@ -8,9 +8,9 @@ use crate::faults::choose;
 use crate::net::HostId;
 use crate::world::{Failure, World};
 use std::collections::BTreeMap;
+use tanist_advice::Deployment;
 use tanist_advice::health::{Disagreement, Health};
 use tanist_advice::rules::Finding;
-use tanist_advice::{Deployment, Report};
 use tanist_protocol::NodeRole;
 
 /// Settings that an operator may have given to single nodes.
@@ -82,9 +82,10 @@ impl World {
         Ok(())
     }
 
-    /// W49: no fix, and no line of `tanist status`, advises the removal of the current primary.
-    pub(super) fn check_removals(&self, deployment: &Deployment, report: &Report) -> Result<(), Failure> {
-        let health = Health::of(deployment, Disagreement::of(deployment));
+    /// W49: beside this member, no fix and no line of `tanist status` advises the removal of a primary's successor.
+    pub(super) fn check_removals(&mut self, entry: HostId) -> Result<(), Failure> {
+        let Some(deployment) = &self.read_deployment(entry) else { return Ok(()) };
+        let (report, health) = (report_on(deployment), Health::of(deployment, Disagreement::of(deployment)));
         let fixes = report.findings.iter().map(|one| format!("{}: {}", one.members.join(", "), one.fix));
         for text in fixes.chain(health.missing) {
             for primary in self.nodes().filter(|id| self.holder(*id) == Some(*id) && self.is_running(*id)) {
@@ -104,7 +105,9 @@ impl World {
                     ["remove it", "removes it", "TANIST FORGET"].iter().any(|words| text.contains(words));
                 if is_successor && removes && text.contains(&format!("{}:", primary.address())) {
                     return Err(Failure {
-                        what: format!("W49: {primary} is the primary, but the advice is: {text}"),
+                        what: format!(
+                            "W49: {primary} is the primary, but the advice beside {entry} is: {text}"
+                        ),
                     });
                 }
             }

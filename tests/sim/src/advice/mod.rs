@@ -76,9 +76,9 @@ impl World {
             }
         }
         let result = self
-            .check_removals(&deployment, &report)
-            .and_then(|()| self.check_predictions(&state, &deployment, &report))
-            .and_then(|()| self.check_fixes());
+            .check_predictions(&state, &deployment, &report)
+            .and_then(|()| self.check_fixes())
+            .and_then(|()| self.members().try_for_each(|entry| self.check_removals(entry)));
         result.map_err(|Failure { what }| Failure {
             what: format!("{what}\n  after {:?}, with the doctor beside {}", state.history, state.entry),
         })

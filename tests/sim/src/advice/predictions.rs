@@ -3,6 +3,7 @@
 use super::State;
 use crate::clock::ms;
 use crate::disk::StopKind;
+use crate::faults::choose;
 use crate::host::Process;
 use crate::net::HostId;
 use crate::node::NodeProcess;
@@ -10,8 +11,29 @@ use crate::world::{Failure, World};
 use std::collections::BTreeSet;
 use tanist_advice::{Deployment, Fault, Loss, Prediction, Report};
 
-/// How often the search for a predicted loss tries each victim.
-const ATTEMPTS: u64 = 4;
+/// The circumstances of a fault.
+#[derive(Clone, Copy, Debug)]
+struct Timing {
+    /// The replicas lack the last writes, and a power failure drops all that is not synced.
+    lags: bool,
+    /// The disks are busy before a crash or a power failure.
+    stalls: bool,
+    /// The primary restarts only after six seconds, instead of at once.
+    is_long: bool,
+    /// The members that were down return during the fault, and after a power failure before the other nodes.
+    others_return: bool,
+}
+
+const SUDDEN: Timing = Timing { lags: false, stalls: false, is_long: false, others_return: false };
+
+/// A prediction must hold for each of these.
+const TIMINGS: [Timing; 5] = [
+    Timing { lags: true, is_long: true, ..SUDDEN },
+    Timing { is_long: true, others_return: true, ..SUDDEN },
+    Timing { stalls: true, ..SUDDEN },
+    Timing { lags: true, ..SUDDEN },
+    Timing { lags: true, stalls: true, is_long: true, ..SUDDEN },
+];
 
 impl World {
     pub(super) fn check_predictions(
@@ -50,8 +72,8 @@ impl World {
     ) -> Result<(), Failure> {
         for victim in self.victims(prediction.fault) {
             // A delay of the replicas would let a state that is still changing become another one.
-            let attempt = if state.is_steady { self.fault_rng.below(ATTEMPTS) } else { ATTEMPTS };
-            let lost = self.try_fault(prediction.fault, victim, attempt)?;
+            let timing = if state.is_steady { *choose(&mut self.fault_rng, &TIMINGS) } else { SUDDEN };
+            let lost = self.try_fault(prediction.fault, victim, timing, 0)?;
             if !lost.is_empty() && doomed.is_none() {
                 *doomed = Some(self.trial("no fault", |_, _| Ok(()))?);
             }
@@ -68,9 +90,10 @@ impl World {
 
     /// W47: the fault loses a write if it hits the right place at a bad time.
     fn check_possible_loss(&mut self, prediction: &Prediction) -> Result<(), Failure> {
-        for attempt in 0..ATTEMPTS {
+        // Whether a busy disk holds acknowledged writes back is a matter of chance, so each round begins a little later.
+        for (round, timing) in (0..4).flat_map(|round| TIMINGS.map(|timing| (round, timing))) {
             for victim in self.victims(prediction.fault) {
-                if !self.try_fault(prediction.fault, victim, attempt)?.is_empty() {
+                if !self.try_fault(prediction.fault, victim, timing, round)?.is_empty() {
                     return Ok(());
                 }
             }
@@ -94,13 +117,20 @@ impl World {
         nodes
     }
 
-    fn try_fault(&mut self, fault: Fault, victim: HostId, attempt: u64) -> Result<BTreeSet<String>, Failure> {
-        self.trial(&format!("{fault} ({victim}), attempt {attempt}"), |w, _| w.cause(fault, victim, attempt))
+    fn try_fault(
+        &mut self,
+        fault: Fault,
+        victim: HostId,
+        timing: Timing,
+        round: u64,
+    ) -> Result<BTreeSet<String>, Failure> {
+        self.trial(&format!("{fault} ({victim}), {timing:?}"), |w, _| {
+            w.run_for(ms(100 * round))?;
+            w.cause(fault, victim, timing)
+        })
     }
 
-    /// Causes a fault. The attempts differ in how long it lasts, in whether replicas and disks lag before it, and in whether
-    /// the members that were down return during it.
-    fn cause(&mut self, fault: Fault, victim: HostId, attempt: u64) -> Result<(), Failure> {
+    fn cause(&mut self, fault: Fault, victim: HostId, timing: Timing) -> Result<(), Failure> {
         let hit: Vec<HostId> = match fault {
             Fault::Process => vec![victim],
             Fault::Power => self.members().collect(),
@@ -108,23 +138,31 @@ impl World {
         };
         let primary = self.holder(victim).unwrap_or(victim);
         let absent: Vec<HostId> = self.members().filter(|id| !self.is_running(*id)).collect();
-        if attempt % 2 == 1 && matches!(fault, Fault::Process | Fault::Power) {
+        if timing.stalls && matches!(fault, Fault::Process | Fault::Power) {
             self.stall_disks(&hit, primary)?;
-        } else if attempt < ATTEMPTS && hit.contains(&primary) && !fault.is_partition() {
+        }
+        if timing.lags && hit.contains(&primary) && !fault.is_partition() {
             self.delay_replicas(primary, |id| fault == Fault::Power || !hit.contains(&id))?;
         }
         match fault {
             Fault::Process | Fault::Power => {
                 let how = if fault == Fault::Power { StopKind::Power } else { StopKind::Process };
+                for host in hit
+                    .iter()
+                    .filter(|_| timing.lags && how == StopKind::Power)
+                    .filter_map(|id| self.hosts.get(*id))
+                {
+                    host.disk.volume.borrow().drop_unsynced_data();
+                }
                 hit.iter().for_each(|id| self.end(*id, how));
-                // The primary returns last, and the nodes that were down may return before all others.
-                let is_late =
-                    |id: &HostId| *id == primary || attempt == 1 && id.is_node() && !absent.contains(id);
+                let is_late = |id: &HostId| {
+                    *id == primary || timing.others_return && id.is_node() && !absent.contains(id)
+                };
                 hit.iter().filter(|id| !is_late(id)).for_each(|id| self.start(*id));
-                if attempt == 1 {
+                if timing.others_return {
                     self.bring_back(&absent);
                 }
-                self.run_for(ms(if attempt < 2 { 6_000 } else { 1 }))?;
+                self.run_for(ms(if timing.is_long { 6_000 } else { 1 }))?;
                 hit.iter().for_each(|id| self.start(*id));
             }
             Fault::Host | Fault::Zone => {
@@ -137,10 +175,10 @@ impl World {
                 self.separate_from_others(&Vec::from_iter(clients.chain(hit)));
             }
         }
-        if attempt == 1 {
+        if timing.others_return {
             self.bring_back(&absent);
         }
-        self.run_for(ms(if attempt == 1 { 6_000 } else { 2_500 }))
+        self.run_for(ms(if timing.others_return { 6_000 } else { 2_500 }))
     }
 
     /// Starts or resumes the members that did not run, unless their hosts are gone.
