@@ -12,10 +12,10 @@ use tanist_observation::Position;
 use tanist_replication::{Ack, Observer, put_ack};
 use tanist_types::LogPos;
 
-use super::cutter::{Cut, Cutter, Fed};
 use super::follow::Shared;
 use super::health::log;
 use super::schedule::Snapshots;
+use super::segmenter::{Cut, Fed, Segmenter};
 use super::snapshot::{Fetch, connect, donors};
 use super::writer::Writer;
 use crate::archive::{Gap, Manifest, Trailer, unique_name};
@@ -154,7 +154,7 @@ impl Follower<'_> {
         let Start { next, fetch, snapshot } = start;
         let Shared { archive, health, .. } = self.shared;
         let (writer, has_snapshot) = (Writer::default(), AtomicBool::new(snapshot.is_some()));
-        let (timeline, mut cutter) = (next.timeline.clone(), Cutter::new(next));
+        let (timeline, mut segmenter) = (next.timeline.clone(), Segmenter::new(next));
         let stored = |trailer: &Trailer| {
             if has_snapshot.load(Ordering::Relaxed) {
                 health.set_newest(&self.id, trailer.second());
@@ -165,14 +165,14 @@ impl Follower<'_> {
         let end = thread::scope(|scope| {
             scope.spawn(|| writer.run(archive, health, stored));
             scope.spawn(|| snapshots.run(fetch, snapshot, gap));
-            let end = self.read_log(&mut cutter, &writer);
+            let end = self.read_log(&mut segmenter, &writer);
             writer.close();
             end
         });
-        (end, cutter.end().second().filter(|_| has_snapshot.into_inner()))
+        (end, segmenter.end().second().filter(|_| has_snapshot.into_inner()))
     }
 
-    fn read_log(&self, cutter: &mut Cutter, writer: &Writer) -> End {
+    fn read_log(&self, segmenter: &mut Segmenter, writer: &Writer) -> End {
         let Shared { health, archive, .. } = self.shared;
         let mut pause = Duration::ZERO;
         loop {
@@ -180,12 +180,12 @@ impl Follower<'_> {
             if !writer.is_open() {
                 return End::Overtaken;
             }
-            let before = cutter.end().end;
+            let before = segmenter.end().end;
             let result = match health.counts().waiting_bytes > MAX_WAITING / 2 {
                 true => Err(anyhow::anyhow!("{} takes the log too slowly", archive.store.location)),
-                false => self.read_connection(&shard, cutter, writer),
+                false => self.read_connection(&shard, segmenter, writer),
             };
-            let flushed = cutter.interrupt(|cut| writer.push(cut, health));
+            let flushed = segmenter.interrupt(|cut| writer.push(cut, health));
             match flushed.and(result) {
                 Ok(Some(refusal)) => return End::Broken(refusal),
                 Ok(None) => {}
@@ -193,17 +193,22 @@ impl Follower<'_> {
             }
             // The backlog is short, so the next primary must be found soon.
             self.shared.request_layout();
-            pause = if cutter.end().end > before { POLL / 4 } else { (2 * pause).clamp(POLL / 4, POLL) };
+            pause = if segmenter.end().end > before { POLL / 4 } else { (2 * pause).clamp(POLL / 4, POLL) };
             sleep(pause);
         }
     }
 
     /// Reads the log from the primary, until another connection is needed. Returns the reason if it cannot continue.
-    fn read_connection(&self, shard: &Shard, cutter: &mut Cutter, writer: &Writer) -> Result<Option<String>> {
+    fn read_connection(
+        &self,
+        shard: &Shard,
+        segmenter: &mut Segmenter,
+        writer: &Writer,
+    ) -> Result<Option<String>> {
         let (Shared { health, account, .. }, primary) = (self.shared, &shard.primary);
         let mut link = connect(account, primary, REPLY_TIMEOUT)?;
         observe(&mut link, primary)?;
-        let Trailer { replication_id, end, .. } = cutter.end();
+        let Trailer { replication_id, end, .. } = segmenter.end();
         let request = PsyncRequest::From {
             id: replication_id.parse().ok().context("invalid replication id")?,
             pos: LogPos(*end),
@@ -227,11 +232,11 @@ impl Follower<'_> {
                 Ok(bytes) => {
                     // With quorum commit, the first byte shows that the promotion of this primary is committed.
                     if let Some(id) = new_id.take() {
-                        cutter.set_replication_id(id);
+                        segmenter.set_replication_id(id);
                         log(format_args!("following the log of {} on {primary}", shard.name()));
                     }
                     let (length, emit) = (bytes.len(), |cut: Cut<'_>| writer.push(cut, health));
-                    match cutter.feed(bytes, is_urgent, emit)? {
+                    match segmenter.feed(bytes, is_urgent, emit)? {
                         Fed::Nothing => {}
                         Fed::Writes => self.shared.note_write(),
                         Fed::Untimed => {
@@ -260,7 +265,7 @@ impl Follower<'_> {
             }
             if acknowledged.elapsed() >= ACK_PERIOD {
                 let mut ack = Vec::new();
-                put_ack(&mut ack, Ack { applied: LogPos(cutter.end().end), ..Ack::default() });
+                put_ack(&mut ack, Ack { applied: LogPos(segmenter.end().end), ..Ack::default() });
                 link.send(&ack)?;
                 acknowledged = Instant::now();
             }

@@ -10,8 +10,8 @@ use bytes::Bytes;
 use tanist_observation::Position;
 use tanist_replication::Timestamp;
 
-use super::cutter::Cut;
 use super::health::Health;
+use super::segmenter::Cut;
 use crate::archive::{Archive, LogStart, Trailer};
 
 /// Number of stored segments among which a snapshot can be placed. Under load, that is several hours.

@@ -32,7 +32,7 @@ pub(super) enum Fed {
     Untimed,
 }
 
-pub(super) struct Cutter {
+pub(super) struct Segmenter {
     scanner: Scanner,
     /// The bytes from the beginning of the open segment on.
     buffer: Vec<u8>,
@@ -70,11 +70,11 @@ impl Open {
     }
 }
 
-impl Cutter {
+impl Segmenter {
     /// Begins with the segment that this trailer describes, which is still empty.
-    pub(super) fn new(trailer: Trailer) -> Cutter {
+    pub(super) fn new(trailer: Trailer) -> Segmenter {
         let open = Open { since: None, trailer, times: Vec::new(), has_writes: false };
-        Cutter { scanner: Scanner::default(), buffer: Vec::new(), parsed: 0, open }
+        Segmenter { scanner: Scanner::default(), buffer: Vec::new(), parsed: 0, open }
     }
 
     /// Describes the log up to its last whole entry.
@@ -94,7 +94,7 @@ impl Cutter {
         mut emit: impl FnMut(Cut<'_>) -> Result<()>,
     ) -> Result<Fed> {
         self.buffer.extend_from_slice(bytes);
-        let (mut at, Cutter { scanner, buffer, open, .. }) = (self.parsed, &mut *self);
+        let (mut at, Segmenter { scanner, buffer, open, .. }) = (self.parsed, &mut *self);
         let (rest, mut begin, mut has_writes) = (&buffer[at..], 0, false);
         let visit = |command: Command<'_>| {
             let offset = open.trailer.start + (at - begin) as u64;
@@ -154,11 +154,11 @@ mod tests {
 
     #[test]
     fn timeline_ends_where_its_timestamps_were_interrupted() {
-        let mut cutter = Cutter::new(Trailer::default());
-        let mut feed = |lines: &[&str]| cutter.feed(&of_lines(lines), false, |_| Ok(())).unwrap();
+        let mut segmenter = Segmenter::new(Trailer::default());
+        let mut feed = |lines: &[&str]| segmenter.feed(&of_lines(lines), false, |_| Ok(())).unwrap();
         assert_eq!(feed(&["SET a 1", "PING TANIST-UNTIMED", "PING TANIST-TIME:1"]), Fed::Writes);
         assert_eq!(feed(&["SET a 2", "PING TANIST-UNTIMED", "PING TANIST-TIME:9"]), Fed::Untimed);
-        assert_eq!(cutter.end().second(), Some(Second(1)));
+        assert_eq!(segmenter.end().second(), Some(Second(1)));
     }
 
     #[test]
@@ -171,7 +171,7 @@ mod tests {
         ];
         let log = of_lines(&[&segments.concat()[..], &["MULTI", "SET a 3"]].concat());
         for size in 1..=log.len() {
-            let mut cutter = Cutter::new(Trailer { start: 100, end: 100, ..Trailer::default() });
+            let mut segmenter = Segmenter::new(Trailer { start: 100, end: 100, ..Trailer::default() });
             let (mut found, mut seconds, mut end) = (Vec::new(), Vec::new(), 100);
             let mut emit = |cut: Cut<'_>| {
                 assert_eq!((cut.trailer.number, cut.trailer.start), (found.len() as u64, end));
@@ -186,12 +186,12 @@ mod tests {
                 found.push(cut.entries.to_vec());
                 Ok(())
             };
-            log.chunks(size).for_each(|piece| _ = cutter.feed(piece, false, &mut emit).unwrap());
-            cutter.interrupt(&mut emit).unwrap();
+            log.chunks(size).for_each(|piece| _ = segmenter.feed(piece, false, &mut emit).unwrap());
+            segmenter.interrupt(&mut emit).unwrap();
             assert_eq!(found, segments.map(of_lines), "pieces of {size}");
             assert_eq!(seconds, [2, 3, 4, 13, 14]);
             assert_eq!(
-                (cutter.end().end, cutter.end().second()),
+                (segmenter.end().end, segmenter.end().second()),
                 (100 + found.concat().len() as u64, Some(Second(14)))
             );
         }
