@@ -44,6 +44,7 @@ const FIELD_EXPIRY: [&str; 7] =
     ["hexpire", "hexpireat", "hgetex", "hpersist", "hpexpire", "hpexpireat", "hsetex"];
 
 /// Returns what the files of a node lack after a crash of its process, or after a power failure, with the reason.
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 pub(super) fn loss(case: &Case<'_>, node: &Node, is_power_lost: bool) -> (Loss, &'static str) {
     let config = &node.config;
     let info = node.info();
