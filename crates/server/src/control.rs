@@ -7,14 +7,13 @@ use crate::accept::{self, Listener};
 use crate::defrag::Defragmenter;
 use crate::host::HostInfoCollector;
 use crate::shared_node::SharedNode;
-use crate::start::{log_format, log_timestamps, reserved_files};
+use crate::start::reserved_files;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tanist_config::ServerConfig;
-use tanist_config::choice::Choice;
 use tanist_node::{Input, SessionId};
 use tanist_runtime::durable::{Os, run_blocking};
 use tanist_runtime::listen::ListenError;
@@ -195,8 +194,8 @@ fn follow(log: &log::Handle, config: &ServerConfig, old: &ServerConfig) {
     {
         tracing::warn!("Can't apply jemalloc-bg-thread: {why}");
     }
-    log.set_level(log::Level::parse(config.loglevel.word()).unwrap_or_default());
-    log.set_format(log_format(config), log_timestamps(config));
+    log.set_level(config.loglevel);
+    log.set_format(config.log_format, config.log_timestamp_format);
 }
 
 /// Applies the configuration to the process. Returns it with an absolute `dir`.

@@ -21,7 +21,6 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
-use tanist_config::choice::Choice;
 use tanist_config::{CommandLine, Loaded, ServerConfig};
 use tanist_node::{Address, Identity, Node, Output, Outputs, Seeds, ShutdownRequest};
 use tanist_replication::Restoration;
@@ -93,7 +92,8 @@ fn start(args: &[String], on_start: impl FnOnce()) -> Result<i32, String> {
             Err(error) => return Err(format!("Can't start in the background: {error}")),
         }
     }
-    let log = start_log(config)?;
+    let log = log::init(config, log::Role::Primary)
+        .map_err(|e| format!("Can't write to 'logfile': {}", listen::describe(&e)))?;
     log_startup(&options);
     #[allow(unsafe_code)]
     // SAFETY: the command line has been parsed, and nothing reads the arguments again.
@@ -113,37 +113,6 @@ fn start(args: &[String], on_start: impl FnOnce()) -> Result<i32, String> {
 fn enter_directory(loaded: &Loaded) -> Result<(), String> {
     std::env::set_current_dir(lossless::path(&loaded.config.dir))
         .map_err(|e| loaded.directive_error("dir", &listen::describe(&e)))
-}
-
-fn start_log(config: &ServerConfig) -> Result<log::Handle, String> {
-    let file = Some(&config.logfile).filter(|f| !f.is_empty()).map(|f| lossless::path(f));
-    let options = log::Options {
-        level: log::Level::parse(config.loglevel.word()).unwrap_or_default(),
-        file,
-        format: log_format(config),
-        timestamps: log_timestamps(config),
-        role: log::Role::Primary,
-        syslog: log::Syslog::of(config),
-    };
-    log::init(options).map_err(|e| format!("Can't write to 'logfile': {}", listen::describe(&e)))
-}
-
-pub(crate) fn log_format(config: &ServerConfig) -> log::Format {
-    use tanist_config::choice::LogFormat;
-    match config.log_format {
-        LogFormat::Legacy => log::Format::Legacy,
-        LogFormat::Logfmt => log::Format::Logfmt,
-        LogFormat::Json => log::Format::Json,
-    }
-}
-
-pub(crate) fn log_timestamps(config: &ServerConfig) -> log::Timestamps {
-    use tanist_config::choice::LogTimestamp;
-    match config.log_timestamp_format {
-        LogTimestamp::Legacy => log::Timestamps::Legacy,
-        LogTimestamp::Iso8601 => log::Timestamps::Iso8601,
-        LogTimestamp::Milliseconds => log::Timestamps::Milliseconds,
-    }
 }
 
 /// Writes the first lines of the log.

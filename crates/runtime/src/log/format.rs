@@ -1,58 +1,20 @@
 //! Formats of log lines.
 
-use super::{Level, Role};
+use super::Role;
 use std::fmt::{self, Write};
+use tanist_config::choice::{Choice, LogFormat, LogLevel, LogTimestamp};
 use tanist_text::line::{OneLine, is_disruptive};
 use tracing::Event;
 use tracing::field::{Field, Visit};
-
-/// Format of a line (`log-format`).
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[repr(u8)]
-pub enum Format {
-    /// `pid:role date level message`, like Redis.
-    #[default]
-    Legacy = 0,
-    /// `key=value` pairs.
-    Logfmt = 1,
-    /// One JSON object per line.
-    Json = 2,
-}
-
-impl Format {
-    pub(super) fn from_number(n: u8) -> Format {
-        [Format::Legacy, Format::Logfmt, Format::Json].into_iter().find(|f| *f as u8 == n).unwrap_or_default()
-    }
-}
-
-/// Format of the time (`log-timestamp-format`).
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[repr(u8)]
-pub enum Timestamps {
-    /// `20 Nov 2026 11:00:00.123`, local time.
-    #[default]
-    Legacy = 0,
-    /// `2026-11-20T11:00:00.123+01:00`, local time.
-    Iso8601 = 1,
-    /// Unix time in milliseconds.
-    Milliseconds = 2,
-}
-
-impl Timestamps {
-    pub(super) fn from_number(n: u8) -> Timestamps {
-        let all = [Timestamps::Legacy, Timestamps::Iso8601, Timestamps::Milliseconds];
-        all.into_iter().find(|t| *t as u8 == n).unwrap_or_default()
-    }
-}
 
 /// Metadata and format of a log line.
 pub(super) struct Line {
     pub(super) pid: u32,
     pub(super) role: Role,
-    pub(super) level: Level,
+    pub(super) level: LogLevel,
     pub(super) time: jiff::Timestamp,
-    pub(super) format: Format,
-    pub(super) timestamps: Timestamps,
+    pub(super) format: LogFormat,
+    pub(super) timestamps: LogTimestamp,
 }
 
 /// The event's message, and its other fields as text.
@@ -92,9 +54,9 @@ impl Line {
         let mut fields = Fields::default();
         event.record(&mut fields);
         match self.format {
-            Format::Legacy => self.legacy(&fields),
-            Format::Logfmt => self.logfmt(&fields),
-            Format::Json => self.json(&fields),
+            LogFormat::Legacy => self.legacy(&fields),
+            LogFormat::Logfmt => self.logfmt(&fields),
+            LogFormat::Json => self.json(&fields),
         }
     }
 
@@ -105,10 +67,10 @@ impl Line {
             Role::Sentinel => 'X',
         };
         let level = match self.level {
-            Level::Debug => '.',
-            Level::Verbose => '-',
-            Level::Notice => '*',
-            Level::Warning | Level::Nothing => '#',
+            LogLevel::Debug => '.',
+            LogLevel::Verbose => '-',
+            LogLevel::Notice => '*',
+            LogLevel::Warning | LogLevel::Nothing => '#',
         };
         let message = OneLine(&fields.message);
         let mut line = format!("{}:{role} {} {level} {message}", self.pid, self.timestamp());
@@ -122,7 +84,7 @@ impl Line {
             self.pid,
             self.role_name(),
             quoted(&self.timestamp()),
-            self.level.name(),
+            self.level.word(),
             quoted(&fields.message)
         );
         push_pairs(&mut line, &fields.others);
@@ -135,7 +97,7 @@ impl Line {
             self.pid,
             self.role_name(),
             quoted(&self.timestamp()),
-            self.level.name(),
+            self.level.word(),
             quoted(&fields.message)
         );
         for (name, value) in &fields.others {
@@ -157,9 +119,9 @@ impl Line {
     fn timestamp(&self) -> String {
         let local = || self.time.to_zoned(jiff::tz::TimeZone::system());
         match self.timestamps {
-            Timestamps::Legacy => local().strftime("%d %b %Y %H:%M:%S.%3f").to_string(),
-            Timestamps::Iso8601 => local().strftime("%Y-%m-%dT%H:%M:%S.%3f%:z").to_string(),
-            Timestamps::Milliseconds => self.time.as_millisecond().to_string(),
+            LogTimestamp::Legacy => local().strftime("%d %b %Y %H:%M:%S.%3f").to_string(),
+            LogTimestamp::Iso8601 => local().strftime("%Y-%m-%dT%H:%M:%S.%3f%:z").to_string(),
+            LogTimestamp::Milliseconds => self.time.as_millisecond().to_string(),
         }
     }
 }

@@ -7,63 +7,24 @@ mod format;
 mod output;
 mod syslog;
 
-pub use format::{Format, Timestamps};
-pub use syslog::Syslog;
-
 use output::Output;
 use std::io;
-use std::path::PathBuf;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use syslog::Syslog;
+use tanist_config::ServerConfig;
+use tanist_config::choice::{Choice, LogFormat, LogLevel, LogTimestamp};
+use tanist_text::lossless;
 use tracing::{Event, Subscriber};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 
-/// Minimum level of the log, with Redis' names. They correspond to `tracing`'s TRACE, DEBUG, INFO, and WARN
-/// with ERROR.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
-#[repr(u8)]
-pub enum Level {
-    /// Everything.
-    Debug = 0,
-    /// Also details that are rarely useful.
-    Verbose = 1,
-    /// What operators need in production.
-    #[default]
-    Notice = 2,
-    /// Only what may need attention.
-    Warning = 3,
-    /// Disables the log.
-    Nothing = 4,
-}
-
-impl Level {
-    /// Parses Redis' name of a level.
-    #[must_use]
-    pub fn parse(name: &str) -> Option<Level> {
-        [Level::Debug, Level::Verbose, Level::Notice, Level::Warning, Level::Nothing]
-            .into_iter()
-            .find(|level| level.name().eq_ignore_ascii_case(name))
-    }
-
-    /// Redis' name of the level.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Level::Debug => "debug",
-            Level::Verbose => "verbose",
-            Level::Notice => "notice",
-            Level::Warning => "warning",
-            Level::Nothing => "nothing",
-        }
-    }
-
-    fn of(level: &tracing::Level) -> Level {
-        match *level {
-            tracing::Level::TRACE => Level::Debug,
-            tracing::Level::DEBUG => Level::Verbose,
-            tracing::Level::INFO => Level::Notice,
-            tracing::Level::WARN | tracing::Level::ERROR => Level::Warning,
-        }
+/// Returns the level of Redis that corresponds to one of `tracing`.
+fn level_of(level: &tracing::Level) -> LogLevel {
+    match *level {
+        tracing::Level::TRACE => LogLevel::Debug,
+        tracing::Level::DEBUG => LogLevel::Verbose,
+        tracing::Level::INFO => LogLevel::Notice,
+        tracing::Level::WARN | tracing::Level::ERROR => LogLevel::Warning,
     }
 }
 
@@ -80,23 +41,7 @@ pub enum Role {
     Sentinel = 2,
 }
 
-/// Initial settings of the log.
-#[derive(Clone, Debug, Default)]
-pub struct Options {
-    /// Minimum level.
-    pub level: Level,
-    /// Log file; `None` for standard output.
-    pub file: Option<PathBuf>,
-    /// Format of lines.
-    pub format: Format,
-    /// Format of the time.
-    pub timestamps: Timestamps,
-    /// Role of the process.
-    pub role: Role,
-    /// Sends the messages to syslog, too.
-    pub syslog: Option<Syslog>,
-}
-
+/// The settings are stored as the numbers of their variants.
 #[derive(Debug)]
 struct Shared {
     level: AtomicU8,
@@ -115,7 +60,7 @@ pub struct Handle {
 
 impl Handle {
     /// Sets the minimum level.
-    pub fn set_level(&self, level: Level) {
+    pub fn set_level(&self, level: LogLevel) {
         self.shared.level.store(level as u8, Ordering::Relaxed);
     }
 
@@ -125,7 +70,7 @@ impl Handle {
     }
 
     /// Sets the format of lines and their time.
-    pub fn set_format(&self, format: Format, timestamps: Timestamps) {
+    pub fn set_format(&self, format: LogFormat, timestamps: LogTimestamp) {
         self.shared.format.store(format as u8, Ordering::Relaxed);
         self.shared.timestamps.store(timestamps as u8, Ordering::Relaxed);
     }
@@ -135,8 +80,8 @@ impl Handle {
 ///
 /// # Errors
 /// If the file cannot be opened, or the process already has a log.
-pub fn init(options: Options) -> io::Result<Handle> {
-    let (layer, handle) = layer(options)?;
+pub fn init(config: &ServerConfig, role: Role) -> io::Result<Handle> {
+    let (layer, handle) = layer(config, role)?;
     let subscriber = tracing_subscriber::registry().with(layer);
     tracing::subscriber::set_global_default(subscriber).map_err(io::Error::other)?;
     let connect = |sender: &Mutex<syslog::Sender>| sender.lock().ok()?.connect().err();
@@ -149,14 +94,15 @@ pub fn init(options: Options) -> io::Result<Handle> {
     Ok(handle)
 }
 
-fn layer(options: Options) -> io::Result<(LogLayer, Handle)> {
+fn layer(config: &ServerConfig, role: Role) -> io::Result<(LogLayer, Handle)> {
+    let file = (!config.logfile.is_empty()).then(|| lossless::path(&config.logfile));
     let shared = Arc::new(Shared {
-        level: AtomicU8::new(options.level as u8),
-        role: AtomicU8::new(options.role as u8),
-        format: AtomicU8::new(options.format as u8),
-        timestamps: AtomicU8::new(options.timestamps as u8),
-        output: Mutex::new(Output::open(options.file)?),
-        syslog: options.syslog.map(|settings| Mutex::new(syslog::Sender::new(settings))),
+        level: AtomicU8::new(config.loglevel as u8),
+        role: AtomicU8::new(role as u8),
+        format: AtomicU8::new(config.log_format as u8),
+        timestamps: AtomicU8::new(config.log_timestamp_format as u8),
+        output: Mutex::new(Output::open(file)?),
+        syslog: Syslog::of(config).map(|settings| Mutex::new(syslog::Sender::new(settings))),
     });
     Ok((LogLayer { shared: shared.clone() }, Handle { shared }))
 }
@@ -173,7 +119,7 @@ impl<S: Subscriber> Layer<S> for LogLayer {
     }
 
     fn enabled(&self, metadata: &tracing::Metadata<'_>, _: Context<'_, S>) -> bool {
-        Level::of(metadata.level()) as u8 >= self.shared.level.load(Ordering::Relaxed)
+        level_of(metadata.level()) as u8 >= self.shared.level.load(Ordering::Relaxed)
     }
 
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
@@ -185,10 +131,10 @@ impl<S: Subscriber> Layer<S> for LogLayer {
                 1 => Role::Replica,
                 _ => Role::Sentinel,
             },
-            level: Level::of(event.metadata().level()),
+            level: level_of(event.metadata().level()),
             time: jiff::Timestamp::now(),
-            format: Format::from_number(shared.format.load(Ordering::Relaxed)),
-            timestamps: Timestamps::from_number(shared.timestamps.load(Ordering::Relaxed)),
+            format: LogFormat::WORDS[usize::from(shared.format.load(Ordering::Relaxed))].0,
+            timestamps: LogTimestamp::WORDS[usize::from(shared.timestamps.load(Ordering::Relaxed))].0,
         };
         let text = line.render(event);
         shared.output.lock().unwrap_or_else(PoisonError::into_inner).write(&text);
@@ -203,21 +149,29 @@ impl<S: Subscriber> Layer<S> for LogLayer {
 mod tests {
     use super::*;
 
-    fn logged(format: Format, timestamps: Timestamps, write: impl FnOnce(&Handle)) -> String {
+    fn writing_to(path: &std::path::Path) -> ServerConfig {
+        ServerConfig { logfile: path.display().to_string(), ..ServerConfig::default() }
+    }
+
+    fn logged(
+        log_format: LogFormat,
+        log_timestamp_format: LogTimestamp,
+        write: impl FnOnce(&Handle),
+    ) -> String {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("log");
-        let options = Options { file: Some(path.clone()), format, timestamps, ..Options::default() };
-        let (layer, handle) = layer(options).unwrap();
+        let config = ServerConfig { log_format, log_timestamp_format, ..writing_to(&path) };
+        let (layer, handle) = layer(&config, Role::Primary).unwrap();
         tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), || write(&handle));
         std::fs::read_to_string(&path).unwrap()
     }
 
     #[test]
     fn legacy_format_matches_redis() {
-        let text = logged(Format::Legacy, Timestamps::Legacy, |handle| {
+        let text = logged(LogFormat::Legacy, LogTimestamp::Legacy, |handle| {
             tracing::info!("Server initialized");
             tracing::debug!("not shown");
-            handle.set_level(Level::Debug);
+            handle.set_level(LogLevel::Debug);
             handle.set_role(Role::Replica);
             tracing::trace!(port = 6379, "four");
             tracing::debug!(name = "a b", "two\nlines");
@@ -241,20 +195,24 @@ mod tests {
 
     #[test]
     fn control_characters_reach_no_reader() {
-        for (format, shown) in [(Format::Legacy, "a [2J b c"), (Format::Json, r"a\u001b[2J\u2028b\u0085c")] {
+        for (format, shown) in
+            [(LogFormat::Legacy, "a [2J b c"), (LogFormat::Json, r"a\u001b[2J\u2028b\u0085c")]
+        {
             let message = "a\x1b[2J\u{2028}b\u{85}c";
-            let text = logged(format, Timestamps::Milliseconds, |_| tracing::warn!("{message}"));
+            let text = logged(format, LogTimestamp::Milliseconds, |_| tracing::warn!("{message}"));
             assert!(text.contains(shown), "{text}");
         }
     }
 
     #[test]
     fn logfmt_and_json_are_escaped() {
-        let text = logged(Format::Logfmt, Timestamps::Milliseconds, |_| tracing::warn!(n = 3, "say \"hi\""));
+        let text =
+            logged(LogFormat::Logfmt, LogTimestamp::Milliseconds, |_| tracing::warn!(n = 3, "say \"hi\""));
         let tail = " level=warning message=\"say \\\"hi\\\"\" n=3\n";
         assert!(text.starts_with(&format!("pid={} role=primary timestamp=", std::process::id())), "{text}");
         assert!(text.ends_with(tail), "{text}");
-        let text = logged(Format::Json, Timestamps::Iso8601, |_| tracing::info!(n = 3, s = "x\ty", "hi"));
+        let text =
+            logged(LogFormat::Json, LogTimestamp::Iso8601, |_| tracing::info!(n = 3, s = "x\ty", "hi"));
         assert!(text.starts_with("{\"pid\":"), "{text}");
         assert!(
             text.ends_with(",\"level\":\"notice\",\"message\":\"hi\",\"n\":\"3\",\"s\":\"x\\ty\"}\n"),
@@ -266,7 +224,7 @@ mod tests {
     fn moved_file_is_reopened() {
         let dir = tempfile::tempdir().unwrap();
         let (path, moved) = (dir.path().join("a.log"), dir.path().join("a.log.1"));
-        let (layer, _) = layer(Options { file: Some(path.clone()), ..Options::default() }).unwrap();
+        let (layer, _) = layer(&writing_to(&path), Role::Primary).unwrap();
         tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), || {
             tracing::info!("first");
             std::fs::rename(&path, &moved).unwrap();
@@ -278,8 +236,8 @@ mod tests {
 
     #[test]
     fn levels_parse_by_redis_name() {
-        assert_eq!(Level::parse("NOTICE"), Some(Level::Notice));
-        assert_eq!(Level::parse("nothing"), Some(Level::Nothing));
-        assert_eq!(Level::parse("info"), None);
+        assert_eq!(LogLevel::from_word("NOTICE"), Some(LogLevel::Notice));
+        assert_eq!(LogLevel::from_word("nothing"), Some(LogLevel::Nothing));
+        assert_eq!(LogLevel::from_word("info"), None);
     }
 }

@@ -3,13 +3,12 @@
 //! The C library's `syslog` blocks for as long as the receiver does not read, which would stop the node. Here, one message
 //! waits briefly; later ones are dropped until the receiver reads again.
 
-use super::Level;
 use socket2::{Domain, SockAddr, Socket, Type};
 use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 use tanist_config::ServerConfig;
-use tanist_config::choice::SyslogFacility;
+use tanist_config::choice::{LogLevel, SyslogFacility};
 use tanist_text::lossless;
 
 const SOCKET: &str = "/dev/log";
@@ -19,7 +18,7 @@ const MAX_MESSAGE: usize = 8192;
 
 /// Settings for syslog.
 #[derive(Clone, Debug)]
-pub struct Syslog {
+pub(super) struct Syslog {
     socket: PathBuf,
     ident: String,
     facility: SyslogFacility,
@@ -27,23 +26,22 @@ pub struct Syslog {
 
 impl Syslog {
     /// Returns the settings of a configuration; `None` if it does not use syslog.
-    #[must_use]
-    pub fn of(config: &ServerConfig) -> Option<Syslog> {
+    pub(super) fn of(config: &ServerConfig) -> Option<Syslog> {
         let (ident, facility) = (config.syslog_ident.clone(), config.syslog_facility);
         config.syslog_enabled.then(|| Syslog { socket: SOCKET.into(), ident, facility })
     }
 
     /// Formats a message as in RFC 3164, without a host name.
-    fn message(&self, level: Level, time: jiff::Timestamp, text: &str) -> Vec<u8> {
+    fn message(&self, level: LogLevel, time: jiff::Timestamp, text: &str) -> Vec<u8> {
         use SyslogFacility::{Local0, Local1, Local2, Local3, Local4, Local5, Local6, Local7};
         let locals = [Local0, Local1, Local2, Local3, Local4, Local5, Local6, Local7];
         let facility =
             locals.iter().position(|local| *local == self.facility).map_or(1, |number| 16 + number);
         let severity = match level {
-            Level::Debug => 7,
-            Level::Verbose => 6,
-            Level::Notice => 5,
-            Level::Warning | Level::Nothing => 4,
+            LogLevel::Debug => 7,
+            LogLevel::Verbose => 6,
+            LogLevel::Notice => 5,
+            LogLevel::Warning | LogLevel::Nothing => 4,
         };
         let time = time.to_zoned(jiff::tz::TimeZone::system()).strftime("%b %e %H:%M:%S");
         let (priority, ident, pid) =
@@ -87,7 +85,7 @@ impl Sender {
     }
 
     /// Sends a message. Errors are ignored: the log file is the only other place for them, and has the message.
-    pub(super) fn send(&mut self, level: Level, time: jiff::Timestamp, text: &str) {
+    pub(super) fn send(&mut self, level: LogLevel, time: jiff::Timestamp, text: &str) {
         let message = self.settings.message(level, time, text);
         let flags = libc::MSG_NOSIGNAL | if self.is_congested { libc::MSG_DONTWAIT } else { 0 };
         for _ in 0..2 {
@@ -127,17 +125,17 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (mut sender, path) = sender(&dir, SyslogFacility::Local3);
         let now = jiff::Timestamp::now();
-        sender.send(Level::Notice, now, "lost");
+        sender.send(LogLevel::Notice, now, "lost");
         for _ in 0..2 {
             let receiver = UnixDatagram::bind(&path).unwrap();
-            sender.send(Level::Warning, now, "two\nlines");
+            sender.send(LogLevel::Warning, now, "two\nlines");
             let message = receive(&receiver);
             let end = format!(" shop[{}]: two lines", std::process::id());
             assert!(message.starts_with("<156>") && message.ends_with(&end), "{message}");
             assert_eq!(message.len(), "<156>Dec 24 18:00:00".len() + end.len());
-            sender.send(Level::Notice, now, &"x".repeat(1 << 20));
+            sender.send(LogLevel::Notice, now, &"x".repeat(1 << 20));
             assert_eq!(receive(&receiver).len(), MAX_MESSAGE);
-            (0..2000).for_each(|_| sender.send(Level::Notice, now, "not read"));
+            (0..2000).for_each(|_| sender.send(LogLevel::Notice, now, "not read"));
             assert!(sender.is_congested);
             std::fs::remove_file(&path).unwrap();
         }
@@ -148,7 +146,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (mut sender, path) = sender(&dir, SyslogFacility::User);
         let listener = UnixListener::bind(&path).unwrap();
-        sender.send(Level::Debug, jiff::Timestamp::now(), "one");
+        sender.send(LogLevel::Debug, jiff::Timestamp::now(), "one");
         drop(sender);
         let mut text = String::new();
         listener.accept().unwrap().0.read_to_string(&mut text).unwrap();

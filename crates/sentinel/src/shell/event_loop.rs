@@ -7,6 +7,7 @@ use super::scripts::Scripts;
 use super::sessions::{Listeners, Sessions};
 use super::usage::{self, LoopStats};
 use super::users;
+use tanist_config::choice::{Choice, LogLevel};
 use tanist_runtime::signals::Signals;
 use tanist_runtime::{Clock, log};
 use tanist_sentinel_core::{Input, Level, Output, Sentinel, needs_usage};
@@ -94,7 +95,7 @@ impl Shell {
     }
 
     fn log_level(&self, core: &Sentinel) {
-        if let Some(level) = log::Level::parse(core.log_level()) {
+        if let Some(level) = LogLevel::from_word(core.log_level()) {
             self.log.set_level(level);
         }
     }

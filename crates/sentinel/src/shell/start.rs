@@ -13,7 +13,6 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
-use tanist_config::choice::{Choice, LogFormat, LogTimestamp};
 use tanist_config::{CommandLine, ServerConfig};
 use tanist_runtime::affinity::{self, Work};
 use tanist_runtime::config_dir::ConfigDir;
@@ -93,7 +92,8 @@ fn start(args: &[String], on_start: impl FnOnce()) -> Result<u8, String> {
     std::env::set_current_dir(lossless::path(&base.resolve(&server.dir)))
         .map_err(|e| bad_dir(&config, &file.display().to_string(), &e))?;
     check_files(&mut config, Path::new(""), &file.display().to_string())?;
-    let handle = log::init(log_options(&server)).map_err(|e| format!("Can't write to 'logfile': {e}"))?;
+    let handle =
+        log::init(&server, log::Role::Sentinel).map_err(|e| format!("Can't write to 'logfile': {e}"))?;
     tracing::warn!("Tanist sentinel {VERSION} is starting, PID: {}", std::process::id());
     #[allow(unsafe_code)]
     // SAFETY: the command line has been parsed, and nothing reads the arguments again.
@@ -274,25 +274,6 @@ fn read_config(path: &Path) -> Result<String, String> {
 
 pub(super) fn fatal(bad: BadConfig) -> String {
     format!("\n*** Invalid configuration ***\n{bad}")
-}
-
-fn log_options(server: &ServerConfig) -> log::Options {
-    log::Options {
-        level: log::Level::parse(server.loglevel.word()).unwrap_or_default(),
-        file: path(&server.logfile),
-        format: match server.log_format {
-            LogFormat::Legacy => log::Format::Legacy,
-            LogFormat::Logfmt => log::Format::Logfmt,
-            LogFormat::Json => log::Format::Json,
-        },
-        timestamps: match server.log_timestamp_format {
-            LogTimestamp::Legacy => log::Timestamps::Legacy,
-            LogTimestamp::Iso8601 => log::Timestamps::Iso8601,
-            LogTimestamp::Milliseconds => log::Timestamps::Milliseconds,
-        },
-        role: log::Role::Sentinel,
-        syslog: log::Syslog::of(server),
-    }
 }
 
 /// Converts a path from the configuration; an empty one means that it is not set.
