@@ -7,7 +7,7 @@ pub use tanist_durable::describe;
 use rustix::io::Errno;
 use socket2::{Domain, Protocol, SockAddr, SockRef, Socket, Type};
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, ToSocketAddrs};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, ToSocketAddrs};
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixListener;
 use std::path::Path;
@@ -43,7 +43,7 @@ pub fn tcp(bind: &[String], port: u16, backlog: i32) -> Result<Vec<TcpListener>,
         let optional = entry.starts_with('-');
         let address = entry.strip_prefix('-').unwrap_or(entry);
         match listen(address, port, backlog) {
-            Ok(found) => listeners.extend(found),
+            Ok(found) => listeners.push(found),
             Err(failure) if optional && failure.is_absence() => {}
             Err(failure) => {
                 let why = failure.text();
@@ -103,17 +103,13 @@ impl Failure {
     }
 }
 
-fn listen(address: &str, port: u16, backlog: i32) -> Result<Vec<TcpListener>, Failure> {
-    let addresses: Vec<SocketAddr> = match address {
-        "*" => vec![(Ipv4Addr::UNSPECIFIED, port).into()],
-        "::*" => vec![(Ipv6Addr::UNSPECIFIED, port).into()],
-        _ => match address.parse::<IpAddr>() {
-            Ok(ip) => vec![(ip, port).into()],
-            Err(_) => (address, port).to_socket_addrs().map_err(|_| Failure::Resolve)?.collect(),
-        },
+fn listen(address: &str, port: u16, backlog: i32) -> Result<TcpListener, Failure> {
+    let first = match address {
+        "*" => Some((Ipv4Addr::UNSPECIFIED, port).into()),
+        "::*" => Some((Ipv6Addr::UNSPECIFIED, port).into()),
+        _ => (address, port).to_socket_addrs().ok().and_then(|mut all| all.next()),
     };
-    let first = addresses.into_iter().next().ok_or(Failure::Resolve)?;
-    Ok(vec![open(first, backlog)?])
+    open(first.ok_or(Failure::Resolve)?, backlog)
 }
 
 fn open(address: SocketAddr, backlog: i32) -> Result<TcpListener, Failure> {

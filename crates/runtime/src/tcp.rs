@@ -72,13 +72,7 @@ impl AsRawFd for Acceptor {
 /// Whether the peer is on this host, for protected mode: a loopback address or a unix socket.
 #[must_use]
 pub fn is_local(peer: Option<std::net::IpAddr>) -> bool {
-    match peer {
-        None => true,
-        Some(std::net::IpAddr::V4(ip)) => ip.is_loopback(),
-        Some(std::net::IpAddr::V6(ip)) => {
-            ip.is_loopback() || ip.to_ipv4_mapped().is_some_and(|ip| ip.is_loopback())
-        }
-    }
+    peer.is_none_or(|ip| ip.to_canonical().is_loopback())
 }
 
 #[cfg(test)]

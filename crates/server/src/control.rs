@@ -40,13 +40,10 @@ pub(crate) struct Control {
     changes: UnboundedSender<Change>,
 }
 
-/// The task's end of the channel.
-pub(crate) struct Changes(UnboundedReceiver<Change>);
-
 impl Control {
-    pub(crate) fn new() -> (Control, Changes) {
+    pub(crate) fn new() -> (Control, UnboundedReceiver<Change>) {
         let (changes, receiver) = unbounded_channel();
-        (Control { changes }, Changes(receiver))
+        (Control { changes }, receiver)
     }
 
     /// Returns when the TCP ports refuse connections.
@@ -144,7 +141,7 @@ const HOST_INFO_PERIOD: Duration = Duration::from_secs(1);
 /// Applies changes and updates the data for `INFO` until the process ends.
 pub(crate) async fn run(
     shared: Arc<SharedNode>,
-    mut changes: Changes,
+    mut changes: UnboundedReceiver<Change>,
     mut listeners: Listeners,
     (log, alarm): (log::Handle, KernelTimer),
     mut host_info: HostInfoCollector,
@@ -159,7 +156,7 @@ pub(crate) async fn run(
         defragmenter.follow(&shared);
         shared.with_node(|node, _, _| oom.follow(node.config(), node.is_replica()));
         tokio::select! {
-            change = changes.0.recv() => match change {
+            change = changes.recv() => match change {
                 Some(Change::ClosePorts(done)) => {
                     listeners.close().await;
                     let _ = done.send(());

@@ -34,7 +34,7 @@ impl HostInfoCollector {
                 config_file: config_file.unwrap_or(Path::new("")).to_string_lossy().into_owned(),
                 supervised: supervisor.name().into(),
                 io_threads,
-                total_memory: meminfo_total().unwrap_or(0),
+                total_memory: kib_line("/proc/meminfo", "MemTotal:").unwrap_or(0),
                 ..HostInfo::default()
             },
             // The working directory is `dir`.
@@ -60,7 +60,7 @@ impl HostInfoCollector {
 
     /// Refreshes the values that change and passes all to the node.
     pub(crate) fn report(&mut self, shared: &SharedNode) {
-        self.info.rss = resident_memory().unwrap_or(0);
+        self.info.rss = kib_line("/proc/self/status", "VmRSS:").unwrap_or(0);
         self.info.disk_free = self.free_space.bytes();
         self.info.allocator = allocator();
         self.info.cpu = cpu_times().unwrap_or_default();
@@ -100,14 +100,6 @@ pub(crate) fn allocator() -> Allocator {
     }
 }
 
-fn resident_memory() -> Option<u64> {
-    kib_line("/proc/self/status", "VmRSS:")
-}
-
-fn meminfo_total() -> Option<u64> {
-    kib_line("/proc/meminfo", "MemTotal:")
-}
-
 /// Returns the size in bytes from a line such as `VmRSS:  1234 kB`.
 fn kib_line(file: &str, name: &str) -> Option<u64> {
     let text = std::fs::read_to_string(file).ok()?;
@@ -134,8 +126,8 @@ mod tests {
 
     #[test]
     fn process_and_host_values_are_available() {
-        assert!(resident_memory().is_some_and(|bytes| bytes > 0));
-        assert!(meminfo_total().is_some_and(|bytes| bytes > 0));
+        assert!(kib_line("/proc/self/status", "VmRSS:").is_some_and(|bytes| bytes > 0));
+        assert!(kib_line("/proc/meminfo", "MemTotal:").is_some_and(|bytes| bytes > 0));
         assert!(cpu_times().is_some());
         assert!(allocator().name.starts_with("jemalloc-"));
     }

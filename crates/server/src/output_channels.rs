@@ -4,11 +4,12 @@
 //! lock, which keeps them in order. Slow work whose order does not matter is done after the lock is released.
 
 use crate::control::{Change, Control};
-use crate::disk::{self, Disk};
+use crate::disk::{Disk, DiskRequest};
 use crate::files::Files;
 use crate::memory::Garbage;
+use crate::migrate_io;
+use crate::primary::{LinkQueue, LinkRequest};
 use crate::shared_node::Settings;
-use crate::{migrate_io, primary};
 use std::sync::Arc;
 use tanist_node::{BusTask, LogLevel, Output};
 use tanist_storage::Job;
@@ -19,7 +20,7 @@ pub(crate) struct OutputChannels {
     pub(crate) garbage: Garbage,
     pub(crate) disk: Disk,
     pub(crate) files: Files,
-    pub(crate) primary: Arc<primary::LinkQueue>,
+    pub(crate) primary: Arc<LinkQueue>,
     pub(crate) control: Control,
     pub(crate) migrate: UnboundedSender<migrate_io::MigrateRequest>,
     pub(crate) bus: UnboundedSender<BusTask>,
@@ -40,15 +41,13 @@ impl OutputChannels {
             Output::Discard(garbage) => return Some(DeferredOutput::Discard(garbage)),
             Output::Exit(status) => return Some(DeferredOutput::Exit(status)),
             Output::PrimaryConnect { attempt, host, fallback, port, tls } => {
-                self.to_primary(primary::LinkRequest::Connect { attempt, host, fallback, port, tls });
+                self.primary.push(LinkRequest::Connect { attempt, host, fallback, port, tls });
             }
-            Output::PrimarySend { attempt, bytes } => {
-                self.to_primary(primary::LinkRequest::Send { attempt, bytes })
-            }
+            Output::PrimarySend { attempt, bytes } => self.primary.push(LinkRequest::Send { attempt, bytes }),
             Output::PrimaryHold { attempt, hold } => {
-                self.to_primary(primary::LinkRequest::Hold { attempt, hold });
+                self.primary.push(LinkRequest::Hold { attempt, hold });
             }
-            Output::PrimaryClose { attempt } => self.to_primary(primary::LinkRequest::Close { attempt }),
+            Output::PrimaryClose { attempt } => self.primary.push(LinkRequest::Close { attempt }),
             Output::Exchange { number, host, port, tls, identity, bytes } => {
                 let to = migrate_io::Target { host, port, tls, identity };
                 let _ = self.migrate.send(migrate_io::MigrateRequest::Begin { number, to, bytes });
@@ -64,26 +63,23 @@ impl OutputChannels {
             | Output::SaveCancel
             | Output::SetAside(_)
             | Output::LoadSnapshot => {
-                self.submit(Job::of(output, self.files.log(), || settings.snapshot_file())?);
+                let job = Job::of(output, self.files.log(), || settings.snapshot_file())?;
+                self.disk.send(DiskRequest::Job(job));
             }
-            Output::SpillWrite { file, bytes } => {
-                self.disk.send(disk::DiskRequest::SpillWrite { file, bytes })
-            }
-            Output::SpillRead { file, at, len } => {
-                self.disk.send(disk::DiskRequest::SpillRead { file, at, len })
-            }
-            Output::SpillEnd { file } => self.disk.send(disk::DiskRequest::SpillEnd { file }),
+            Output::SpillWrite { file, bytes } => self.disk.send(DiskRequest::SpillWrite { file, bytes }),
+            Output::SpillRead { file, at, len } => self.disk.send(DiskRequest::SpillRead { file, at, len }),
+            Output::SpillEnd { file } => self.disk.send(DiskRequest::SpillEnd { file }),
             Output::RestrictFiles { snapshot, log_dir } => {
-                self.disk.send(disk::DiskRequest::Restrict { snapshot, log_dir })
+                self.disk.send(DiskRequest::Restrict { snapshot, log_dir })
             }
             Output::ReadUsers { session } => {
-                self.disk.send(disk::DiskRequest::ReadUsers { session, path: settings.users_file() });
+                self.disk.send(DiskRequest::ReadUsers { session, path: settings.users_file() });
             }
             Output::WriteUsers { session, bytes } => {
-                self.disk.send(disk::DiskRequest::WriteUsers { session, path: settings.users_file(), bytes });
+                self.disk.send(DiskRequest::WriteUsers { session, path: settings.users_file(), bytes });
             }
             Output::RewriteConfig { session, config, whole } => {
-                self.disk.send(disk::DiskRequest::RewriteConfig { session, config, whole });
+                self.disk.send(DiskRequest::RewriteConfig { session, config, whole });
             }
             Output::Configured(config) => {
                 // Applied at once: the next command may depend on the new limits or file names.
@@ -99,14 +95,6 @@ impl OutputChannels {
             Output::Send { .. } | Output::Close { .. } | Output::Resume(_) | Output::NotifyDrained(_) => {}
         }
         None
-    }
-
-    fn submit(&self, job: Job) {
-        self.disk.send(disk::DiskRequest::Job(job));
-    }
-
-    fn to_primary(&self, request: primary::LinkRequest) {
-        self.primary.push(request);
     }
 }
 

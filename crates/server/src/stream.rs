@@ -1,7 +1,7 @@
 //! New connections of clients, and their addresses.
 
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::os::fd::AsRawFd;
 use std::sync::Arc;
 use std::task::Context;
@@ -46,11 +46,7 @@ impl Arrival {
 
 /// Formats an address as Redis does: IPv4-mapped IPv6 as IPv4.
 fn format_addr(addr: SocketAddr) -> String {
-    let ip = match addr.ip() {
-        IpAddr::V6(v6) => v6.to_ipv4_mapped().map_or(IpAddr::V6(v6), IpAddr::V4),
-        v4 => v4,
-    };
-    SocketAddr::new(ip, addr.port()).to_string()
+    SocketAddr::new(addr.ip().to_canonical(), addr.port()).to_string()
 }
 
 /// Addresses of a connection that this node has opened.

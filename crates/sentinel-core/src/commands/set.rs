@@ -5,6 +5,7 @@ use crate::conf::{GROUP_OPTIONS, canonical, is_valid_in_hello, set_option, yes_o
 use crate::group::Group;
 use crate::{Level, Sentinel, Subject, unusable_script};
 use std::time::Duration;
+use tanist_config::choice::{Choice, LogLevel};
 use tanist_resp::Reply;
 use tanist_text::{glob, lossless};
 
@@ -147,37 +148,20 @@ impl Sentinel {
             }
             seen.push(name.clone());
             let bad = || format!("ERR Invalid value '{value}' to SENTINEL CONFIG SET '{name}'");
-            let yes = yes_or_no(&value).ok();
             let optional = (!value.is_empty()).then(|| value.clone());
-            let valid = match name.as_str() {
-                "resolve-hostnames" => yes.map(|b| next.resolve_hostnames = b).is_some(),
-                "announce-hostnames" => yes.map(|b| next.announce_hostnames = b).is_some(),
-                "announce-ip" => {
-                    next.announce_ip = optional;
-                    value.is_empty() || is_valid_in_hello(&value)
-                }
+            match name.as_str() {
+                "resolve-hostnames" => next.resolve_hostnames = yes_or_no(&value).map_err(|_| bad())?,
+                "announce-hostnames" => next.announce_hostnames = yes_or_no(&value).map_err(|_| bad())?,
+                "announce-ip" if !value.is_empty() && !is_valid_in_hello(&value) => return Err(bad()),
+                "announce-ip" => next.announce_ip = optional,
                 "announce-port" => {
-                    value.parse::<u16>().map(|p| next.announce_port = Some(p).filter(|p| *p != 0)).is_ok()
+                    let port: u16 = value.parse().map_err(|_| bad())?;
+                    next.announce_port = (port != 0).then_some(port);
                 }
-                "sentinel-user" => {
-                    next.sentinel_user = optional;
-                    true
-                }
-                "sentinel-pass" => {
-                    next.sentinel_pass = optional;
-                    true
-                }
-                "loglevel" => {
-                    let level = value.to_ascii_lowercase();
-                    let known =
-                        matches!(level.as_str(), "debug" | "verbose" | "notice" | "warning" | "nothing");
-                    next.loglevel = level;
-                    known
-                }
+                "sentinel-user" => next.sentinel_user = optional,
+                "sentinel-pass" => next.sentinel_pass = optional,
+                "loglevel" => next.loglevel = LogLevel::from_word(&value).ok_or_else(bad)?.word().to_owned(),
                 _ => return Err(format!("ERR Invalid argument '{}' to SENTINEL CONFIG SET", call.text(i))),
-            };
-            if !valid {
-                return Err(bad());
             }
             i += 2;
         }

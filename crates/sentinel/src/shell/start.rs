@@ -283,10 +283,5 @@ fn path(text: &str) -> Option<PathBuf> {
 
 fn os() -> String {
     let name = rustix::system::uname();
-    format!(
-        "{} {} {}",
-        name.sysname().to_string_lossy(),
-        name.release().to_string_lossy(),
-        name.machine().to_string_lossy()
-    )
+    [name.sysname(), name.release(), name.machine()].map(|part| part.to_string_lossy()).join(" ")
 }
