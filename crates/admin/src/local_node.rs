@@ -49,15 +49,19 @@ pub fn connect(address: SocketAddr) -> io::Result<Client> {
     if address.ip().is_loopback() {
         return Client::connect(address, TIMEOUT);
     }
-    let (family, source): (_, IpAddr) = match address {
-        SocketAddr::V4(_) => (AddressFamily::INET, Ipv4Addr::LOCALHOST.into()),
-        SocketAddr::V6(_) => (AddressFamily::INET6, Ipv6Addr::LOCALHOST.into()),
-    };
+    let source = if address.is_ipv4() { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() };
+    Client::over(connect_from(source, address, TIMEOUT)?, TIMEOUT)
+}
+
+/// Connects to `address` from the address `source` of this host.
+pub fn connect_from(source: IpAddr, address: SocketAddr, timeout: Duration) -> io::Result<TcpStream> {
+    let family = if source.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
     let socket = net::socket_with(family, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
-    sockopt::set_socket_timeout(&socket, sockopt::Timeout::Send, Some(TIMEOUT))?;
+    // The kernel applies it to `connect` too.
+    sockopt::set_socket_timeout(&socket, sockopt::Timeout::Send, Some(timeout))?;
     net::bind(&socket, &SocketAddr::new(source, 0))?;
     net::connect(&socket, &address)?;
-    Client::over(TcpStream::from(socket), TIMEOUT)
+    Ok(socket.into())
 }
 
 /// Connects to the node at this address of this host, and logs in.

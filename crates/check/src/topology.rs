@@ -1,7 +1,6 @@
 //! Checks a topology file: its own lines, the directives in it, and whether the group can fail over.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 use std::path::Path;
 
 use anyhow::{Context, Result};
@@ -12,7 +11,7 @@ use tanist_config::file::ConfigFile;
 use tanist_config::{Loaded, ServerConfig};
 use tanist_protocol::MAX_MEMBERS;
 use tanist_topology::directives::words;
-use tanist_topology::hosts::canonical;
+use tanist_topology::hosts::{canonical, is_loopback};
 use tanist_topology::{Kind, Topology};
 
 use crate::mistakes::{Line, check_each};
@@ -67,10 +66,8 @@ pub fn check(path: &Path) -> Result<Vec<String>> {
 fn why_not_shared(line: Line<'_>) -> Option<&'static str> {
     let words = words(&line.text.to_ascii_lowercase()).ok()?;
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    let is_loopback =
-        |address: &&str| address.trim_start_matches('-').parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
     match words[..] {
-        ["bind", ref addresses @ ..] if addresses.iter().all(is_loopback) => {
+        ["bind", ref addresses @ ..] if addresses.iter().copied().all(is_loopback) => {
             Some("other hosts cannot connect")
         }
         ["replica-announce-ip" | "slave-announce-ip", ip] | ["sentinel", "announce-ip", ip]

@@ -5,7 +5,7 @@ use tanist_config::file::{ConfigFile, Statement};
 use tanist_text::lossless;
 use tanist_text::words::quote_if_needed;
 
-use super::{DEFAULT_NAME, Directives, Endpoint, Kind, Topology, VALID_NAME, is_valid_name, yes_or_no};
+use super::{DEFAULT_NAME, Endpoint, Kind, Topology, VALID_NAME, is_valid_name, yes_or_no};
 
 const LINES: &str = "expected 'group NAME', 'node HOST [PORT]', 'sentinel HOST [PORT]', 'shards NUMBER', 'quorum-commit yes', \
                      'node-directive NAME VALUE', 'sentinel-directive NAME VALUE' or 'member-directive HOST PORT NAME VALUE'";
@@ -24,14 +24,7 @@ impl Topology {
                 error.reason
             )
         })?;
-        let mut topology = Topology {
-            shards: 0,
-            name: DEFAULT_NAME.to_owned(),
-            nodes: Vec::new(),
-            sentinels: Vec::new(),
-            directives: Directives::default(),
-            quorum_commit: false,
-        };
+        let mut topology = Topology { name: DEFAULT_NAME.to_owned(), ..Topology::default() };
         // Directives of a member may come before it.
         let (of_members, others): (Vec<_>, Vec<_>) =
             file.statements().partition(|statement| statement.name == "member-directive");
@@ -156,6 +149,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::Directives;
 
     const EXAMPLE: &str = "# A comment\r\nGROUP \"g\"\r\nmember-directive b 6379 maxmemory 1gb\r\nnode a\r\n  Node B 7000\r\n\
                            node 'b'\r\nnode-directive save \"\"\r\nsentinel-directive requirepass 'a \"b'\r\n";

@@ -88,7 +88,7 @@ impl fmt::Display for Endpoint {
 }
 
 /// A group.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Topology {
     /// Its name on the sentinels.
     pub name: String,
@@ -129,14 +129,7 @@ impl Topology {
                 both.port
             );
         }
-        Ok(Topology {
-            name: name.to_owned(),
-            shards: 0,
-            nodes,
-            sentinels,
-            directives: Directives::default(),
-            quorum_commit: false,
-        })
+        Ok(Topology { name: name.to_owned(), nodes, sentinels, ..Topology::default() })
     }
 
     /// Describes a cluster on this host whose shards have `size` nodes each, with ports in a row from `port`.

@@ -12,7 +12,7 @@ use anyhow::{Context, Result, bail};
 use tanist_client::{Client, Login, TlsOptions};
 use tanist_observation::Listing;
 use tanist_runtime::durable;
-use tanist_topology::{DEFAULT_NAME, Directives, Endpoint, Kind, TlsFiles, Topology, yes_or_no};
+use tanist_topology::{DEFAULT_NAME, Endpoint, Kind, TlsFiles, Topology, yes_or_no};
 
 pub use accounts::Users;
 
@@ -276,8 +276,7 @@ fn from_variables(variable: &dyn Fn(&str) -> Option<String>) -> Result<Topology>
         name: variable("TANIST_GROUP").unwrap_or_else(|| DEFAULT_NAME.to_owned()),
         nodes: list("TANIST_NODES", Kind::Node)?,
         sentinels: list("TANIST_SENTINELS", Kind::Sentinel)?,
-        directives: Directives::default(),
-        quorum_commit: false,
+        ..Topology::default()
     };
     if topology.nodes.len() < topology.shards.into() {
         bail!("TANIST_NODES lists fewer nodes than there are TANIST_SHARDS");

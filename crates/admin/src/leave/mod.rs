@@ -205,7 +205,7 @@ impl Leave {
         warn_of_silent(&silent, &group.access);
 
         if is_primary {
-            let (primary, _) = group.switch_over(self.limit(), Request::Plain)?;
+            let (primary, _) = group.switch_over(self.timeout, Request::Plain)?;
             print_progress(format_args!("{primary} is the primary now"));
             // This host's sentinel has led the switchover, and must stay until the replicas have moved.
             self.retry(|| {
@@ -238,7 +238,7 @@ impl Leave {
             group.access.sentinel.clone_from(&other.address);
         }
         if !has_other_groups {
-            sentinel.stop(self.limit())?;
+            sentinel.stop(self.timeout)?;
         }
         if node.client.status()?.is_some_and(|status| status.role == tanist_protocol::NodeRole::Primary) {
             let (failover, leave) = (
@@ -257,7 +257,7 @@ impl Leave {
                 group.name, primary.host
             ));
         }
-        node.stop(self.limit()).with_context(|| {
+        node.stop(self.timeout).with_context(|| {
             let leave = group.access.suggest(&format!("leave {}", departure.listed()));
             format!("not finished; when the node has stopped, run `{leave}`")
         })?;
@@ -316,15 +316,11 @@ impl Leave {
         Ok((remaining, departure))
     }
 
-    fn limit(&self) -> Duration {
-        self.timeout
-    }
-
     /// Repeats a step while it returns a reason to wait. At the time limit, that is the error.
     fn retry(&self, mut step: impl FnMut() -> Result<Option<String>>) -> Result<()> {
         let start = Instant::now();
         while let Some(reason) = step()? {
-            if start.elapsed() > self.limit() {
+            if start.elapsed() > self.timeout {
                 bail!(reason);
             }
             sleep(RETRY);

@@ -19,7 +19,7 @@ use crate::group::{DRILLED_SLOT, Layout, Member};
 use crate::links::Site;
 
 /// The sentinels and the open connections, shared by all clients of a drill.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Finder {
     sentinels: Vec<SocketAddr>,
     name: String,
@@ -52,16 +52,7 @@ impl Finder {
     /// Creates a finder for the group `name`. `password` is that of the sentinels.
     pub fn new(sentinels: Vec<SocketAddr>, name: &str, password: Option<&str>) -> Finder {
         let (name, password) = (name.to_owned(), password.map(str::to_owned));
-        Finder {
-            sentinels,
-            name,
-            password,
-            site: None,
-            key: None,
-            proxy: None,
-            state: Mutex::default(),
-            changed: Condvar::new(),
-        }
+        Finder { sentinels, name, password, ..Finder::default() }
     }
 
     /// Creates a finder for a local group.

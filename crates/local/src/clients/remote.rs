@@ -30,8 +30,8 @@ pub const SHARD: &str = "shard";
 /// Writing clients of a group, or of a shard.
 pub struct Clients {
     plan: Plan,
-    writers: Writers,
-    finder: Arc<Finder>,
+    pub(crate) writers: Writers,
+    pub(crate) finder: Arc<Finder>,
     listeners: Listeners,
     /// The sentinels' events.
     pub events: Arc<EventLog>,
@@ -71,11 +71,16 @@ impl Clients {
         Clients::with(finder, Plan::new(load, password).in_slot(Some(slot)))
     }
 
-    fn with(finder: Finder, plan: Plan) -> Result<Clients> {
+    /// Starts the clients, without waiting for a write.
+    pub(crate) fn begin(finder: Finder, plan: Plan) -> Clients {
         let (finder, events) = (Arc::new(finder), Arc::new(EventLog::default()));
         let (listeners, sentinels) = (Listeners::of(&finder, &events), finder.sources().0.len());
         let writers = Writers::start(&plan, std::slice::from_ref(&finder));
-        let clients = Clients { plan, writers, finder, listeners, events, sentinels };
+        Clients { plan, writers, finder, listeners, events, sentinels }
+    }
+
+    fn with(finder: Finder, plan: Plan) -> Result<Clients> {
+        let clients = Clients::begin(finder, plan);
         while clients.writers.acked() == 0 {
             if clients.plan.start_time.elapsed() > TIMEOUT {
                 bail!("no write was acknowledged: {}", why_no_write(&distinct_errors(&clients.stop().1)));
@@ -90,15 +95,16 @@ impl Clients {
         self.plan.start_time
     }
 
-    fn stop(self) -> (Plan, Vec<WriterRecord>, Arc<Finder>) {
+    pub(crate) fn stop(self) -> (Plan, Vec<WriterRecord>) {
         let logs = self.writers.finish();
         self.listeners.finish();
-        (self.plan, logs, self.finder)
+        (self.plan, logs)
     }
 
     /// Stops the clients, checks what the primary has of their writes, and deletes these.
     pub fn finish(self) -> Result<Findings> {
-        let (plan, logs, finder) = self.stop();
+        let finder = self.finder.clone();
+        let (plan, logs) = self.stop();
         let password = plan.password.as_deref();
         let deadline = Instant::now() + TIMEOUT;
         let result = loop {

@@ -192,20 +192,14 @@ impl<'a> Drill<'a> {
 
     /// Number of sentinels that can replace the primary.
     fn electing_sentinels(&self) -> usize {
-        if self.layout.is_cluster() {
-            let host = |member| self.layout.host(member);
-            let is_hit = |node| {
-                self.options.fault == Fault::CutOff && host(node) == host(&self.layout.members[self.victim])
-            };
-            return self
-                .layout
-                .nodes()
-                .filter(|node| node.addr() != self.old_primary && !is_hit(node))
-                .count();
+        let layout = &self.layout;
+        let victims_host = layout.host(&layout.members[self.victim]);
+        let is_cut_off = |member| self.options.fault == Fault::CutOff && layout.host(member) == victims_host;
+        if layout.is_cluster() {
+            layout.nodes().filter(|node| node.addr() != self.old_primary && !is_cut_off(node)).count()
+        } else {
+            layout.sentinels().filter(|sentinel| !is_cut_off(sentinel)).count()
         }
-        let victims_host = self.layout.host(&self.layout.members[self.victim]);
-        let is_cut_off = |host| self.options.fault == Fault::CutOff && host == victims_host;
-        self.layout.sentinels().filter(|s| !is_cut_off(self.layout.host(s))).count()
     }
 
     /// Whether this many sentinels have announced the switch.

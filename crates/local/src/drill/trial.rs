@@ -14,9 +14,9 @@ use tanist_types::Rng;
 use super::outage;
 use super::settings::{ExtraDirectives, Settings};
 use crate::clients::checker::{self, Tally};
-use crate::clients::events::Listeners;
 use crate::clients::finder::Finder;
-use crate::clients::writers::{Load, Plan, WriterRecord, Writers};
+use crate::clients::remote::Clients;
+use crate::clients::writers::{Load, Plan, WriterRecord};
 use crate::disk::Disk;
 use crate::group::temporary::Throwaway;
 use crate::group::{DRILLED_SLOT, GroupSpec, Layout, LocalGroup};
@@ -70,14 +70,6 @@ pub struct Measured {
     pub pause: Option<Duration>,
 }
 
-/// Clients in one place.
-struct Clients {
-    finder: Arc<Finder>,
-    plan: Plan,
-    writers: Writers,
-    listeners: Listeners,
-}
-
 /// A disk for each member.
 #[derive(Clone, Debug, Default)]
 struct Disks(Vec<Arc<Disk>>);
@@ -114,16 +106,16 @@ impl Trial {
         let start = Instant::now();
         self.strike(group, &disks)?;
         // After a power failure, nothing more happens once the writes run again.
-        while start.elapsed() < self.duration && !(self.blow == Blow::PowerLoss && outside.are_writing()) {
+        while start.elapsed() < self.duration && !(self.blow == Blow::PowerLoss && are_writing(&outside)) {
             sleep(Duration::from_millis(20));
         }
-        let has_recovered = outside.are_writing();
+        let has_recovered = are_writing(&outside);
         let end = Instant::now();
         self.repair(group, has_recovered)?;
-        within(RECOVERY_TIMEOUT, "the writes after the repair", || Ok(outside.are_writing()))?;
+        within(RECOVERY_TIMEOUT, "the writes after the repair", || Ok(are_writing(&outside)))?;
         let finder = outside.finder.clone();
         let sides: Vec<(Plan, Vec<WriterRecord>)> =
-            [outside].into_iter().chain(inside).map(Clients::finish).collect();
+            [outside].into_iter().chain(inside).map(Clients::stop).collect();
         let tally = read_back(&finder, &sides)?;
         let pause = has_recovered.then(|| longest_pause(&sides[0], start, end));
         Ok(Measured {
@@ -146,11 +138,11 @@ impl Trial {
         } else {
             layout
         });
-        let Some(links) = group.links() else { return Ok((Clients::start(layout, finder), None)) };
+        let Some(links) = group.links() else { return Ok((start_writing(layout, finder), None)) };
         let inside = Finder::of(layout).at(links.site(layout.host(&layout.members[self.victims[0]]))?);
         Ok((
-            Clients::start(layout, finder.at(links.site(layout.client_host())?)),
-            Some(Clients::start(layout, inside)),
+            start_writing(layout, finder.at(links.site(layout.client_host())?)),
+            Some(start_writing(layout, inside)),
         ))
     }
 
@@ -207,25 +199,14 @@ impl Trial {
     }
 }
 
-impl Clients {
-    fn start(layout: &Layout, finder: Finder) -> Clients {
-        let (finder, plan) =
-            (Arc::new(finder), Plan::new(LOAD, None).in_slot(layout.is_cluster().then_some(DRILLED_SLOT)));
-        let listeners = Listeners::of(&finder, &Arc::default());
-        Clients { writers: Writers::start(&plan, std::slice::from_ref(&finder)), finder, plan, listeners }
-    }
+fn start_writing(layout: &Layout, finder: Finder) -> Clients {
+    Clients::begin(finder, Plan::new(LOAD, None).in_slot(layout.is_cluster().then_some(DRILLED_SLOT)))
+}
 
-    fn are_writing(&self) -> bool {
-        let before = self.writers.acked();
-        sleep(PULSE);
-        self.writers.acked() > before
-    }
-
-    fn finish(self) -> (Plan, Vec<WriterRecord>) {
-        let records = self.writers.finish();
-        self.listeners.finish();
-        (self.plan, records)
-    }
+fn are_writing(clients: &Clients) -> bool {
+    let before = clients.writers.acked();
+    sleep(PULSE);
+    clients.writers.acked() > before
 }
 
 fn read_back(finder: &Finder, sides: &[(Plan, Vec<WriterRecord>)]) -> Result<Tally> {

@@ -156,15 +156,7 @@ impl LocalGroup {
             Network::Direct => None,
             Network::Proxies | Network::Namespaces => Some(Links::start(&layout)?),
         };
-        Ok(LocalGroup {
-            layout,
-            children: Vec::new(),
-            is_new: true,
-            lock: Some(lock),
-            open_dir: None,
-            links,
-            launcher: None,
-        })
+        Ok(LocalGroup { is_new: true, lock: Some(lock), links, ..LocalGroup::of(layout) })
     }
 
     /// Returns the links between the hosts, if they can be cut.
@@ -185,15 +177,19 @@ impl LocalGroup {
 
     /// Opens the group in an existing directory, whether it is running or not.
     pub fn open(dir: &Path) -> Result<LocalGroup> {
-        Ok(LocalGroup {
-            layout: Layout::load(dir)?,
+        Layout::load(dir).map(LocalGroup::of)
+    }
+
+    fn of(layout: Layout) -> LocalGroup {
+        LocalGroup {
+            layout,
             children: Vec::new(),
             is_new: false,
             lock: None,
             open_dir: None,
             links: None,
             launcher: None,
-        })
+        }
     }
 
     /// Prevents other commands from starting or stopping members until [`LocalGroup::unlock`]; two at once would

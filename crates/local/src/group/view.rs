@@ -537,10 +537,8 @@ fn peers(layout: &Layout, members: Vec<Listing>) -> BTreeMap<SocketAddr, String>
 
 /// Returns the address in a `get-master-addr-by-name` reply.
 pub fn addr(reply: &tanist_client::Value) -> Option<SocketAddr> {
-    match items(reply) {
-        [host, port] => parse_addr(&text(host)?, &text(port)?),
-        _ => None,
-    }
+    let [host, port] = items(reply) else { return None };
+    parse_addr(&text(host)?, &text(port)?)
 }
 
 /// Parses an address that a member reports. Groups can be configured to report host names.

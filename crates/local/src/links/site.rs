@@ -5,8 +5,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustix::net::sockopt::{Timeout, set_socket_timeout};
-use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, connect, socket_with};
+use tanist_admin::local_node::connect_from;
 use tanist_topology::Host;
 
 use super::namespaces::Namespace;
@@ -40,17 +39,8 @@ impl Site {
                 Some(member) if layout.host(member) == *host => {
                     TcpStream::connect_timeout(&layout.listen_addr(member), timeout)
                 }
-                _ => connect_from(*host, addr, timeout),
+                _ => connect_from(host.source().into(), addr, timeout),
             },
         }
     }
-}
-
-fn connect_from(host: Host, addr: SocketAddr, timeout: Duration) -> io::Result<TcpStream> {
-    let socket = socket_with(AddressFamily::INET, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
-    bind(&socket, &SocketAddr::new(host.source().into(), 0))?;
-    // The kernel applies it to `connect` too.
-    set_socket_timeout(&socket, Timeout::Send, Some(timeout))?;
-    connect(&socket, &addr)?;
-    Ok(socket.into())
 }
