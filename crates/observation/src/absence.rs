@@ -1,10 +1,10 @@
 //! Why a member could not be read.
 
-use std::fmt;
 use std::io::{self, ErrorKind};
 
 /// A member that could not be read.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{text}")]
 pub struct Absence {
     /// What decisions depend on.
     pub cause: Cause,
@@ -50,11 +50,3 @@ impl From<&io::Error> for Absence {
         Absence::new(cause, error.to_string().split(", with args").next().unwrap_or_default())
     }
 }
-
-impl fmt::Display for Absence {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.text)
-    }
-}
-
-impl std::error::Error for Absence {}

@@ -1,26 +1,15 @@
 //! Checks that a text file can be read line by line, and removes its byte-order mark.
 
 /// Why a file cannot be read line by line. The message says how to save it.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum NotPlain {
     /// The file is encoded in UTF-16.
+    #[error("the file is encoded in UTF-16; save it as UTF-8")]
     Utf16,
     /// Lines end with a carriage return only.
+    #[error("lines end with a carriage return only; save the file with Unix or Windows line ends")]
     CarriageReturns,
 }
-
-impl std::fmt::Display for NotPlain {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            NotPlain::Utf16 => "the file is encoded in UTF-16; save it as UTF-8",
-            NotPlain::CarriageReturns => {
-                "lines end with a carriage return only; save the file with Unix or Windows line ends"
-            }
-        })
-    }
-}
-
-impl std::error::Error for NotPlain {}
 
 /// Returns the text without its byte-order mark.
 ///

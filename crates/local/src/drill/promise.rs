@@ -3,8 +3,9 @@
 use super::faults::Fault;
 use super::report::Run;
 
-/// The writes that must be kept.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The writes that must be kept. In the JSON report, it is the name of a field of `writes`, or `nothing`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "lowercase")]
 pub enum Promised {
     /// All acknowledged writes.
     Acknowledged,
@@ -12,17 +13,6 @@ pub enum Promised {
     Confirmed,
     /// None.
     Nothing,
-}
-
-impl Promised {
-    /// The name of a field of `writes` in the JSON report, or `nothing`.
-    pub fn name(self) -> &'static str {
-        match self {
-            Promised::Acknowledged => "acknowledged",
-            Promised::Confirmed => "confirmed",
-            Promised::Nothing => "nothing",
-        }
-    }
 }
 
 impl Run {

@@ -100,7 +100,7 @@ struct RunJson<'a> {
     #[serde(flatten)]
     run: &'a Run,
     times: Times,
-    promised: &'a str,
+    promised: Promised,
     violations: Vec<String>,
 }
 
@@ -165,7 +165,7 @@ impl Run {
         to_json(RunJson {
             run: self,
             times: rows(|pick| pick(&self.times)),
-            promised: self.promised(fault).name(),
+            promised: self.promised(fault),
             violations: self.violations(fault),
         })
     }
