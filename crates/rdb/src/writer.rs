@@ -29,8 +29,6 @@ pub struct Writer {
     /// Number of bytes of `out` included in the checksum, which is updated in large pieces.
     hashed: usize,
     crc: Crc64,
-    /// Number of bytes already taken by the caller.
-    taken: u64,
     lzf: Option<Compressor>,
     /// If false, the checksum is written as zero (`rdbchecksum no`).
     checksum: bool,
@@ -41,7 +39,7 @@ impl Writer {
     #[must_use]
     pub fn new(version: RdbVersion) -> Writer {
         let out = version.magic().to_vec();
-        Writer { version, out, hashed: 0, crc: Crc64::new(), taken: 0, lzf: None, checksum: true }
+        Writer { version, out, hashed: 0, crc: Crc64::new(), lzf: None, checksum: true }
     }
 
     /// Whether to compress strings of more than 20 bytes (`rdbcompression`).
@@ -116,22 +114,9 @@ impl Writer {
         Encoder { out: &mut self.out, lzf: self.lzf.as_mut(), version: self.version }
     }
 
-    /// Number of bytes that can be taken.
-    #[must_use]
-    pub fn pending(&self) -> usize {
-        self.out.len()
-    }
-
-    /// Total size of the snapshot so far, in bytes.
-    #[must_use]
-    pub fn total(&self) -> u64 {
-        self.taken + self.out.len() as u64
-    }
-
     /// Moves the bytes encoded so far to the end of `to`.
     pub fn take_into(&mut self, to: &mut Vec<u8>) {
         self.hash();
-        self.taken += self.out.len() as u64;
         to.append(&mut self.out);
         self.hashed = 0;
     }

@@ -294,7 +294,6 @@ fn written(model: &Model, compress: bool, take_every: usize) -> Vec<u8> {
             writer.take_into(&mut out);
         }
     }
-    assert_eq!(writer.total(), (out.len() + writer.pending()) as u64);
     out.extend(writer.finish());
     out
 }
