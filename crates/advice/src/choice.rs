@@ -148,7 +148,10 @@ impl<'a> Group<'_, 'a> {
         let was_passed_over = all
             .iter()
             .any(|(status, _)| status.role == NodeRole::Idle && status.promised.epoch > status.accepted);
-        self.elect(!was_passed_over, |_| Fate::Running).err().filter(|_| !works && !all.is_empty())
+        let obstacle = self.elect(!was_passed_over, |_| Fate::Running).err()?;
+        // A restarted primary asks its former replicas by itself, as soon as they all reply.
+        let is_passing = obstacle == Obstacle::Incomplete && is_complete;
+        (!works && !all.is_empty() && !is_passing).then_some(obstacle)
     }
 }
 

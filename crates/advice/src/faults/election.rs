@@ -215,6 +215,18 @@ impl<'a> Scene<'_, 'a> {
         Err(steps.into_iter().flatten().collect::<Vec<_>>().join("; "))
     }
 
+    /// Whether the sentinels beyond a cut are neither a majority nor a quorum, even if those that are down return. Only running
+    /// members show where they are.
+    pub(super) fn is_cut_off_with_sentinels(&self) -> bool {
+        let all = &self.case.deployment.sentinels;
+        let beyond = all.iter().filter(|sentinel| !self.hits(&sentinel.member)).count();
+        let is_known = self.case.deployment.is_running && self.case.is_only_tanist() && !all.is_empty();
+        self.fault == Fault::HostCutOff
+            && is_known
+            && beyond < majority(all.len())
+            && self.case.sentinels().all(|sentinel| beyond < sentinel.watch.quorum)
+    }
+
     /// Whether most sentinels reply and run Tanist, so that a restarted primary leaves its role to them.
     pub(super) fn has_tanist_majority(&self) -> bool {
         let replying = self.case.sentinels().filter(|sentinel| sentinel.member.is_tanist()).count();

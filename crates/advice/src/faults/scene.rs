@@ -53,6 +53,9 @@ impl<'a> Scene<'_, 'a> {
             let downtime = obstacle.map_or_else(|| self.pause(), |why| self.until_return(why));
             let harmless = Effect::harmless("the primary continues");
             Effect { downtime, loss: self.rival_election().unwrap_or(harmless.loss) }
+        } else if let Some(why) = self.failover().err().filter(|_| self.is_cut_off_with_sentinels()) {
+            let loss = (Loss::None, format!("{why}; the primary keeps its role"));
+            Effect { loss, downtime: self.until_return(why) }
         } else {
             let Effect { loss, downtime } = self
                 .failover()
@@ -80,12 +83,18 @@ impl<'a> Scene<'_, 'a> {
         self.group().guarantee() == Guarantee::QuorumCommit
     }
 
+    /// Whether a node runs, and is not kept from acknowledging writes for quorum commit by its disk or the list of members.
+    fn acknowledges(&self, node: &Node) -> bool {
+        let is_excluded = node.sync_problem == Some(SyncProblem::Outsider)
+            || node.status().is_some_and(NodeStatus::cannot_save);
+        node.member.is_up() && (self.is_primary(node) || !is_excluded)
+    }
+
     /// Whether the nodes that the fault hits could commit a write without any other one. Those that are down commit nothing, so
     /// they only make the group wait.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn hits_majority(&self) -> bool {
-        let counts = |node: &&&Node| node.member.is_up() && node.sync_problem != Some(SyncProblem::Outsider);
-        let hit = self.nodes.iter().filter(counts).filter(|node| self.hits(&node.member)).count();
+        let hit = self.nodes.iter().filter(|node| self.acknowledges(node) && self.hits(&node.member)).count();
         hit > self.members() / 2
     }
 
@@ -498,9 +507,9 @@ impl<'a> Scene<'_, 'a> {
         let running = || self.nodes.iter().filter(|node| node.member.is_up());
         // With quorum commit, a replica that cannot write its files acknowledges nothing, and is not promoted without the others.
         let counts = |node: &&&Node| {
-            self.is_primary(node)
-                || !self.has_quorum_commit()
-                || !node.status().is_some_and(NodeStatus::cannot_save)
+            !self.has_quorum_commit()
+                || self.acknowledges(node)
+                || node.sync_problem == Some(SyncProblem::Outsider)
         };
         let mut loss = running()
             .filter(counts)

@@ -7,10 +7,14 @@ use tanist_protocol::report::QuorumStatus;
 use tanist_protocol::{DiskCondition, LinkState, NodeRole, NodeStatus, Readiness, Standing};
 use tanist_resp::Value;
 use tanist_topology::Endpoint;
+use tanist_types::{Epoch, LogEnd, LogPos};
 
 use super::*;
 use crate::Invocation;
 use crate::deployment::{Listed, Member, Node, NodeState, Program, Sentinel, SentinelState, WriteRefusal};
+
+/// The floor of a node that has restarted without all of its log.
+const WHOLE_EPOCH: LogEnd = LogEnd { epoch: Epoch(1), pos: LogPos(u64::MAX) };
 
 /// Returns the group `shop` with a node and a sentinel on each of the hosts 10.0.0.`n`. The ports of a host are numbered.
 fn group(hosts: &[u8]) -> Deployment {
@@ -374,6 +378,7 @@ fn group_without_an_electable_node_has_only_remedies_that_work() {
             let status = status(&mut all, index);
             status.role = if "pcn".contains(letter) { NodeRole::Primary } else { NodeRole::Idle };
             (status.voting, status.majority) = ("pcvn".contains(letter), Some(needs_majority));
+            status.floor = (!status.voting).then_some(WHOLE_EPOCH);
             status.readiness = Readiness::new(letter == 'l', "we".contains(letter));
             status.log_end.pos.0 = u64::from(letter == 'w');
             (status.standing, status.ex_primary) =
@@ -418,6 +423,7 @@ fn replica_that_was_passed_over_needs_an_operator_although_the_restarted_primary
         status.members = Some(['a', 'b'].map(|letter| id(letter).parse().unwrap()).to_vec());
         status.witnesses = vec![id('c').parse().unwrap()];
         (status.voting, status.promised.epoch.0) = (index == 1, 2);
+        status.floor = (!status.voting).then_some(WHOLE_EPOCH);
     }
     let finding = deadlock(&all);
     assert!(finding.contains("shop ACCEPT-LOSS`") && !finding.contains("append-only"), "{finding}");
