@@ -10,7 +10,7 @@ use tanist_observation::{Info, Listed, Map};
 use tanist_topology::Kind;
 use tanist_types::SlotSet;
 
-use crate::archive::{Marks, Slots};
+use crate::archive::{Fingerprint, Slots};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Shard {
@@ -44,7 +44,7 @@ pub(crate) struct Layout {
     pub(crate) shards: Vec<Shard>,
     /// Why the other shards with slots could not be asked.
     pub(crate) missing: Vec<anyhow::Error>,
-    pub(crate) marks: Marks,
+    pub(crate) marks: Fingerprint,
     /// Whether a slot is being moved key by key.
     pub(crate) is_moving: bool,
 }
@@ -241,14 +241,14 @@ impl Source {
         Ok(info)
     }
 
-    fn marks(&self, shards: &[Shard]) -> Marks {
+    fn marks(&self, shards: &[Shard]) -> Fingerprint {
         let nodes = shards.iter().flat_map(|shard| [&shard.primary].into_iter().chain(&shard.replicas));
         // The name of a service stays when the addresses of all nodes change. One sentinel can have several groups.
         let given = self.target.members.first().map(|(_, address)| match &self.target.name {
             Some(name) => format!("{name} at {}", global_address(address)),
             None => global_address(address),
         });
-        Marks {
+        Fingerprint {
             groups: shards.iter().filter_map(|shard| Some(shard.info.identity?.group.to_string())).collect(),
             replication_ids: shards.iter().map(|shard| shard.info.log.end.id.clone()).collect(),
             addresses: nodes.map(|address| global_address(address)).chain(given).collect(),

@@ -4,7 +4,7 @@
 //! acceptor: CHALLENGE node run nonce
 //! dialer:   HELLO node run nonce purpose proof...
 //! acceptor: WELCOME proof... | REFUSED reason
-//! then:     RECORD ... | BAN node count | PING digest suspects inventory | INVENTORY marks | PONG digest offset abilities
+//! then:     RECORD ... | BAN node count | PING digest suspects inventory | INVENTORY versions | PONG digest offset abilities
 //!           | PUBLISH channel payload | SPUBLISH channel payload
 //!           | VOTES shard bytes | MOVE ... (see `moves::message`)
 //! ```
@@ -81,7 +81,7 @@ pub(crate) struct Digest(pub(crate) u64);
 
 /// Identifies one version of a record or of a ban.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) struct Mark(pub(crate) u64);
+pub(crate) struct VersionId(pub(crate) u64);
 
 /// What the sender of a ping expects if the digests differ.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -113,7 +113,7 @@ pub(crate) enum Message {
         repair: Repair,
     },
     /// The records and bans that the sender has.
-    Inventory(BTreeSet<Mark>),
+    Inventory(BTreeSet<VersionId>),
     /// `offset` is the end of the sender's log.
     Pong {
         digest: Digest,
@@ -190,8 +190,10 @@ impl Message {
                 }
             }
             b"INVENTORY" => {
-                let (marks, []) = word(1)?.as_chunks() else { return None };
-                Message::Inventory(marks.iter().map(|bytes| Mark(u64::from_be_bytes(*bytes))).collect())
+                let (versions, []) = word(1)?.as_chunks() else { return None };
+                Message::Inventory(
+                    versions.iter().map(|bytes| VersionId(u64::from_be_bytes(*bytes))).collect(),
+                )
             }
             b"PONG" => Message::Pong {
                 digest: Digest(parsed(word(1))?),
@@ -247,8 +249,8 @@ impl Message {
                 let last = (*repair == Repair::Inventory).then_some(&b"i"[..]);
                 ("PING", vec![digest.0.to_string(), suspects.join(",")], Vec::from_iter(last))
             }
-            Message::Inventory(marks) => {
-                let bytes: Vec<u8> = marks.iter().flat_map(|mark| mark.0.to_be_bytes()).collect();
+            Message::Inventory(versions) => {
+                let bytes: Vec<u8> = versions.iter().flat_map(|version| version.0.to_be_bytes()).collect();
                 return encode_command(out, &[&b"INVENTORY"[..], &bytes]);
             }
             Message::Pong { digest, offset, ability } => (

@@ -241,7 +241,7 @@ impl Node {
             if !self.is_replica() {
                 outs.log(LogLevel::Warning, "No other member was promoted: shutting down as the primary.");
             }
-            self.repl.unsettle();
+            self.repl.mark_dirty();
             self.stop_writes(now, outs);
         }
         let has_record = self.is_counted_by_majority() || self.file_end_to_record().is_some();

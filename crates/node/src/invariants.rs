@@ -30,7 +30,7 @@ impl Node {
         let invariants = [
             (role_is_elected, "the role is the one of the election state"),
             (log.takes_effects == is_primary, "only the log of a primary takes the effects of commands"),
-            (!is_primary || repl.copy.currency.is_readable(), "the data of a primary is not outdated"),
+            (!is_primary || repl.copy.freshness.is_readable(), "the data of a primary is not outdated"),
             (
                 self.set_aside.is_running() == repl.awaits_set_aside(),
                 "data is set aside while a resync waits for it",

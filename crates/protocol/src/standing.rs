@@ -9,7 +9,7 @@ pub enum Standing {
     /// An operator has just restored a backup on it, so it is elected before all others.
     Restored,
     /// The group has not taken its restored data in time. If the group has a working primary, the node gives that data up.
-    Lapsed,
+    RestoreExpired,
     /// It is known to lack data, as after a stop with a failed disk. It is elected only when all nodes have replied.
     Behind,
     /// Its log is not known to be that of the group, however long it is. It is elected only if no other node can have data.

@@ -189,7 +189,7 @@ impl NodeStatus {
                     .map(SyncRefusal::word)
                     .and_then(text),
             ),
-            ("lapsed", flag(true).filter(|_| self.standing == Standing::Lapsed)),
+            ("lapsed", flag(true).filter(|_| self.standing == Standing::RestoreExpired)),
             ("former-replicas", list(&self.former_replicas).filter(|all| !all.is_empty())),
             ("excludes-passive", flag(true).filter(|_| self.excludes_passive)),
             ("volatile", flag(true).filter(|_| self.is_volatile)),
@@ -259,7 +259,7 @@ impl NodeStatus {
             is_misconf: flag("misconf"),
             standing: match flag("restored") {
                 true => Standing::Restored,
-                false if flag("lapsed") => Standing::Lapsed,
+                false if flag("lapsed") => Standing::RestoreExpired,
                 false => Standing::with_defects(flag("newcomer"), flag("outdated")),
             },
             readiness: Readiness::new(flag("starting"), flag("incomplete")),

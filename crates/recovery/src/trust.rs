@@ -19,7 +19,7 @@ pub fn awaits_election_after_restore(node: &NodeStatus) -> bool {
 /// not count: a forgotten restore would otherwise replace the data of the group days later.
 #[must_use]
 pub fn has_expired_restore(node: &NodeStatus) -> bool {
-    node.standing == Standing::Lapsed
+    node.standing == Standing::RestoreExpired
 }
 
 /// ID4: returns whether the generation of a primary is that of its group. A restore counts once the group has taken it.

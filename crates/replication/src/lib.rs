@@ -42,7 +42,7 @@ mod wire;
 pub use backlog::{Backlog, BacklogConfig, Checkpoint};
 pub use blocks::BLOCK;
 pub use election::{
-    AckFloor, Address, AttachKind, DurableRole, ElectionState, FenceAnswer, FenceGrant, Fidelity, Granted,
+    AckFloor, Address, AttachKind, Consistency, DurableRole, ElectionState, FenceAnswer, FenceGrant, Granted,
     Promise, Refusal, RequestId, Restoration, RestoreSource, Role, Standing, UnloggedChanges,
 };
 pub use lease::Leases;

@@ -386,7 +386,7 @@ mod tests {
         let (node, run) = ("a".repeat(40).parse().unwrap(), "b".repeat(40).parse().unwrap());
         let id = TanistId { group: None, node, run, boot: BootCount(3) };
         let sent = Handshake {
-            fidelity: crate::Fidelity::Exact,
+            consistency: crate::Consistency::Exact,
             observer: None,
             user: String::new(),
             password: String::new(),

@@ -22,7 +22,7 @@ pub struct LinkId(pub u64);
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Framing {
     /// `$EOF:<mark>`, then the mark.
-    Mark,
+    EndMark,
     /// `$<length>`.
     Length,
 }
@@ -272,7 +272,7 @@ impl ReplicaLink {
             State::SnapshotHead { framing } => {
                 let Some(transfer) = transfer else { return Ok(()) };
                 match (framing, transfer.len()) {
-                    (Framing::Mark, _) => {
+                    (Framing::EndMark, _) => {
                         out.extend_from_slice(b"$EOF:");
                         out.extend_from_slice(&transfer.mark);
                         out.extend_from_slice(b"\r\n");
@@ -289,7 +289,7 @@ impl ReplicaLink {
             }
             State::Commit { mark } if self.visible_end(self.log_from) == self.log_from => {
                 out.extend_from_slice(&mark);
-                self.end_snapshot(Framing::Mark, now);
+                self.end_snapshot(Framing::EndMark, now);
             }
             _ => {}
         }
@@ -311,10 +311,10 @@ impl ReplicaLink {
         match framing {
             _ if transfer.len() != Some(next.0) => {}
             // The transfer ends before the commit, because that may need a replica that waits for a snapshot too.
-            Framing::Mark if self.info.observer.is_some() => {
+            Framing::EndMark if self.info.observer.is_some() => {
                 self.state = State::Commit { mark: transfer.mark }
             }
-            Framing::Mark => {
+            Framing::EndMark => {
                 out.extend_from_slice(&transfer.mark);
                 self.end_snapshot(framing, now);
             }
@@ -327,7 +327,7 @@ impl ReplicaLink {
         self.acked.last_seen = now;
         self.state = if self.info.rdb_only {
             State::AwaitClose { since: now }
-        } else if framing == Framing::Mark {
+        } else if framing == Framing::EndMark {
             State::Loaded
         } else {
             State::Online { cursor: self.log_from }

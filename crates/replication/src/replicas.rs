@@ -398,7 +398,7 @@ impl Replicas {
                 put(&mut line, lineage.current().id, at, primary);
             }
             first_bytes.push((id, line));
-            let framing = if needs_length { Framing::Length } else { Framing::Mark };
+            let framing = if needs_length { Framing::Length } else { Framing::EndMark };
             link.state = State::SnapshotHead { framing };
             link.log_from = at;
         }

@@ -295,7 +295,7 @@ impl World {
 fn handshake(r: &Replica) -> Handshake {
     let mut rng = Rng::from_seed(1);
     Handshake {
-        fidelity: tanist_replication::Fidelity::Exact,
+        consistency: tanist_replication::Consistency::Exact,
         observer: None,
         user: String::new(),
         password: String::new(),

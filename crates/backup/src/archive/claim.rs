@@ -21,17 +21,17 @@ pub(super) fn is_claim(name: &str) -> bool {
 
 /// What tells a deployment from others, over failovers, restarts and reshardings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Marks {
+pub(crate) struct Fingerprint {
     /// The ids of the group or of the shards. Redis, Valkey and a node that has never had a replica have none.
     pub(crate) groups: BTreeSet<String>,
     pub(crate) replication_ids: BTreeSet<String>,
     pub(crate) addresses: BTreeSet<String>,
 }
 
-impl Marks {
-    /// Whether a deployment with these marks is the one that had the `earlier` ones. Addresses are reused, so they count only
+impl Fingerprint {
+    /// Whether a deployment with this fingerprint is the one that had the `earlier` one. Addresses are reused, so they count only
     /// where there is no id.
-    fn continues(&self, earlier: &Marks) -> bool {
+    fn continues(&self, earlier: &Fingerprint) -> bool {
         !self.groups.is_disjoint(&earlier.groups)
             || !self.replication_ids.is_disjoint(&earlier.replication_ids)
             || earlier.groups.is_empty() && !self.addresses.is_disjoint(&earlier.addresses)
@@ -39,11 +39,11 @@ impl Marks {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Claim {
+pub(crate) struct Ownership {
     number: u64,
     /// The number of the first claim of this deployment.
     pub(crate) owner: u64,
-    pub(crate) marks: Marks,
+    pub(crate) marks: Fingerprint,
     /// The name that the process which follows the log has chosen.
     pub(crate) follower: Option<String>,
 }
@@ -57,13 +57,13 @@ pub(crate) struct Role<'a> {
     pub(crate) adopts: bool,
 }
 
-impl Claim {
+impl Ownership {
     fn name(&self) -> String {
         format!("{DIRECTORY}/{:010}.json", self.number)
     }
 
-    /// Fails unless it is for the deployment with these marks.
-    pub(crate) fn require_for(&self, marks: &Marks, archive: &Archive) -> Result<()> {
+    /// Fails unless it is for the deployment with this fingerprint.
+    pub(crate) fn require_for(&self, marks: &Fingerprint, archive: &Archive) -> Result<()> {
         ensure!(
             marks.continues(&self.marks),
             "{} has the backups of another deployment, which was at {}. Choose another place. If this one has replaced \
@@ -76,7 +76,7 @@ impl Claim {
 }
 
 impl Archive {
-    fn last_claim(&self) -> Result<Option<Claim>> {
+    fn last_claim(&self) -> Result<Option<Ownership>> {
         let all = self.store.list(DIRECTORY)?;
         let Some(last) = all.iter().rfind(|object| is_claim(&object.name)) else { return Ok(None) };
         let path = self.path(&last.name);
@@ -84,14 +84,14 @@ impl Archive {
         Document::decode(&bytes).with_context(|| format!("cannot read {path}")).map(Some)
     }
 
-    /// Records that the archive belongs to the deployment with these marks, unless it has that already. Returns the claim in
+    /// Records that the archive belongs to the deployment with this fingerprint, unless it has that already. Returns the claim in
     /// effect, which is that of another deployment if this one may not take the archive.
-    pub(crate) fn claim(&self, marks: &Marks, role: Role<'_>) -> Result<Claim> {
+    pub(crate) fn claim(&self, marks: &Fingerprint, role: Role<'_>) -> Result<Ownership> {
         const ATTEMPTS: usize = 10;
         for _ in 0..ATTEMPTS {
             let last = self.last_claim()?;
             let number = last.as_ref().map_or(1, |last| last.number + 1);
-            let mut new = Claim {
+            let mut new = Ownership {
                 number,
                 owner: number,
                 marks: marks.clone(),
@@ -130,10 +130,10 @@ mod tests {
     use crate::archive::temporary;
 
     /// Parses the groups, replication ids and addresses, one letter each, with slashes between the three.
-    fn marks(text: &str) -> Marks {
+    fn marks(text: &str) -> Fingerprint {
         let mut sets = text.split('/').map(|letters| letters.chars().map(String::from).collect());
         let [groups, replication_ids, addresses] = [(); 3].map(|()| sets.next().unwrap());
-        Marks { groups, replication_ids, addresses }
+        Fingerprint { groups, replication_ids, addresses }
     }
 
     #[test]

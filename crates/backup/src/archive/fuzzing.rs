@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 
 use tanist_replication::Timestamp;
 
-use super::{Catalog, Claim, Document, Manifest, Segment, Timeline, Trailer};
+use super::{Catalog, Document, Manifest, Ownership, Segment, Timeline, Trailer};
 use crate::list::Report;
 use crate::log::Scanner;
 use crate::restore::search::Place;
@@ -34,7 +34,7 @@ pub fn segment(data: &[u8]) {
 
 /// Reads the input as a document, and its lines as the manifests and the last trailers of an archive.
 pub fn manifests(data: &[u8]) {
-    _ = (Document::decode::<Manifest>(data), Document::decode::<Claim>(data));
+    _ = (Document::decode::<Manifest>(data), Document::decode::<Ownership>(data));
     let mut catalog = Catalog::default();
     for line in data.split(|byte| *byte == b'\n') {
         if let Ok(manifest) = serde_json::from_slice::<Manifest>(line) {

@@ -22,7 +22,7 @@ use twox_hash::XxHash3_64;
 
 use crate::store::{Location, Store};
 pub(crate) use catalog::{Catalog, Cover, Timeline};
-pub(crate) use claim::{Claim, Marks, Role};
+pub(crate) use claim::{Fingerprint, Ownership, Role};
 pub(crate) use manifest::{Gap, LogStart, Manifest, Slots, SnapshotFile};
 use segment::Segment;
 pub(crate) use segment::Trailer;

@@ -17,7 +17,7 @@ use tanist_runtime::http::{self, Hosts, Page};
 
 use super::follower::{Follower, require_log};
 use super::health::{Health, log};
-use crate::archive::{Archive, Claim, Marks, Role, unique_name};
+use crate::archive::{Archive, Fingerprint, Ownership, Role, unique_name};
 use crate::scratch::Scratch;
 use crate::source::{Layout, Shard, Source};
 use crate::time::Second;
@@ -53,7 +53,7 @@ pub(crate) struct Options<'a> {
 struct State {
     /// Each with the time at which the lookup began that has found it. Empty when the followers are to end.
     shards: BTreeMap<String, (Shard, Instant)>,
-    marks: Marks,
+    marks: Fingerprint,
     is_layout_requested: bool,
     last_write: Option<Instant>,
 }
@@ -169,7 +169,7 @@ impl Process<'_> {
     }
 
     /// Follows the log until a signal, or the claim of another process.
-    fn follow(&self, source: &mut Source, claim: Claim) {
+    fn follow(&self, source: &mut Source, claim: Ownership) {
         let (Process { archive, health, options, .. }, account) = (self, source.account().clone());
         let state = Mutex::new(State { marks: claim.marks.clone(), ..State::default() });
         let Options { scratch, interval, .. } = **options;
@@ -235,7 +235,7 @@ impl Process<'_> {
     }
 
     /// Waits while another process follows the log. Returns the claim with which this one takes over; `None` after a signal.
-    fn stand_by(&self, source: &mut Source) -> Option<Claim> {
+    fn stand_by(&self, source: &mut Source) -> Option<Ownership> {
         if self.is_stopped() {
             return None;
         }

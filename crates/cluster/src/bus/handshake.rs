@@ -61,7 +61,7 @@ impl Bus {
                     self.log_rejection(OTHER_PASSWORD, now);
                     return Err(self.refuse(id, OTHER_PASSWORD));
                 }
-                if let Some(why) = self.objection(dialer, purpose, map, now) {
+                if let Some(why) = self.rejection(dialer, purpose, map, now) {
                     return Err(self.refuse(id, why));
                 }
                 let is_earlier = |link: &super::Link| {
@@ -146,7 +146,7 @@ impl Bus {
     }
 
     /// Returns why a node with the password is not accepted, in words for its own log.
-    fn objection(&mut self, dialer: Party, purpose: Purpose, map: &Map, now: Mono) -> Option<&'static str> {
+    fn rejection(&mut self, dialer: Party, purpose: Purpose, map: &Map, now: Mono) -> Option<&'static str> {
         const TWIN: &str =
             "another running node has the id of this one; start a copy without its cluster-config-file";
         if dialer.node == map.own.id {

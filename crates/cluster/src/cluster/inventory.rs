@@ -1,10 +1,10 @@
-//! Finds the records and bans that another node lacks. A record with scattered slots has tens of kilobytes, and its mark
+//! Finds the records and bans that another node lacks. A record with scattered slots has tens of kilobytes, and its version
 //! has eight bytes.
 
 use super::Cluster;
 use crate::bus::{Direction, LinkId};
 use crate::map::Ban;
-use crate::message::{Ability, Digest, Mark, Message};
+use crate::message::{Ability, Digest, Message, VersionId};
 use crate::record::Record;
 use crate::witnesses::number;
 use std::collections::BTreeSet;
@@ -14,23 +14,23 @@ fn mix(a: u64, b: u64) -> u64 {
     Rng::from_seed(a ^ b).next_u64()
 }
 
-fn mark_of_ban(id: &NodeId, ban: Ban) -> Mark {
-    Mark(mix(number(id), !u64::from(ban.0)))
+fn version_of_ban(id: &NodeId, ban: Ban) -> VersionId {
+    VersionId(mix(number(id), !u64::from(ban.0)))
 }
 
-fn mark_of_record(record: &Record) -> Mark {
+fn version_of_record(record: &Record) -> VersionId {
     let age = match record.stored_rank() {
         Some((config_epoch, revision, epoch)) => {
             [config_epoch.0, revision.number(), epoch.0].into_iter().fold(0, mix)
         }
         None => record.version.0,
     };
-    Mark(mix(number(&record.id), age))
+    VersionId(mix(number(&record.id), age))
 }
 
 impl Cluster {
     pub(super) fn digest(&self) -> Digest {
-        Digest(self.marks().fold(0, |sum, mark| sum.wrapping_add(mark.0)))
+        Digest(self.versions().fold(0, |sum, version| sum.wrapping_add(version.0)))
     }
 
     pub(super) fn pong_message(&self, digest: Digest) -> Message {
@@ -38,14 +38,14 @@ impl Cluster {
     }
 
     pub(super) fn inventory(&self) -> Message {
-        Message::Inventory(self.marks().collect())
+        Message::Inventory(self.versions().collect())
     }
 
     /// Sends what is not in the inventory of the other node. The node that has sent the ping adds its own inventory, and the
     /// other one ends the exchange with the pong.
-    pub(super) fn send_missing(&mut self, link: LinkId, direction: Direction, theirs: &BTreeSet<Mark>) {
-        let bans = self.map.bans.iter().filter(|(id, ban)| !theirs.contains(&mark_of_ban(id, **ban)));
-        let records = self.shared_records().filter(|record| !theirs.contains(&mark_of_record(record)));
+    pub(super) fn send_missing(&mut self, link: LinkId, direction: Direction, theirs: &BTreeSet<VersionId>) {
+        let bans = self.map.bans.iter().filter(|(id, ban)| !theirs.contains(&version_of_ban(id, **ban)));
+        let records = self.shared_records().filter(|record| !theirs.contains(&version_of_record(record)));
         // The bans come first, because they decide which records count.
         let mut messages: Vec<Message> = bans.map(|(id, ban)| Message::Ban(*id, *ban)).collect();
         messages.extend(records.map(|record| Message::Record(Box::new(record.clone()))));
@@ -60,8 +60,8 @@ impl Cluster {
         [&self.published].into_iter().chain(self.map.others.values())
     }
 
-    fn marks(&self) -> impl Iterator<Item = Mark> {
-        let bans = self.map.bans.iter().map(|(id, ban)| mark_of_ban(id, *ban));
-        self.shared_records().map(mark_of_record).chain(bans)
+    fn versions(&self) -> impl Iterator<Item = VersionId> {
+        let bans = self.map.bans.iter().map(|(id, ban)| version_of_ban(id, *ban));
+        self.shared_records().map(version_of_record).chain(bans)
     }
 }

@@ -78,7 +78,7 @@ impl Import {
 }
 
 /// Why an offer is not accepted.
-enum Objection {
+enum Rejection {
     Final(String),
     /// It may end soon.
     Passing(String),
@@ -180,12 +180,12 @@ impl Cluster {
 
     fn consider_offer(&mut self, store: &mut dyn Store, now: Now) {
         let Some(offered) = self.moves.term.offers.pop_front() else { return };
-        match self.objection(&offered, store) {
+        match self.rejection(&offered, store) {
             None => self.begin_import(offered, store, now),
-            Some(Objection::Passing(_)) if now.mono.since(offered.since) < PATIENCE => {
+            Some(Rejection::Passing(_)) if now.mono.since(offered.since) < PATIENCE => {
                 self.moves.term.offers.push_front(offered)
             }
-            Some(Objection::Passing(why) | Objection::Final(why)) => {
+            Some(Rejection::Passing(why) | Rejection::Final(why)) => {
                 self.abort_transfer(offered.link, &why, now)
             }
         }
@@ -193,10 +193,10 @@ impl Cluster {
 
     /// HO2: the shard accepts only slots that it neither has nor is handing over.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    fn objection(&self, offered: &Offered, store: &dyn Store) -> Option<Objection> {
+    fn rejection(&self, offered: &Offered, store: &dyn Store) -> Option<Rejection> {
         let (Offer { handover, job, safety, .. }, ledger) = (&*offered.offer, self.ledger());
-        let refuse = |why: &str| Some(Objection::Final(why.to_owned()));
-        let defer = |why: &str| Some(Objection::Passing(why.to_owned()));
+        let refuse = |why: &str| Some(Rejection::Final(why.to_owned()));
+        let defer = |why: &str| Some(Rejection::Passing(why.to_owned()));
         if handover.target.shard != self.map.own.shard {
             refuse("it has left its shard")
         } else if self.job(*job).is_some_and(|job| job.is_requested && job.state != JobState::Running) {
@@ -210,7 +210,7 @@ impl Cluster {
         } else if !handover.slots.is_subset(&self.map.slots_of(offered.from)) {
             defer("its map has another owner of these slots")
         } else {
-            self.obstacle_to_import(store).map(Objection::Passing)
+            self.obstacle_to_import(store).map(Rejection::Passing)
         }
     }
 

@@ -1,7 +1,7 @@
 //! `XCLAIM` and `XAUTOCLAIM`: take over pending entries from another consumer.
 
 use super::claim_options::{min_idle, parse_options};
-use super::effects::{Claim, log_claims, log_consumer, log_group};
+use super::effects::{ClaimedEntry, log_claims, log_consumer, log_group};
 use super::id::{parse_end, parse_strict};
 use super::{CONSUMER, GROUP, group_missing_at, millis, reply_entry, reply_id};
 use crate::prelude::*;
@@ -112,7 +112,7 @@ impl ClaimRule {
 /// Changes to a group by one command, to be reported and logged.
 #[derive(Default)]
 struct Claimed {
-    claims: Vec<Claim>,
+    claims: Vec<ClaimedEntry>,
     /// Released entries that were deleted from the stream, and are no longer pending.
     dropped: Vec<StreamId>,
     /// The new owner was created.
@@ -141,7 +141,7 @@ fn remove_deleted(group: &mut Group, id: StreamId, changes: &mut Claimed) -> boo
         changes.dropped.push(id);
         return true;
     };
-    changes.claims.push(Claim {
+    changes.claims.push(ClaimedEntry {
         id,
         owner: Some(owner),
         at: delivery.at,
@@ -152,8 +152,8 @@ fn remove_deleted(group: &mut Group, id: StreamId, changes: &mut Claimed) -> boo
 }
 
 /// What to log for a claimed entry.
-fn logged_claim(group: &Group, id: StreamId, delivery: Delivery) -> Claim {
-    Claim { id, owner: None, at: delivery.at, count: delivery.count, last: group.last }
+fn logged_claim(group: &Group, id: StreamId, delivery: Delivery) -> ClaimedEntry {
+    ClaimedEntry { id, owner: None, at: delivery.at, count: delivery.count, last: group.last }
 }
 
 /// Publishes the events and logs the changes.

@@ -6,7 +6,7 @@ use crate::Ctx;
 use tanist_keyspace::collections::StreamId;
 
 /// An entry that was delivered to a consumer, or whose removal from the pending list is logged.
-pub(super) struct Claim {
+pub(super) struct ClaimedEntry {
     pub(super) id: StreamId,
     /// The owner; `None` if it is the consumer that the command names.
     pub(super) owner: Option<Box<[u8]>>,
@@ -19,7 +19,11 @@ pub(super) struct Claim {
 }
 
 /// Logs an `XCLAIM` for each entry.
-pub(super) fn log_claims(ctx: &mut Ctx<'_>, (key, group, consumer): (&[u8], &[u8], &[u8]), claims: &[Claim]) {
+pub(super) fn log_claims(
+    ctx: &mut Ctx<'_>,
+    (key, group, consumer): (&[u8], &[u8], &[u8]),
+    claims: &[ClaimedEntry],
+) {
     for claim in claims {
         let (mut at, mut count) = (itoa::Buffer::new(), itoa::Buffer::new());
         ctx.effect(&[

@@ -1,6 +1,6 @@
 //! `XREADGROUP`: delivers entries to consumers of a group.
 
-use super::effects::{Claim, log_claims, log_consumer, log_group};
+use super::effects::{ClaimedEntry, log_claims, log_consumer, log_group};
 use super::id::parse_strict;
 use super::read_options::Request;
 use super::{
@@ -49,7 +49,7 @@ struct Delivered {
     served: bool,
     new_consumer: bool,
     last_changed: bool,
-    claims: Vec<Claim>,
+    claims: Vec<ClaimedEntry>,
     last: StreamId,
     read: Option<u64>,
     /// With `CLAIM`, the earliest delivery time of the entries that stay pending.
@@ -169,7 +169,7 @@ fn deliver(
         let count = StreamMeta::next_count(before.count);
         group.deliver(id, consumer_index, now, count);
         group.at_mut(consumer_index).active = Some(now);
-        delivered.claims.push(Claim { id, owner: None, at: now, count, last: group.last });
+        delivered.claims.push(ClaimedEntry { id, owner: None, at: now, count, last: group.last });
     }
     match source {
         Source::New => {
@@ -186,7 +186,7 @@ fn deliver(
                 if !request.no_ack {
                     group.deliver(entry.id, consumer_index, now, 1);
                     group.at_mut(consumer_index).active = Some(now);
-                    delivered.claims.push(Claim {
+                    delivered.claims.push(ClaimedEntry {
                         id: entry.id,
                         owner: None,
                         at: now,
@@ -229,7 +229,7 @@ fn deliver_again(
         (Some(entry), Some(delivery)) => {
             let count = StreamMeta::next_count(delivery.count);
             group.deliver(id, consumer_index, now, count);
-            delivered.claims.push(Claim { id, owner: None, at: now, count, last: group.last });
+            delivered.claims.push(ClaimedEntry { id, owner: None, at: now, count, last: group.last });
             reply_entry(reply, &entry);
         }
         _ => {

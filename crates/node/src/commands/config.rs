@@ -165,7 +165,7 @@ impl Node {
         }
         if self.config.replicate_users != self.clients.replicated_users.is_some() {
             // The end of the step logs it.
-            self.repl.unsettle();
+            self.repl.mark_dirty();
         }
         self.clients.memory.configure(&self.config);
         self.repl.follow_paths(&self.config);

@@ -208,7 +208,7 @@ impl Node {
         self.follow_up(run.outs);
         // Acknowledgements are frequent, and report themselves what they have changed.
         if command.flags.has(Flags::ADMIN) && command.name != "replconf" {
-            self.repl.unsettle();
+            self.repl.mark_dirty();
         }
     }
 

@@ -307,7 +307,7 @@ impl Node {
         }
         if self.repl.role.hold().is_none() {
             self.hold_writes(now.mono + EARLY_HOLD, None);
-            self.repl.unsettle();
+            self.repl.mark_dirty();
         }
         Verdict::Hold
     }
@@ -417,7 +417,7 @@ impl Node {
             command.full_name == "psync"
                 && !self.repl.is_without_role()
                 && !copy.is_broken()
-                && copy.currency.is_readable()
+                && copy.freshness.is_readable()
         };
         if self.is_stale() && !traits.runs_stale() && !is_exempt() {
             match self.repl.is_without_role() {
@@ -518,7 +518,7 @@ impl Node {
         self.is_replica()
             && (self.repl.is_resuming()
                 || self.repl.copy.stalls.has_partial_entry()
-                || (!self.repl.copy.currency.is_readable() || !self.config.replica_serve_stale_data)
+                || (!self.repl.copy.freshness.is_readable() || !self.config.replica_serve_stale_data)
                     && !self.repl.is_fresh_replica())
     }
 

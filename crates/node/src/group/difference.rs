@@ -13,7 +13,7 @@ use crate::snapshot::Loaded;
 use crate::values::commands::CommandEncoder;
 use std::collections::BTreeSet;
 use tanist_keyspace::{KeyList, KeySet, Keyspace};
-use tanist_replication::{Fidelity, LinkFault, LinkId};
+use tanist_replication::{Consistency, LinkFault, LinkId};
 use tanist_resp::encode_command;
 use tanist_types::LogPos;
 
@@ -45,10 +45,10 @@ impl Node {
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn advance_difference(&mut self, link: LinkId, outs: &mut Outputs) -> Option<Difference> {
         let is_saving = self.snapshot_running();
-        let (replicas, fidelity) = (&mut self.repl.replicas, self.repl.election.fidelity());
+        let (replicas, consistency) = (&mut self.repl.replicas, self.repl.election.consistency());
         let size = SLICE / replicas.scale;
         let keys = replicas.differences.advance(link, |touched| {
-            if fidelity == Fidelity::Altered {
+            if consistency == Consistency::Altered {
                 return Err(NoDifference::Altered);
             }
             let has_ended = touched.search(&self.log.backlog, &self.table, &self.data, size)?;
@@ -75,7 +75,7 @@ impl Node {
     /// D4: checks that the data is still the one whose tail this node has named.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn check_base(&self, up: &Upstream) -> Result<(), LinkFault> {
-        if up.has_named_tail_of(&self.log) && self.repl.election.fidelity() == Fidelity::Exact {
+        if up.has_named_tail_of(&self.log) && self.repl.election.consistency() == Consistency::Exact {
             return Ok(());
         }
         Err(LinkFault::Connection("the data of this node has changed while it received a difference".into()))

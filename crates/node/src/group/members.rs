@@ -3,7 +3,7 @@
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::replication::{Founding, QuorumStatus};
-use tanist_replication::{Fidelity, Members, MembersEntry};
+use tanist_replication::{Consistency, Members, MembersEntry};
 use tanist_types::{Epoch, Now, ReplId};
 
 impl Node {
@@ -109,7 +109,7 @@ impl Node {
 
     /// M3: if the data of this primary has changes that are not in its log, the replicas get them with a full resync.
     fn spread_unlogged_changes(&mut self, now: Now, outs: &mut Outputs) {
-        if self.repl.election.fidelity() == Fidelity::Altered {
+        if self.repl.election.consistency() == Consistency::Altered {
             outs.log(LogLevel::Warning, super::UNLOGGED_CHANGES);
             let id = ReplId::random(&mut self.rng);
             self.repl.rename_history(id, &mut self.log, outs);
@@ -214,6 +214,6 @@ impl Node {
         self.repl.note_members(&self.log);
         self.log.configured_at = self.log.end();
         self.commit.note_members_changed();
-        self.repl.unsettle();
+        self.repl.mark_dirty();
     }
 }

@@ -50,7 +50,7 @@ impl Node {
     /// Passes new log entries to the replicas and to the append-only file, if there are any.
     #[inline]
     pub(crate) fn send_log(&mut self, now: Now, outs: &mut Outputs) {
-        if !self.repl.is_settled() {
+        if self.repl.is_dirty() {
             self.repl.state_file.retry_at = Mono::ZERO;
             self.after_replication(now, outs);
         } else if !self.repl.has_published(&self.log, &self.commit) {
@@ -68,7 +68,7 @@ impl Node {
     /// Runs after every step of replication: applies grants, sends new log entries, writes the state file and publishes
     /// changes.
     pub(crate) fn after_replication(&mut self, now: Now, outs: &mut Outputs) {
-        self.repl.settle();
+        self.repl.mark_clean();
         self.watch_restore(now, outs);
         self.repl.track_restore(now);
         self.repl.track_copies(now, outs);

@@ -95,7 +95,7 @@ impl Node {
         let may_change_members =
             has_dropped || self.log.has_members() && (is_new || !self.commit.quorum.is_settled());
         if !was_online || self.repl.role.hold().is_some() || may_change_members {
-            self.repl.unsettle();
+            self.repl.mark_dirty();
         }
         self.repl.release_waiters(&self.log, &mut self.clients, now, outs);
         self.shutdown_step(now, outs);
@@ -208,7 +208,7 @@ impl Node {
         let source = SnapshotSource {
             covered: self.snapshot_coverage(),
             notes: self.snapshot_notes(crate::proxied::Replies::Included),
-            fidelity: self.repl.election.fidelity(),
+            consistency: self.repl.election.consistency(),
             data: &mut self.data,
             only,
             functions,

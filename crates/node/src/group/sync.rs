@@ -5,7 +5,7 @@ use crate::node::Node;
 use crate::output::{LogLevel, Output, Outputs};
 use crate::replication::{Author, Dataset, Extent, FullSync, LoadPlan, SyncStart, Upstream};
 use crate::set_aside::SourceLog;
-use tanist_replication::{Fidelity, Lineage, LinkFault, PrimaryState};
+use tanist_replication::{Consistency, Lineage, LinkFault, PrimaryState};
 use tanist_types::{DbIndex, Epoch, LogPos, Now, ReplId};
 
 impl Node {
@@ -25,7 +25,7 @@ impl Node {
         };
         // R10: only the snapshot has the earlier replication ids of the primary.
         let (address, lineage) = (up.address.clone(), Lineage::new(id, Epoch::ZERO, pos));
-        let announced = SourceLog { address, lineage, end: pos, fidelity: Fidelity::Exact };
+        let announced = SourceLog { address, lineage, end: pos, consistency: Consistency::Exact };
         if plan == LoadPlan::FlushFirst && self.must_set_aside(&announced) {
             plan = LoadPlan::FromFile;
         }
@@ -44,9 +44,9 @@ impl Node {
     ) -> Result<(), LinkFault> {
         let loader = self.loader(false, now.wall());
         let (mut source, libraries) = up.end_snapshot(loader, now, outs)?;
-        if self.repl.election.fidelity() == Fidelity::Altered {
+        if self.repl.election.consistency() == Consistency::Altered {
             // Otherwise each later resync from the same primary would write another snapshot.
-            source.fidelity = Fidelity::Exact;
+            source.consistency = Consistency::Exact;
         }
         if let Some(libraries) = libraries {
             // The old data must outlast a library that only the primary accepts.
@@ -156,7 +156,7 @@ impl Node {
     /// Replaces the old data by the complete new data, at once.
     fn swap_in_dataset(&mut self, up: &mut Upstream, now: Now, outs: &mut Outputs) -> Result<(), LinkFault> {
         if up.sync().is_some_and(FullSync::is_flushed) {
-            self.repl.copy.currency.withhold();
+            self.repl.copy.freshness.withhold();
         }
         let Dataset { loaded, lineage, pos } = up.take_dataset(now, outs)?;
         if loaded.difference.is_some() {
@@ -194,7 +194,7 @@ impl Node {
         self.repl.election.end_unlogged_changes(self.log.end_with_epoch());
         // The data of a group is exact by definition, and asking for it again would never end.
         if !self.log.has_members() {
-            self.repl.election.note_source(loaded.fidelity);
+            self.repl.election.note_source(loaded.consistency);
         }
         self.sync_users(loaded.users.as_deref(), outs);
         self.memory.local_expiries = LocalExpiries::default();

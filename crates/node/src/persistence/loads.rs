@@ -8,7 +8,7 @@ use crate::output::{LogLevel, Output, Outputs};
 use crate::replication::{LoadedFile, SavedLog};
 use crate::snapshot::{LoadError, Loaded, Loader, Reload, ReloadKeep, SaveKind, key_delay};
 use std::time::Duration;
-use tanist_replication::{DurableRole, Fidelity};
+use tanist_replication::{Consistency, DurableRole};
 use tanist_types::{Now, ReplId, UnixMs};
 
 impl Node {
@@ -67,7 +67,7 @@ impl Node {
         let Some(loader) = self.loading.take() else { return Ok(0) };
         let loaded = loader.finish()?;
         loaded.warn_of_version(outs);
-        self.repl.election.note_source(loaded.fidelity);
+        self.repl.election.note_source(loaded.consistency);
         let Loaded {
             data,
             log,
@@ -161,7 +161,7 @@ impl Node {
             if load.is_start() {
                 self.load_ledger(&base.slots, now, outs);
                 self.load_notes(&base.notes);
-                self.repl.election.note_source(base.fidelity);
+                self.repl.election.note_source(base.consistency);
             }
             if load.is_start()
                 && let Some((id, position)) = base.log
@@ -196,7 +196,7 @@ impl Node {
                     self.proxied.records.begin_at(header.position);
                     // M3: this node has renamed its history here, so all replicas have had to copy its data.
                     if self.log.lineage.segments().iter().all(|segment| segment.id != history) {
-                        self.repl.election.note_source(Fidelity::Exact);
+                        self.repl.election.note_source(Consistency::Exact);
                     }
                 }
                 Entry::Note(None) => {}

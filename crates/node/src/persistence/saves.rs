@@ -38,7 +38,7 @@ impl Node {
             users: self.snapshot_users(),
             ledger: self.snapshot_ledger(),
             covered: self.snapshot_coverage(),
-            fidelity: self.repl.election.fidelity(),
+            consistency: self.repl.election.consistency(),
         }
     }
 

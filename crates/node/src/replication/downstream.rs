@@ -19,7 +19,7 @@ use tanist_keyspace::Keyspace;
 use tanist_keyspace::collections::StreamExtras;
 use tanist_rdb::RdbVersion;
 use tanist_replication::{
-    Ack, AckRequest, Dialect, Fault, Fidelity, LinkId, ReplicaAction, Replicas, ReplicasConfig, Served,
+    Ack, AckRequest, Consistency, Dialect, Fault, LinkId, ReplicaAction, Replicas, ReplicasConfig, Served,
     SnapshotFilter, SnapshotNeeds, Spill, WaitingLimit,
 };
 use tanist_types::{DbIndex, LogPos, Mono, Now, Rng};
@@ -78,7 +78,7 @@ pub(crate) struct SnapshotSource<'a> {
     pub(crate) ledger: Option<String>,
     /// The slots for which it has all keys.
     pub(crate) covered: Option<String>,
-    pub(crate) fidelity: Fidelity,
+    pub(crate) consistency: Consistency,
     pub(crate) stored_use: StoredUse,
     pub(crate) redis_version: RedisVersion,
     pub(crate) rng: &'a mut Rng,
@@ -269,7 +269,7 @@ impl Downstream {
             users,
             ledger,
             covered,
-            fidelity,
+            consistency,
             stored_use,
             redis_version,
             rng,
@@ -318,7 +318,7 @@ impl Downstream {
             users,
             ledger,
             covered,
-            fidelity,
+            consistency,
         };
         if filter != SnapshotFilter::All {
             // Without the keys, it is the data of no position. A node that loads it must not continue the log.

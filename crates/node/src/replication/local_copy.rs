@@ -12,7 +12,7 @@ pub(crate) struct LocalCopy {
     /// D4: the end of the log that comes from files, which an operator may have edited. Zero after a resync.
     pub(crate) loaded_end: LogPos,
     pub(crate) author: Author,
-    pub(crate) currency: Currency,
+    pub(crate) freshness: Freshness,
     /// The end of the log whose data was deleted for a full resync that has not ended. The files still have that data, and
     /// must not be replaced.
     pub(crate) erased: Option<(ReplId, LogPos)>,
@@ -37,7 +37,7 @@ pub(crate) enum Author {
 
 /// How recent the data is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(crate) enum Currency {
+pub(crate) enum Freshness {
     /// It is that of the start, and can be of any age.
     #[default]
     Loaded,
@@ -49,21 +49,21 @@ pub(crate) enum Currency {
     Withdrawn,
 }
 
-impl Currency {
+impl Freshness {
     /// Whether clients may read the data without a link to the primary.
     #[inline]
     pub(crate) fn is_readable(self) -> bool {
-        matches!(self, Currency::Loaded | Currency::Current)
+        matches!(self, Freshness::Loaded | Freshness::Current)
     }
 
     /// Whether this process has neither been a primary nor followed one.
     pub(crate) fn is_of_any_age(self) -> bool {
-        matches!(self, Currency::Loaded | Currency::Withheld)
+        matches!(self, Freshness::Loaded | Freshness::Withheld)
     }
 
     /// Keeps clients from reading the data until it is current.
     pub(crate) fn withhold(&mut self) {
-        *self = if self.is_of_any_age() { Currency::Withheld } else { Currency::Withdrawn };
+        *self = if self.is_of_any_age() { Freshness::Withheld } else { Freshness::Withdrawn };
     }
 }
 
@@ -83,7 +83,7 @@ impl LocalCopy {
     /// Records that this node leads with this copy, or has begun to follow a primary from it.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn note_current(&mut self) {
-        self.currency = Currency::Current;
+        self.freshness = Freshness::Current;
     }
 
     /// Records that the copy was deleted. The next one, too, counts only when it is synced.

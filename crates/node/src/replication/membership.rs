@@ -10,7 +10,7 @@ use crate::log::Log;
 use crate::replication::{Author, Founding};
 use tanist_config::ServerConfig;
 use tanist_recovery::start::standing::has_log_of_group;
-use tanist_replication::{Fidelity, Members};
+use tanist_replication::{Consistency, Members};
 use tanist_types::Rng;
 
 /// A node's part in quorum commit.
@@ -149,12 +149,12 @@ impl Repl {
 
     /// M3: whether this replica needs a full resync before it may acknowledge anything, and so become a member.
     pub(crate) fn must_replace_data(&self, log: &Log) -> bool {
-        self.election.fidelity() == Fidelity::Altered && log.has_members()
+        self.election.consistency() == Consistency::Altered && log.has_members()
     }
 
     /// Whether the absence of members from the log does not show that the group has none.
     pub(super) fn may_lack_members(&self, log: &Log) -> bool {
-        !self.copy.currency.is_readable()
+        !self.copy.freshness.is_readable()
             || self.copy.author == Author::ThisProcess
             || self.copy.loaded_file == super::LoadedFile::AppendOnly && log.end().0 == 0
     }

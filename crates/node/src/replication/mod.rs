@@ -94,8 +94,8 @@ pub(crate) struct Repl {
     last_seen: peers::LastSeen,
     /// The state last published to sentinels.
     last_report: report::LastReport,
-    /// The persistent state when the consequences of all changes were last drawn; `None` after other changes.
-    settled: Option<PersistId>,
+    /// The persistent state at the last `Node::after_replication`; `None` after other changes.
+    clean_at: Option<PersistId>,
 }
 
 /// Whether the `cluster-config-file` has the shard that the map has for this node.
@@ -174,7 +174,7 @@ impl Repl {
             repl.copy.founding = Founding::Permitted;
         }
         if repl.is_without_role() {
-            repl.copy.currency.withhold();
+            repl.copy.freshness.withhold();
         }
         repl.election.await_former_leases(started);
         repl.state_file.exists = true;
@@ -208,7 +208,7 @@ impl Repl {
             numbers: Numbers::default(),
             last_seen: peers::LastSeen::since(started),
             last_report: report::LastReport::default(),
-            settled: None,
+            clean_at: None,
         };
         (repl, log)
     }
@@ -226,7 +226,7 @@ impl Repl {
         self.settings.wants_quorum = config.quorum_commit;
         self.settings.syncs_always = config.appendfsync == AppendFsync::Always;
         self.settings.skips_syncs = skips_syncs(config);
-        self.unsettle();
+        self.mark_dirty();
     }
 
     /// Returns whether this node is not a primary: it is a replica or has no role.
@@ -250,19 +250,19 @@ impl Repl {
         self.election.durable().group.is_some()
     }
 
-    /// Returns whether nothing has changed since [`Repl::settle`]. Changes of the persistent state are detected; others
-    /// call [`Repl::unsettle`].
+    /// Returns whether something has changed since [`Repl::mark_clean`]. Changes of the persistent state are detected; others
+    /// call [`Repl::mark_dirty`].
     #[inline]
-    pub(crate) fn is_settled(&self) -> bool {
-        self.settled == Some(self.election.newest())
+    pub(crate) fn is_dirty(&self) -> bool {
+        self.clean_at != Some(self.election.newest())
     }
 
-    pub(crate) fn settle(&mut self) {
-        self.settled = Some(self.election.newest());
+    pub(crate) fn mark_clean(&mut self) {
+        self.clean_at = Some(self.election.newest());
     }
 
-    pub(crate) fn unsettle(&mut self) {
-        self.settled = None;
+    pub(crate) fn mark_dirty(&mut self) {
+        self.clean_at = None;
     }
 
     /// `DEBUG CHANGE-REPL-ID`: continues the log under another replication id. Replicas reconnect.

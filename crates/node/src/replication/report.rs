@@ -202,7 +202,7 @@ impl Repl {
         if !streaming {
             // Sentinels exclude a replica whose link has been down for long, but not one that has had none since its start.
             let since =
-                up.and_then(|up| up.link.down_since()).filter(|_| !self.copy.currency.is_of_any_age());
+                up.and_then(|up| up.link.down_since()).filter(|_| !self.copy.freshness.is_of_any_age());
             let seconds = since.map_or(-1, |at| now.mono.since(at).as_secs() as i64);
             line("master_link_down_since_seconds", &seconds);
         }

@@ -112,7 +112,7 @@ impl Repl {
             primary.logged_nodes = None;
         }
         self.repeat_commit_point(log);
-        self.unsettle();
+        self.mark_dirty();
     }
 
     /// Appends the addresses of a primary's replicas to the log, if they have changed and a standby is connected.

@@ -106,7 +106,7 @@ impl Repl {
     pub(crate) fn has_recorded(&mut self, checksum: Option<u64>, state: &mut Option<PersistId>) -> bool {
         if state.is_none() && self.keeps_state() {
             *state = Some(self.election.announce_snapshot(self.identity_of_snapshot(checksum)));
-            self.unsettle();
+            self.mark_dirty();
         }
         state.is_none_or(|state| self.election.is_written(state))
     }

@@ -221,8 +221,12 @@ impl Upstream {
     ) -> Result<(SourceLog, Option<LibraryCodes>), LinkFault> {
         let address = self.address.clone();
         let sync = self.sync_mut().ok_or(UNEXPECTED)?;
-        let source =
-            SourceLog { address, lineage: sync.lineage(), end: sync.pos, fidelity: sync.loader.fidelity() };
+        let source = SourceLog {
+            address,
+            lineage: sync.lineage(),
+            end: sync.pos,
+            consistency: sync.loader.consistency(),
+        };
         let Some(file) = &mut sync.file else { return Ok((source, None)) };
         if let Stage::Receive { complete, .. } = &mut file.stage {
             *complete = true;
@@ -413,7 +417,7 @@ impl Repl {
     /// resync is complete or this node is promoted.
     pub(crate) fn note_interrupted_load(&mut self) {
         if self.is_flushed_for_load() {
-            self.copy.currency.withhold();
+            self.copy.freshness.withhold();
         }
     }
 

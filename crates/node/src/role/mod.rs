@@ -23,7 +23,7 @@ use crate::replication::{
     Waiters,
 };
 use std::time::Duration;
-use tanist_replication::{Address, Fidelity, Restoration};
+use tanist_replication::{Address, Consistency, Restoration};
 use tanist_types::{Epoch, Now, ReplId, Rng};
 
 /// Maximum time that clients wait for the address of the new primary.
@@ -72,7 +72,7 @@ impl Node {
                     outs.log(LogLevel::Warning, "Stepping down: this node is no longer the primary");
                     // Its last entries may never be committed, so no client may read them.
                     if self.repl.shares_data(&self.log) {
-                        self.repl.copy.currency.withhold();
+                        self.repl.copy.freshness.withhold();
                     }
                     // Other nodes may continue from its log.
                     self.log.backlog.activate();
@@ -159,7 +159,7 @@ impl Node {
         // M4: new writes build on all of the data, so the files and the replicas need what the log lacks.
         let leads_members = self.config.quorum_commit || self.repl.latest_members(&self.log).is_some();
         let has_unlogged = self.repl.election.has_unlogged_changes()
-            || leads_members && self.repl.election.fidelity() == Fidelity::Altered;
+            || leads_members && self.repl.election.consistency() == Consistency::Altered;
         if has_unlogged {
             outs.log(LogLevel::Warning, crate::group::UNLOGGED_CHANGES);
             self.restart_file(now, outs);

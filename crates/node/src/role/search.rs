@@ -106,7 +106,7 @@ impl Node {
         let what = if complete { "Copied back the data of" } else { "Could not copy back the data of" };
         outs.log(LogLevel::Notice, format!("{what} former replica {from}"));
         self.repl.drop_upstream(outs);
-        self.repl.unsettle();
+        self.repl.mark_dirty();
     }
 
     /// Handles bytes from a node or sentinel that was asked about this node's role.

@@ -81,7 +81,7 @@ impl Node {
                 self.after_replication(now, outs);
             }
         }
-        let is_recent = !self.is_replica() || !self.repl.copy.currency.is_of_any_age();
+        let is_recent = !self.is_replica() || !self.repl.copy.freshness.is_of_any_age();
         // CL5: its primary may have gone on for any time without it. With quorum commit, the election finds that out.
         let is_compared = self.repl.expects_members(&self.log);
         let stored = self.repl.election.durable();
@@ -202,7 +202,7 @@ impl Node {
         self.keep_users();
         self.log.lineage.set_members(None);
         self.log.lineage.limit_epochs(Epoch::ZERO);
-        self.repl.copy.currency.withhold();
+        self.repl.copy.freshness.withhold();
         self.identity.node_id = self.repl.election.quit_group(self.log.end_with_epoch(), &mut self.rng);
     }
 
@@ -233,7 +233,7 @@ impl Node {
         !self.is_replica()
             || is_own
                 && has_log_of_group(election.standing())
-                && copy.currency.is_readable()
+                && copy.freshness.is_readable()
                 && !copy.is_broken()
     }
 

@@ -112,7 +112,7 @@ impl Node {
             Repair::ConfineMoves => self.confine_ledger(outs),
             Repair::RenewId => self.identity.node_id = self.repl.election.renew_id(&mut self.rng),
             Repair::DistrustFile => self.repl.election.stop_relying_on_disk(),
-            Repair::WithholdData => self.repl.copy.currency.withhold(),
+            Repair::WithholdData => self.repl.copy.freshness.withhold(),
             Repair::AwaitMembers | Repair::AwaitGroup => {
                 self.repl.election.step_down();
                 self.take_role(outs);
@@ -150,7 +150,7 @@ impl Node {
                 self.repl.election.forget_primary();
                 self.repl.election.await_assignment();
                 self.change_role(NewRole::Fenced, None, now, outs);
-                self.repl.copy.currency.withhold();
+                self.repl.copy.freshness.withhold();
                 if let Some(cluster) = self.cluster.as_mut().filter(|_| was_primary) {
                     cluster.core.promoted(self.repl.election.durable().vote.accepted, now);
                 }

@@ -12,7 +12,7 @@ use crate::snapshot::Producer;
 use std::time::Duration;
 use tail::{TailReader, Unavailable};
 use tanist_keyspace::Keyspace;
-use tanist_replication::{Address, Fidelity, Lineage};
+use tanist_replication::{Address, Consistency, Lineage};
 use tanist_types::{LogPos, Mono, Now, Rng};
 
 /// Bytes of a file that are produced at a time.
@@ -36,7 +36,7 @@ pub(crate) struct SourceLog {
     pub(crate) lineage: Lineage,
     pub(crate) end: LogPos,
     /// Altered data may lack writes that its log contains, as after the salvage of a damaged file.
-    pub(crate) fidelity: Fidelity,
+    pub(crate) consistency: Consistency,
 }
 
 impl SourceLog {
@@ -44,7 +44,7 @@ impl SourceLog {
     pub(crate) fn common_end(&self, log: &Log) -> Option<LogPos> {
         log.lineage
             .common_end(log.end(), &self.lineage, self.end)
-            .filter(|_| self.fidelity == Fidelity::Exact)
+            .filter(|_| self.consistency == Consistency::Exact)
     }
 }
 

@@ -11,7 +11,7 @@ use tanist_commands::usage::Usage;
 use tanist_config::ServerConfig;
 use tanist_keyspace::{Access, DuplicateKey, KeyList, Keyspace, NewKeys, NewValue, Object, StrValue};
 use tanist_rdb::{Item, Limits, RdbError, RdbVersion, Reader, Str};
-use tanist_replication::Fidelity;
+use tanist_replication::Consistency;
 use tanist_types::{DbIndex, LogPos, ReplId, UnixMs};
 
 /// Maximum number of keys for which a snapshot of unknown size reserves memory: 100 MiB at most, if all expire.
@@ -99,7 +99,7 @@ pub(crate) struct Loaded {
     /// The scripts of the group and the replies for proxies, as the arguments of their entries in a log.
     pub(crate) notes: Vec<Vec<u8>>,
     pub(crate) slots: SlotFields,
-    pub(crate) fidelity: Fidelity,
+    pub(crate) consistency: Consistency,
     pub(crate) keys: u64,
     /// Number of expired keys.
     pub(crate) expired: u64,
@@ -293,7 +293,7 @@ impl Loader {
                 users: None,
                 notes: Vec::new(),
                 slots: SlotFields::default(),
-                fidelity: Fidelity::Exact,
+                consistency: Consistency::Exact,
                 keys: 0,
                 expired: 0,
                 empty: 0,
@@ -342,8 +342,8 @@ impl Loader {
     }
 
     /// Whether the data of the snapshot is that of its log.
-    pub(crate) fn fidelity(&self) -> Fidelity {
-        self.loaded.fidelity
+    pub(crate) fn consistency(&self) -> Consistency {
+        self.loaded.consistency
     }
 
     /// The format version, and the number of bytes that belong to the snapshot.
@@ -385,7 +385,7 @@ impl Loader {
                     b"tanist-lineage" => self.loaded.lineage = String::from_utf8(value.to_vec()).ok(),
                     b"tanist-slots" => self.loaded.slots.ledger = Some(value.to_vec()),
                     b"tanist-difference" => self.loaded.difference = KeyList::from_bytes(value.to_vec()),
-                    b"tanist-altered" => self.loaded.fidelity = Fidelity::Altered,
+                    b"tanist-altered" => self.loaded.consistency = Consistency::Altered,
                     b"tanist-covered" => self.loaded.slots.covered = Some(value.to_vec()),
                     b"tanist-script" => self.loaded.notes.push(value.to_vec()),
                     b"tanist-users" => self.loaded.users = Some(value.to_vec()),

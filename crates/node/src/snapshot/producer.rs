@@ -8,7 +8,7 @@ use tanist_cluster::COVERED_PREFIX;
 use tanist_config::ServerConfig;
 use tanist_keyspace::{KeySet, Keyspace};
 use tanist_rdb::RdbVersion;
-use tanist_replication::Fidelity;
+use tanist_replication::Consistency;
 use tanist_resp::encode_command;
 use tanist_types::{DbIndex, LogPos, ReplId, UnixMs};
 
@@ -72,7 +72,7 @@ pub(crate) struct SnapshotInfo {
     pub(crate) ledger: Option<String>,
     /// In a cluster, the slots for which it has all keys, as text.
     pub(crate) covered: Option<String>,
-    pub(crate) fidelity: Fidelity,
+    pub(crate) consistency: Consistency,
 }
 
 /// A snapshot being produced. The keyspace keeps the matching state until [`Producer::slice`] returns true.

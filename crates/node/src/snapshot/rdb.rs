@@ -7,7 +7,7 @@ use crate::values::{self, pieces};
 use std::collections::BTreeSet;
 use tanist_keyspace::{Entry, KeyList, Keyspace, SnapshotPart, ValueRef};
 use tanist_rdb::{Attributes, Aux, RdbVersion, TypeCode, Writer};
-use tanist_replication::Fidelity;
+use tanist_replication::Consistency;
 use tanist_types::{DbIndex, UnixMs};
 
 #[derive(Debug)]
@@ -78,7 +78,7 @@ impl RdbEncoder {
         if let Some(covered) = &info.covered {
             writer.aux("tanist-covered", Aux::Text(covered.as_bytes()));
         }
-        if info.log.is_some() && info.fidelity == Fidelity::Altered {
+        if info.log.is_some() && info.consistency == Consistency::Altered {
             writer.aux("tanist-altered", Aux::Number(1));
         }
         writer.aux("aof-base", Aux::Number(info.is_base.into()));

@@ -263,27 +263,27 @@ fn auth_checks_user_password_and_enabled_flag() {
     w.run(admin, "ACL SETUSER t on");
     assert!(w.run(c, "HELLO 3 AUTH t one").starts_with('{'));
     w.run(admin, "ACL SETUSER default off");
-    let stranger = w.connect();
-    assert_eq!(w.run(stranger, "PING"), "-NOAUTH Authentication required.");
+    let other = w.connect();
+    assert_eq!(w.run(other, "PING"), "-NOAUTH Authentication required.");
     assert_eq!(w.run(admin, "PING"), "PONG");
     w.run(admin, "ACL SETUSER default on");
-    assert_eq!(w.run(stranger, "PING"), "PONG");
+    assert_eq!(w.run(other, "PING"), "PONG");
 }
 
 #[test]
 fn requirepass_sets_password_of_default_user() {
     let (mut w, c) = World::new().with_client();
     w.run(c, "CONFIG SET requirepass abc");
-    let stranger = w.connect();
-    assert_eq!(w.run(stranger, "PING"), "-NOAUTH Authentication required.");
-    assert_eq!(w.run(stranger, "AUTH abc"), "OK");
+    let other = w.connect();
+    assert_eq!(w.run(other, "PING"), "-NOAUTH Authentication required.");
+    assert_eq!(w.run(other, "AUTH abc"), "OK");
     w.run(c, "ACL SETUSER default resetpass >xyz -get");
-    assert!(w.run(stranger, "AUTH abc").starts_with("-WRONGPASS"));
+    assert!(w.run(other, "AUTH abc").starts_with("-WRONGPASS"));
     assert_eq!(w.run(c, "GET k"), "-NOPERM User default has no permissions to run the 'get' command");
     w.run(c, "CONFIG SET requirepass xyz");
     w.run(c, "CONFIG SET requirepass abc");
-    assert_eq!(w.run(stranger, "AUTH abc"), "OK");
-    assert!(w.run(stranger, "GET k").starts_with("-NOPERM"), "a password grants no permissions");
+    assert_eq!(w.run(other, "AUTH abc"), "OK");
+    assert!(w.run(other, "GET k").starts_with("-NOPERM"), "a password grants no permissions");
 }
 
 #[test]

@@ -179,13 +179,13 @@ fn tiny_maxmemory_clients_still_allows_small_clients() {
 
 #[test]
 fn unauthenticated_client_has_small_output_limit() {
-    let (mut w, [authenticated, stranger]) = World::configured(&[("requirepass", "secret")]).with_clients();
+    let (mut w, [authenticated, other]) = World::configured(&[("requirepass", "secret")]).with_clients();
     assert_eq!(w.run(authenticated, "AUTH secret"), "OK");
     w.set_unsent(authenticated, 100_000);
-    w.set_unsent(stranger, 1023);
+    w.set_unsent(other, 1023);
     assert!(w.closed().is_empty());
-    w.set_unsent(stranger, 1024);
-    assert_eq!(w.closed(), [stranger]);
+    w.set_unsent(other, 1024);
+    assert_eq!(w.closed(), [other]);
 }
 
 #[test]

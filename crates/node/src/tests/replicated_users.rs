@@ -125,7 +125,7 @@ fn full_resync_replaces_the_replicated_users_and_the_setting() {
     let mut c = Group::new(3);
     c.run(1, "CONFIG SET replicate-users yes");
     configure(&mut c.members[1].world.node, "user own on >file");
-    for line in ["ACL SETUSER own resetpass >changed", "ACL SETUSER stranger on"] {
+    for line in ["ACL SETUSER own resetpass >changed", "ACL SETUSER other on"] {
         c.run(1, line);
     }
     c.run(0, "CONFIG SET replicate-users yes");

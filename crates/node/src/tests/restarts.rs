@@ -505,7 +505,7 @@ fn restarted_primary_follows_a_promoted_replica_that_has_missed_no_write() {
 }
 
 #[test]
-fn elected_primary_does_not_follow_the_stranger_that_its_configuration_names() {
+fn elected_primary_does_not_follow_the_unrelated_node_that_its_configuration_names() {
     let mut c = Group::new(3);
     c.follow(1, 0);
     c.run(0, "SET a 1");

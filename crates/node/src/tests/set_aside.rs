@@ -200,7 +200,7 @@ fn position_of_a_primary_with_altered_data_proves_nothing() {
     let mut c = Group::replicated(2);
     c.run(0, "SET own 1");
     send(&mut c, 1, &["CONFIG SET replica-read-only no", "DEL own", "REPLICAOF NO ONE"]);
-    c.members[1].world.node.repl.election.note_source(tanist_replication::Fidelity::Altered);
+    c.members[1].world.node.repl.election.note_source(tanist_replication::Consistency::Altered);
     c.follow(0, 1);
     assert_eq!((saved(&c, "own"), c.run(0, "DBSIZE")), ("1".into(), ":0".into()));
 }

@@ -30,7 +30,7 @@ pub fn after_manual_promotion(standing: Standing, was_primary: bool) -> Standing
 pub fn reported(standing: Standing, awaits_election: bool, is_unadopted: bool) -> Standing {
     match standing {
         _ if awaits_election => Standing::Restored,
-        Standing::Regular if is_unadopted => Standing::Lapsed,
+        Standing::Regular if is_unadopted => Standing::RestoreExpired,
         other => other,
     }
 }
@@ -38,7 +38,7 @@ pub fn reported(standing: Standing, awaits_election: bool, is_unadopted: bool) -
 /// B6: returns whether a node gives up its restored data for a working primary.
 #[must_use]
 pub fn yields_restored_data(reported: Standing) -> bool {
-    reported == Standing::Lapsed
+    reported == Standing::RestoreExpired
 }
 
 /// Returns whether the log of a node is known to be that of its group.

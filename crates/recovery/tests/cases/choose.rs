@@ -88,7 +88,7 @@ fn status(node: &Words<'_>, group: &Words<'_>) -> NodeStatus {
         ("behind", Standing::Behind),
         ("damaged", Standing::Damaged),
         ("restored", Standing::Restored),
-        ("expired", Standing::Lapsed),
+        ("expired", Standing::RestoreExpired),
     ];
     let other_run = |name| Incarnation { node: id(name), boot: BootCount(1), run: id("?"), epoch: end.epoch };
     NodeStatus {

@@ -29,7 +29,7 @@ pub use fence::{FenceAnswer, FenceGrant};
 pub use restore::{Restoration, RestoreSource};
 pub use tanist_protocol::{Address, Promise, Refusal, Standing};
 pub use tanist_recovery::start::{AckFloor, DurableRole};
-pub use unlogged::{Fidelity, UnloggedChanges};
+pub use unlogged::{Consistency, UnloggedChanges};
 
 use crate::lease::Grants;
 use crate::lineage::{Lineage, LogEnd};
@@ -105,7 +105,7 @@ pub struct ElectionState {
     /// T5: it has resumed as the primary of the epoch that it had before a restart.
     resumed: bool,
     /// M3: what the snapshot from which the data stems has said about itself.
-    source: Fidelity,
+    source: Consistency,
     /// B7: the stored standing, together with that which the start has derived.
     standing: Standing,
     /// The identity that the last fence has named.

@@ -112,7 +112,7 @@ impl ElectionState {
             ex_primary: None,
             resumed: false,
             identity_of_leader: None,
-            source: super::Fidelity::Exact,
+            source: super::Consistency::Exact,
             handed_out: PersistId(0),
             written: PersistId(0),
             standalone_until: PersistId(0),

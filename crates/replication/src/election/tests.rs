@@ -397,8 +397,8 @@ fn t1_forced_promotion_accepts_a_node_without_a_vote() {
     let forced = PromoteRequest { force: true, ..w.promote_request(6, w.run_a) };
     let log_end = w.log_end();
     // The other conditions still apply.
-    let stranger = PromoteRequest { leader: w.run_b, ..forced.clone() };
-    assert!(matches!(w.election.promote(&stranger, log_end, RequestId(1)), Err(Refusal::NoPromise(_))));
+    let other = PromoteRequest { leader: w.run_b, ..forced.clone() };
+    assert!(matches!(w.election.promote(&other, log_end, RequestId(1)), Err(Refusal::NoPromise(_))));
     let other_run = PromoteRequest { run: w.run_b, ..forced.clone() };
     assert!(matches!(w.election.promote(&other_run, log_end, RequestId(1)), Err(Refusal::WrongRun(_))));
     assert_eq!(w.election.promote(&forced, log_end, RequestId(1)), Ok(()));

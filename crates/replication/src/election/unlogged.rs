@@ -1,7 +1,7 @@
 //! M3: records whether the data has changes that are not in the log, such as the writes of a writable replica's clients.
 //!
 //! The data files contain these changes under an ordinary log position, so the record is part of the state file.
-//! Snapshots carry their [`Fidelity`] too, because a copy of the data has the same changes.
+//! Snapshots carry their [`Consistency`] too, because a copy of the data has the same changes.
 
 use super::ElectionState;
 use crate::lineage::LogEnd;
@@ -17,8 +17,8 @@ pub enum UnloggedChanges {
 
 /// How data relates to the position in the log that it claims.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Fidelity {
-    /// It is the result of the log, as far as anyone knows.
+pub enum Consistency {
+    /// It is the result of the log, unless a change went unrecorded.
     Exact,
     /// It has changes that this node, or one that it has copied, made outside of the log.
     Altered,
@@ -27,13 +27,13 @@ pub enum Fidelity {
 impl ElectionState {
     /// How the present data relates to the log.
     #[must_use]
-    pub fn fidelity(&self) -> Fidelity {
-        if self.has_unlogged_changes() { Fidelity::Altered } else { self.source }
+    pub fn consistency(&self) -> Consistency {
+        if self.has_unlogged_changes() { Consistency::Altered } else { self.source }
     }
 
     /// Records that the data was replaced by a snapshot. Its changes matter only for quorum commit: they may be those of
     /// the primary, and then this replica is as good as any other.
-    pub fn note_source(&mut self, source: Fidelity) {
+    pub fn note_source(&mut self, source: Consistency) {
         self.source = source;
     }
 
@@ -52,7 +52,7 @@ impl ElectionState {
 
     /// Records that the data is exactly that of the log which ends at `log_end`.
     pub fn end_unlogged_changes(&mut self, log_end: LogEnd) {
-        self.source = Fidelity::Exact;
+        self.source = Consistency::Exact;
         if self.durable().log.unlogged.is_some() {
             self.store.update(|state| state.log.unlogged = Some(UnloggedChanges::Until(log_end)));
         }

@@ -16,7 +16,7 @@
 #[cfg(test)]
 mod tests;
 
-use crate::election::Fidelity;
+use crate::election::Consistency;
 use crate::observer::Observer;
 use crate::wire::{self, Ack, PrimaryState, PsyncReply, PsyncRequest};
 use std::borrow::Cow;
@@ -60,7 +60,7 @@ pub struct Handshake {
     /// What this node requires of the log.
     pub preconditions: Preconditions,
     /// How its data relates to its log.
-    pub fidelity: Fidelity,
+    pub consistency: Consistency,
 }
 
 impl Handshake {
@@ -68,7 +68,7 @@ impl Handshake {
     pub(crate) fn offers_tail(&self) -> bool {
         let is_replica =
             matches!(self.request, PsyncRequest::From { .. }) && !self.restore && self.observer.is_none();
-        is_replica && self.fidelity == Fidelity::Exact
+        is_replica && self.consistency == Consistency::Exact
     }
 }
 

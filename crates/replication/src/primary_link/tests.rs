@@ -12,7 +12,7 @@ fn id() -> ReplId {
 fn handshake(password: &str) -> Handshake {
     let mut rng = Rng::from_seed(2);
     Handshake {
-        fidelity: Fidelity::Exact,
+        consistency: Consistency::Exact,
         observer: None,
         user: String::new(),
         password: password.into(),

@@ -558,7 +558,7 @@ impl RoleSearch {
         {
             return Verdict::Wait(Awaited::Replicas);
         }
-        // The address may belong to a stranger by now, so the wait ends.
+        // The address may belong to an unrelated server by now, so the wait ends.
         let may_wait = !over || self.may_be_replaced(now);
         if may_wait && self.refusing_replica().is_some() {
             return Verdict::Wait(Awaited::Access);

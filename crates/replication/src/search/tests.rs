@@ -237,7 +237,7 @@ fn node_without_sentinels_resumes_once_all_replicas_have_answered() {
 }
 
 #[test]
-fn stranger_at_the_address_of_a_replica_does_not_shorten_the_wait() {
+fn unrelated_node_at_the_address_of_a_replica_does_not_shorten_the_wait() {
     let mut w = World::new(0, &[REPLICA, OTHER]);
     w.ask(0, |at, _| report(ReplicaRole::Waiting, 99, 100).filter(|_| at.port == REPLICA));
     assert_eq!(w.verdict(2_999), Verdict::Wait(Awaited::Replicas));
@@ -395,7 +395,7 @@ fn empty_node_takes_everything_from_its_replica() {
 }
 
 #[test]
-fn promoted_replica_is_followed_and_a_stranger_at_its_address_is_not() {
+fn promoted_replica_is_followed_and_an_unrelated_node_at_its_address_is_not() {
     let mut w = World::new(0, &[REPLICA]);
     let promoted = |previous: Option<ReplId>| {
         let (role, history) = (ReplicaRole::Primary, id(50));

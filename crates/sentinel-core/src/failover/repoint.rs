@@ -154,7 +154,7 @@ impl Sentinel {
         let Some(n) = g.nodes.get_mut(&ix) else { return };
         // The primary would refuse its epoch, and no election repairs that here. `SLAVEOF` takes its promotion back.
         let is_ahead = |status: &NodeStatus| status.role == NodeRole::Primary && status.promised.epoch > led;
-        if !n.is_tanist() || is_mixed && !n.has_lapsed() && n.status_of_run().is_some_and(is_ahead) {
+        if !n.is_tanist() || is_mixed && !n.has_expired() && n.status_of_run().is_some_and(is_ahead) {
             self.send_transaction(g, ix, Some(&addr), Awaiting::Follow);
             return;
         }

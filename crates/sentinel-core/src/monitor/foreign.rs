@@ -46,7 +46,7 @@ pub(crate) fn takes_part(g: &Group, n: &DataNode, me: RunId) -> bool {
 pub(crate) fn is_left_out(g: &Group, n: &DataNode, me: RunId) -> bool {
     n.foreign.is_some()
         || is_foreign_member(g, n, me)
-        || n.has_lapsed() && n.ix != g.primary && !g.primary().detector.down()
+        || n.has_expired() && n.ix != g.primary && !g.primary().detector.down()
 }
 
 impl DataNode {
@@ -56,7 +56,7 @@ impl DataNode {
     }
 
     /// Returns whether it has restored data that the group has not taken in time.
-    pub(crate) fn has_lapsed(&self) -> bool {
+    pub(crate) fn has_expired(&self) -> bool {
         self.status_of_run().is_some_and(trust::has_expired_restore)
     }
 

@@ -61,7 +61,7 @@ enum Misplaced {
 
 fn misplaced(g: &Group, n: &DataNode) -> Option<Misplaced> {
     let role = n.info.role?;
-    if n.is_idle() || n.rejects_primary() || n.has_lapsed() {
+    if n.is_idle() || n.rejects_primary() || n.has_expired() {
         return Some(Misplaced::Idle);
     }
     if role == Role::Primary {

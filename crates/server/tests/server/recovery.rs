@@ -130,7 +130,7 @@ fn bus_follows_the_passwords_of_the_users() {
 }
 
 #[test]
-fn stranger_cannot_pose_as_a_member_that_shares_a_password() {
+fn other_client_cannot_pose_as_a_member_that_shares_a_password() {
     let mut cluster = Cluster::start("");
     let ports = [0, 1, 5].map(|i| cluster.port_of(i) + 1);
     let bus = |i: usize| {

@@ -4,13 +4,13 @@
 //! done by one thread for the disk, while the others append. After each call the shell wakes the threads that
 //! [`AppendOnlyFiles::pending`] names.
 //!
-//! - `queue`: the tasks; `writer`: the current file; `claim`: the lock against other servers.
+//! - `queue`: the tasks; `writer`: the current file; `lock`: the lock against other servers.
 
-mod claim;
+mod lock;
 mod queue;
 mod writer;
 
-use self::claim::Claim;
+use self::lock::FileLock;
 use self::queue::{Confirm, DiskTask, Holder, Queue};
 use self::writer::{Current, Writer};
 pub(crate) use self::writer::{create, write_manifest};
@@ -36,7 +36,7 @@ const MAX_SYNCS: usize = 5;
 /// The queue of tasks, and the files.
 pub struct AppendOnlyFiles<F: FileSystem> {
     queue: Mutex<Queue<F>>,
-    claim: Mutex<Claim<F>>,
+    lock: Mutex<FileLock<F>>,
 }
 
 /// What can be done next.
@@ -61,7 +61,7 @@ pub enum Turn {
 
 impl<F: FileSystem> Default for AppendOnlyFiles<F> {
     fn default() -> Self {
-        AppendOnlyFiles { queue: Mutex::new(Queue::new()), claim: Mutex::new(Claim::none()) }
+        AppendOnlyFiles { queue: Mutex::new(Queue::new()), lock: Mutex::new(FileLock::none()) }
     }
 }
 
@@ -86,7 +86,7 @@ impl<F: FileSystem> AppendOnlyFiles<F> {
     /// # Errors
     /// If one does.
     pub fn claim(&self, fs: &F, location: &Location) -> io::Result<()> {
-        self.claim.lock().unwrap_or_else(PoisonError::into_inner).take(fs, location)
+        self.lock.lock().unwrap_or_else(PoisonError::into_inner).take(fs, location)
     }
 
     /// Claims the files that the node names after all tasks so far.

@@ -200,7 +200,7 @@ fn witness(ctx: &mut Ctx<'_>, group: &str, record: WitnessRecord) {
         node.log.members().filter(|_| is_ours && node.repl.seeks_witnesses(&node.log, &node.commit));
     let Some(members) = members else { return ctx.reply().null() };
     node.repl.witnesses.note_report(record, ctx.session.id, members, ctx.now.mono);
-    node.repl.unsettle();
+    node.repl.mark_dirty();
     let is_listed = members.witnesses().contains(&record.id);
     let entry = node.copies().entry_for_witnesses().filter(|_| is_listed);
     let call = WitnessCall { log_end: node.log.end_with_epoch(), entry };
@@ -260,10 +260,10 @@ fn follow(ctx: &mut Ctx<'_>, mut request: FollowRequest) -> Outcome {
     if has_claim && ctx.node.repl.election.durable().vote.promised.leader.is_none() {
         return Err(super::replicaof::RESTORED);
     }
-    // So has a working primary once the claim has lapsed. No other node relies on the epochs that the restore has skipped.
-    let has_lapsed = yields_restored_data(ctx.node.repl.standing());
+    // So has a working primary once the claim has expired. No other node relies on the epochs that the restore has skipped.
+    let has_expired = yields_restored_data(ctx.node.repl.standing());
     let promised = ctx.node.repl.election.durable().vote.promised;
-    if has_lapsed && promised.leader.is_none() {
+    if has_expired && promised.leader.is_none() {
         request.epoch = request.epoch.max(promised.epoch);
     }
     let is_declared = ctx.node.repl.settings.is_declared_primary && !ctx.node.log.has_members();
@@ -272,7 +272,7 @@ fn follow(ctx: &mut Ctx<'_>, mut request: FollowRequest) -> Outcome {
         if is_declared { election.follow_if_declared(&request, id) } else { election.follow(&request, id) };
     result.map_err(refused)?;
     ctx.node.follow_named(request.primary, ctx.session.id, ctx.now, ctx.outs);
-    if has_claim || has_lapsed {
+    if has_claim || has_expired {
         // ID5: it stays in its group, and keeps the writes that it has committed since.
         let identity = ctx.node.repl.election.durable().log.identity;
         ctx.node.abandon_restore("the sentinels have elected another node since the restore", ctx.outs);

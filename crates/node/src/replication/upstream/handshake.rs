@@ -123,7 +123,7 @@ impl Repl {
             restore: false,
             observer: self.is_standby().then_some(Observer::Standby),
             preconditions: Preconditions::of(&self.as_replica(source, log)),
-            fidelity: self.election.fidelity(),
+            consistency: self.election.consistency(),
         }
     }
 

@@ -76,7 +76,7 @@ impl Repl {
                 up.sync_refusal = Some(why);
                 // Clients must not read two histories of one group.
                 if why == SyncRefusal::Conflict {
-                    self.copy.currency.withhold();
+                    self.copy.freshness.withhold();
                 }
             }
             // The next snapshot may be as unusable here as the entry.

@@ -36,7 +36,7 @@ fn head() -> SnapshotInfo {
         notes: Vec::new(),
         ledger: None,
         covered: None,
-        fidelity: Fidelity::Exact,
+        consistency: Consistency::Exact,
     }
 }
 

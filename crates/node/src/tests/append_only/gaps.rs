@@ -244,18 +244,21 @@ fn empty_base_is_refused_unless_the_log_begins_after_it() {
 
 #[test]
 fn file_continues_when_quorum_commit_begins_with_copied_changes() {
-    use tanist_replication::Fidelity;
+    use tanist_replication::Consistency;
     let (mut w, mut files, c) = start(AppendFsync::EverySec);
     w.run_settled(&mut files, c, "MSET a 1 b 2");
-    w.node.repl.election.note_source(Fidelity::Altered);
+    w.node.repl.election.note_source(Consistency::Altered);
     w.run_settled(&mut files, c, "BGREWRITEAOF");
     files.run_for(&mut w, 500);
     w.run_settled(&mut files, c, "SET a 2");
-    assert_eq!(files.load(config(AppendFsync::EverySec)).node.repl.election.fidelity(), Fidelity::Altered);
+    assert_eq!(
+        files.load(config(AppendFsync::EverySec)).node.repl.election.consistency(),
+        Consistency::Altered
+    );
     w.run_settled(&mut files, c, "CONFIG SET rdb-key-save-delay 10000000 quorum-commit yes");
     files.run_for(&mut w, 500);
     assert!(!w.node.log.file.is_stalled());
     let restarted = files.load(config(AppendFsync::EverySec)).node;
     assert!(restarted.log.has_members());
-    assert_eq!(restarted.repl.election.fidelity(), Fidelity::Exact);
+    assert_eq!(restarted.repl.election.consistency(), Consistency::Exact);
 }

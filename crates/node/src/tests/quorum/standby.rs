@@ -150,15 +150,15 @@ fn standby_does_not_copy_a_replica_that_was_detached_earlier() {
 }
 
 #[test]
-fn standby_copies_a_stranger_only_on_request() {
+fn standby_copies_an_unrelated_node_only_on_request() {
     for (commits, preparation) in
         [(true, "PING"), (false, "PING"), (false, "TANIST RESTORE"), (false, "SET b 1")]
     {
         let mut c = observed(commits);
         c.run(STANDBY, "SAVE");
         c.stop(0);
-        let stranger = PersistentState::fresh(&mut Rng::from_seed(9));
-        (c.members[0].world, c.members[0].down) = (Group::world(0, 2, stranger), false);
+        let other = PersistentState::fresh(&mut Rng::from_seed(9));
+        (c.members[0].world, c.members[0].down) = (Group::world(0, 2, other), false);
         (1..3).for_each(|i| c.stop(i));
         c.run(0, preparation);
         search(&mut c);

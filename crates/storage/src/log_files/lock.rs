@@ -8,11 +8,11 @@ use tanist_durable::FileSystem;
 use tanist_node::Location;
 
 /// The lock of an append-only file, held until another one is used.
-pub(super) struct Claim<F: FileSystem>(Option<(PathBuf, F::Lock)>);
+pub(super) struct FileLock<F: FileSystem>(Option<(PathBuf, F::Lock)>);
 
-impl<F: FileSystem> Claim<F> {
+impl<F: FileSystem> FileLock<F> {
     pub(super) fn none() -> Self {
-        Claim(None)
+        FileLock(None)
     }
 
     /// Locks the append-only file at `location`, unless this process has it already.
