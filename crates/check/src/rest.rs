@@ -1,6 +1,9 @@
 //! Examines the rest of an append-only file after its good part: is it the result of an edit, and what would a cut lose?
 //!
-//! A faulty disk changes bytes and a power failure leaves gaps, but only an editor moves bytes.
+//! The file consists of blocks, whose first line has their length and checksum. An operator who deletes a `FLUSHALL` with an editor
+//! invalidates that line, and a cut there would lose all later commands, although they are intact. After damage, they cannot be
+//! trusted. A faulty disk changes bytes and a power failure leaves zeros, but only an editor moves bytes: the next block then does
+//! not begin where the length says.
 
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
@@ -10,7 +13,8 @@ use tanist_aof::{Fault, Item, ScanError, block_length};
 
 use crate::scan;
 
-/// No block is shorter, in bytes. So a block that begins less late does not follow one whose first line was destroyed.
+/// Minimum length of a block in bytes. If damage has destroyed the first line of a block, the next one that can be found begins at
+/// least this much later than expected. A smaller distance shows an edit.
 const MIN_BLOCK: u64 = 19;
 
 /// A write that fails or is interrupted ends at a multiple of this many bytes.
@@ -61,7 +65,7 @@ impl Rest {
         let unread = Lines::read(file, read)?;
         let is_between_commands = scanned.fault.is_some_and(|e| matches!(e.fault, Fault::ExpectedCommand(_)));
         commands += unread.commands.saturating_sub(u64::from(!is_between_commands));
-        // A changed byte may be a line end, too. Then the rest of its line cannot be read.
+        // Editors leave blank lines. Damage can also turn a byte into a line end, but then the next bytes cannot be parsed.
         let has_blank_line = blank_end.is_some_and(|end| scanned.fault.is_none_or(|fault| fault.at > end));
         let size = file.metadata()?.len();
         let lacks_more_than_line_end = |end: u64| end.saturating_sub(size) > 2;
@@ -69,10 +73,11 @@ impl Rest {
             (None, _) => false,
             (Some(end), Some(next)) if next == end => false,
             (Some(end), Some(start)) => next.is_some() || start < end.saturating_add(MIN_BLOCK),
-            // A last block that is too short may also be incomplete. Then it has gaps, or can be read up to its end.
+            // No block follows. A crash during the last write leaves it too short as well, but with zeros, or readable up to the
+            // end of the file.
             (Some(end), None) => match scanned.fault.filter(|fault| !fault.is_incomplete_end()) {
                 Some(_) => size != end && size < end.saturating_add(MIN_BLOCK) && !unread.has_zero,
-                // Only an editor is likely to end it between two commands, in the middle of a sector.
+                // An interrupted write ends at the end of a sector, and rarely between two commands.
                 None => {
                     scanned.whole > end
                         || scanned.fault.is_none()
@@ -84,7 +89,7 @@ impl Rest {
         };
         let cause = match scanned.fault {
             _ if !is_moved && !has_blank_line => Cause::Other,
-            // A write with gaps may have values with lines like those before blocks.
+            // After a power failure, a value that contains the first line of a block can look like a moved block.
             Some(_) if fault.is_incomplete_end() && unread.has_zero => Cause::Other,
             Some(unreadable) => mistake(file, unreadable)?.map_or(Cause::Edit, Cause::Mistake),
             None => Cause::Edit,

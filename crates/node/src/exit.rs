@@ -19,7 +19,7 @@ impl Node {
         outs: &mut Outputs,
     ) {
         outs.log(LogLevel::Warning, "A shutdown was requested.");
-        // The files have more than the memory, and nothing has changed since they were written.
+        // The files are only partly loaded, so a final save would replace them by less data. No write has been accepted yet.
         if self.log.is_starting {
             return exit(outs);
         }
@@ -65,7 +65,7 @@ impl Node {
     /// Whether a switchover from this node can begin or is not complete yet.
     fn expects_switchover(&self, request: ShutdownRequest) -> bool {
         match self.repl.disk.has_failed() {
-            // A primary keeps its role until a script has ended.
+            // A primary cannot step down during a script, and this one may never end.
             _ if self.scripting.is_overdue() => false,
             true => self.repl.can_leave_failed_disk(&self.log, &self.commit, &self.clients),
             false if self.awaits_second_copy() => true,
@@ -92,8 +92,10 @@ impl Node {
         has_successor && self.repl.role.upstream().is_none() && (has_begun || has_replica)
     }
 
-    /// Whether this primary of a shard has a replica that runs but is not connected, as just after an election. Without quorum
-    /// commit, that one would be promoted without the last writes.
+    /// Whether this primary of a shard has a replica that runs but is not connected.
+    ///
+    /// A primary is elected, accepts writes, and is stopped before its replica has connected. Without quorum commit, that replica
+    /// would be promoted without those writes.
     fn lacks_running_replica(&self) -> bool {
         let running = self.cluster.as_ref().map_or(0, |cluster| cluster.core.running_replicas());
         !self.is_replica() && !self.log.has_members() && running > self.repl.replicas.links.attached().count()
@@ -125,7 +127,8 @@ impl Node {
 
     /// Stops the writes of clients and of the primary.
     fn stop_writes(&mut self, now: Now, outs: &mut Outputs) {
-        // The final save would still have its keys. One in a transaction delays that save.
+        // A `MIGRATE` that ended after the final save would leave its keys on both servers. One in a transaction can continue,
+        // because the save waits for that.
         if self.migration.running.as_ref().is_some_and(|migration| !migration.in_transaction) {
             self.abandon_migration(outs);
         }
@@ -139,7 +142,7 @@ impl Node {
             outs.log(LogLevel::Notice, "The shutdown waits until the replicas have caught up.");
         }
         if !self.receives_data() || self.repl.awaits_set_aside() {
-            // As long as a replica receives writes, something is not on its disk.
+            // The shutdown waits until the files have the whole log, which would never happen while new entries arrive.
             self.disconnect_from_primary("this node is shutting down", now, outs);
         }
     }
@@ -180,7 +183,8 @@ impl Node {
         if let Some(end) = self.file_end_to_record() {
             self.repl.election.note_file_end(end);
         }
-        // The primary of a shard would otherwise wait for all its nodes, in case its snapshot is outdated.
+        // After a crash, a snapshot may lack writes that only a replica has, so the shard waits for all its nodes (B9). With this
+        // record, a primary that was shut down is elected although that replica is down.
         let leads_shard = self.has_state_of_shard() && !self.is_replica() && !self.config.appendonly;
         if self.is_counted_by_majority() || leads_shard {
             self.repl.election.close();
@@ -203,8 +207,10 @@ impl Node {
         }
     }
 
-    /// B9: whether this replica has received writes that its disk could not store. The next process must not be elected
-    /// while a node with these writes is down. Where elections need a majority, its floor prevents that.
+    /// B9: whether this replica has received writes that its disk could not store.
+    ///
+    /// Its disk has been full for a day, and the whole group is restarted. If it started first and were elected, the others would
+    /// give up that day. Where elections need a majority, its floor prevents that.
     fn leaves_outdated_files(&self) -> bool {
         let file = &self.log.file;
         let has_failed = if self.config.appendonly {
@@ -245,7 +251,7 @@ impl Node {
             self.stop_writes(now, outs);
         }
         let has_record = self.is_counted_by_majority() || self.file_end_to_record().is_some();
-        // Such data is not saved. The files stay as they are.
+        // The data was deleted for a full resync, or has half an entry. Saving it would replace good files (R5, E2).
         let is_broken = self.repl.copy.is_broken();
         let (receives_data, can_save) = (self.receives_data() || is_broken, !self.snapshot_running());
         let awaits_replica = self.shutdown.running.is_some() && self.lacks_running_replica();

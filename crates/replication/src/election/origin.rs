@@ -1,4 +1,4 @@
-//! B7: whether the log of a node has anything in common with that of another node.
+//! Compares a loaded log with the one in the state file, and records whether that is the log of the group (rules R4 and B7).
 
 use super::{ElectionState, PersistentState, Standing};
 use crate::lineage::{Lineage, Relation};
@@ -7,20 +7,27 @@ use tanist_recovery::start::standing;
 use tanist_types::{Epoch, LogPos, ReplId};
 
 impl PersistentState {
-    /// R4: returns the epoch that the end of a loaded log has in this group, if this node has had that log. The files may
-    /// still be the copy of another group's, with which this one began. With its epoch they would outrank all later writes.
+    /// R4: returns the epoch that the end of a loaded log has in this group. Returns `None` if the epochs in the files apply.
+    ///
+    /// A new group begins with a snapshot from epoch 7 of another one, and counts from epoch 0. A node restarts before it has
+    /// saved, and loads that snapshot again. With epoch 7 it would win the next election, and all writes of the new group would
+    /// be lost. The state file has the same replication id with the lowered epoch.
     #[must_use]
     pub fn epoch_of(&self, loaded: &Lineage) -> Option<Epoch> {
         let known = self.log.lineage.segments().iter().find(|segment| segment.id == loaded.current().id)?;
-        // A replica may have stored the lineage before it received the marker that lowers it.
+        // A replica that has copied such a snapshot stores epoch 7 until the primary's marker lowers it. It has never accepted 7.
         let epoch = if known.epoch > self.vote.accepted { Epoch::ZERO } else { known.epoch };
-        // No group begins with members. A node that has lost its state file keeps their epoch, by which they recognise it.
-        // One that has given up a restore has stored a lower one.
+        // A log with members keeps its epoch: a member that has lost its state file has accepted none, and the others recognise
+        // its log by that epoch. The exception is a node that has given up a restore. It has stored a lower epoch on purpose,
+        // because that of the restore would outrank the group.
         (loaded.members().is_none() || known.epoch < loaded.current().epoch).then_some(epoch)
     }
 
-    /// R4: returns whether a log continues the stored one with an epoch that is not accepted yet, because the data files were
-    /// ahead of the state file at a crash. If it were stored now, [`Self::epoch_of`] would take it for another group's.
+    /// R4: returns whether a log continues the stored one with an epoch that the node has not accepted yet.
+    ///
+    /// A node crashes when its append-only file has the marker of epoch 4, and its state file is still in epoch 3. If it then
+    /// stored the loaded lineage, [`Self::epoch_of`] would take epoch 4 for another group's at the next start and lower it to 0.
+    /// A node with fewer writes would win the election.
     #[must_use]
     pub fn is_behind(&self, log: &Lineage) -> bool {
         let stored = self.log.lineage.current();
@@ -86,10 +93,12 @@ impl ElectionState {
     #[must_use]
     pub fn was_replaced(&self, loaded: &Lineage, end: LogPos) -> bool {
         let stored = &self.durable().log.lineage;
-        // The state file may lack the last promotions. A copy that was restored elsewhere has left the log earlier.
+        // The state file is not written for each marker, so the node's own files can have later segments. But a backup that was
+        // restored on a test host continues the stored log too, and has that host's writes instead of the group's.
         let is_newer = loaded.relation(stored.current().id, self.durable().log.end, end) == Relation::Prefix
             && !self.durable().was_restored_elsewhere(loaded);
-        // Earlier versions did not store the lineage of a first sync.
+        // Earlier versions did not store the lineage of a first sync. Their state file has end 0 and an unused id, which says
+        // nothing about a log with entries.
         let is_stored = self.durable().log.end > LogPos::ZERO || self.durable().contacts.followed.is_some();
         (is_stored || end == LogPos::ZERO) && !is_newer && !stored.continues(loaded, end, LogPos(u64::MAX))
     }
