@@ -144,10 +144,10 @@ impl Lineage {
         self.segments.iter().filter_map(of_both).max()
     }
 
-    /// Returns where this log has continued from `id` with another one, if it has.
+    /// Returns the segment with which this log has continued from `id`, if it has.
     #[must_use]
-    pub fn left_at(&self, id: ReplId) -> Option<LogPos> {
-        self.segments.iter().skip_while(|segment| segment.id != id).nth(1).map(|next| next.start)
+    pub fn successor_of(&self, id: ReplId) -> Option<Segment> {
+        self.segments.iter().skip_while(|segment| segment.id != id).nth(1).copied()
     }
 
     /// Returns where the segment with this id ends, in a log that ends at `end`.

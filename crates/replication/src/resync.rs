@@ -37,7 +37,7 @@ pub struct Served<'a> {
 impl Served<'_> {
     /// Returns where this log has left the replication id `id`, if a difference can begin there.
     pub(crate) fn fork_from(&self, id: ReplId) -> Option<LogPos> {
-        let fork = self.lineage.left_at(id)?;
+        let fork = self.lineage.successor_of(id)?.start;
         (self.forks_after? < fork && self.backlog.holds(fork)).then_some(fork)
     }
 

@@ -341,7 +341,7 @@ async fn load(
 /// Loads the append-only file unless it is outdated, and keeps a snapshot file with other data.
 async fn load_files(host: &FileThread<'_>, mut source: Source, is_restore: bool) -> Result<(), String> {
     let config = host.with_node(|node, _, _| node.config().clone());
-    let saved = host.with_node(|node, _, _| node.saved_snapshots().map(<[u64]>::to_vec));
+    let stored = host.with_node(|node, _, _| node.persistent_state().clone());
     // A container has no shell with which to move a file away.
     let choice = match std::env::var("TANIST_CONFLICTING_FILES").as_deref() {
         Ok("snapshot") => Latest::Snapshot,
@@ -350,7 +350,7 @@ async fn load_files(host: &FileThread<'_>, mut source: Source, is_restore: bool)
     };
     if let Source::Files(manifest) = &source
         && !is_restore
-        && tanist_storage::retire_if_outdated(&Os, &config, manifest, saved.as_deref(), choice).await?
+        && tanist_storage::retire_if_outdated(&Os, &config, manifest, &stored, choice).await?
     {
         source = Source::Snapshot;
     }

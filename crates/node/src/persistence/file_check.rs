@@ -73,6 +73,12 @@ impl Node {
         }
     }
 
+    /// Returns the state that belongs in the state file.
+    #[must_use]
+    pub fn persistent_state(&self) -> &crate::PersistentState {
+        self.repl.election.durable()
+    }
+
     /// Returns the checksums that the state file has for the node's own snapshot file, if it has a record of that.
     #[must_use]
     pub fn saved_snapshots(&self) -> Option<&[u64]> {

@@ -1,19 +1,21 @@
 //! How a node starts: its role, and the repairs to make first.
 //!
-//! A node is open to sentinels while it loads its files, so `loading` has the rules that need only the state file. When the
-//! files are loaded, [`start`] applies all rules of `repairs`, and then those of `role` until one has a result.
+//! A node is open to sentinels while it loads its files, so `loading` has the rules that need only the state file. `latest`
+//! chooses the file to load. Then [`start`] applies all rules of `repairs`, and those of `role` until one has a result.
 //!
 //! Two values keep a node that may have lost writes from being elected over one that has them. Its *floor* is the end that its
 //! log must reach before it votes again. Its [`Standing`] is *blank* if its log may not be that of the group, and *behind* if
 //! it is known to lack data. [`standing`] has the changes after the start.
 
 mod facts;
+mod latest;
 mod loading;
 mod repairs;
 mod role;
 pub mod standing;
 
 pub use facts::{AckFloor, Config, DurableRole, Facts, Files, Listed, LoadedLog, Shard, Stored, StoredShard};
+pub use latest::{Evidence, LaterSnapshot, Latest, latest_file};
 pub use loading::{Loading, Refusal, before_loading, check_restore, may_start};
 pub use repairs::Repair;
 pub use role::{Role, Why};

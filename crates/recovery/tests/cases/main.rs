@@ -4,6 +4,7 @@
 //! all others are the input. The first comment of each file explains its input.
 
 mod choose;
+mod latest;
 mod may_copy;
 mod start;
 

@@ -7,6 +7,15 @@ use tanist_recovery::start::standing;
 use tanist_types::{Epoch, LogPos, ReplId};
 
 impl PersistentState {
+    /// Returns whether the last log of this node has the replication id `kept`, but not `branch`, which has continued from it.
+    ///
+    /// The stored lineage can lack the last promotion, because a crash came first. The accepted epoch is durable earlier.
+    #[must_use]
+    pub fn has_given_up(&self, branch: ReplId, kept: ReplId) -> bool {
+        let has = |id| self.log.lineage.segments().iter().any(|segment| segment.id == id);
+        has(kept) && !has(branch) && self.vote.accepted <= self.log.lineage.current().epoch
+    }
+
     /// R4: returns the epoch that the end of a loaded log has in this group. Returns `None` if the epochs in the files apply.
     ///
     /// A new group begins with a snapshot from epoch 7 of another one, and counts from epoch 0. A node restarts before it has

@@ -285,6 +285,39 @@ fn snapshot_of_a_later_run_without_the_append_only_file_is_loaded() {
 }
 
 #[test]
+fn snapshot_is_loaded_instead_of_the_append_only_file_of_a_promotion_that_was_given_up() {
+    for (name, write, values) in
+        [("written", "SET later 1", "1 1 "), ("idle", "PING", "1  "), ("flushed", "FLUSHALL", "  ")]
+    {
+        let port = ports::free_block(1).unwrap().to_string();
+        let primary = Server::start(&format!("given-{name}-a"), &["--repl-diskless-sync-delay", "0"]);
+        let replica = Server::start(&format!("given-{name}-b"), &["--appendonly", "yes", "--save", "3600 1"]);
+        let (mut first, mut second) = (primary.connect(), replica.connect());
+        assert_eq!(first.command(&format!("CONFIG SET bind 127.0.0.1 port {port}")), "OK");
+        let follow = format!("REPLICAOF 127.0.0.1 {port}");
+        first.command("SET early 1");
+        second.command(&follow);
+        wait_until("the first copy", || second.command("GET early") == "1");
+        wait_until("the new base file", || {
+            let info = second.command("INFO persistence");
+            info.contains("aof_rewrite_in_progress:0") && info.contains("aof_rewrite_scheduled:0")
+        });
+        for line in ["REPLICAOF NO ONE", "SET mistake 1", "CONFIG SET appendonly no", &follow] {
+            assert_eq!(second.command(line), "OK", "{line}");
+        }
+        first.command(write);
+        wait_until("the second copy", || second.command("MGET early later mistake") == values);
+        await_later_time();
+        drop(primary);
+        let replica = restart(replica, &["--appendonly", "yes"], |_| {});
+        let mut client = replica.connect();
+        assert_eq!(client.command("REPLICAOF NO ONE"), "OK");
+        assert_eq!(client.command("MGET early later mistake"), values, "{name}: {}", replica.log());
+        assert!(exists(&replica, "appendonlydir.replaced"), "{name}");
+    }
+}
+
+#[test]
 fn operator_chooses_between_the_append_only_file_and_a_later_run_with_other_data() {
     for (moved, value) in [("appendonlydir", "new"), ("dump.rdb", "old")] {
         let name = format!("choice-{value}");

@@ -18,9 +18,10 @@ mod snapshot;
 
 pub(crate) use append_only::reload;
 pub use find::{Source, existing_files, find};
-pub use outdated::{Latest, retire_if_outdated};
+pub use outdated::retire_if_outdated;
 pub use skipped_snapshot::SkippedSnapshot;
 pub(crate) use snapshot::{copy_or_link, feed_snapshot};
+pub use tanist_recovery::start::Latest;
 
 use crate::Host;
 use crate::log_files::{create, write_manifest};

@@ -1,7 +1,7 @@
 //! An append-only file that is older than the snapshot beside it, because the node has run with `appendonly no`.
 //!
-//! The decision uses only what all versions have written: the positions and lineages in the files, their times, and the
-//! record of the node's snapshots in its state file. Neither file is deleted.
+//! [`latest_file`] decides. Its facts are only what all versions have written: the positions and lineages in the files, their times, and the
+//! node's snapshots and lineage in its state file. Neither file is deleted.
 
 use super::contents::{Contents, is_by_tanist, is_equal};
 use super::find::move_away;
@@ -15,26 +15,15 @@ use tanist_aof::{FIRST_LINE, Header, Item, Manifest, Scanner};
 use tanist_config::ServerConfig;
 use tanist_durable::{FileSystem, Metadata, Mode};
 use tanist_node::Location;
-use tanist_replication::Lineage;
+use tanist_recovery::start::{LaterSnapshot, Latest, latest_file};
+use tanist_replication::{Lineage, PersistentState};
 use tanist_text::lossless;
 use tanist_types::LogPos;
 
 /// The history of a file's data, and the position at which it ends.
 type Point = (Lineage, LogPos);
 
-/// Which file has the node's latest data.
-#[derive(Clone, Copy, Debug)]
-pub enum Latest {
-    /// The append-only file.
-    Log,
-    /// The snapshot file.
-    Snapshot,
-    /// Both have data of different histories. The run without the append-only file may have been a mistake.
-    Unknown,
-}
-
-/// Moves the files of the manifest away if the snapshot file has replaced them. Returns whether it has. `saved` is
-/// [`tanist_node::Node::saved_snapshots`]. `choice` is the operator's result for files that do not show one.
+/// Moves the files of the manifest away if the snapshot file has replaced them. Returns whether it has. `choice` is the operator's result for files that do not show one.
 ///
 /// # Errors
 /// The text for the log, if only the operator can choose between the files, or the directory cannot be renamed.
@@ -42,20 +31,23 @@ pub async fn retire_if_outdated(
     fs: &impl FileSystem,
     config: &ServerConfig,
     manifest: &Manifest,
-    saved: Option<&[u64]>,
+    stored: &PersistentState,
     choice: Latest,
 ) -> Result<bool, String> {
     let (path, location) = (lossless::path(&config.dbfilename), Location::of(config));
     let (snapshot, dir) = (path.display(), location.dir.display());
     // Loading reports a file of the manifest that cannot be read. A snapshot that cannot be read is no alternative.
-    let found = latest(fs, &path, &location, manifest, saved).await.unwrap_or(Latest::Log);
-    match if matches!(found, Latest::Unknown) { choice } else { found } {
+    let Ok(Some(later)) = later_snapshot(fs, &path, &location, manifest, stored).await else {
+        return Ok(false);
+    };
+    let (found, evidence) = latest_file(&later);
+    match if found == Latest::Unknown { choice } else { found } {
         Latest::Log => Ok(false),
         Latest::Snapshot => {
             let kept = move_away(fs, &location).await.map_err(|error| unusable(&location.dir, &error))?;
             tracing::warn!(
                 "{snapshot} has later data than the append-only file, as after a run with appendonly no, so it is \
-                 loaded. The directory {dir} was renamed to {}; delete it if the node has all data.",
+                 loaded: {evidence}. The directory {dir} was renamed to {}; delete it if the node has all data.",
                 kept.display()
             );
             Ok(true)
@@ -68,59 +60,54 @@ pub async fn retire_if_outdated(
     }
 }
 
-async fn latest(
+/// Compares the snapshot with the append-only file. Returns `None` unless this version or an earlier one has written both, and
+/// the snapshot last.
+async fn later_snapshot(
     fs: &impl FileSystem,
     path: &Path,
     location: &Location,
     manifest: &Manifest,
-    saved: Option<&[u64]>,
-) -> io::Result<Latest> {
+    stored: &PersistentState,
+) -> io::Result<Option<LaterSnapshot>> {
     let file = fs.metadata(path).await?;
-    let Some(written) = last_write_before(fs, &file, location, manifest).await? else {
-        return Ok(Latest::Log);
-    };
+    let Some(written) = last_write_before(fs, &file, location, manifest).await? else { return Ok(None) };
     let head = Head::read(fs, path).await?;
-    let is_recorded = head.checksum.zip(saved).map(|(sum, saved)| saved.contains(&sum));
+    let is_recorded =
+        head.checksum.zip(stored.files.snapshots.checksums()).map(|(sum, saved)| saved.contains(&sum));
     if is_recorded == Some(false) || !head.may_be_by_tanist() {
-        return Ok(Latest::Log);
+        return Ok(None);
     }
     let log = match Ending::find(fs, location, manifest).await? {
-        Ending::Foreign => return Ok(Latest::Log),
+        Ending::Foreign => return Ok(None),
         Ending::At(point) => Some(point),
         Ending::Unnamed => None,
     };
-    let base = manifest.base.as_ref().map(|base| location.path(&base.name));
-    let is_contained = match (&log, point(&head)) {
-        (Some((log, end)), Some((own, position)))
-            if position > *end && own.continues(log, *end, position) =>
-        {
-            return Ok(Latest::Snapshot);
-        }
-        // D5: the snapshot has a tail that the log has given up. Its save may have outlasted the difference.
-        (Some((log, _)), Some((own, _))) if log.left_at(own.current().id).is_some() => {
-            return Ok(Latest::Log);
-        }
-        (Some((log, end)), Some((own, position))) => {
-            // The node may have drawn another id, under which it has written nothing.
-            log.continues(&own, position, *end) || position == *end && own.segment_before(position).is_none()
-        }
-        (None, Some((_, position))) => position == LogPos::ZERO,
-        (_, None) => match &base {
-            Some(base) => is_equal(fs, path, base).await?,
-            None => false,
-        },
+    let mut later = LaterSnapshot {
+        is_empty: head.is_empty,
+        is_recorded,
+        seems_saved_here: head.is_save_of(&file),
+        has_rival: has_data(fs, location, manifest).await?,
+        ..LaterSnapshot::default()
     };
-    // Snapshots store whole seconds. Within the second of the last write, one of another history is taken for a copy.
-    let is_related =
-        point(&head).zip(log).is_none_or(|((own, at), (log, end))| own.common_end(at, &log, end).is_some());
-    let is_own =
-        is_recorded.unwrap_or_else(|| head.is_save_of(&file) && (is_related || head.began() > written));
-    // A mistaken start without the setting leaves an empty snapshot.
-    if is_contained || head.is_empty || !is_own {
-        return Ok(Latest::Log);
+    match (log, point(&head), &manifest.base) {
+        (Some((log, end)), Some((own, position)), _) => {
+            let id = own.current().id;
+            later.is_ahead = position > end && own.continues(&log, end, position);
+            // The node may have drawn another id, under which it has written nothing.
+            later.is_contained = log.continues(&own, position, end)
+                || position == end && own.segment_before(position).is_none();
+            later.was_left = log.successor_of(id).is_some();
+            later.has_returned = log.successor_of(id).is_some_and(|next| stored.has_given_up(next.id, id));
+            later.follows_resync =
+                stored.files.resync.is_some_and(|(source, at)| source == id && at <= position);
+            // Snapshots store whole seconds. Within the second of the last write, one of another history is taken for a copy.
+            later.seems_saved_here &= own.common_end(position, &log, end).is_some() || head.began() > written;
+        }
+        (None, Some((_, position)), _) => later.is_contained = position == LogPos::ZERO,
+        (_, None, Some(base)) => later.is_contained = is_equal(fs, path, &location.path(&base.name)).await?,
+        (_, None, None) => {}
     }
-    let is_needed = is_recorded.is_none() && has_data(fs, location, manifest).await?;
-    Ok(if is_needed { Latest::Unknown } else { Latest::Snapshot })
+    Ok(Some(later))
 }
 
 fn point(head: &Head) -> Option<Point> {
