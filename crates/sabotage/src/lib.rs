@@ -66,7 +66,9 @@ mod tests {
     fn changes() -> Vec<(PathBuf, Change)> {
         let mut all = Vec::new();
         for list in fs::read_dir(CHANGES).unwrap().map(|entry| entry.unwrap().path()) {
-            let package = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name(list.file_stem().unwrap());
+            let name = list.file_stem().unwrap();
+            let parent = if name == "sim" { "../../tests" } else { ".." };
+            let package = Path::new(env!("CARGO_MANIFEST_DIR")).join(parent).join(name);
             all.extend(Change::read(&list).unwrap().into_iter().map(|c| (package.join(&c.file), c)));
         }
         all
