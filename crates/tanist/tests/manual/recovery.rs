@@ -29,6 +29,11 @@ pub(crate) fn page() -> String {
             "If a reply that it needs does not arrive, the leader logs `The failover of <group> has timed out`, and tries again.",
         ),
         table::<start::Refusal>("Why a node does not start", "The node logs the reason and exits."),
+        table::<start::Evidence>(
+            "Which file a start loads",
+            "These reasons apply if the node has saved a snapshot after its last write to the append-only file. It logs one when \
+             it prefers the snapshot.",
+        ),
         table::<start::Repair>(
             "What a start repairs",
             "The node makes these changes before it takes a role.",
