@@ -16,7 +16,7 @@ pub struct Facts {
     pub stored_shard: StoredShard,
     /// It has loaded its files as a primary, see [`Loading`](super::Loading).
     pub is_primary: bool,
-    /// The stored standing, together with that of [`Loading`](super::Loading).
+    /// Its present standing, see [`Loading`](super::Loading).
     pub standing: Standing,
     /// It has `quorum-commit yes`, but no list of members, and it may not found a group.
     pub awaits_group: bool,

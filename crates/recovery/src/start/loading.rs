@@ -62,7 +62,7 @@ pub struct Loading {
     pub is_primary: bool,
     /// Its floor.
     pub floor: Option<AckFloor>,
-    /// A standing that is not stored, because each start derives it again.
+    /// Its standing. The file keeps the stored one, because each start derives this again.
     pub standing: Standing,
     /// With `quorum-commit yes` and no list of members, it may begin such a list as a primary.
     pub may_found_group: bool,
@@ -74,7 +74,7 @@ pub fn before_loading(stored: &Stored) -> Loading {
     Loading {
         is_primary: stays_primary(stored),
         floor: floor(stored),
-        standing: if is_new(stored) { Standing::Blank } else { Standing::Regular },
+        standing: if is_new(stored) { stored.standing.and(Standing::Blank) } else { stored.standing },
         may_found_group: may_found_group(stored),
     }
 }

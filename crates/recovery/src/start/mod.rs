@@ -39,6 +39,14 @@ pub struct Start {
     pub files: Files,
 }
 
+impl Start {
+    /// Adds the defects that this start has found to a standing.
+    #[must_use]
+    pub fn lower(&self, standing: Standing) -> Standing {
+        standing.and(self.standing)
+    }
+}
+
 /// Decides how a node begins when it has loaded its files.
 #[must_use]
 pub fn start(mut facts: Facts) -> Start {

@@ -62,7 +62,7 @@ fn parse(lines: &[&str]) -> (Facts, bool) {
     }
     let facts = Facts {
         is_primary: loading.is_primary,
-        standing: loading.standing.and(stored.standing),
+        standing: loading.standing,
         awaits_group: config.has_quorum_commit && !loading.may_found_group && lists == [Listed::NoList; 2],
         is_sole_member: log.members == Listed::Alone || lists == [Listed::Alone, Listed::NoList],
         stored,

@@ -105,7 +105,7 @@ impl ElectionState {
         let closed_floor = std::mem::take(&mut durable.files.closed).then_some(durable.vote.floor);
         durable.vote.floor = loading.floor;
         ElectionState {
-            standing: loading.standing.and(durable.log.standing),
+            standing: loading.standing,
             store: Store::new(durable),
             run,
             role,
@@ -138,7 +138,7 @@ impl ElectionState {
     pub fn end_loading(&mut self, start: &Start) {
         // Each start derives the floor again.
         self.store.update_with_next_write(|state| state.vote.floor = start.floor);
-        self.change_standing(|standing| standing.and(start.standing));
+        self.change_standing(|standing| start.lower(standing));
         self.store.set(|state| &mut state.files.resync, None);
         self.store.set(|state| &mut state.files.file_end, None);
         // The state file must lose the record of the shutdown before this node acknowledges entries or sends them to replicas.
