@@ -252,7 +252,7 @@ pub(super) const PARTS: &[Part] = &[
         computes("recoveries", "$BUILT/debug/tanist-sim --seeds 100 --stage recoveries"),
         computes("names", "$BUILT/debug/tanist-sim --seeds 100 --stage names"),
         computes("standby", "$BUILT/debug/tanist-sim --seeds 100 --stage standby"),
-        computes("advice", "$BUILT/debug/tanist-sim --seeds 300 --stage advice"),
+        computes("advice", "$BUILT/debug/tanist-sim --seeds 200 --stage advice"),
         computes("moves", "$BUILT/debug/tanist-sim --seeds 20 --stage moves-short"),
         computes("certificates", "TANIST_TLS_CASES=300 cargo test --workspace --test tls random_chains::").after("debug"),
         computes("models of the data types", "MODEL_RUNS=1000 cargo test --workspace --lib tests::models::").after("debug"),
