@@ -254,17 +254,9 @@ impl World {
         }
         self.loss_accepted = true;
         self.allow_any_loss();
-        let mut next = self.now;
-        self.wait_until("the group has recovered with the operator's help", timeout, move |w| {
-            if w.has_recovered() {
-                return true;
-            }
-            if w.now >= next && w.needs_operator() {
-                next = w.now + ms(5_000);
-                w.accept_loss();
-            }
-            false
-        })
+        self.trace.line(self.now, format_args!("OPERATOR accepts the loss"));
+        self.order(HostId::sentinel(0), &[b"SENTINEL", b"FAILOVER", GROUP.as_bytes(), b"ACCEPT-LOSS"]);
+        self.wait_until("the group has recovered with the operator's help", timeout, |w| w.has_recovered())
     }
 
     /// Stops checking that writes are kept: the operator has accepted their loss.
@@ -273,13 +265,6 @@ impl World {
         self.oracle.allow_confirmed_loss();
         self.watch.allow_loss();
         self.watch.commits = None;
-    }
-
-    /// The operator accepts the loss of data. Repeated until there is a primary, since the command is rejected while
-    /// a failover is running.
-    fn accept_loss(&mut self) {
-        self.trace.line(self.now, format_args!("OPERATOR accepts the loss"));
-        self.order(HostId::sentinel(0), &[b"SENTINEL", b"FAILOVER", GROUP.as_bytes(), b"ACCEPT-LOSS"]);
     }
 
     /// Whether too many nodes have lost their data, so that only an operator may choose a primary. A node that is

@@ -37,13 +37,13 @@ pub(super) fn accept_loss_if_needed(
         if !view.lacks_primary() {
             break;
         }
-        if !view.leaderless() {
+        // A sentinel pursues the request by itself. In a cluster, another shard may still need one.
+        if !view.leaderless() || accepted.is_some() && view.cluster.is_none() {
             waiting_since = None;
         } else if waiting_since.get_or_insert_with(Instant::now).elapsed() >= patience
             && accept_loss(layout, &view)
         {
             accepted.get_or_insert_with(Instant::now);
-            // It is repeated if the sentinels abort the failover.
             waiting_since = None;
         }
         sleep(Duration::from_millis(20));

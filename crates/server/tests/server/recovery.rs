@@ -116,6 +116,20 @@ fn shutdown_failover_promotes_a_replica_that_waits_for_requests_after_a_running_
 }
 
 #[test]
+fn only_shutdown_failover_promotes_a_replica_that_waits_for_requests_beside_a_frozen_one() {
+    for (timeout, options, role) in [(0, "NOSAVE FAILOVER", "role:master"), (10, "NOSAVE", "role:slave")] {
+        let mut cluster = with_shard_of_three();
+        assert_eq!(cluster.call(3, "CONFIG SET cluster-replica-no-failover yes"), "OK");
+        assert_eq!(cluster.call(0, &format!("CONFIG SET shutdown-timeout {timeout}")), "OK");
+        [0, 6].into_iter().for_each(|i| cluster.await_reply(i, "CLUSTER NODES", "nofailover"));
+        cluster.await_reply(0, "WAIT 2 100", "2");
+        cluster.nodes[6].process.signal(Signal::STOP);
+        stop(&mut cluster, 0, options);
+        assert!(cluster.call(3, "INFO replication").contains(role), "{options}");
+    }
+}
+
+#[test]
 fn bus_follows_the_passwords_of_the_users() {
     let mut cluster = Cluster::start("");
     on_all(&cluster, "ACL SETUSER default >secret >new");

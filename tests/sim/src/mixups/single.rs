@@ -125,13 +125,11 @@ impl World {
             self.run_for(ms(2_000))?;
             self.order_line(c, "CONFIG SET quorum-commit yes");
         }
-        for _ in 0..20 {
-            self.run_for(ms(1_500))?;
-            if self.leads(c) {
-                break;
-            }
+        self.run_for(ms(1_500))?;
+        if !self.leads(c) {
             self.order_line(SENTINELS[0], &format!("SENTINEL FAILOVER {GROUP} ACCEPT-LOSS"));
         }
+        self.wait_until("the remaining member leads", ms(30_000), |w| w.leads(c))?;
         self.write_to(&[c], "later")?;
         self.end_all(&[&SENTINELS[..], &[c]].concat(), StopKind::Power);
         self.start_all(&[&SENTINELS[..], &[a, b]].concat())?;
