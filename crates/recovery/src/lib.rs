@@ -6,7 +6,8 @@
 //! | [`may_copy`] | a node from which a replica requests the log | permission, or a refusal |
 //! | [`choose()`] | the sentinel that leads a failover | promote, wait or refuse |
 //!
-//! [`guesses`] has what they infer about Redis, Valkey and earlier versions. [`forks`] and [`trust`] interpret the status of a
+//! [`guesses`] has what they infer about Redis, Valkey and earlier versions, and the choice in a group with nodes of Redis or
+//! Valkey, which cannot be fenced. [`forks`] and [`trust`] interpret the status of a
 //! node between failovers.
 //!
 //! # Words
@@ -16,9 +17,11 @@
 //!   *replication id* names the part of a log that one primary has written.
 //! - The *leader* is the sentinel that runs a failover. It *fences* the nodes: each promises to follow no primary of an earlier
 //!   epoch, gives up its role, and reports the end of its log.
-//! - A node has a *vote* if its log contains all that it has acknowledged. After a crash it usually has none, and reports a
-//!   *floor* instead: the end that a log must reach to contain all that.
-//! - A node is *blank* if its log may not be that of the group, and *behind* if it is known to lack data. That is its *standing*.
+//! - The *floor* of a node is the end that a log must reach to contain all that the node may have acknowledged. It has a *vote*
+//!   while its own log does, which after a crash is usually not so. Without a vote, it still vouches for logs that reach its floor.
+//! - The *standing* of a node is *blank* if its log may not be that of the group, *behind* if its files are known to be outdated,
+//!   and *damaged* if both hold. A node is *incomplete* (`lacks_data`) while it may have had more than its log shows.
+//! - A primary is *isolated* while it does not reach a majority of its members.
 //! - With *quorum commit*, a write is acknowledged when a majority of the *members* has it. The log lists them. Beside two data
 //!   nodes, three sentinels are *witnesses* that together count as a third member.
 //! - An operator's override, such as a restore or `ACCEPT-LOSS`, gives up acknowledged writes and begins a *generation*.
@@ -26,7 +29,8 @@
 //! # Adding a rule
 //!
 //! Write a function whose comment has an example of the loss that it prevents, call it where the order of its decision's rules is
-//! listed, and give it a reason in that decision's enum. The tests fail until a case in `tests/cases` has that reason, and the
+//! listed, and give it a reason in that decision's enum. For a rule that forbids a promotion, that place is the end of
+//! `successor` in `choose`. The tests fail until a case in `tests/cases` has that reason, and the
 //! manual's page of reasons is generated from the enums. Names such as B6 refer to `docs/internals/invariants.md`.
 
 #![forbid(unsafe_code)]

@@ -75,7 +75,8 @@ fn remove_shorter_logs(candidates: &mut Vec<Candidate<'_>>) {
     }
 }
 
-/// Checks all rules that concern one node alone.
+/// Checks whether a node takes part in the ordinary choice. One that fails is passed over, but can still be promoted for data
+/// that the others lack, or by an operator.
 pub(super) fn may_be_promoted(e: &Election<'_>, c: Candidate<'_>) -> Result<(), Obstacle> {
     has_log_of_group(e, c)?;
     has_vote(c)?;
@@ -123,7 +124,7 @@ fn erases_no_missing_node(e: &Election<'_>, c: Candidate<'_>) -> Result<(), Obst
     }
 }
 
-/// A restarted primary is not promoted before it has asked its former replicas.
+/// A restarted primary that has not asked its former replicas is no last resort.
 ///
 /// It restarts with an old snapshot. A replica that this sentinel does not list has the later writes, and would discard them.
 fn shows_all_its_data(c: Candidate<'_>) -> Result<(), Obstacle> {

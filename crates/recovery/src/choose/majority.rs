@@ -30,9 +30,9 @@ pub(super) fn prove(e: &Election<'_>, c: Candidate<'_>) -> Result<Proof, Obstacl
         Some(members) => majority_of_members(own, &ids_of_members(e, members, voters), with_witnesses),
         None => majority_of_nodes(e, c, voters),
     };
+    majority(&covered, has_witnesses(own, e.replies.witnesses))?;
     is_of_current_group(e, own, &covered)?;
     let needs_witnesses = majority(&covered, false).is_err();
-    majority(&covered, has_witnesses(own, e.replies.witnesses))?;
     let needs_isolated = own.is_isolated || majority(&connected, needs_witnesses).is_err();
     Ok(Proof { needs_witnesses, needs_isolated })
 }

@@ -70,7 +70,8 @@ fn successor<'a>(e: &Election<'a>) -> Result<(Pick<'a>, bool), Obstacle> {
         None => order::proven(e),
     };
     let pick = permitted.or_else(|obstacle| last_resort::most_data(e, obstacle))?;
-    last_resort::former_replicas_have_replied(e, pick.node)?;
     let better = order::more_data_without_state(e, pick).unwrap_or(pick);
+    // No promotion bypasses the checks from here on.
+    last_resort::former_replicas_have_replied(e, better.node)?;
     Ok((better, last_resort::gives_up_writes(e, pick)))
 }

@@ -11,7 +11,7 @@ reasons! {
         Witnessed: "its witnesses show that it has all committed writes",
         Intended: "the failover is meant for it, and no node with a vote has more data",
         Ranked: "it comes first by epoch, priority and amount of data",
-        RestartedWithMore: "it has restarted, but its files have more of the same log than the other nodes",
+        RestartedWithMore: "it would be passed over, as after a restart, but has more of the same log than the other nodes",
         RunningPrimary: "it has been the primary without a restart, and the other nodes lack some of its writes",
         StatelessWithMore: "it has lost its state file, but its replication ids show that it has more of the group's log",
         LastResort: "no node of the latest epoch has a vote, and it has the most data",
