@@ -10,19 +10,19 @@ from .scenario import MARKS, SNAPSHOTS, backup_of, known_replica, known_sentinel
 pytestmark = MARKS
 
 
-def _copy_stranger(replica, stranger):
+def _copy_outsider(replica, outsider):
     """Lets a replica copy another server, and makes it the best candidate by its offset and its priority."""
     replica.order("CONFIG", "SET", "replica-priority", 1)
-    replica.order("REPLICAOF", stranger.host, PORT)
-    agree([stranger, replica])
-    stranger.order("SET", "padding", "x" * 200_000)
-    write(stranger, "theirs", [replica])
+    replica.order("REPLICAOF", outsider.host, PORT)
+    agree([outsider, replica])
+    outsider.order("SET", "padding", "x" * 200_000)
+    write(outsider, "theirs", [replica])
 
 
 def test_new_sentinels_find_a_replica_of_an_unrelated_server(site):
     (a, b, c), sentinels, early = site.group()
     crash(*sentinels, a)
-    _copy_stranger(c, site.node())
+    _copy_outsider(c, site.node())
     for sentinel in sentinels:
         sentinel.configure(known_replica(b), known_replica(c), *known_sentinels(sentinel))
     start(*sentinels)
@@ -34,7 +34,7 @@ def test_new_sentinels_find_a_replica_of_an_unrelated_server(site):
 def test_sentinels_restart_before_a_stray_replica_has_resynced(site):
     (a, b, c), sentinels, early = site.group()
     crash(*sentinels)
-    _copy_stranger(c, site.node())
+    _copy_outsider(c, site.node())
     cut([a], [c])
     start(*sentinels)
     wait("the sentinels to point the replica back", lambda: c.info()["master_host"] == a.host)
@@ -50,7 +50,7 @@ def test_replica_follows_a_server_that_began_with_a_backup(site):
     staging = site.node(*SNAPSHOTS, snapshot=backup_of(a))
     later = write(a, "later", [b, c])
     crash(*sentinels, a)
-    _copy_stranger(c, staging)
+    _copy_outsider(c, staging)
     assert has(c, early) and not has(c, later)
     start(*sentinels)
     prevented([b, c], sentinels, early, later)
@@ -59,8 +59,8 @@ def test_replica_follows_a_server_that_began_with_a_backup(site):
 def test_unrelated_primary_is_the_only_node_that_replies(site):
     (a, b, c), sentinels, early = site.group()
     crash(*sentinels, a, b, c)
-    stranger, _ = site.nodes(size=2, primary=site.node(host=c.host))
-    write(stranger, "theirs")
+    outsider, _ = site.nodes(size=2, primary=site.node(host=c.host))
+    write(outsider, "theirs")
     start(*sentinels)
     assert not offer(sentinels, "later"), "the sentinels have elected the unrelated primary"
     start(a, b)
@@ -70,11 +70,11 @@ def test_unrelated_primary_is_the_only_node_that_replies(site):
 def test_unrelated_server_has_the_address_of_a_replica(site):
     (a, b, c), sentinels, early = site.group(quorum_commit=True)
     crash(*sentinels, c)
-    stranger = site.node(host=c.host)
-    theirs = write(stranger, "theirs")
+    outsider = site.node(host=c.host)
+    theirs = write(outsider, "theirs")
     start(*sentinels)
-    prevented([a, b, stranger], sentinels, early)
-    recoverable([a, b, stranger], sentinels, theirs)
+    prevented([a, b, outsider], sentinels, early)
+    recoverable([a, b, outsider], sentinels, theirs)
 
 
 def test_other_group_has_the_address_of_a_replica_during_a_failover(site):

@@ -210,10 +210,10 @@ def test_removed_members_were_only_cut_off(site):
 
 def test_other_server_overwrites_the_snapshot_of_the_primary(site):
     (a, b, c), sentinels, early = site.group(*SNAPSHOTS)
-    stranger = site.node()
-    theirs = write(stranger, "theirs")
+    outsider = site.node()
+    theirs = write(outsider, "theirs")
     crash(*sentinels)
     a.shut_down()
-    shutil.copy(backup_of(stranger), a.data)
+    shutil.copy(backup_of(outsider), a.data)
     start(a, *sentinels)
     recoverable([a, b, c], sentinels, early, theirs)

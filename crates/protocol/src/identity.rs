@@ -149,34 +149,34 @@ impl fmt::Display for Identity {
 
 /// How a node relates to a group whose id is sealed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Kinship {
+pub enum GroupMatch {
     /// It has that id.
     Same,
     /// Its id shows nothing: it is new, was restored or started without its state file, or is Redis, Valkey or an earlier version.
     Unknown,
     /// It has an id to which nothing binds it. It may be a wiped member, so it can become a replica, but its log does not count.
-    Stranger,
+    Unbound,
     /// It belongs to another group, and must be left alone.
     Foreign,
 }
 
-impl Kinship {
-    /// Compares two nodes. The result is [`Kinship::Unknown`] unless both have a sealed id.
+impl GroupMatch {
+    /// Compares two nodes. The result is [`GroupMatch::Unknown`] unless both have a sealed id.
     #[must_use]
-    pub fn between(one: Option<Identity>, other: Option<Identity>) -> Kinship {
+    pub fn between(one: Option<Identity>, other: Option<Identity>) -> GroupMatch {
         let [one, other] = [one, other].map(|node| node.filter(Identity::is_sealed));
-        other.map_or(Kinship::Unknown, |other| Kinship::of(one, 0, other.group))
+        other.map_or(GroupMatch::Unknown, |other| GroupMatch::of(one, 0, other.group))
     }
 
     /// Compares a node that has this identity, and this number of members of quorum commit, with `group`.
     #[must_use]
-    pub fn of(node: Option<Identity>, members: usize, group: GroupId) -> Kinship {
+    pub fn of(node: Option<Identity>, members: usize, group: GroupId) -> GroupMatch {
         match node {
-            None => Kinship::Unknown,
-            Some(node) if node.group == group => Kinship::Same,
-            Some(node) if node.is_unbound_override() => Kinship::Unknown,
-            Some(node) if node.is_sealed() || members > 1 => Kinship::Foreign,
-            Some(_) => Kinship::Stranger,
+            None => GroupMatch::Unknown,
+            Some(node) if node.group == group => GroupMatch::Same,
+            Some(node) if node.is_unbound_override() => GroupMatch::Unknown,
+            Some(node) if node.is_sealed() || members > 1 => GroupMatch::Foreign,
+            Some(_) => GroupMatch::Unbound,
         }
     }
 }

@@ -49,7 +49,7 @@ mod witness;
 pub use address::Address;
 pub use commit_point::CommitPoint;
 pub use hello::{HELLO_CHANNEL, Hello};
-pub use identity::{Generation, Identity, Kinship, Seal, SyncRefusal};
+pub use identity::{Generation, GroupMatch, Identity, Seal, SyncRefusal};
 pub use push::{STATE_CHANNEL, StateChange, StatePush};
 pub use reply::{Preparation, Promise, Refusal};
 pub use request::{

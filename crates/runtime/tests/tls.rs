@@ -125,12 +125,12 @@ async fn others_are_rejected_with_the_reason() {
     files.issue("new", |params| params.not_before = date_time_ymd(2090, 1, 2));
     others.issue("node", |_| {});
     let own = files.config("node");
-    let stranger = ServerConfig { tls_ca_cert_file: own.tls_ca_cert_file.clone(), ..others.config("node") };
+    let untrusted = ServerConfig { tls_ca_cert_file: own.tls_ca_cert_file.clone(), ..others.config("node") };
     for (client, reason) in [
         (files.config("old"), "has expired on 2020-05-17 00:00:00 UTC (notAfter)"),
         (files.config("new"), "is not valid before 2090-01-02 00:00:00 UTC (notBefore)"),
         (
-            stranger,
+            untrusted,
             "is not issued by an authority of tls-ca-cert-file or tls-ca-cert-dir, or of --cacert in a command",
         ),
     ] {

@@ -1,5 +1,5 @@
 //! Forged orders in a leader's name, each with one wrong detail (W18): as from a leader that confuses its
-//! groups, from a delayed message, or from a stranger who found the port. Data nodes must reject them.
+//! groups, from a delayed message, or from a client that found the port. Data nodes must reject them.
 
 use crate::client::GROUP;
 use crate::net::HostId;

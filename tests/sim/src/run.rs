@@ -278,10 +278,10 @@ impl World {
         let has_elections = self.plan.sentinels > 0 || self.plan.schedules > 0;
         // Nodes that have lost their disks may have copied each other.
         let sealed = self.nodes().find_map(|id| self.sealed_id(id));
-        let is_stranger =
+        let has_other_id =
             |s: &NodeStatus<'_>| s.identity.zip(sealed).is_some_and(|(own, id)| own.group != id);
         let is_blank =
-            |s: &NodeStatus<'_>| has_elections && (s.standing.is_blank() || is_blank(s) || is_stranger(s));
+            |s: &NodeStatus<'_>| has_elections && (s.standing.is_blank() || is_blank(s) || has_other_id(s));
         // With quorum commit, a new node that has replaced a lost one does not count before the others have added it.
         // An operator may have turned it on.
         let commits = self.plan.settings.commits

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tanist_config::Loaded;
 use tanist_observation::{ClusterState, Info, Monitored, SentinelInfo};
-use tanist_protocol::{Kinship, NodeRole, NodeStatus, SyncRefusal};
+use tanist_protocol::{GroupMatch, NodeRole, NodeStatus, SyncRefusal};
 use tanist_topology::Endpoint;
 
 use crate::units::Bytes;
@@ -192,21 +192,21 @@ impl NodeState {
         self.status.as_ref()?.sync_refusal
     }
 
-    pub(crate) fn kinship(&self, other: &NodeState) -> Kinship {
+    pub(crate) fn group_match(&self, other: &NodeState) -> GroupMatch {
         let [own, other] = [self, other].map(|node| node.status.as_ref()?.identity);
-        Kinship::between(own, other)
+        GroupMatch::between(own, other)
     }
 
     /// Whether its log is a part or a branch of the other node's log, at most one promotion ago, and not of another group.
     pub(crate) fn shares_log_with(&self, other: &NodeState) -> bool {
-        self.kinship(other) != Kinship::Foreign && self.info.log.branches_from(&other.info.log)
+        self.group_match(other) != GroupMatch::Foreign && self.info.log.branches_from(&other.info.log)
     }
 
     /// Whether the two are of one group. Without sealed ids, their logs must have a common beginning.
     pub(crate) fn is_related_to(&self, other: &NodeState) -> bool {
-        match self.kinship(other) {
-            Kinship::Unknown => self.info.log.is_related_to(&other.info.log),
-            kinship => kinship == Kinship::Same,
+        match self.group_match(other) {
+            GroupMatch::Unknown => self.info.log.is_related_to(&other.info.log),
+            group_match => group_match == GroupMatch::Same,
         }
     }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tanist_observation::{Info, Replica};
-use tanist_protocol::{DiskCondition, Kinship};
+use tanist_protocol::{DiskCondition, GroupMatch};
 
 use super::{Deployment, Node, NodeState};
 use crate::outcome::Loss;
@@ -128,8 +128,8 @@ fn sync_problem(node: &Node, primary: &Node, replicas: &BTreeSet<&str>) -> Optio
         return Some(SyncProblem::Primary);
     }
     let theirs = primary.info();
-    let kinship = Kinship::between(own.identity, theirs.and_then(|theirs| theirs.identity));
-    if own.sync_refusal.is_some() || kinship == Kinship::Foreign {
+    let group_match = GroupMatch::between(own.identity, theirs.and_then(|theirs| theirs.identity));
+    if own.sync_refusal.is_some() || group_match == GroupMatch::Foreign {
         return Some(SyncProblem::Foreign);
     }
     // The end of its history in the log of its primary, if that replies.

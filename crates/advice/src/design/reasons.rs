@@ -1,4 +1,4 @@
-//! Explains each choice: the rules are applied to its cheaper alternative, and their first objection is the reason.
+//! Explains each choice: the rules are applied to its cheaper alternative, and their first violation is the reason.
 
 use serde::Serialize;
 
@@ -66,23 +66,23 @@ impl Persistence {
 impl Brief<'_> {
     /// Takes the choices before they get room to grow, which is no reason against a cheaper alternative.
     pub(super) fn decisions(&self, chosen: &Choices) -> Vec<Decision> {
-        let known = self.objections(chosen, usize::MAX);
+        let known = self.violations(chosen, usize::MAX);
         let decide = |(topic, choice, cheaper): (&'static str, String, Option<Cheaper>)| {
             let is_new = |new: &Finding| known.iter().all(|old| gist(old) != gist(new));
-            let objection = cheaper.as_ref().and_then(|cheaper| {
-                self.objections(&cheaper.choices, known.len() + 1).into_iter().find(is_new)
+            let violation = cheaper.as_ref().and_then(|cheaper| {
+                self.violations(&cheaper.choices, known.len() + 1).into_iter().find(is_new)
             });
             let of_rule =
                 cheaper.as_ref().and_then(|cheaper| cheaper.input).map(|input| self.needs.option(input));
             let pin = if topic == "timeouts" { "silent-after" } else { topic };
             let forced_by =
-                objection.as_ref().and_then(|objection| objection.requirement.clone().or(of_rule));
+                violation.as_ref().and_then(|violation| violation.requirement.clone().or(of_rule));
             Decision {
                 topic,
                 choice,
                 forced_by: self.pins.has(pin).then(|| format!("--choose {pin}")).or(forced_by),
-                gives_up: objection
-                    .map(|objection| objection.evidence)
+                gives_up: violation
+                    .map(|violation| violation.evidence)
                     .or(cheaper.as_ref().map(|cheaper| cheaper.otherwise.to_owned())),
                 alternative: cheaper.map(|cheaper| cheaper.text),
             }

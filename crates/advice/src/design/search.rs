@@ -119,7 +119,7 @@ impl Brief<'_> {
     }
 
     /// Returns the findings above a note, or only the first `limit` of them.
-    pub(super) fn objections(&self, choices: &Choices, limit: usize) -> Vec<Finding> {
+    pub(super) fn violations(&self, choices: &Choices, limit: usize) -> Vec<Finding> {
         let deployment = self.deployment(choices);
         let case = Case::new(&deployment, self.needs, self.capacity);
         let findings = Rule::all().flat_map(|rule| rule.apply(&case));
@@ -132,7 +132,7 @@ impl Brief<'_> {
         let candidates = self.candidates();
         let is_within = |choices: &&Choices| choices.hosts <= self.needs.hosts.count;
         if let Some(found) =
-            candidates.iter().filter(is_within).find(|choices| self.objections(choices, 1).is_empty())
+            candidates.iter().filter(is_within).find(|choices| self.violations(choices, 1).is_empty())
         {
             return Ok(found.clone());
         }
@@ -147,13 +147,13 @@ impl Brief<'_> {
         least_bad.cloned().ok_or_else(|| self.conflict(&candidates))
     }
 
-    /// Returns how far a design is from its requirements: its worst loss, its worst downtime, and its number of objections.
+    /// Returns how far a design is from its requirements: its worst loss, its worst downtime, and its number of violations.
     fn shortfall(&self, choices: &Choices) -> (Option<Loss>, Option<Downtime>, usize) {
         let (needs, report) = (self.needs, examine(&self.deployment(choices), self.needs, self.capacity));
         let losses = report.faults.iter().filter(|seen| needs.forbids_loss(seen.fault, seen.loss));
         let downtimes = report.faults.iter().filter(|seen| needs.forbids_downtime(seen.fault, seen.downtime));
-        let objections = report.findings.iter().filter(|finding| finding.severity > Severity::Note);
-        (losses.map(|seen| seen.loss).max(), downtimes.map(|seen| seen.downtime).max(), objections.count())
+        let violations = report.findings.iter().filter(|finding| finding.severity > Severity::Note);
+        (losses.map(|seen| seen.loss).max(), downtimes.map(|seen| seen.downtime).max(), violations.count())
     }
 
     fn candidates(&self) -> Vec<Choices> {
@@ -196,7 +196,7 @@ impl Brief<'_> {
         let max_shards = MAX_NODES / (choices.replicas + 1);
         let counts = pins.shards.map_or(1..=max_shards, |count| count..=count.min(max_shards));
         let sized = counts.map(|shards| choices.with_shards(shards, needs, capacity));
-        // The user's number of shards is shown with its objections, too.
+        // The user's number of shards is shown with its violations, too.
         let filled =
             |size: &Choices| size.filled_hosts(needs, capacity).or(pins.shards.map(|_| size.nodes()));
         let sized: Vec<(usize, Choices)> = sized.filter_map(|size| Some((filled(&size)?, size))).collect();
@@ -239,7 +239,7 @@ impl Brief<'_> {
             return conflict(&[Input::MaxDowntime, Input::Survive], reason);
         }
         let has_only_too_many_hosts = |choices: &&Choices| {
-            self.objections(choices, 2).iter().all(|finding| finding.rule == "too-many-hosts")
+            self.violations(choices, 2).iter().all(|finding| finding.rule == "too-many-hosts")
         };
         if let Some(found) = candidates
             .iter()
@@ -254,9 +254,9 @@ impl Brief<'_> {
                 .iter()
                 .filter(|choices| choices.hosts <= needs.hosts.count)
                 .max_by_key(|choices| (protection(choices), choices.hosts));
-            let (objection, hosts) =
-                (fewer.and_then(|choices| self.objections(choices, 1).pop()), counted(found.hosts, "host"));
-            let Some(Finding { requirement: Some(other), evidence, .. }) = objection else {
+            let (violation, hosts) =
+                (fewer.and_then(|choices| self.violations(choices, 1).pop()), counted(found.hosts, "host"));
+            let Some(Finding { requirement: Some(other), evidence, .. }) = violation else {
                 return conflict(
                     &[Input::Hosts, Input::Data, Input::Ops, Input::HostMemory],
                     format!("The requirements need {hosts} of this size."),

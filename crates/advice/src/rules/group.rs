@@ -1,7 +1,7 @@
 //! The rules about the present state of a group or shard: its primary, its copies, and its members of quorum commit.
 
 use tanist_observation::{Info, QuorumMember};
-use tanist_protocol::{Identity, Kinship};
+use tanist_protocol::{GroupMatch, Identity};
 
 use super::Severity::{Critical, Note, Warning};
 use super::sentinels::is_hidden;
@@ -282,7 +282,7 @@ fn group_id(case: &Case<'_>, found: &mut Found) {
     let ids = || case.running().filter_map(|(node, state)| Some((&node.member.name, state.info.identity?)));
     if let Some(Identity { group, .. }) = ids().map(|(_, id)| id).find(Identity::is_sealed) {
         let is_foreign = |info: &Info| {
-            Kinship::of(info.identity, info.quorum_size.unwrap_or(0), group) == Kinship::Foreign
+            GroupMatch::of(info.identity, info.quorum_size.unwrap_or(0), group) == GroupMatch::Foreign
         };
         if case.running().any(|(_, state)| is_foreign(&state.info)) {
             let ids: Vec<String> = ids().map(|(name, id)| format!("{name} has {:?}", id.group)).collect();

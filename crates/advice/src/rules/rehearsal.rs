@@ -82,8 +82,8 @@ impl Outcome {
             let is_left = |other: &Finding| {
                 finding.differing.is_none() && changes.iter().any(|change| change.is_partial_for(other))
             };
-            let objections = next.findings.iter().filter(|new| self.is_worsened_by(new) || is_left(new));
-            let Some(new) = objections.min_by_key(|new| (new.differing.is_none(), new.changes.is_empty()))
+            let violations = next.findings.iter().filter(|new| self.is_worsened_by(new) || is_left(new));
+            let Some(new) = violations.min_by_key(|new| (new.differing.is_none(), new.changes.is_empty()))
             else {
                 return Ok((next, changes));
             };

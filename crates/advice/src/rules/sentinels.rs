@@ -322,7 +322,7 @@ fn copied(case: &Case<'_>, found: &mut Found) {
 }
 
 /// Reports the sentinels whose view of the group is not settled.
-fn unsettled(case: &Case<'_>, found: &mut Found) {
+fn in_transition(case: &Case<'_>, found: &mut Found) {
     for (sentinel, state) in case.running_sentinels() {
         let lists = |other: &Listed| {
             other.name == sentinel.member.name || state.listed.iter().any(|own| own.name == other.name)
@@ -355,7 +355,7 @@ fn unsettled(case: &Case<'_>, found: &mut Found) {
 }
 
 fn disagree(case: &Case<'_>, found: &mut Found) {
-    unsettled(case, found);
+    in_transition(case, found);
     type Setting = (&'static str, fn(&Watch) -> String);
     let settings: [Setting; 4] = [
         ("the primary", |watch| watch.primary.clone()),

@@ -72,7 +72,7 @@ impl Bus {
                     |link, node, of| is_earlier(link) && (node, of) == (dialer.node, purpose),
                     now,
                 );
-                // A proof would let a stranger guess the password at leisure.
+                // A proof would let an unknown client guess the password at leisure.
                 let passwords = if is_proved { &passwords[..] } else { &[] };
                 self.send(
                     id,

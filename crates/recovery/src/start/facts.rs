@@ -29,7 +29,7 @@ pub struct Facts {
 #[allow(missing_docs)]
 pub struct Stored {
     pub role: DurableRole,
-    /// A Tanist sentinel or the map of a cluster has assigned it to a group.
+    /// A failover or a repair by Tanist sentinels, or the map of a cluster, has assigned it a role. Being monitored is not enough.
     pub has_group: bool,
     /// It has the addresses of sentinels.
     pub has_sentinels: bool,

@@ -49,9 +49,7 @@ impl Sentinel {
     /// for too long, so that another primary may have been elected, or if the address leads to another group's data.
     pub(crate) fn cmd_get_addr(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         match self.group_named(&call.text(2)) {
-            Some(g)
-                if !self.is_view_stale(g) && !self.doubts_primary(g) && !self.has_stranger_as_primary(g) =>
-            {
+            Some(g) if !self.is_view_stale(g) && !self.doubts_primary(g) && !self.has_replaced_primary(g) => {
                 let addr = &g.primary().addr;
                 r.array(2);
                 r.bulk_str(&addr.shown(self.globals.announce_hostnames));

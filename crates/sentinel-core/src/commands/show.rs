@@ -105,7 +105,7 @@ impl Sentinel {
             f.push(("stale-view-timeout", g.settings.stale_view.as_millis().to_string()));
         }
         if let Some(own) =
-            g.identity.sealed().filter(|_| self.has_stranger_as_primary(g) && !g.has_node_with_id())
+            g.identity.sealed().filter(|_| self.has_replaced_primary(g) && !g.has_node_with_id())
         {
             f.push(("missing-group-id", own.group.to_string()));
         }

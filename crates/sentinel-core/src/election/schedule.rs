@@ -71,7 +71,7 @@ impl Sentinel {
     /// election was planned.
     pub(crate) fn after_step(&mut self, g: &mut Group) -> bool {
         self.update_majorities(g);
-        self.check_claims(g);
+        self.check_restores(g);
         self.update_stranded(g);
         self.review_request(g);
         // The epoch of our last vote is complete. If its leader has promoted the same primary, no switch shows that.

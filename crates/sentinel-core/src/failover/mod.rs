@@ -31,7 +31,7 @@ mod witnesses;
 
 pub(crate) use abort::Abort;
 pub(crate) use disk_failure::DiskFailure;
-pub(crate) use record::Onset;
+pub(crate) use record::Detection;
 pub(crate) use repoint::{Reconf, Repoint, epoch_of_primary};
 pub(crate) use state::{Failover, Kind, Order, OwnVote, Phase};
 

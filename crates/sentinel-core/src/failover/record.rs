@@ -11,7 +11,7 @@ use tanist_types::Mono;
 
 /// How the outage of a primary began.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Onset {
+pub(crate) struct Detection {
     cause: &'static str,
     /// When its connection ended if its process is gone, and otherwise when it last replied to `PING`.
     since: Mono,
@@ -19,9 +19,9 @@ pub(crate) struct Onset {
     detected: Mono,
 }
 
-impl Onset {
+impl Detection {
     /// Describes a primary that counts as down from `now`. `is_demoted`: whether it reports that it is a replica.
-    pub(crate) fn of(primary: &DataNode, is_demoted: bool, now: Mono) -> Onset {
+    pub(crate) fn of(primary: &DataNode, is_demoted: bool, now: Mono) -> Detection {
         let detector = &primary.detector;
         let cause = match detector.evidence() {
             Some(Evidence::Refused) => "refused",
@@ -35,7 +35,7 @@ impl Onset {
             None => "timeout",
         };
         let disconnected = detector.unanswered_since().filter(|_| primary.is_gone());
-        Onset { cause, since: disconnected.unwrap_or(detector.last_ok()), detected: now }
+        Detection { cause, since: disconnected.unwrap_or(detector.last_ok()), detected: now }
     }
 
     /// Returns the detection, and a step with this name from there to `end`.
@@ -60,10 +60,10 @@ impl Sentinel {
                 let duration: Duration = failover.steps.iter().map(|(_, time)| *time).sum();
                 let start = self.now.mono - duration;
                 // A primary that goes down during a failover, for example because of the fence, has not caused it.
-                let onset = g.outage.onset.filter(|onset| onset.detected <= start);
-                let before = onset.into_iter().flat_map(|onset| onset.steps("agreement", start));
+                let detection = g.outage.detection.filter(|detection| detection.detected <= start);
+                let before = detection.into_iter().flat_map(|detection| detection.steps("agreement", start));
                 set_timeline(&mut record, before.chain(failover.steps.iter().copied()));
-                record.cause.take_if(|_| onset.is_none());
+                record.cause.take_if(|_| detection.is_none());
                 record.duration = Some(duration);
                 record.primary =
                     g.nodes.get(&promoted).map(|node| self.address(&node.addr)).unwrap_or_default();
@@ -78,9 +78,15 @@ impl Sentinel {
         let mut record = self.new_record(g, g.config_epoch.0, "by another sentinel", PastFailover::DONE);
         record.primary = self.address(addr);
         // A sentinel that has just started finds the former primary idle or absent, possibly long after the failover.
-        let onset = g.outage.onset.filter(|onset| matches!(onset.cause, "refused" | "silent" | "timeout"));
-        record.cause.take_if(|_| onset.is_none());
-        set_timeline(&mut record, onset.iter().flat_map(|onset| onset.steps("announcement", self.now.mono)));
+        let detection = g
+            .outage
+            .detection
+            .filter(|detection| matches!(detection.cause, "refused" | "silent" | "timeout"));
+        record.cause.take_if(|_| detection.is_none());
+        set_timeline(
+            &mut record,
+            detection.iter().flat_map(|detection| detection.steps("announcement", self.now.mono)),
+        );
         g.failovers.add(record);
     }
 
@@ -90,7 +96,7 @@ impl Sentinel {
             at: u64::try_from(self.now.wall_us / 1000).unwrap_or(0),
             epoch: Some(epoch),
             reason: reason.to_owned(),
-            cause: g.outage.onset.map(|onset| onset.cause.to_owned()),
+            cause: g.outage.detection.map(|detection| detection.cause.to_owned()),
             result: result.to_owned(),
             former: primary.clone(),
             primary,

@@ -19,7 +19,7 @@ pub(crate) use table::Groups;
 
 use crate::conf::GroupSettings;
 use crate::election::{Ballot, Candidacy};
-use crate::failover::{DiskFailure, Failover, Onset, Repoint};
+use crate::failover::{Detection, DiskFailure, Failover, Repoint};
 use crate::links::Addr;
 use crate::monitor::{KnownIdentity, Patience};
 use crate::peers::{Exclusions, Majorities};
@@ -78,7 +78,7 @@ pub(crate) struct Group {
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct Outage {
     /// Set while it is subjectively down.
-    pub(crate) onset: Option<Onset>,
+    pub(crate) detection: Option<Detection>,
     /// Since when it has been objectively down.
     pub(crate) odown_since: Option<Mono>,
     /// Since when it has reported that it is idle.

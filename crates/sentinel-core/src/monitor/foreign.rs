@@ -1,11 +1,14 @@
 //! Leaves the nodes and sentinels of other groups out, and logs them (rule ID3).
+//!
+//! Addresses are reused: a pod of our group ends, and a pod of another one gets its address. If that node counted as ours, its
+//! longer log could win an election, and all our replicas would copy it. If it were made our replica, it would lose its own data.
 
-use super::places::{has_log_of_stranger, is_foreign_member};
+use super::places::{has_outside_log, is_foreign_member};
 use super::{Evidence, KnownIdentity};
 use crate::group::{DataNode, Group, NodeInfo, NodeIx};
 use crate::peers::{Hello, parse_hello};
 use crate::{Level, Sentinel, Subject, timing};
-use tanist_protocol::{Identity, Kinship, NodeStatus, SyncRefusal};
+use tanist_protocol::{GroupMatch, Identity, NodeStatus, SyncRefusal};
 use tanist_recovery::trust;
 use tanist_resp::Value;
 use tanist_types::RunId;
@@ -19,7 +22,10 @@ pub(crate) struct Foreign {
 }
 
 impl Foreign {
-    /// Returns whether its group may be ours, founded again after the loss of all files.
+    /// Returns whether its group may be ours under a new id.
+    ///
+    /// All nodes of a cache restart empty, and draw a new id. The sentinels still have the old one, and would otherwise never
+    /// name a primary again. An id that is sealed without any of our sentinels belongs to a group with its own.
     pub(super) fn may_be_successor(self) -> bool {
         !self.identity.is_sealed() || self.has_our_sentinel
     }
@@ -38,11 +44,13 @@ impl Group {
 
 /// Returns whether a node takes part in a failover. `me` is this sentinel.
 pub(crate) fn takes_part(g: &Group, n: &DataNode, me: RunId) -> bool {
-    !is_left_out(g, n, me) && !has_log_of_stranger(g, n, me)
+    !is_left_out(g, n, me) && !has_outside_log(g, n, me)
 }
 
-/// Returns whether the epoch and the log of a node mean nothing here: it is foreign, or its restore has lapsed while the
-/// primary works (B6).
+/// Returns whether the epoch and the log of a node are ignored: it is foreign, or has an expired restore beside a working primary.
+///
+/// An operator restores a backup on a node that is cut off, and forgets it. When the node returns days later, its high epoch
+/// would win an election and discard those days (B6).
 pub(crate) fn is_left_out(g: &Group, n: &DataNode, me: RunId) -> bool {
     n.foreign.is_some()
         || is_foreign_member(g, n, me)
@@ -50,7 +58,8 @@ pub(crate) fn is_left_out(g: &Group, n: &DataNode, me: RunId) -> bool {
 }
 
 impl DataNode {
-    /// Returns whether hellos are exchanged through this node. Those through a foreign one would merge two sets of sentinels.
+    /// Returns whether hellos are exchanged through this node. That waits for its id: through a foreign node, the sentinels of
+    /// two groups with the same name would find each other, and vote in each other's elections.
     pub(crate) fn carries_hellos(&self, identity: KnownIdentity) -> bool {
         identity.sealed().is_none() || self.connected_run().is_some()
     }
@@ -68,12 +77,12 @@ impl DataNode {
 
 impl Sentinel {
     /// Compares the node with this `INFO` with the group.
-    pub(super) fn kinship_by_info(&self, g: &Group, info: &NodeInfo) -> Kinship {
+    pub(super) fn group_match_by_info(&self, g: &Group, info: &NodeInfo) -> GroupMatch {
         let leads_others =
             !info.replicas.is_empty() && info.replicas.iter().all(|at| g.node_at(at).is_none());
-        match self.kinship(g, info.identity, info.member_count) {
-            // As our replica, it would erase the data of all these too.
-            Kinship::Stranger if leads_others => Kinship::Foreign,
+        match self.group_match(g, info.identity, info.member_count) {
+            // It is the primary of a new group. If it were made our replica, its own replicas would copy our data too.
+            GroupMatch::Unbound if leads_others => GroupMatch::Foreign,
             other => other,
         }
     }
@@ -92,21 +101,21 @@ impl Sentinel {
         self.review_identity(g);
     }
 
-    /// Parses the status of a node. Returns `None` for a foreign one. A stranger is blank, whatever it reports.
+    /// Parses the status of a node. Returns `None` for a foreign one. One with another unsealed id is blank, whatever it reports.
     pub(crate) fn read_status(&self, g: &Group, ix: NodeIx, value: &Value) -> Option<NodeStatus> {
         let (mut status, n) = (NodeStatus::parse(value)?, g.nodes.get(&ix)?);
-        match self.kinship(g, status.identity, status.members.as_ref().map_or(0, Vec::len)) {
-            Kinship::Foreign => return None,
-            // An operator has let it copy another server.
-            Kinship::Stranger if ix == g.primary && n.run_with_id == Some(status.run_id) => {}
-            Kinship::Stranger => trust::count_as_blank(&mut status),
-            Kinship::Same | Kinship::Unknown => {}
+        match self.group_match(g, status.identity, status.members.as_ref().map_or(0, Vec::len)) {
+            GroupMatch::Foreign => return None,
+            // An operator has let our running primary copy another server, so its new id comes with the data that is wanted.
+            GroupMatch::Unbound if ix == g.primary && n.run_with_id == Some(status.run_id) => {}
+            GroupMatch::Unbound => trust::count_as_blank(&mut status),
+            GroupMatch::Same | GroupMatch::Unknown => {}
         }
         n.foreign.is_none().then_some(status)
     }
 
     /// Returns whether the node at the address of the primary is known to have other data than that of the group.
-    pub(crate) fn has_stranger_as_primary(&self, g: &Group) -> bool {
+    pub(crate) fn has_replaced_primary(&self, g: &Group) -> bool {
         let primary = g.primary();
         primary.foreign.is_some()
             || g.identity.sealed().is_some() && primary.detector.evidence() == Some(Evidence::Replaced)
@@ -118,8 +127,9 @@ impl Sentinel {
         let is_replaced = match primary.status_of_run() {
             Some(status) => {
                 let is_other = primary.confirmed_node.is_some_and(|id| id != status.node_id)
-                    || self.kinship(g, status.identity, 0) != Kinship::Same;
-                // R9: an old copy of the primary does not have it either.
+                    || self.group_match(g, status.identity, 0) != GroupMatch::Same;
+                // R9: the primary was started from an old image of its disk. It has the right ids, but its replicas have seen a
+                // later process and refuse it.
                 let is_copy = |n: &DataNode| {
                     n.rejects_primary()
                         && n.status_of_run().is_some_and(|s| trust::is_copy_of_member(status, s))

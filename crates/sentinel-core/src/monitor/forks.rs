@@ -15,16 +15,16 @@ impl Sentinel {
             follows_primary: n.follows(g.primary()),
             chosen_in: Epoch(g.config_epoch.0),
         };
-        let strays =
+        let forks =
             g.replicas().filter(|n| n.status_of_run().is_some_and(|s| is_fork(s, primary, record(n))));
-        let strays: Vec<NodeIx> = strays.map(|n| n.ix).collect();
+        let forks: Vec<NodeIx> = forks.map(|n| n.ix).collect();
         let history = primary.history;
         // Only a reply to a request from after the other node's report shows that the primary is still running.
         let asked = (ix == g.primary).then(|| g.primary().status_asked);
         let mut is_open = false;
         for n in g.nodes.values_mut() {
             n.fork.take_if(|fork| Some(*fork) == history);
-            let Some(report) = n.report.as_ref().filter(|_| strays.contains(&n.ix)) else {
+            let Some(report) = n.report.as_ref().filter(|_| forks.contains(&n.ix)) else {
                 continue;
             };
             if Some(report.at) <= asked {

@@ -6,7 +6,7 @@ use super::Foreign;
 use crate::group::{DataNode, Group, NodeIx, Role};
 use crate::links::Awaiting;
 use crate::{Level, Sentinel, timing};
-use tanist_protocol::{Identity, Kinship, NodeRole, NodeStatus, Request, Seal};
+use tanist_protocol::{GroupMatch, Identity, NodeRole, NodeStatus, Request, Seal};
 use tanist_recovery::trust;
 use tanist_types::{GroupId, Mono};
 
@@ -73,9 +73,9 @@ impl Group {
 impl Sentinel {
     /// Compares a node that has this identity, and this number of members, with the group. In a cluster, the map decides.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    pub(crate) fn kinship(&self, g: &Group, node: Option<Identity>, members: usize) -> Kinship {
+    pub(crate) fn group_match(&self, g: &Group, node: Option<Identity>, members: usize) -> GroupMatch {
         let own = g.identity.sealed().filter(|_| self.embedded.is_none());
-        own.map_or(Kinship::Same, |own| Kinship::of(node, members, own.group))
+        own.map_or(GroupMatch::Same, |own| GroupMatch::of(node, members, own.group))
     }
 
     /// ID2: seals or drops the id after an `INFO`.

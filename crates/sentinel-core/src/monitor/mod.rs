@@ -1,7 +1,6 @@
 //! Watches the data nodes: sends the periodic requests, handles replies and pushed messages, and updates their state.
 
 mod busy;
-mod claims;
 mod detector;
 mod discovery;
 mod foreign;
@@ -12,6 +11,7 @@ mod patience;
 pub(crate) mod places;
 mod real_primary;
 mod repair;
+mod restores;
 
 pub(crate) use busy::BusyScript;
 pub(crate) use detector::{Detector, Evidence};
@@ -21,14 +21,14 @@ pub(crate) use identity::KnownIdentity;
 pub(crate) use patience::Patience;
 pub(crate) use repair::Placement;
 
-use crate::failover::Onset;
+use crate::failover::Detection;
 use crate::failover::{Reconf, epoch_of_primary};
 use crate::group::{DataNode, Group, NodeInfo, NodeIx, Report, Role};
 use crate::links::{Awaiting, LinkRole};
 use crate::{Level, Sentinel, Subject, timing};
 use places::record_place;
 use tanist_protocol::{
-    DiskCondition, HELLO_CHANNEL, Kinship, NodeRole, NodeStatus, PickPolicy, Request, STATE_CHANNEL,
+    DiskCondition, GroupMatch, HELLO_CHANNEL, NodeRole, NodeStatus, PickPolicy, Request, STATE_CHANNEL,
     StateChange,
 };
 use tanist_recovery::trust;
@@ -164,7 +164,7 @@ impl Sentinel {
         let Some(n) = g.nodes.get_mut(&ix) else { return };
         if n.detector.set_down(down, now) {
             if is_primary {
-                g.outage.onset = down.then(|| Onset::of(n, deposed, now));
+                g.outage.detection = down.then(|| Detection::of(n, deposed, now));
             }
             let name = if down { "+sdown" } else { "-sdown" };
             self.event(g, Level::Warning, name, Subject::Node(ix), "");
@@ -191,11 +191,11 @@ impl Sentinel {
         let Some(text) = value.as_str() else { return };
         let now = self.now.mono;
         let info = NodeInfo::parse(text);
-        let (is_primary, kinship) = (ix == g.primary, self.kinship_by_info(g, &info));
+        let (is_primary, group_match) = (ix == g.primary, self.group_match_by_info(g, &info));
         let Some(n) = g.nodes.get_mut(&ix) else { return };
         n.poll.text = text.to_owned();
         n.poll.answered = Some(now);
-        if kinship == Kinship::Foreign {
+        if group_match == GroupMatch::Foreign {
             return self.leave_alone(g, ix, info);
         }
         let was_foreign = n.foreign.take().is_some();
@@ -248,7 +248,7 @@ impl Sentinel {
             let more = format!("new reported role is {}", new_role.word());
             self.event(g, Level::Verbose, name, Subject::Node(ix), &more);
         }
-        if new_role == Role::Primary && is_primary && kinship != Kinship::Stranger {
+        if new_role == Role::Primary && is_primary && group_match != GroupMatch::Unbound {
             self.record_log(g);
             self.discover_replicas(g);
         }
@@ -369,9 +369,9 @@ impl Sentinel {
     fn adopt_epoch_of_primary(&mut self, g: &mut Group) {
         let epoch = epoch_of_primary(g);
         let known = Epoch(g.config_epoch.0);
-        // The epoch of a stranger or of a lapsed restore would outrank the elections of the other sentinels.
+        // The epoch of a node with another id, or of an expired restore, would outrank the elections of the other sentinels.
         let is_outside = |s: &NodeStatus| {
-            trust::has_expired_restore(s) || self.kinship(g, s.identity, 0) == Kinship::Stranger
+            trust::has_expired_restore(s) || self.group_match(g, s.identity, 0) == GroupMatch::Unbound
         };
         if g.primary().status_of_run().is_some_and(is_outside) {
             return;

@@ -44,9 +44,9 @@ pub(crate) fn is_foreign_member(g: &Group, n: &DataNode, me: RunId) -> bool {
     let placed = || g.nodes.values().any(|m| m.confirmed_node == Some(status.node_id));
     let follows = || n.info.primary.as_ref().is_some_and(|addr| g.node_at(addr).is_some());
     let promised = || has_our_leader(g, status, me);
-    let is_stranger = !status.group.is_empty() && n.confirmed_node.is_some() && !placed();
+    let is_other_node = !status.group.is_empty() && n.confirmed_node.is_some() && !placed();
     let is_not_as_listed = n.confirmed_node.is_none() && n.listed_as.is_some_and(|id| id != status.node_id);
-    (is_stranger || is_not_as_listed || has_later_log(g, n, status) || has_other_members(g, n, status))
+    (is_other_node || is_not_as_listed || has_later_log(g, n, status) || has_other_members(g, n, status))
         && !follows()
         && !promised()
 }
@@ -69,7 +69,7 @@ fn has_other_members(g: &Group, n: &DataNode, status: &NodeStatus) -> bool {
 /// Returns whether an operator has given a replica a primary outside of the group, and it has received that server's log.
 /// Its offset says nothing about our writes. Unlike a foreign member, it is brought back, and counts again once
 /// it has our log.
-pub(crate) fn has_log_of_stranger(g: &Group, n: &DataNode, me: RunId) -> bool {
+pub(crate) fn has_outside_log(g: &Group, n: &DataNode, me: RunId) -> bool {
     let follows_outsider =
         |n: &DataNode| n.info.primary.as_ref().is_some_and(|addr| g.node_at(addr).is_none());
     let is_outside = follows_outsider(n)
@@ -123,9 +123,9 @@ fn has_our_replica(g: &Group, n: &DataNode) -> bool {
 }
 
 impl Sentinel {
-    /// Records that a node has the log of a stranger, which it keeps for a while when it is brought back.
+    /// Records that a node has the log of a server outside of the group, which it keeps for a while when it is brought back.
     pub(crate) fn record_outside_log(&self, g: &mut Group, ix: NodeIx) {
-        if g.nodes.get(&ix).is_some_and(|n| has_log_of_stranger(g, n, self.me)) {
+        if g.nodes.get(&ix).is_some_and(|n| has_outside_log(g, n, self.me)) {
             g.nodes.entry(ix).and_modify(|n| n.placement.outside_log = n.info.log_id);
         }
     }

@@ -9,7 +9,7 @@ use crate::group::{DataNode, Group, NodeIx, Role};
 use crate::links::Addr;
 use crate::{Level, Sentinel, Subject, timing};
 use std::time::Duration;
-use tanist_protocol::Kinship;
+use tanist_protocol::GroupMatch;
 use tanist_recovery::trust::has_data_of_group;
 
 /// The end of the chain of replicas that begins at the configured primary.
@@ -161,7 +161,7 @@ impl Sentinel {
             n.info.role == Some(Role::Primary)
                 && !n.is_idle()
                 && is_current(g, n.ix)
-                && self.kinship(g, n.info.identity, 0) != Kinship::Stranger
+                && self.group_match(g, n.info.identity, 0) != GroupMatch::Unbound
         };
         let primaries: Vec<&DataNode> = connected().filter(is_primary).collect();
         let followed = primaries.iter().find(|p| connected().any(|n| follows(n, p)));

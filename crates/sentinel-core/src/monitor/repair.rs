@@ -4,9 +4,9 @@
 //! A sentinel that was disconnected may itself be wrong, so a repair is delayed: briefly if a majority of the
 //! sentinels has recently announced the same configuration, else for longer than hellos need to arrive.
 
-use super::claims::{Claim, claim_of};
 use super::is_left_out;
 use super::places::{is_foreign_member, is_foreign_primary};
+use super::restores::{Restore, restore_of};
 use crate::group::{DataNode, Group, NodeIx, Role};
 use crate::peers::Membership;
 use crate::{Level, Sentinel, Subject, timing};
@@ -55,7 +55,7 @@ enum Misplaced {
     Primary,
     /// It follows another node.
     WrongPrimary,
-    /// It is idle, does not recognise its primary, or has a lapsed restore: it waits for an assignment.
+    /// It is idle, does not recognise its primary, or has an expired restore: it waits for an assignment.
     Idle,
 }
 
@@ -106,7 +106,7 @@ impl Sentinel {
         if is_foreign_member(g, n, self.me) {
             return self.report_foreign_member(g, ix);
         }
-        if claim_of(g, n).is_some_and(|claim| claim != Claim::Settled) {
+        if restore_of(g, n).is_some_and(|restore| restore != Restore::Settled) {
             return;
         }
         if let Some(n) = g.nodes.get_mut(&ix) {
@@ -150,13 +150,13 @@ impl Sentinel {
         let now = self.now.mono;
         let has_lasted =
             |since: Option<Mono>| since.is_some_and(|at| now.since(at) >= timing::EPOCH_AHEAD_LIMIT);
-        let has_claim = |n: &DataNode| {
-            claim_of(g, n) == Some(Claim::Valid)
+        let has_restore = |n: &DataNode| {
+            restore_of(g, n) == Some(Restore::Valid)
                 && n.may_respond()
                 && g.is_tanist()
                 && !is_foreign_member(g, n, self.me)
         };
-        g.nodes.values().any(|n| has_lasted(n.placement.stranded_since) || has_claim(n))
+        g.nodes.values().any(|n| has_lasted(n.placement.stranded_since) || has_restore(n))
             || has_lasted(g.outage.witness_ahead_since) && g.primary_is_up(now)
     }
 

@@ -1,7 +1,7 @@
 //! An append-only file that is older than the snapshot beside it, because the node has run with `appendonly no`.
 //!
-//! [`latest_file`] decides. Its facts are only what all versions have written: the positions and lineages in the files, their times, and the
-//! node's snapshots and lineage in its state file. Neither file is deleted.
+//! [`latest_file`] decides. Its facts are only what all versions have written: the positions and lineages in the files, their
+//! times, and the node's snapshots and lineage in its state file. Neither file is deleted.
 
 use super::contents::{Contents, is_by_tanist, is_equal};
 use super::find::move_away;
@@ -23,7 +23,8 @@ use tanist_types::LogPos;
 /// The history of a file's data, and the position at which it ends.
 type Point = (Lineage, LogPos);
 
-/// Moves the files of the manifest away if the snapshot file has replaced them. Returns whether it has. `choice` is the operator's result for files that do not show one.
+/// Moves the files of the manifest away if the snapshot file has replaced them. Returns whether it has. `choice` is the
+/// operator's result for files that do not show one.
 ///
 /// # Errors
 /// The text for the log, if only the operator can choose between the files, or the directory cannot be renamed.

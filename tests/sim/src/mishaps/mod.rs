@@ -22,7 +22,7 @@ use tanist_types::HashSlot;
 const FIRST: HostId = HostId::node(0);
 const SECOND: HostId = HostId::node(3);
 /// The primary of another shard.
-const STRANGER: HostId = HostId::node(2);
+const OF_OTHER_SHARD: HostId = HostId::node(2);
 const SNAPSHOT: &str = "/data/dump.rdb";
 
 /// What happens to the first shard.
@@ -138,7 +138,7 @@ impl World {
         // The group begins anew, so what its nodes have promised no longer binds them.
         self.shards.is_forming = true;
         self.start_in_any_order(vec![FIRST])?;
-        self.order_line(STRANGER, &forget);
+        self.order_line(OF_OTHER_SHARD, &forget);
         self.start_clients();
         self.await_writes_in_shard()?;
         self.start_in_any_order(vec![SECOND])?;
@@ -180,14 +180,17 @@ impl World {
         self.await_writes_in_shard()?;
         self.set_clients_stopped(true);
         // The longer log would win.
-        self.order_line(STRANGER, &format!("SET {}long {}", hash_tag(2, &self.plan), "x".repeat(100_000)));
+        self.order_line(
+            OF_OTHER_SHARD,
+            &format!("SET {}long {}", hash_tag(2, &self.plan), "x".repeat(100_000)),
+        );
         self.run_for(ms(1_000))?;
-        self.order_line(STRANGER, "SAVE");
+        self.order_line(OF_OTHER_SHARD, "SAVE");
         self.run_for(ms(1_000))?;
         for id in [SECOND, FIRST] {
             self.shut_down(id, "SHUTDOWN SAVE NOW")?;
         }
-        let foreign = self.hosts.get(STRANGER).and_then(|host| host.disk.read(SNAPSHOT));
+        let foreign = self.hosts.get(OF_OTHER_SHARD).and_then(|host| host.disk.read(SNAPSHOT));
         self.put_file(FIRST, SNAPSHOT, &foreign.unwrap_or_default());
         // The checker of a shard cannot judge the log of another one.
         self.shards.is_forming = true;

@@ -62,13 +62,13 @@ pub(super) fn fill_records(twin: &mut Twin, client: Client) {
 
 /// A hundred clients read their replies, on a node that is close to its `maxmemory`.
 fn unconfirmed_replies(twin: &mut Twin, client: Client) -> Result<(), String> {
-    let strangers = [(); 100].map(|()| connect(twin, None));
+    let unauthenticated = [(); 100].map(|()| connect(twin, None));
     twin.ask(client, "SETRANGE page 12000 x");
     let limit = field(twin, client, "memory", "used_memory") + 400_000;
     twin.ask(client, &format!("CONFIG SET maxmemory {limit}"));
     let before = field(twin, client, "clients", "tanist_proxied_reply_bytes");
     for lines in [["PING"; 100].join("; "), format!("AUTH {PASSWORD}; GET page")] {
-        for id in strangers {
+        for id in unauthenticated {
             twin.pair.send(id, &encode(&lines));
             twin.pair.receive(id);
         }
@@ -79,7 +79,7 @@ fn unconfirmed_replies(twin: &mut Twin, client: Client) -> Result<(), String> {
     let evicted = field(twin, client, "stats", "evicted_keys");
     twin.seen.push(("evicted_keys".into(), evicted.to_string()));
     twin.ask(client, "CONFIG SET maxmemory 0");
-    strangers.into_iter().for_each(|id| twin.pair.close(id));
+    unauthenticated.into_iter().for_each(|id| twin.pair.close(id));
     Ok(())
 }
 
@@ -100,8 +100,8 @@ fn forged_positions(twin: &mut Twin, client: Client) -> Result<(), String> {
     let inside =
         LogPos(end(twin).0 - (log.len() - memmem::rfind(log, FORGED.as_bytes()).unwrap_or(0)) as u64);
     twin.interrupt(true);
-    let stranger = Token::random(&mut twin.chance);
-    for (own, position) in [(token, inside), (token, early), (stranger, early)] {
+    let other_token = Token::random(&mut twin.chance);
+    for (own, position) in [(token, inside), (token, early), (other_token, early)] {
         let resume = Some(Resume { received: 0, unanswered: 0, history, position, waited: Duration::ZERO });
         let (id, mut bytes) = (connect(twin, Some(Attach { token: own, resume })), subscribe.clone());
         Continue { position, modes: 0, repeated: 0, blocked: Duration::ZERO, place: None }.put(&mut bytes);

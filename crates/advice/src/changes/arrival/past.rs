@@ -1,7 +1,7 @@
 //! Decides whether the node of this host may become a replica, which replaces its data, and what it must discard first.
 
 use tanist_observation::{Info, Monitored};
-use tanist_protocol::Kinship;
+use tanist_protocol::GroupMatch;
 use tanist_topology::Endpoint;
 
 use super::{Hosts, Origin, Plan, primary};
@@ -77,7 +77,8 @@ impl Past {
             // The address proves nothing: a reinstalled host may have begun a new group there.
             let copies_it =
                 hosts.follows(own, &plan.primary) && (own.info.is_linked() || own.info.is_syncing);
-            let is_of_group = |primary| own.kinship(primary) == Kinship::Same || own.shares_log_with(primary);
+            let is_of_group =
+                |primary| own.group_match(primary) == GroupMatch::Same || own.shares_log_with(primary);
             if !has_data || copies_it || primary.is_none_or(is_of_group) {
                 return Ok(Past::Nothing);
             }

@@ -35,7 +35,7 @@ pub(super) struct Quicklist {
     parts: u32,
     later_parts: Size,
     /// The nodes that were added or expanded since [`Quicklist::settle`], or the place of removed ones.
-    unsettled: Option<Range<u32>>,
+    dirty: Option<Range<u32>>,
 }
 
 impl Quicklist {
@@ -47,7 +47,7 @@ impl Quicklist {
             bytes: 0,
             parts: 0,
             later_parts: Size::default(),
-            unsettled: None,
+            dirty: None,
         };
         if !pack.is_empty() {
             large.push_node(End::Back, Node::packed(pack));
@@ -148,7 +148,7 @@ impl Quicklist {
             node
         };
         self.nodes = std::mem::take(&mut self.nodes).into_iter().map(share).collect();
-        Quicklist { nodes: frozen, unsettled: None, ..*self }
+        Quicklist { nodes: frozen, dirty: None, ..*self }
     }
 
     /// Memory of the deque in bytes, without the contents of the nodes.
@@ -199,7 +199,7 @@ impl Quicklist {
     pub(super) fn change<R>(&mut self, at: usize, f: impl FnOnce(&mut Listpack) -> R) -> R {
         self.expand(at);
         if at > 0 && at + 1 < self.nodes.len() {
-            self.unsettle(at);
+            self.mark_dirty(at);
         }
         let is_later_part = (1..self.parts as usize).contains(&at);
         if is_later_part {

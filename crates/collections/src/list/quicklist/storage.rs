@@ -12,7 +12,7 @@ impl Quicklist {
     pub(super) fn expand(&mut self, at: usize) {
         if let Some(node) = self.nodes.get(at).filter(|node| node.is_compressed()) {
             self.store(at, node.expanded());
-            self.unsettle(at);
+            self.mark_dirty(at);
         }
     }
 
@@ -21,29 +21,29 @@ impl Quicklist {
         self.nodes[at] = node;
     }
 
-    pub(super) fn unsettle(&mut self, at: usize) {
-        let (at, range) = (at as u32, self.unsettled.take());
-        self.unsettled = Some(range.map_or(at..at + 1, |range| range.start.min(at)..range.end.max(at + 1)));
+    pub(super) fn mark_dirty(&mut self, at: usize) {
+        let (at, range) = (at as u32, self.dirty.take());
+        self.dirty = Some(range.map_or(at..at + 1, |range| range.start.min(at)..range.end.max(at + 1)));
     }
 
     pub(super) fn note_inserted(&mut self, at: usize) {
-        if let Some(range) = self.unsettled.as_mut().filter(|range| range.end as usize > at) {
+        if let Some(range) = self.dirty.as_mut().filter(|range| range.end as usize > at) {
             range.end += 1;
         }
-        self.unsettle(at);
+        self.mark_dirty(at);
     }
 
     pub(super) fn note_removed(&mut self, at: usize) {
-        if let Some(range) = self.unsettled.as_mut().filter(|range| range.end as usize > at + 1) {
+        if let Some(range) = self.dirty.as_mut().filter(|range| range.end as usize > at + 1) {
             range.end -= 1;
         }
-        self.unsettle(at);
+        self.mark_dirty(at);
     }
 
     /// Compresses the changed nodes that are at least `depth` nodes from both ends. With zero, it changes nothing.
     #[inline]
     pub(in crate::list) fn settle(&mut self, depth: usize) {
-        if let Some(range) = self.unsettled.take().filter(|_| depth > 0) {
+        if let Some(range) = self.dirty.take().filter(|_| depth > 0) {
             self.settle_around(range.start as usize, range.end as usize, depth);
         }
     }

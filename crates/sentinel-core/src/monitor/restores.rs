@@ -1,7 +1,7 @@
 //! Decides what follows from a backup that an operator has restored on a node (rule B6).
 //!
-//! Such a node claims the group, and is normally elected at once. There are two exceptions, because the election discards
-//! acknowledged writes: a claim that has lost an election, and a backup on a host that has left the group.
+//! Such a node is normally elected at once. That discards acknowledged writes, so there are two exceptions: another restored node
+//! has won the election in which it took part, or its host has left the group and only tests a backup.
 
 use crate::failover::epoch_of_primary;
 use crate::group::{DataNode, Group, NodeIx};
@@ -11,10 +11,10 @@ use tanist_recovery::trust::awaits_election_after_restore;
 
 /// What a sentinel does with a node that has restored a backup.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Claim {
+pub(crate) enum Restore {
     /// It is elected.
     Valid,
-    /// It follows the primary: it has taken part in that election with its claim.
+    /// It follows the primary: it was a candidate in the election of that node.
     Settled,
     /// The decision waits for the primary's current lists of members and replicas.
     Unchecked,
@@ -22,12 +22,12 @@ pub(crate) enum Claim {
     Outside,
 }
 
-/// Returns the claim of a node, if it has one.
-pub(crate) fn claim_of(g: &Group, n: &DataNode) -> Option<Claim> {
+/// Returns what follows from the restore on a node, if there was one.
+pub(crate) fn restore_of(g: &Group, n: &DataNode) -> Option<Restore> {
     let status = n.status_of_run()?;
     let is_restored = awaits_election_after_restore(status);
-    let valid = is_restored.then_some(Claim::Valid);
-    // A claim ends with its process or after a timeout, but the epoch of the restore would still cause an election.
+    let valid = is_restored.then_some(Restore::Valid);
+    // A restore expires with its process or after a timeout, but its epoch would still cause an election.
     let is_ahead = || {
         let is_unelected = status.group.is_empty() && status.promised.leader.is_none();
         is_unelected && status.role != NodeRole::Replica && status.promised.epoch > epoch_of_primary(g)
@@ -38,7 +38,7 @@ pub(crate) fn claim_of(g: &Group, n: &DataNode) -> Option<Claim> {
     // Epochs do not show the order: a node may restore a backup in one that the group has left long ago.
     let has_lost = status.promised.leader.is_some() && status.promised.epoch <= epoch_of_primary(g);
     if is_restored && has_lost {
-        return Some(Claim::Settled);
+        return Some(Restore::Settled);
     }
     let primary = g.primary();
     let Some(members) = primary.status_of_run().filter(|s| is_healthy(s)).and_then(|s| s.members.as_ref())
@@ -51,10 +51,10 @@ pub(crate) fn claim_of(g: &Group, n: &DataNode) -> Option<Claim> {
         return valid;
     }
     if primary.poll.answered.is_none_or(|at| at < n.run_since.max(n.placement.role_since)) {
-        return Some(Claim::Unchecked);
+        return Some(Restore::Unchecked);
     }
     let mut listed = primary.info.members.iter().map(|(_, addr)| addr).chain(&primary.info.replicas);
-    if listed.any(|addr| n.is_at(addr)) { valid } else { Some(Claim::Outside) }
+    if listed.any(|addr| n.is_at(addr)) { valid } else { Some(Restore::Outside) }
 }
 
 fn is_healthy(primary: &NodeStatus) -> bool {
@@ -63,22 +63,22 @@ fn is_healthy(primary: &NodeStatus) -> bool {
 
 impl Sentinel {
     /// Removes the nodes with a backup that are outside the group, so that no later election chooses them.
-    pub(crate) fn check_claims(&mut self, g: &mut Group) {
+    pub(crate) fn check_restores(&mut self, g: &mut Group) {
         if g.failover.is_some() || self.embedded.is_some() {
             return;
         }
-        let claims: Vec<(NodeIx, Claim)> =
-            g.replicas().filter_map(|n| Some((n.ix, claim_of(g, n)?))).collect();
-        for (ix, claim) in claims {
-            match claim {
-                Claim::Unchecked => self.ask_info(g, g.primary),
-                Claim::Outside => {
+        let restores: Vec<(NodeIx, Restore)> =
+            g.replicas().filter_map(|n| Some((n.ix, restore_of(g, n)?))).collect();
+        for (ix, restore) in restores {
+            match restore {
+                Restore::Unchecked => self.ask_info(g, g.primary),
+                Restore::Outside => {
                     let why = "it has restored a backup, but the primary does not list it";
                     self.event(g, Level::Warning, "+foreign-master", Subject::Node(ix), why);
                     self.remove_replica(g, ix);
                     self.disk.mark();
                 }
-                Claim::Valid | Claim::Settled => {}
+                Restore::Valid | Restore::Settled => {}
             }
         }
     }
