@@ -89,8 +89,8 @@ pub struct NodeStatus {
     pub processes: Vec<Incarnation>,
     /// As the primary it requests a switchover.
     pub requests_handover: bool,
-    /// That switchover is not to a replica that takes over only on request.
-    pub excludes_passive: bool,
+    /// That switchover may be to a replica that takes over only on request.
+    pub accepts_passive: bool,
     /// Why it refuses to copy the node at the address of its primary.
     pub sync_refusal: Option<SyncRefusal>,
     pub identity: Option<Identity>,
@@ -191,7 +191,7 @@ impl NodeStatus {
             ),
             ("lapsed", flag(true).filter(|_| self.standing == Standing::RestoreExpired)),
             ("former-replicas", list(&self.former_replicas).filter(|all| !all.is_empty())),
-            ("excludes-passive", flag(true).filter(|_| self.excludes_passive)),
+            ("accepts-passive", flag(true).filter(|_| self.accepts_passive)),
             ("volatile", flag(true).filter(|_| self.is_volatile)),
         ];
         let present = || fields.iter().filter_map(|(name, value)| Some([*name, value.as_deref()?]));
@@ -244,7 +244,7 @@ impl NodeStatus {
             is_isolated: flag("isolated"),
             processes: list("processes").filter_map(Incarnation::parse).collect(),
             requests_handover: flag("handover"),
-            excludes_passive: flag("excludes-passive"),
+            accepts_passive: flag("accepts-passive"),
             sync_refusal: text("objection")
                 .and_then(SyncRefusal::parse)
                 .or(flag("foreign-primary").then_some(SyncRefusal::Foreign)),

@@ -21,9 +21,9 @@ pub(crate) struct Handover {
 }
 
 impl Handover {
-    /// Returns whether a shutdown leaves out the replicas that take over only on request.
-    pub(super) fn excludes_passive(self) -> bool {
-        self.shutdown.is_some_and(|request| !request.requests_failover)
+    /// Returns whether a shutdown may hand over to a replica that takes over only on request.
+    pub(super) fn accepts_passive(self) -> bool {
+        self.shutdown.is_some_and(|request| request.requests_failover)
     }
 
     /// An operator who raises the priority lets the node keep its role.

@@ -163,7 +163,7 @@ impl Repl {
             is_isolated: self.is_isolated(log, commit),
             processes: durable.contacts.roster.0.iter().map(|known| known.process).collect(),
             requests_handover: self.requests_handover(log),
-            excludes_passive: self.role.primary().is_some_and(|primary| primary.handover.excludes_passive()),
+            accepts_passive: self.role.primary().is_some_and(|primary| primary.handover.accepts_passive()),
             sync_refusal: s.sync_refusal,
             identity: durable.log.identity,
             former_replicas: durable

@@ -118,7 +118,7 @@ fn status(node: &Words<'_>, group: &Words<'_>) -> NodeStatus {
         is_isolated: node.has("isolated"),
         processes: node.get("saw-other-run").map(other_run).into_iter().collect(),
         requests_handover: false,
-        excludes_passive: false,
+        accepts_passive: false,
         sync_refusal: None,
         identity: node
             .number("generation")

@@ -3,7 +3,7 @@
 //! `schedule` starts an election, this file runs it as the candidate, and `voter` replies to other candidates.
 //!
 //! A failover that an operator requests needs no majority, but an epoch in which no other sentinel can be the
-//! leader. `request` repeats its elections.
+//! leader. `request` repeats the elections for `ACCEPT-LOSS`.
 
 mod epochs;
 mod request;
@@ -153,7 +153,6 @@ impl Sentinel {
                 would give up its writes"
             );
             self.log(Level::Warning, text);
-            g.candidacy.request = None;
         }
         let (timeout, wait) = (self.timing.election_timeout, g.candidacy.back_off());
         if !g.has_enough_voters() {

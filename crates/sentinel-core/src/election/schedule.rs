@@ -5,7 +5,7 @@
 //! step longer and is usually asked for its vote before that. After a lost election the next one starts after
 //! a random time.
 
-use super::request::Request;
+use super::request::LossRequest;
 use crate::failover::{Abort, Kind};
 use crate::group::{DataNode, Group};
 use crate::peers::Membership;
@@ -25,7 +25,7 @@ pub(crate) struct Candidacy {
     pub(crate) failed_attempts: u32,
     /// Attempts for the current reason that have run out of time, although their voters and nodes were reachable.
     pub(crate) timeouts: u32,
-    pub(crate) request: Option<Request>,
+    pub(crate) request: Option<LossRequest>,
 }
 
 impl Candidacy {
@@ -40,21 +40,21 @@ impl Candidacy {
     }
 
     /// Returns the minimum delay after failed attempts. Each attempt uses up an epoch, and would fail again
-    /// unless something has changed.
+    /// unless something has changed. An operator's request keeps the shortest one, so that it soon comes first.
     pub(crate) fn back_off(&self) -> Duration {
-        self.failed_attempts.checked_sub(1).map_or(Duration::ZERO, timing::back_off)
+        let attempts =
+            if self.request.is_some() { self.failed_attempts.min(1) } else { self.failed_attempts };
+        attempts.checked_sub(1).map_or(Duration::ZERO, timing::back_off)
     }
 }
 
 impl Sentinel {
     /// Returns the reason for a failover, if there is one.
     fn reason_for_failover(&self, g: &Group) -> Option<Kind> {
-        // A switchover needs the primary.
-        let is_possible = |kind: &Kind| !matches!(kind, Kind::Planned(_)) || !g.is_odown();
         if g.membership() != Membership::Member {
             None
-        } else if let Some(requested) = g.candidacy.request.map(|request| request.kind).filter(is_possible) {
-            Some(requested)
+        } else if g.candidacy.request.is_some() {
+            Some(Kind::AcceptLoss)
         } else if g.is_odown() {
             Some(Kind::Crash)
         } else if g.outage.unfinished || g.is_tanist() && self.needs_new_epoch(g) {
@@ -122,10 +122,8 @@ impl Sentinel {
         u32::try_from((mine + epoch.0) % n).unwrap_or(0)
     }
 
-    /// Schedules another election after a random time between `low` and `high`, or after the delay of an operator's request.
+    /// Schedules another election after a random time between `low` and `high`.
     pub(crate) fn retry_election(&mut self, g: &mut Group, low: Duration, high: Duration) {
-        let (low, high) =
-            g.candidacy.request.map_or((low, high), |request| (request.delay(), request.delay() * 2));
         let wait = self.rng.between(low, high);
         g.candidacy.not_before = self.now.mono + wait;
         g.candidacy.at = Some(g.candidacy.not_before);
@@ -144,9 +142,8 @@ impl Sentinel {
             return;
         }
         self.review_request(g);
-        let awaits_leader = g.candidacy.request.is_none() && self.awaits_leader(g);
         // With a failed disk its own vote would not count, and the others would wait for its failover.
-        if self.is_failed_over_elsewhere(g) || !self.disk.can_vote() || awaits_leader {
+        if self.is_failed_over_elsewhere(g) || !self.disk.can_vote() || self.awaits_leader(g) {
             return self.retry_election(g, timing::RANK_STEP * 2, timing::RANK_STEP * 4);
         }
         if let Some(kind) = self.reason_for_failover(g) {

@@ -45,7 +45,7 @@ impl Sentinel {
     pub(crate) fn abort_failover(&mut self, g: &mut Group, why: Abort) {
         let Some(f) = g.failover.take() else { return };
         self.record_failover(g, &f, Err(why));
-        self.request_aborted(g, f.kind, why);
+        g.candidacy.request.take_if(|_| f.kind == Kind::AcceptLoss && !why.is_transient());
         if f.kind == Kind::Handover && f.undo.preparation {
             // Each attempt may hold writes.
             g.handover_not_before = self.now.mono + g.settings.failover_timeout;
@@ -74,7 +74,7 @@ impl Sentinel {
     }
 
     /// Aborts a failover, and schedules the next attempt if its reason persists.
-    pub(super) fn fail(&mut self, g: &mut Group, why: Abort) {
+    pub(crate) fn fail(&mut self, g: &mut Group, why: Abort) {
         let Some(kind) = g.failover.as_ref().map(|f| f.kind) else { return };
         g.candidacy.timeouts += u32::from(why == Abort::NoCandidate(Obstacle::SlowReplies));
         let persists = self.abort_attempt(g, why);
@@ -86,7 +86,8 @@ impl Sentinel {
         };
         g.candidacy.failed_attempts = g.candidacy.failed_attempts.saturating_add(u32::from(persists));
         let is_explained = match kind {
-            Kind::Planned(_) | Kind::Forced | Kind::AcceptLoss => true,
+            Kind::Planned(_) | Kind::Forced => true,
+            Kind::AcceptLoss => g.candidacy.request.is_none() || g.candidacy.failed_attempts == 1,
             Kind::Handover | Kind::DiskFailure => false,
             // The first attempts also fail while nodes are starting.
             Kind::Crash | Kind::Orphaned | Kind::Repair => persists && g.candidacy.failed_attempts == 3,

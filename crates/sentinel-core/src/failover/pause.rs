@@ -7,7 +7,7 @@ use crate::group::{DataNode, Group, NodeIx, Role};
 use crate::links::Awaiting;
 use crate::monitor::takes_part;
 use crate::{Level, Sentinel, timing};
-use tanist_protocol::{NodeStatus, Request};
+use tanist_protocol::Request;
 use tanist_resp::Value;
 use tanist_types::{Epoch, RunId};
 
@@ -25,15 +25,17 @@ impl Group {
     }
 
     /// Returns whether the running switchover, if any, may choose this node: the operator has named no other one. A replica
-    /// that takes over only on request needs `SHUTDOWN FAILOVER`, and comes after all others.
+    /// that takes over only on request needs `SHUTDOWN FAILOVER`, and comes after the others with working disks.
     pub(super) fn may_switch_to(&self, ix: NodeIx) -> bool {
         match self.failover.as_ref().map(|f| f.kind) {
             Some(Kind::Planned(Order::To(named))) => named == ix,
             _ => {
-                let accepts_passive =
-                    |s: &NodeStatus| s.requests_handover && s.priority != 0 && !s.excludes_passive;
+                let primary =
+                    self.primary().status_of_run().filter(|s| s.requests_handover && s.priority != 0);
+                // Earlier versions do not report that request, but make no other one without an ordinary replica.
+                let has_ordinary = self.replicas().any(|n| n.may_take_over && n.is_reachable());
                 self.nodes.get(&ix).is_some_and(|n| n.may_take_over)
-                    || self.primary().status_of_run().is_some_and(accepts_passive)
+                    || primary.is_some_and(|status| status.accepts_passive || !has_ordinary)
             }
         }
     }
@@ -47,9 +49,9 @@ impl Sentinel {
             .filter(|n| g.can_take_over(n, self.me) && g.may_switch_to(n.ix))
             .min_by_key(|n| {
                 (
-                    !n.may_take_over,
                     n.disk(),
                     g.was_tried(n.ix),
+                    !n.may_take_over,
                     n.info.priority,
                     std::cmp::Reverse(n.info.offset()),
                     n.run_id,

@@ -109,9 +109,9 @@ fn best_responding_replica(g: &Group, answers: &[(NodeIx, &NodeStatus)]) -> Opti
         .filter(|(_, s)| s.members.as_ref().is_none_or(|members| members.contains(&s.node_id)))
         .min_by_key(|(ix, s)| {
             (
-                !g.nodes[ix].may_take_over,
                 g.nodes[ix].disk(),
                 g.was_tried(*ix),
+                !g.nodes[ix].may_take_over,
                 s.priority,
                 Reverse(s.log_end),
                 s.run_id,

@@ -22,7 +22,7 @@ pub(crate) fn page() -> String {
         table::<Obstacle>(
             "Why no node is promoted",
             "The leader logs `No node of <group> can be promoted` at its third attempt, or at once for an operator's request. \
-             It keeps trying. In a cluster, `CLUSTER FAILOVER TAKEOVER` on a remaining node takes the place of `ACCEPT-LOSS`.",
+             It keeps trying while the primary is down. In a cluster, `CLUSTER FAILOVER TAKEOVER` on a remaining node takes the place of `ACCEPT-LOSS`.",
         ),
         table::<Awaited>(
             "What a failover waits for",
