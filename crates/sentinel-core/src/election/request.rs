@@ -8,6 +8,7 @@
 use crate::failover::{Abort, Kind, Phase};
 use crate::group::{DataNode, Group, NodeIx};
 use crate::{Level, Sentinel};
+use std::collections::BTreeSet;
 use tanist_recovery::Obstacle;
 use tanist_types::{ConfigEpoch, Mono};
 
@@ -16,18 +17,17 @@ use tanist_types::{ConfigEpoch, Mono};
 pub(crate) struct LossRequest {
     /// Any later promotion fulfils it.
     config_epoch: ConfigEpoch,
-    /// The nodes that responded at that time. The operator has not given up their data.
-    nodes: Vec<NodeIx>,
-    until: Mono,
+    /// The nodes that have replied since the command. The operator has not given up their data.
+    nodes: BTreeSet<NodeIx>,
+    since: Mono,
 }
 
 impl Sentinel {
     /// Runs for leader on an operator's request. If this sentinel is leading another failover, the request follows that one.
     pub(crate) fn request_failover(&mut self, g: &mut Group, kind: Kind) {
         if kind == Kind::AcceptLoss {
-            let nodes = g.nodes.values().filter(|n| n.may_respond()).map(|n| n.ix).collect();
-            let until = self.now.mono + g.settings.failover_timeout;
-            g.candidacy.request = Some(LossRequest { config_epoch: g.config_epoch, nodes, until });
+            let (nodes, since) = (BTreeSet::new(), self.now.mono);
+            g.candidacy.request = Some(LossRequest { config_epoch: g.config_epoch, nodes, since });
             g.candidacy.failed_attempts = 0;
         }
         if g.failover.as_ref().is_none_or(|f| f.asks_votes().is_some()) {
@@ -39,6 +39,12 @@ impl Sentinel {
     /// Ends a request that is fulfilled, no longer fits the situation, or has timed out.
     pub(super) fn review_request(&mut self, g: &mut Group) {
         let now = self.now.mono;
+        let Some(request) = &mut g.candidacy.request else { return };
+        let since = request.since;
+        let has_replied = |n: &&DataNode| {
+            n.poll.is_fresh(since) || n.status_asked >= since && n.report_since(n.status_asked).is_some()
+        };
+        request.nodes.extend(g.nodes.values().filter(|n| n.may_respond()).filter(has_replied).map(|n| n.ix));
         let Some(request) = &g.candidacy.request else { return };
         let responds = |ix: &NodeIx| g.nodes.get(ix).is_some_and(DataNode::may_respond);
         let is_isolated = g.primary().status_of_run().is_some_and(|status| status.is_isolated);
@@ -55,7 +61,7 @@ impl Sentinel {
             "the primary works"
         } else if !self.disk.can_vote() {
             "this sentinel cannot save its vote"
-        } else if now >= request.until {
+        } else if now.since(since) >= g.settings.failover_timeout {
             "no attempt has succeeded within failover-timeout"
         } else {
             return;
