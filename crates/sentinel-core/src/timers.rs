@@ -159,8 +159,8 @@ impl Sentinel {
             keep_earlier(&mut first, at);
         });
         due.iter().for_each(|what| self.fire(g, *what));
-        let has_planned = self.after_step(g);
-        first.filter(|_| due.is_empty() && !has_planned)
+        let has_changed = self.after_step(g);
+        first.filter(|_| due.is_empty() && !has_changed)
     }
 
     fn group_timers(&self, g: &Group, f: &mut impl FnMut(Mono, Due)) {

@@ -67,9 +67,11 @@ impl Sentinel {
         }
     }
 
-    /// Updates the state that depends on the whole group. Called after every step. Returns whether an
-    /// election was planned.
+    /// Updates the state that depends on the whole group. Called after every step. Returns whether that has changed a
+    /// timer.
     pub(crate) fn after_step(&mut self, g: &mut Group) -> bool {
+        let timers = |g: &Group| (g.candidacy.at, g.failover.is_some());
+        let before = timers(g);
         self.update_majorities(g);
         self.check_restores(g);
         self.update_stranded(g);
@@ -86,13 +88,12 @@ impl Sentinel {
         }
         let is_free =
             g.failover.is_none() && g.repoint.is_none() && g.candidacy.at.is_none() && !self.in_tilt();
-        let is_planned = is_free && self.reason_for_failover(g).is_some();
-        if is_planned {
+        if is_free && self.reason_for_failover(g).is_some() {
             self.plan_election(g);
         } else if is_free {
             g.candidacy.timeouts = 0;
         }
-        is_planned
+        timers(g) != before
     }
 
     /// Schedules an election, unless one is running or scheduled.
