@@ -4,7 +4,7 @@ use crate::error::Error;
 use crate::node::Node;
 use crate::output::{Output, Outputs};
 use crate::snapshot::{Census, LoadError, Loader, SnapshotPoint, Statistics};
-use tanist_replication::Lineage;
+use tanist_replication::{Lineage, PersistentState};
 use tanist_resp::Args;
 use tanist_types::{LogPos, Now};
 
@@ -75,7 +75,7 @@ impl Node {
 
     /// Returns the state that belongs in the state file.
     #[must_use]
-    pub fn persistent_state(&self) -> &crate::PersistentState {
+    pub fn persistent_state(&self) -> &PersistentState {
         self.repl.election.durable()
     }
 

@@ -1,7 +1,8 @@
 //! For tests: the members on the hosts 10.0.0.1 to 10.0.0.3, from a line of text.
 
 use tanist_observation::{Info, Position};
-use tanist_protocol::{Identity, LinkState, NodeRole, NodeStatus, Standing, SyncRefusal};
+use tanist_protocol::{Identity, LinkState, NodeRole, NodeStatus, SyncRefusal};
+use tanist_recovery::trust;
 use tanist_resp::Value;
 use tanist_topology::DEFAULT_NAME;
 
@@ -28,7 +29,7 @@ fn node(words: &[&str]) -> NodeState {
     for word in words {
         match setting(word) {
             ("open", _) => {}
-            ("new", _) => status.standing = Standing::Blank,
+            ("new", _) => trust::count_as_blank(&mut status),
             ("refuses", _) => status.sync_refusal = Some(SyncRefusal::Foreign),
             ("conflict", _) => status.sync_refusal = Some(SyncRefusal::Conflict),
             ("group", digit) => {
