@@ -30,7 +30,6 @@ macro_rules! words {
 
 mod address;
 mod commit_point;
-pub mod guesses;
 mod hello;
 mod identity;
 pub mod info;

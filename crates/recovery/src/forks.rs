@@ -3,8 +3,8 @@
 //! Its log has a later epoch, or soon a higher offset, but lacks what the primary has acknowledged since. Only a sentinel can
 //! distinguish this from the promotion after a failure, because it sees both nodes.
 
-use tanist_protocol::guesses::suggests_restore;
-use tanist_protocol::{LinkState, NodeRole, NodeStatus, Standing};
+use crate::guesses::{suggests_restore, was_left_by_redis};
+use tanist_protocol::{NodeRole, NodeStatus, Standing};
 use tanist_types::Epoch;
 
 /// What a sentinel has recorded besides the status of the two nodes.
@@ -41,20 +41,8 @@ fn was_promoted_manually(node: &NodeStatus, primary: &NodeStatus, record: Record
     has_led && is_unelected && has_continued && !node.standing.is_blank()
 }
 
-/// Redis and Valkey have no epochs. Their sentinels leave a node with a later one behind when they undo its promotion, and so
-/// does a primary that starts on their files.
-fn was_left_by_redis(node: &NodeStatus, primary: &NodeStatus, record: Record) -> bool {
-    let is_refused = node.role == NodeRole::Replica && node.link != LinkState::Up && record.follows_primary;
-    // A primary may have lost the files with the later epoch: if it has restarted, or is in epoch zero beside a replica with the
-    // epoch in which the sentinels chose it.
-    let has_its_files = primary.accepted > Epoch::ZERO || node.accepted != record.chosen_in;
-    let is_outdated =
-        node.accepted < record.chosen_in || is_refused && has_its_files && !has_overridden(node, primary);
-    primary.ex_primary.is_some() && node.accepted > primary.accepted && is_outdated && node.members.is_none()
-}
-
 /// B6: returns whether the log of `node` comes from a restore that the `primary` lacks. It wins even after a restart.
-fn has_overridden(node: &NodeStatus, primary: &NodeStatus) -> bool {
+pub(crate) fn has_overridden(node: &NodeStatus, primary: &NodeStatus) -> bool {
     match node.identity.zip(primary.identity) {
         Some((own, other)) => own.generation != other.generation && !other.replaces(own.generation),
         None => suggests_restore(primary.accepted, node.accepted),

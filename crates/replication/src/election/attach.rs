@@ -3,7 +3,7 @@
 use super::{AckFloor, ElectionState, Pending, Refusal, RequestId};
 use crate::lineage::LogEnd;
 use crate::wire::{PrimaryState, Sender};
-use tanist_protocol::guesses::suggests_restore;
+use tanist_recovery::guesses::suggests_restore;
 use tanist_types::Epoch;
 
 /// How the node continues with a primary.

@@ -5,7 +5,7 @@ use crate::lineage::{Lineage, LogEnd, Segment};
 use crate::members::Members;
 use crate::persistent::{RestoreRecord, VoteRecord};
 use crate::roster::Roster;
-use tanist_protocol::guesses::{SKIPPED_EPOCHS, suggests_restore};
+use tanist_recovery::guesses::{SKIPPED_EPOCHS, suggests_restore};
 use tanist_types::{Epoch, NodeId, ReplId, Rng};
 
 /// Ends the replication id that a restore begins. Data files have no generation, but all versions store their replication ids.

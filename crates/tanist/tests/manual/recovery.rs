@@ -9,7 +9,7 @@ const INTRODUCTION: &str = "\
 
 # Reasons for roles, copies and promotions
 
-Nodes and sentinels log why they decide as they do, and `tanist status` and `tanist doctor` print the same reasons. This page \
+Nodes and sentinels log why they decide as they do, and `tanist status` and `tanist doctor` print the same reasons for a group without a primary. This page \
 lists them all. [Failover rules and commands](failover.md) explains the rules behind them.
 ";
 
