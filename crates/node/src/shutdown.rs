@@ -306,8 +306,10 @@ impl Shutdowns {
         ending.request.force |= request.force;
         ending.request.requests_failover |= request.requests_failover;
         ending.request.repeats |= request.repeats;
+        let hands_over =
+            ending.request.requests_failover && matches!(ending.awaits, Awaits::Switchover { .. });
         if request.now {
-            ending.until = now;
+            ending.until = if hands_over { ending.deadline() } else { now };
             ending.on_disk_failure = OnDiskFailure::Decide;
         }
         ending.awaits == Awaits::Save && request.save == Some(false)

@@ -46,7 +46,9 @@ impl Sentinel {
         };
         request.nodes.extend(g.nodes.values().filter(|n| n.may_respond()).filter(has_replied).map(|n| n.ix));
         let Some(request) = &g.candidacy.request else { return };
-        let responds = |ix: &NodeIx| g.nodes.get(ix).is_some_and(DataNode::may_respond);
+        // A node that has missed the survey is left out of the choice long before it counts as down.
+        let is_silent = |ix: &NodeIx| g.failover.as_ref().is_some_and(|f| f.silent.contains(ix));
+        let responds = |ix: &NodeIx| g.nodes.get(ix).is_some_and(DataNode::may_respond) && !is_silent(ix);
         let is_isolated = g.primary().status_of_run().is_some_and(|status| status.is_isolated);
         let why = if g.config_epoch != request.config_epoch {
             g.candidacy.request = None;
@@ -54,7 +56,7 @@ impl Sentinel {
         } else if g.failover.as_ref().is_some_and(|f| f.phase == Phase::Promoting) {
             return;
         } else if !request.nodes.iter().all(responds) {
-            "a node has failed since, and may have the most data"
+            "a node has stopped replying since, and may have the most data"
         } else if g.failover.is_some() {
             return;
         } else if g.primary_is_up(now) && !is_isolated {

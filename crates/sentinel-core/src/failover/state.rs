@@ -24,7 +24,7 @@ pub(crate) struct Failover {
     /// The only node that may be promoted in this epoch.
     pub(crate) target: Option<NodeIx>,
     /// Nodes that did not reply to the survey; later steps do not wait for them.
-    pub(super) silent: Vec<NodeIx>,
+    pub(crate) silent: Vec<NodeIx>,
     pub(super) witnesses: WitnessRound,
     pub(super) undo: Undo,
     /// The completed steps and their duration.
