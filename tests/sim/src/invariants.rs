@@ -28,6 +28,7 @@ use tanist_types::{Epoch, LogPos, Mono, ReplId, RunId};
 struct Seen {
     run: RunId,
     leads: bool,
+    is_idle: bool,
     follows: bool,
     /// The node that a replica dials.
     primary: Option<HostId>,
@@ -47,6 +48,7 @@ impl Seen {
         Seen {
             run: s.run,
             leads: s.role == NodeRole::Primary,
+            is_idle: s.role == NodeRole::Idle,
             follows: s.link == LinkState::Up,
             primary: s
                 .primary
@@ -302,6 +304,11 @@ impl InvariantChecker {
     /// Allows the loss of acknowledged writes: the operator has accepted it.
     pub(crate) fn allow_loss(&mut self) {
         self.claims.loss_allowed = true;
+    }
+
+    /// Records that failovers need no majority of the nodes.
+    pub(crate) fn allow_best_effort(&mut self) {
+        self.claims.is_best_effort = true;
     }
 
     pub(crate) fn fail_on_error(&mut self, result: Result<(), String>) {

@@ -619,6 +619,9 @@ pub(crate) fn checker(plan: &Plan) -> InvariantChecker {
     watch.standby = plan.has_standby.then(StandbyCheck::default);
     watch.scope = if plan.groups > 1 { Scope::Processes } else { Scope::Group };
     watch.may_resume = plan.settings.resumes;
+    if !plan.settings.majority && !plan.settings.commits {
+        watch.allow_best_effort();
+    }
     // Without sentinels no node receives the policy, and leaders discard its replies instead (F5).
     watch.may_be_unsaved = (!plan.settings.majority || plan.sentinels == 0) && !plan.settings.commits;
     if plan.settings.commits {

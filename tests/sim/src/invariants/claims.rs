@@ -29,6 +29,8 @@ pub(super) struct Claims {
     pub(super) diverged: BTreeSet<HostId>,
     /// Whether acknowledged writes may be lost.
     pub(super) loss_allowed: bool,
+    /// Whether failovers need no majority of the nodes.
+    pub(super) is_best_effort: bool,
     /// With quorum commit, a primary acknowledges only what others have, too.
     pub(super) commits: bool,
 }
@@ -104,6 +106,10 @@ impl Claims {
         {
             // It was promoted and fenced in one step.
             self.last_primary.insert(id, (s.run, b.accepted));
+        }
+        // R7: a restarted primary has copied back what a replica has. Its own end may have reached none.
+        if self.is_best_effort && s.is_idle && s.votes && before.is_some_and(|b| b.run == s.run && !b.votes) {
+            self.highest.insert(id, s.end);
         }
         self.check_vote(id, s)?;
         self.check_marker(id, s)?;
