@@ -107,6 +107,8 @@ pub(crate) const MAX_REPLICA_DRAIN: Duration = ms(800);
 pub(crate) const STATUS_GRACE: Duration = ms(200);
 /// Maximum time for which a node may refuse to take part in an election because of a lease.
 pub(crate) const MAX_LEASE: Duration = ms(1_001);
+/// Minimum time for which `ACCEPT-LOSS` is repeated. With slow disks, several attempts pass until the timeouts have grown.
+pub(crate) const MIN_REQUEST_TIMEOUT: Duration = ms(60_000);
 /// Timeout of a promotion.
 pub(crate) const PROMOTION: Duration = ms(2_000);
 /// How long a leader waits at most for the promise of a node that is restored or has the most data.

@@ -7,7 +7,7 @@
 
 use crate::failover::{Abort, Kind, Phase};
 use crate::group::{DataNode, Group, NodeIx};
-use crate::{Level, Sentinel};
+use crate::{Level, Sentinel, timing};
 use std::collections::BTreeSet;
 use tanist_recovery::Obstacle;
 use tanist_types::{ConfigEpoch, Mono};
@@ -61,10 +61,8 @@ impl Sentinel {
             return;
         } else if g.primary_is_up(now) && !is_isolated {
             "the primary works"
-        } else if !self.disk.can_vote() {
-            "this sentinel cannot save its vote"
-        } else if now.since(since) >= g.settings.failover_timeout {
-            "no attempt has succeeded within failover-timeout"
+        } else if now.since(since) >= g.settings.failover_timeout.max(timing::MIN_REQUEST_TIMEOUT) {
+            "no attempt has succeeded in time"
         } else {
             return;
         };
