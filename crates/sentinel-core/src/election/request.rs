@@ -42,7 +42,9 @@ impl Sentinel {
         let Some(request) = &mut g.candidacy.request else { return };
         let since = request.since;
         let has_replied = |n: &&DataNode| {
-            n.poll.is_fresh(since) || n.status_asked >= since && n.report_since(n.status_asked).is_some()
+            // A Tanist node counts by its status, which is what a survey waits for.
+            n.is_redis() && n.poll.is_fresh(since)
+                || n.status_asked >= since && n.report_since(n.status_asked).is_some()
         };
         request.nodes.extend(g.nodes.values().filter(|n| n.may_respond()).filter(has_replied).map(|n| n.ix));
         let Some(request) = &g.candidacy.request else { return };
