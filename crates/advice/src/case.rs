@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tanist_observation::ClusterState;
-use tanist_protocol::NodeStatus;
 
 use crate::capacity::{self, Capacity};
 use crate::deployment::{Deployment, Node, NodeState, Sentinel, SentinelState, is_loopback};
@@ -21,8 +20,6 @@ pub(crate) struct Case<'a> {
     /// The nodes of each shard, the primary first. A group is one shard.
     pub(crate) shards: Vec<Vec<&'a Node>>,
     predictions: OnceCell<Vec<Prediction>>,
-    /// The status from which those of nodes in files are built.
-    pub(crate) plain_status: Option<NodeStatus>,
     /// [`Case::is_spread_evenly`] for hosts and for zones.
     is_even: [bool; 2],
     /// The number of nodes that write each of their [`Node::data_files`].
@@ -63,7 +60,6 @@ impl<'a> Case<'a> {
             capacity,
             shards,
             predictions: OnceCell::new(),
-            plain_status: crate::choice::plain_status(),
             is_even,
             data_paths,
             has_replicas,

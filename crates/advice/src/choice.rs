@@ -1,12 +1,17 @@
 //! Asks [`tanist_recovery::choose`] which node an election would promote, now or after a fault. No rule of that choice is here.
 
+use std::fmt;
+use std::sync::LazyLock;
+use std::time::Duration;
+
 use tanist_protocol::{MAX_MEMBERS, NodeRole, NodeStatus};
+use tanist_recovery::guesses::{ClassicGroup, ClassicNode, FailedPrimary, History};
 use tanist_recovery::{Cause, Choice, Guarantee, Obstacle, Policy, Replies, Reply, Witnesses, choose, trust};
 use tanist_resp::Value;
 use tanist_types::{Epoch, LogEnd, LogPos, NodeId, Rng, WitnessId};
 
 use crate::case::Case;
-use crate::deployment::{Node, SyncProblem};
+use crate::deployment::{Deployment, Node, SyncProblem};
 
 /// The state of a node at the time of an election.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -126,7 +131,7 @@ impl<'a> Group<'_, 'a> {
                 priority: node.config.replica_priority,
                 members: members.clone(),
                 witnesses: Vec::from_iter(is_pair.then(|| WitnessId::random(&mut Rng::from_seed(0)))),
-                ..self.case.plain_status.clone()?
+                ..PLAIN_STATUS.clone()?
             })
         };
         self.nodes.iter().enumerate().map(status).collect()
@@ -155,11 +160,84 @@ impl<'a> Group<'_, 'a> {
     }
 }
 
-/// Returns the status of a replica that has a vote and an empty log.
-pub(crate) fn plain_status() -> Option<NodeStatus> {
+/// Why a failover would pass over a replica. It prints as the rest of a sentence about that node.
+#[derive(Clone, Copy)]
+pub(crate) enum PassedOver {
+    Down,
+    OutOfSync(SyncProblem),
+    Unseen,
+    Refused(Obstacle),
+}
+
+impl fmt::Display for PassedOver {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            PassedOver::Down => f.write_str("does not reply"),
+            PassedOver::OutOfSync(problem) => f.write_str(problem.text()),
+            PassedOver::Unseen => f.write_str("is down or unknown for most sentinels"),
+            PassedOver::Refused(obstacle) => write!(f, "would not be promoted ({obstacle})"),
+        }
+    }
+}
+
+impl Node {
+    /// Returns why a failover would pass over this replica.
+    pub(crate) fn why_not_promoted(&self, deployment: &Deployment) -> Option<PassedOver> {
+        if !self.member.is_up() {
+            Some(PassedOver::Down)
+        } else if let Some(problem) = self.sync_problem {
+            Some(PassedOver::OutOfSync(problem))
+        } else if self.is_unseen {
+            Some(PassedOver::Unseen)
+        } else if let Choice::Refuse(obstacle) = self.choose_alone(deployment)? {
+            Some(PassedOver::Refused(obstacle))
+        } else {
+            None
+        }
+    }
+
+    /// Returns the choice after a crash if this node were the only replica, and in sync.
+    fn choose_alone(&self, deployment: &Deployment) -> Option<Choice> {
+        let priority = self.config.replica_priority;
+        // With quorum commit, the sentinels of Tanist leave the nodes of Redis and Valkey out of an election.
+        let is_classic = |node: &Node| {
+            !node.member.is_tanist()
+                && (std::ptr::eq(node, self) || node.member.is_up() && !self.config.quorum_commit)
+        };
+        let has_classic_sentinel = deployment.sentinels.iter().any(|sentinel| !sentinel.member.is_tanist());
+        if !deployment.is_cluster && (has_classic_sentinel || deployment.nodes.iter().any(is_classic)) {
+            let replica = ClassicNode {
+                role: Some(NodeRole::Replica),
+                priority,
+                link_up: true,
+                is_reachable: true,
+                is_fresh: true,
+                is_ours: true,
+                ..ClassicNode::default()
+            };
+            let group = ClassicGroup {
+                primary: FailedPrimary::default(),
+                replicas: vec![replica],
+                history: &History::default(),
+                down_after: Duration::ZERO,
+            };
+            return Some(group.choose(Cause::Crash));
+        }
+        let status = NodeStatus { priority, ..PLAIN_STATUS.clone()? };
+        let replica = tanist_recovery::Node {
+            is_passive: deployment.is_cluster && self.config.cluster_replica_no_failover,
+            ..tanist_recovery::Node::new(Reply::Fenced(&status))
+        };
+        let replies = Replies { nodes: vec![replica], witnesses: Witnesses::Replied(&[]) };
+        Some(choose(&replies, &Policy::new(Guarantee::BestEffort, Cause::Crash)))
+    }
+}
+
+/// The status of a replica that has a vote and an empty log.
+static PLAIN_STATUS: LazyLock<Option<NodeStatus>> = LazyLock::new(|| {
     let id = "0".repeat(40);
     let words = format!(
         "node-id {id} run-id {id} role replica promised-epoch 0 accepted-epoch 0 last-epoch 0 offset 0 voting 1"
     );
     NodeStatus::parse(&Value::Array(words.split(' ').map(|word| Value::Bulk(word.into())).collect()))
-}
+});

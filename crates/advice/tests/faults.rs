@@ -410,6 +410,18 @@ fn replica_that_is_down_or_of_another_server_may_return_first_after_a_power_fail
 }
 
 #[test]
+fn priority_zero_prevents_a_failover_only_in_a_group_with_redis_or_valkey() {
+    let fails_over = |change: fn(&mut Deployment)| {
+        let mut group = topology("abc; +replica-priority 0");
+        change(&mut group);
+        !format!("{:?}", report(&group)).contains("`replica-priority 0`, which is binding")
+    };
+    assert!(fails_over(|_| {}));
+    assert!(!fails_over(|group| group.sentinels[0].member.program = Program::Valkey));
+    assert!(!fails_over(|group| group.nodes[0].member.program = Program::Valkey));
+}
+
+#[test]
 fn replica_that_its_primary_does_not_list_has_no_link() {
     for (listed, expected) in
         [("ip=b,port=6379", None), ("ip=nat,port=1", None), ("", Some(SyncProblem::Disconnected))]

@@ -300,27 +300,6 @@ impl Node {
         self.member.is_up() && self.sync_problem.is_none()
     }
 
-    /// Returns why a failover would pass over this replica.
-    pub(crate) fn why_not_promoted(&self, deployment: &Deployment) -> Option<&'static str> {
-        let is_cluster = deployment.is_cluster;
-        // Only sentinels and nodes of Tanist together promote a replica without a priority, if no other is left.
-        let has_last_resort = self.member.is_tanist()
-            && deployment.sentinels.iter().all(|sentinel| sentinel.member.is_tanist());
-        if !self.member.is_up() {
-            Some("does not reply")
-        } else if let Some(problem) = self.sync_problem {
-            Some(problem.text())
-        } else if self.is_unseen {
-            Some("is down or unknown for most sentinels")
-        } else if is_cluster && self.config.cluster_replica_no_failover {
-            Some("has cluster-replica-no-failover yes")
-        } else if !is_cluster && self.config.replica_priority == 0 && !has_last_resort {
-            Some("has replica-priority 0")
-        } else {
-            None
-        }
-    }
-
     /// Returns what its host shows, if it runs on that of the observer.
     pub(crate) fn host(&self) -> Option<&NodeHost> {
         self.state.as_ref()?.host.as_ref()

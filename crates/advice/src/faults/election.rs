@@ -100,16 +100,15 @@ impl<'a> Scene<'_, 'a> {
     /// Returns the time from the fault to the first write on a new primary. The error has the steps to no failover.
     pub(super) fn failover(&self) -> Result<Duration, String> {
         let is_cluster = self.case.deployment.is_cluster;
-        let mut replicas =
-            self.nodes.iter().filter(|node| !self.is_primary(node) && !self.hits(&node.member));
-        match replicas.clone().next() {
+        let replicas = self.nodes.iter().filter(|node| !self.is_primary(node) && !self.hits(&node.member));
+        let passed_over = replicas.map(|node| Some((node, node.why_not_promoted(self.case.deployment)?)));
+        match passed_over.collect::<Option<Vec<_>>>().as_deref() {
             _ if self.nodes.len() == 1 => return Err("it has no replica".to_owned()),
-            None => return Err("all copies of the data are there".to_owned()),
-            Some(first) if replicas.all(|node| node.why_not_promoted(self.case.deployment).is_some()) => {
-                let why = first.why_not_promoted(self.case.deployment).unwrap_or_default();
+            Some([]) => return Err("all copies of the data are there".to_owned()),
+            Some([(first, why), ..]) => {
                 return Err(format!("the replica {} {why}; no failover", first.member.name));
             }
-            Some(_) => {}
+            None => {}
         }
         let time = match (is_cluster, self.primary.member.is_tanist()) {
             (false, _) => self.by_sentinels(),

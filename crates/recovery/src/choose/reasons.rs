@@ -64,7 +64,7 @@ reasons! {
         FormerReplicas: "this sentinel has no record of the group, and the former replicas of the restarted primary do not reply"
             => "Start them, or wait for one minute.",
         NoTarget: "no replica is connected, has a working disk and may be the target of a switchover",
-        PriorityZero: "the replicas that reply have `replica-priority 0`, which is binding beside Redis or Valkey nodes"
+        PriorityZero: "the replicas that reply have `replica-priority 0`, which is binding in a group with Redis or Valkey"
             => "Start the primary, or raise the priority of a replica with `CONFIG SET`.",
         OutOfSync: "the replicas that reply were not in sync when the primary failed, or have no more than it has loaded"
             => "Start the primary. If it is gone for good, send `SENTINEL FAILOVER <group> ACCEPT-LOSS` to a sentinel. That gives up the writes that only the primary has.",
