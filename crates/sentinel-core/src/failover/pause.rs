@@ -7,6 +7,7 @@ use crate::group::{DataNode, Group, NodeIx, Role};
 use crate::links::Awaiting;
 use crate::monitor::takes_part;
 use crate::{Level, Sentinel, timing};
+use std::cmp::Reverse;
 use tanist_protocol::Request;
 use tanist_resp::Value;
 use tanist_types::{Epoch, RunId};
@@ -22,6 +23,11 @@ impl Group {
     pub(crate) fn can_take_over(&self, n: &DataNode, me: RunId) -> bool {
         let is_in_sync = n.info.role == Some(Role::Replica) && n.info.link_up;
         n.is_reachable() && is_in_sync && n.info.priority != 0 && takes_part(self, n, me)
+    }
+
+    /// Returns the order of the targets of a switchover before their data counts, lowest first.
+    pub(super) fn rank_as_target(&self, n: &DataNode, priority: u32) -> impl Ord + use<> {
+        (n.disk(), self.was_tried(n.ix), !n.may_take_over, priority)
     }
 
     /// Returns whether the running switchover, if any, may choose this node: the operator has named no other one. A replica
@@ -47,16 +53,7 @@ impl Sentinel {
     pub(crate) fn planned_target(&self, g: &Group) -> Option<NodeIx> {
         g.replicas()
             .filter(|n| g.can_take_over(n, self.me) && g.may_switch_to(n.ix))
-            .min_by_key(|n| {
-                (
-                    n.disk(),
-                    g.was_tried(n.ix),
-                    !n.may_take_over,
-                    n.info.priority,
-                    std::cmp::Reverse(n.info.offset()),
-                    n.run_id,
-                )
-            })
+            .min_by_key(|n| (g.rank_as_target(n, n.info.priority), Reverse(n.info.offset()), n.run_id))
             .map(|n| n.ix)
     }
 

@@ -82,7 +82,7 @@ impl Sentinel {
         }
         // Only a switchover has its target now; otherwise the replies to the fence decide.
         let foreseen = (!f.kind.is_switchover()).then(|| self.foresee(g, f));
-        let target = best_responding_replica(g, &answers);
+        let target = foreseen.is_none().then(|| best_responding_replica(g, &answers)).flatten();
         // The status of a node that is still saving for an earlier attempt waits behind that reply.
         let is_silent = |n: &&DataNode| n.report_since(since).is_none() && !n.cmd.awaits_disk();
         let silent = ours().filter(is_silent).map(|n| n.ix).collect();
@@ -107,16 +107,7 @@ fn best_responding_replica(g: &Group, answers: &[(NodeIx, &NodeStatus)]) -> Opti
         .filter(|(_, s)| s.priority != 0 && s.voting)
         .filter(|(ix, _)| g.may_switch_to(*ix))
         .filter(|(_, s)| s.members.as_ref().is_none_or(|members| members.contains(&s.node_id)))
-        .min_by_key(|(ix, s)| {
-            (
-                g.nodes[ix].disk(),
-                g.was_tried(*ix),
-                !g.nodes[ix].may_take_over,
-                s.priority,
-                Reverse(s.log_end),
-                s.run_id,
-            )
-        })
+        .min_by_key(|(ix, s)| (g.rank_as_target(&g.nodes[ix], s.priority), Reverse(s.log_end), s.run_id))
         .map(|(ix, _)| *ix)
 }
 
