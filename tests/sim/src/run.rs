@@ -254,19 +254,9 @@ impl World {
         }
         self.loss_accepted = true;
         self.allow_any_loss();
-        // The sentinel cancels the request if a node falls silent, and the operator then sends it again.
-        let mut next = self.now;
-        self.wait_until("the group has recovered with the operator's help", timeout, move |w| {
-            if w.has_recovered() {
-                return true;
-            }
-            if w.now >= next && w.needs_operator() {
-                next = w.now + ms(15_000);
-                w.trace.line(w.now, format_args!("OPERATOR accepts the loss"));
-                w.order(HostId::sentinel(0), &[b"SENTINEL", b"FAILOVER", GROUP.as_bytes(), b"ACCEPT-LOSS"]);
-            }
-            false
-        })
+        self.trace.line(self.now, format_args!("OPERATOR accepts the loss"));
+        self.order(HostId::sentinel(0), &[b"SENTINEL", b"FAILOVER", GROUP.as_bytes(), b"ACCEPT-LOSS"]);
+        self.wait_until("the group has recovered with the operator's help", timeout, |w| w.has_recovered())
     }
 
     /// Stops checking that writes are kept: the operator has accepted their loss.

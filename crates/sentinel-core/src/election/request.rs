@@ -4,6 +4,7 @@
 //! the request can lose to one of these, so the request stays a reason for elections while the situation is the same.
 //!
 //! Other requests are not kept. The winner of their election runs a failover too, and a late `FORCE` would lose later writes.
+//! A cluster repeats `CLUSTER FAILOVER TAKEOVER` by itself: that command names the node, and so gives up the data of all others.
 
 use crate::failover::{Abort, Kind, Phase};
 use crate::group::{DataNode, Group, NodeIx};
@@ -22,6 +23,32 @@ pub(crate) struct LossRequest {
     since: Mono,
 }
 
+impl LossRequest {
+    /// Adds the nodes that have replied since the command. A Tanist node counts by its status, which a survey waits for.
+    fn record_replies<'a>(&mut self, nodes: impl Iterator<Item = &'a DataNode>) {
+        let since = self.since;
+        let has_replied = |n: &&DataNode| {
+            n.is_redis() && n.poll.is_fresh(since)
+                || n.status_asked >= since && n.report_since(n.status_asked).is_some()
+        };
+        self.nodes.extend(nodes.filter(|n| n.may_respond()).filter(has_replied).map(|n| n.ix));
+    }
+
+    fn reason_to_cancel(&self, g: &Group, now: Mono) -> Option<&'static str> {
+        if !self.nodes.iter().all(|ix| g.nodes.get(ix).is_some_and(DataNode::may_respond)) {
+            return Some("a node has stopped replying since, and may have the most data");
+        }
+        if g.failover.is_some() {
+            return None;
+        }
+        if g.primary_is_up(now) && !g.primary().status_of_run().is_some_and(|status| status.is_isolated) {
+            return Some("the primary works");
+        }
+        let timeout = g.settings.failover_timeout.max(timing::MIN_REQUEST_TIMEOUT);
+        (now.since(self.since) >= timeout).then_some("no attempt has succeeded in time")
+    }
+}
+
 impl Sentinel {
     /// Runs for leader on an operator's request. If this sentinel is leading another failover, the request follows that one.
     pub(crate) fn request_failover(&mut self, g: &mut Group, kind: Kind) {
@@ -38,40 +65,24 @@ impl Sentinel {
 
     /// Ends a request that is fulfilled, no longer fits the situation, or has timed out.
     pub(super) fn review_request(&mut self, g: &mut Group) {
-        let now = self.now.mono;
+        g.candidacy.request.take_if(|request| request.config_epoch != g.config_epoch);
         let Some(request) = &mut g.candidacy.request else { return };
-        let since = request.since;
-        let has_replied = |n: &&DataNode| {
-            // A Tanist node counts by its status, which is what a survey waits for.
-            n.is_redis() && n.poll.is_fresh(since)
-                || n.status_asked >= since && n.report_since(n.status_asked).is_some()
-        };
-        request.nodes.extend(g.nodes.values().filter(|n| n.may_respond()).filter(has_replied).map(|n| n.ix));
+        request.record_replies(g.nodes.values());
+        if g.failover.as_ref().is_some_and(|f| f.phase == Phase::Promoting) {
+            return;
+        }
         let Some(request) = &g.candidacy.request else { return };
-        // A node that has missed the survey is left out of the choice long before it counts as down.
-        let is_silent = |ix: &NodeIx| g.failover.as_ref().is_some_and(|f| f.silent.contains(ix));
-        let responds = |ix: &NodeIx| g.nodes.get(ix).is_some_and(DataNode::may_respond) && !is_silent(ix);
-        let is_isolated = g.primary().status_of_run().is_some_and(|status| status.is_isolated);
-        let why = if g.config_epoch != request.config_epoch {
+        let attempt = g.failover.as_ref().filter(|f| f.kind == Kind::AcceptLoss);
+        if let Some(why) = request.reason_to_cancel(g, self.now.mono) {
+            let is_running = attempt.is_some();
             g.candidacy.request = None;
-            return;
-        } else if g.failover.as_ref().is_some_and(|f| f.phase == Phase::Promoting) {
-            return;
-        } else if !request.nodes.iter().all(responds) {
-            "a node has stopped replying since, and may have the most data"
-        } else if g.failover.is_some() {
-            return;
-        } else if g.primary_is_up(now) && !is_isolated {
-            "the primary works"
-        } else if now.since(since) >= g.settings.failover_timeout.max(timing::MIN_REQUEST_TIMEOUT) {
-            "no attempt has succeeded in time"
-        } else {
-            return;
-        };
-        g.candidacy.request = None;
-        self.log(Level::Warning, format!("ACCEPT-LOSS for {} is cancelled: {why}", g.name));
-        if g.failover.as_ref().is_some_and(|f| f.kind == Kind::AcceptLoss) {
-            self.fail(g, Abort::NodeFailed);
+            self.log(Level::Warning, format!("ACCEPT-LOSS for {} is cancelled: {why}", g.name));
+            if is_running {
+                self.fail(g, Abort::NodeFailed);
+            }
+        } else if attempt.is_some_and(|f| f.silent.iter().any(|ix| request.nodes.contains(ix))) {
+            // One lost packet makes a node miss the survey, and this attempt would choose without it.
+            self.fail(g, Abort::NoCandidate(Obstacle::SlowReplies));
         }
     }
 }

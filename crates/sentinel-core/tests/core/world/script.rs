@@ -13,7 +13,7 @@
 //! | `at <ms>`, `wait <ms>` | advances the clock and runs the timers on the way |
 //! | `freeze <ms>` | advances the clock while the sentinel's process is suspended |
 //! | `disk good`, `broken`, `stuck`, `denied` | sets how the disk behaves |
-//! | `synced` | nodes with `slow-disk=yes` send the replies that waited for their disks |
+//! | `synced` | nodes send the replies that have waited because of `slow-disk=yes` or `late=yes` |
 //! | `do <session> <words>` | sends a command to the sentinel |
 //! | `hello <addr> epoch=<n> config=<n> primary=<addr> [group=<name>]` | sends a hello of that sentinel |
 //! | `push <addr> <payload>` | a Tanist node publishes its state |
@@ -126,6 +126,7 @@ impl World {
                 "disk" => n.disk = value.into(),
                 "slow-disk" => n.has_slow_disk = value == "yes",
                 "slow-promotion" => n.has_slow_promotion = value == "yes",
+                "late" => n.is_syncing = value == "yes",
                 "isolated" => n.is_isolated = value == "yes",
                 "newcomer" => n.is_newcomer = value == "yes",
                 "lacks" => n.lacks = value.into(),
