@@ -95,9 +95,15 @@ def site(request, options):
     with settings.pop("kind", Site)(options.tanist, **settings) as site:
         yield site
         if options.keep:
-            # Sockets cannot be copied.
+            # Servers that still run can delete a file.
             with contextlib.suppress(shutil.Error):
-                shutil.copytree(site.directory, options.keep / request.node.name, symlinks=True, dirs_exist_ok=True)
+                shutil.copytree(site.directory, options.keep / request.node.name, ignore=special_files, dirs_exist_ok=True)
+
+
+def special_files(directory, names):
+    """Returns the entries that --keep leaves out: links, sockets, devices, and the mounted systems of hosts and containers."""
+    paths = [pathlib.Path(directory, name) for name in names]
+    return [path.name for path in paths if path.is_symlink() or path.is_mount() or not (path.is_file() or path.is_dir())]
 
 
 @pytest.fixture
