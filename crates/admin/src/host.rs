@@ -1,16 +1,17 @@
 //! The host on which a command runs: its addresses and its systemd services.
 
 use std::io;
-use std::net::{IpAddr, Ipv6Addr, ToSocketAddrs, UdpSocket};
+use std::net::{IpAddr, Ipv6Addr, UdpSocket};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use tanist_runtime::connect::blocking;
 use tanist_topology::Endpoint;
 
 /// Returns the addresses of a host name; empty if it has none.
 pub(crate) fn addresses(host: &str) -> Vec<IpAddr> {
-    (host, 0).to_socket_addrs().into_iter().flatten().map(|address| address.ip()).collect()
+    blocking::lookup(host, 0).into_iter().flatten().map(|address| address.ip()).collect()
 }
 
 /// Whether the name or address belongs to this host.

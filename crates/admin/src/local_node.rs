@@ -1,12 +1,12 @@
 //! Connects to the node of this host, also if its `bind` lacks 127.0.0.1.
 
 use std::io::{self, ErrorKind};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use rustix::net::{self, AddressFamily, SocketFlags, SocketType, sockopt};
 use tanist_client::{Account, Client};
+use tanist_runtime::connect::blocking::to_address;
 
 /// Time limit of the connection and of each reply.
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -50,18 +50,7 @@ pub fn connect(address: SocketAddr) -> io::Result<Client> {
         return Client::connect(address, TIMEOUT);
     }
     let source = if address.is_ipv4() { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() };
-    Client::over(connect_from(source, address, TIMEOUT)?, TIMEOUT)
-}
-
-/// Connects to `address` from the address `source` of this host.
-pub fn connect_from(source: IpAddr, address: SocketAddr, timeout: Duration) -> io::Result<TcpStream> {
-    let family = if source.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
-    let socket = net::socket_with(family, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
-    // The kernel applies it to `connect` too.
-    sockopt::set_socket_timeout(&socket, sockopt::Timeout::Send, Some(timeout))?;
-    net::bind(&socket, &SocketAddr::new(source, 0))?;
-    net::connect(&socket, &address)?;
-    Ok(socket.into())
+    Client::over(to_address(address, Some(source), TIMEOUT)?, TIMEOUT)
 }
 
 /// Connects to the node at this address of this host, and logs in.

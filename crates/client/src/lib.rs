@@ -10,14 +10,14 @@ pub mod sentinels;
 
 use std::fmt::Debug;
 use std::io::{self, Read, Write};
-use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
+use std::net::{SocketAddr, TcpStream};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use clap::Args;
 use rustix::net::sockopt::{Timeout, set_socket_timeout};
 use rustls::ClientConfig;
@@ -25,6 +25,7 @@ use tanist_observation::{Fields, Info, Process};
 use tanist_protocol::report::FailoverInfo;
 use tanist_protocol::{NodeStatus, Request, info};
 use tanist_resp::{Decoder, encode_command};
+use tanist_runtime::connect::blocking;
 use tanist_runtime::stream::blocking::BlockingStream;
 use tanist_runtime::tls::{self, ClientFiles};
 use tanist_topology::{Configuration, Endpoint, TlsFiles};
@@ -155,12 +156,7 @@ pub struct Client {
 impl Client {
     /// Connects within `timeout`, which then also applies to each read and write.
     pub fn connect(addr: SocketAddr, timeout: Duration) -> io::Result<Client> {
-        let stream = TcpStream::connect_timeout(&addr, timeout)?;
-        // A connection to an unused local port can end up connected to itself.
-        if stream.local_addr()? == addr {
-            return Err(io::Error::new(io::ErrorKind::ConnectionRefused, "connected to itself"));
-        }
-        Client::over(stream, timeout)
+        Client::over(blocking::to_address(addr, None, timeout)?, timeout)
     }
 
     /// Uses an existing connection; `timeout` applies to each read and write.
@@ -351,18 +347,28 @@ impl Client {
 /// Time limit of [`connect`] for the connection and for each reply.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Returns the first address of `HOST:PORT`.
+/// Splits `HOST:PORT`. An IPv6 address may be in brackets.
+fn split(address: &str) -> Result<(&str, u16)> {
+    let parts = address
+        .rsplit_once(':')
+        .and_then(|(host, port)| Some((host.trim_matches(['[', ']']), port.parse().ok()?)));
+    parts.with_context(|| format!("'{address}' is no address HOST:PORT"))
+}
+
+/// Returns the address of `HOST:PORT` that has worked last, or else its first one.
 pub fn resolve(address: &str) -> Result<SocketAddr> {
+    let (host, port) = split(address)?;
     let found =
-        address.to_socket_addrs().with_context(|| format!("'{address}' is no address HOST:PORT"))?.next();
-    let found = found.with_context(|| format!("there is no host '{address}'"))?;
-    tls::note_host_name(found.ip(), address.rsplit_once(':').map_or(address, |(host, _)| host));
+        blocking::lookup(host, port).with_context(|| format!("'{address}' is no address HOST:PORT"))?[0];
+    tls::note_host_name(found.ip(), host);
     Ok(found)
 }
 
 /// Connects to a member and authenticates.
 pub fn connect(address: &str, password: Option<&str>) -> Result<Client> {
-    Client::login(resolve(address)?, MEMBER_TIMEOUT, password)
+    let (host, port) = split(address)?;
+    Endpoint::new(host, port)
+        .login_within(MEMBER_TIMEOUT, password)
         .with_context(|| format!("cannot connect to {address}"))
 }
 
@@ -371,7 +377,7 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Connects to a member that is known by a host name or an address.
 pub trait Login {
-    /// Connects to the first address that accepts.
+    /// Connects to any of its addresses, and authenticates.
     fn login(&self, password: Option<&str>) -> Result<Client> {
         self.login_within(REPLY_TIMEOUT, password)
     }
@@ -382,18 +388,8 @@ pub trait Login {
 
 impl Login for Endpoint {
     fn login_within(&self, timeout: Duration, password: Option<&str>) -> Result<Client> {
-        let mut failure = None;
-        for address in (self.host.as_str(), self.port).to_socket_addrs()? {
-            tanist_runtime::tls::note_host_name(address.ip(), &self.host);
-            match Client::login(address, timeout, password) {
-                Ok(client) => return Ok(client),
-                Err(error) => failure = Some(error),
-            }
-        }
-        match failure {
-            Some(error) => Err(error.into()),
-            None => bail!("{} has no address", self.host),
-        }
+        let stream = blocking::to_host(&self.host, self.port, timeout)?;
+        Ok(Client::over(stream, timeout)?.authenticated(password)?)
     }
 }
 

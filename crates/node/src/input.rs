@@ -103,6 +103,8 @@ pub enum Input {
     PrimaryConnected {
         /// Both ends of the connection.
         peer: Peer,
+        /// The address on which this node listens, if that is not its end of the connection.
+        bound: Option<std::net::IpAddr>,
         /// Number of the connection.
         attempt: u64,
     },

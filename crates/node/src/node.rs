@@ -201,8 +201,9 @@ impl Node {
             }
             Input::Malformed(id, error) => return self.malformed(id, error, now, outs),
             Input::InputEnded(id) => return self.input_ended(id, now, outs),
-            Input::PrimaryConnected { attempt, peer } => {
-                let handshake = self.repl.handshake(&self.log, &self.config);
+            Input::PrimaryConnected { attempt, peer, bound } => {
+                let mut handshake = self.repl.handshake(&self.log, &self.config);
+                handshake.announce_ip = handshake.announce_ip.or(bound.map(|ip| ip.to_string()));
                 self.repl.primary_connected(attempt, peer, handshake, &self.config, now, outs);
             }
             Input::PrimaryClosed { attempt, why } => self.primary_closed(attempt, why, now, outs),

@@ -4,9 +4,9 @@ use std::io;
 use std::net::IpAddr;
 
 use tanist_protocol::Address;
+use tanist_runtime::connect;
 use tanist_runtime::stream::{Connector, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::lookup_host;
 
 pub(crate) struct Dialer {
     pub(crate) connector: Connector,
@@ -19,12 +19,14 @@ impl Dialer {
     pub(crate) async fn open(&self, node: &Address) -> io::Result<Stream> {
         let (connector, host, port) = (&self.connector, node.host.as_str(), node.port);
         let Some(entry) = self.entry else { return connector.connect(host, port).await };
-        let local: Vec<IpAddr> =
-            lookup_host((host, port)).await?.map(|at| at.ip()).filter(|ip| is_loopback(*ip)).collect();
+        let all = connect::lookup(host, port).await?;
+        let local: Vec<IpAddr> = all.iter().map(|at| at.ip()).filter(|ip| is_loopback(*ip)).collect();
         if !is_loopback(entry) && local.iter().any(|ip| ip.is_ipv4() == entry.is_ipv4()) {
-            Connector { source: Some(entry), ..connector.clone() }.connect(host, port).await
-        } else if local.is_empty() || requires_password(connector.connect(host, port).await?).await? {
-            connector.connect(host, port).await
+            Connector { source: Some(entry), ..connector.clone() }.connect_at(host, all).await
+        } else if local.is_empty()
+            || requires_password(connector.connect_at(host, all.clone()).await?).await?
+        {
+            connector.connect_at(host, all).await
         } else {
             let cause = "it has no password, so it would take a client of another host for a local one. Give it a password";
             Err(io::Error::new(io::ErrorKind::PermissionDenied, cause))

@@ -8,6 +8,7 @@
 pub mod affinity;
 pub mod clock;
 pub mod config_dir;
+pub mod connect;
 pub mod cpu;
 pub mod crash;
 pub mod daemon;
@@ -24,6 +25,7 @@ pub mod listen;
 pub mod log;
 pub mod notify;
 pub mod oom;
+pub mod own_address;
 pub mod pages;
 pub mod seed;
 pub mod signals;

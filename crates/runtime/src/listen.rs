@@ -43,7 +43,10 @@ pub fn tcp(bind: &[String], port: u16, backlog: i32) -> Result<Vec<TcpListener>,
         let optional = entry.starts_with('-');
         let address = entry.strip_prefix('-').unwrap_or(entry);
         match listen(address, port, backlog) {
-            Ok(found) => listeners.push(found),
+            Ok(found) => {
+                found.local_addr().iter().for_each(|at| crate::own_address::note_bound(entry, at.ip()));
+                listeners.push(found);
+            }
             Err(failure) if optional && failure.is_absence() => {}
             Err(failure) => {
                 let why = failure.text();

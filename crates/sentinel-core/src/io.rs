@@ -106,9 +106,9 @@ pub enum Input {
     LinkUp {
         /// The link.
         link: LinkId,
-        /// The address that the host name resolved to.
+        /// The first address of the host.
         remote: IpAddr,
-        /// Our own address on this link.
+        /// The address at which that host can reach us.
         local: IpAddr,
     },
     /// A link could not be opened, or ended.

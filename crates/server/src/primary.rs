@@ -17,6 +17,7 @@ use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_node::Input;
 use tanist_runtime::stream::{Connector, Stream};
+use tanist_runtime::{KernelTimer, own_address};
 
 /// Bytes read and applied at a time; small enough that other users of the node's lock do not wait long.
 const READ_SIZE: usize = 64 * 1024;
@@ -165,11 +166,13 @@ impl Upstream {
                 match connecting.as_mut().poll(cx) {
                     Poll::Pending => false,
                     Poll::Ready(Ok(stream)) => {
-                        let peer = peer(&stream);
+                        let (peer, ends) = (peer(&stream), stream.addresses());
                         let buffer = vec![0; READ_SIZE].into_boxed_slice();
                         self.state = State::Connected { attempt, stream, buffer, held: false };
                         self.shared.with_node(|node, now, outs| {
-                            node.step(now, Input::PrimaryConnected { attempt, peer }, outs);
+                            let bind = &node.config().bind;
+                            let bound = ends.and_then(|(_, local)| own_address::instead_of(local.ip(), bind));
+                            node.step(now, Input::PrimaryConnected { attempt, peer, bound }, outs);
                         });
                         true
                     }
@@ -252,8 +255,7 @@ async fn connect(
     let Some(ip) = fallback else { return by_name.await };
     // The name comes first, because the address may belong to another network than this node's.
     let mut by_address = std::pin::pin!(async {
-        // The runtime of a node has no timers.
-        tokio::task::spawn_blocking(|| std::thread::sleep(HEAD_START)).await?;
+        KernelTimer::new()?.after(HEAD_START).await?;
         connector.connect(&ip.to_string(), port).await
     });
     tokio::select! {

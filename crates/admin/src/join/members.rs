@@ -12,6 +12,7 @@ use tanist_advice::changes::arrival::{self, Halt, Hosts, Plan};
 use tanist_advice::deployment::{Listed, NodeState, SentinelState};
 use tanist_client::{Client, sentinels};
 use tanist_observation::{Absence, Cause, Monitored};
+use tanist_runtime::connect::blocking::to_host;
 use tanist_topology::Endpoint;
 
 use super::login::{self, Login, Logins};
@@ -49,22 +50,19 @@ type Reply<T> = Result<T, Absence>;
 pub(super) fn connect(address: &Endpoint) -> Result<Reply<Client>> {
     use ErrorKind::{AddrNotAvailable, ConnectionRefused, HostUnreachable, NetworkUnreachable, TimedOut};
     // The name of a host that does not run may have no address.
-    let mut why = Absence::new(Cause::Other, "has no address");
-    // A host may be reachable at only some of its addresses.
-    for ip in host::addresses(&address.host) {
-        tanist_runtime::tls::note_host_name(ip, &address.host);
-        match Client::connect((ip, address.port).into(), TIMEOUT) {
-            Ok(client) => return Ok(Ok(client)),
-            Err(e) if e.kind() == ConnectionRefused => why.cause = Cause::Refused,
-            Err(e)
-                if matches!(e.kind(), TimedOut | HostUnreachable | NetworkUnreachable | AddrNotAvailable) =>
-            {
-                why.text = format!("cannot be reached ({})", e.kind());
-            }
-            Err(e) => return Err(e.into()),
-        }
+    if host::addresses(&address.host).is_empty() {
+        return Ok(Err(Absence::new(Cause::Other, "has no address")));
     }
-    Ok(Err(why))
+    match to_host(&address.host, address.port, TIMEOUT) {
+        Ok(stream) => Ok(Ok(Client::over(stream, TIMEOUT)?)),
+        Err(e) if e.kind() == ConnectionRefused => {
+            Ok(Err(Absence::new(Cause::Refused, "refuses the connection")))
+        }
+        Err(e) if matches!(e.kind(), TimedOut | HostUnreachable | NetworkUnreachable | AddrNotAvailable) => {
+            Ok(Err(Absence::new(Cause::Other, format!("cannot be reached ({})", e.kind()))))
+        }
+        Err(e) => Err(e.into()),
+    }
 }
 
 fn ask<T>(address: &Endpoint, read: impl FnOnce(Client) -> Result<Reply<T>>) -> Result<Reply<T>> {

@@ -1,7 +1,6 @@
 //! Finds out whether a sentinel requires client certificates, which it does not report on request.
 
 use std::io::{Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -9,6 +8,7 @@ use std::time::Duration;
 use rustls::client::{ResolvesClientCert, Resumption};
 use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, SignatureScheme};
+use tanist_runtime::connect::blocking::to_host;
 use tanist_runtime::stream::blocking::BlockingStream;
 use tanist_topology::Endpoint;
 
@@ -37,8 +37,7 @@ pub(super) fn relaxed_client_authentication(server: &Endpoint) -> Option<&'stati
     config.client_auth_cert_resolver = resolver.clone();
     // A resumed session would count as one with the certificate.
     config.resumption = Resumption::disabled();
-    let mut addresses = (server.host.as_str(), server.port).to_socket_addrs().ok()?;
-    let socket = addresses.find_map(|address| TcpStream::connect_timeout(&address, TIMEOUT).ok())?;
+    let socket = to_host(&server.host, server.port, TIMEOUT).ok()?;
     socket.set_read_timeout(Some(TIMEOUT)).ok()?;
     let mut stream = BlockingStream::open_tls(socket, &Arc::new(config)).ok()?;
     stream.write_all(b"PING\r\n").and_then(|()| stream.flush()).ok()?;

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::net::{TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use tanist_advice::changes::succession::require_able_successor;
+use tanist_runtime::connect::blocking;
 use tanist_topology::Endpoint;
 use tanist_types::{NodeId, SlotSet};
 
@@ -445,14 +445,15 @@ impl Planner<'_> {
 
 fn addresses(name: &str) -> Result<Vec<String>> {
     let Endpoint { host, port } = Endpoint::parse(name, tanist_topology::Kind::Node.default_port())?;
-    let resolved = (&*host, port).to_socket_addrs().with_context(|| format!("cannot resolve {host}"))?;
+    let resolved = blocking::lookup(&host, port).with_context(|| format!("cannot resolve {host}"))?;
     // A certificate is checked for the name.
-    let noted = resolved.inspect(|address| tanist_runtime::tls::note_host_name(address.ip(), &host));
+    let noted =
+        resolved.into_iter().inspect(|address| tanist_runtime::tls::note_host_name(address.ip(), &host));
     Ok(noted.map(|address| address.to_string()).collect())
 }
 
 fn is_unreachable(address: &str) -> bool {
-    address.parse().is_ok_and(|address| TcpStream::connect_timeout(&address, Duration::from_secs(1)).is_err())
+    address.parse().is_ok_and(|address| blocking::to_address(address, None, Duration::from_secs(1)).is_err())
 }
 
 /// Returns the step that adds a node, whose map is `theirs`.

@@ -3,13 +3,13 @@
 //! A command that only reads takes the first target. One that changes something never chooses between two.
 
 use std::fmt;
-use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail};
 use tanist_client::TlsOptions;
-use tanist_topology::Kind;
+use tanist_runtime::connect::blocking::to_host;
+use tanist_topology::{Endpoint, Kind};
 
 use super::address::Addresses;
 use super::{Directories, Shape};
@@ -142,6 +142,5 @@ fn running_member() -> Option<(Shape, String)> {
 
 /// Returns whether an address accepts a connection.
 pub(super) fn listens(address: &str) -> bool {
-    tanist_client::resolve(address)
-        .is_ok_and(|address| TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).is_ok())
+    Endpoint::parse(address, 0).is_ok_and(|at| to_host(&at.host, at.port, CONNECT_TIMEOUT).is_ok())
 }

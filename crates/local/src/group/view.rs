@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -547,7 +547,7 @@ pub(crate) fn parse_addr(host: &str, port: &str) -> Option<SocketAddr> {
     let address = match host.parse::<IpAddr>() {
         Ok(ip) => return Some(SocketAddr::new(ip, port)),
         Err(_) if host == "localhost" => SocketAddr::new([127, 0, 0, 1].into(), port),
-        Err(_) => (host, port).to_socket_addrs().ok()?.next()?,
+        Err(_) => tanist_runtime::connect::blocking::lookup(host, port).ok()?[0],
     };
     tanist_runtime::tls::note_host_name(address.ip(), host);
     Some(address)

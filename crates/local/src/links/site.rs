@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tanist_admin::local_node::connect_from;
+use tanist_runtime::connect::blocking::to_address;
 use tanist_topology::Host;
 
 use super::namespaces::Namespace;
@@ -33,13 +33,13 @@ impl Site {
     /// Connects to a member.
     pub fn connect(&self, addr: SocketAddr, timeout: Duration) -> io::Result<TcpStream> {
         match &self.0 {
-            Kind::Namespace(namespace) => namespace.within(|| TcpStream::connect_timeout(&addr, timeout))?,
+            Kind::Namespace(namespace) => namespace.within(|| to_address(addr, None, timeout))?,
             Kind::Proxies { host, layout } => match layout.at(addr) {
                 // Nothing is between a client and a member on the same host.
                 Some(member) if layout.host(member) == *host => {
-                    TcpStream::connect_timeout(&layout.listen_addr(member), timeout)
+                    to_address(layout.listen_addr(member), None, timeout)
                 }
-                _ => connect_from(host.source().into(), addr, timeout),
+                _ => to_address(addr, Some(host.source().into()), timeout),
             },
         }
     }

@@ -337,7 +337,11 @@ impl Group {
             batch: Batch::new(),
         };
         self.wires.push(wire);
-        self.members[from].world.step(Input::PrimaryConnected { attempt, peer: Peer::default() });
+        self.members[from].world.step(Input::PrimaryConnected {
+            attempt,
+            peer: Peer::default(),
+            bound: None,
+        });
     }
 
     /// Closes a connection for both sides.

@@ -4,6 +4,7 @@ pub mod blocking;
 pub mod debugger;
 mod handshakes;
 
+use crate::connect;
 use crate::tls::{self, Tls, explained};
 use handshakes::{Handshake, Side};
 use std::io;
@@ -15,7 +16,7 @@ use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 use tanist_config::choice::TlsAuthUser;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::{TcpSocket, TcpStream, UnixStream};
+use tokio::net::{TcpStream, UnixStream};
 use tokio_rustls::server::FallibleAccept;
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
@@ -267,40 +268,31 @@ pub struct Connector {
 }
 
 impl Connector {
-    /// Connects to the first address of a host that accepts it.
+    /// Connects to a host.
     ///
     /// # Errors
-    /// The last failure if there are several.
+    /// If it has no address, or none accepts the connection.
     pub async fn connect(&self, host: &str, port: u16) -> io::Result<Stream> {
-        let stream = match self.source {
-            None => TcpStream::connect((host, port)).await?,
-            Some(source) => connect_from(source, host, port).await?,
-        };
+        self.connect_at(host, connect::lookup(host, port).await?).await
+    }
+
+    /// Connects to a host whose addresses were [looked up](connect::lookup).
+    ///
+    /// # Errors
+    /// If none accepts the connection.
+    pub async fn connect_at(&self, host: &str, addresses: Vec<SocketAddr>) -> io::Result<Stream> {
+        let stream = connect::open(host, addresses, self.source, None).await?;
         crate::tcp::configure(&stream, self.keepalive)?;
         let Some(tls) = &self.tls else { return Ok(Stream::Tcp(stream)) };
-        let name = rustls_pki_types::ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+        // The resolver accepts names that a certificate cannot have.
+        let name = match rustls_pki_types::ServerName::try_from(host.to_owned()) {
+            Ok(name) => name,
+            Err(_) => stream.peer_addr()?.ip().into(),
+        };
         let connect = TlsConnector::from(tls.clone()).connect(name, stream);
         let connected = Handshake::new(Side::Opened, connect).await.map_err(explained)?;
         Ok(Stream::Tls(Box::new(connected.into())))
     }
-}
-
-/// Connects from a local address to an address of the same family.
-async fn connect_from(source: IpAddr, host: &str, port: u16) -> io::Result<TcpStream> {
-    let mut last_error =
-        io::Error::other("the host has no address of the same family (IPv4 or IPv6) as 'bind-source-addr'");
-    for address in tokio::net::lookup_host((host, port)).await? {
-        if address.is_ipv4() != source.is_ipv4() {
-            continue;
-        }
-        let socket = if source.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-        socket.bind((source, 0).into())?;
-        match socket.connect(address).await {
-            Ok(stream) => return Ok(stream),
-            Err(error) => last_error = error,
-        }
-    }
-    Err(last_error)
 }
 
 #[cfg(test)]

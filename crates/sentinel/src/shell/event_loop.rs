@@ -130,7 +130,7 @@ impl Shell {
     fn resolve(&self, host: String) {
         let inputs = self.inputs.clone();
         tokio::spawn(async move {
-            let ip = links::resolve(&host).await;
+            let ip = links::addresses(&host, 0).await.map(|all| all[0].ip());
             let _ = inputs.send(Input::Resolved { host, ip });
         });
     }

@@ -3,12 +3,12 @@
 
 use std::collections::HashMap;
 use std::io::{Error, ErrorKind};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 use tanist_resp::Decoder;
 use tanist_runtime::stream::Connector;
-use tanist_runtime::tls;
+use tanist_runtime::{connect, own_address, tls};
 use tanist_sentinel_core::{Input, LinkId, LinkLoss};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -29,17 +29,19 @@ pub(super) struct Links {
     all: HashMap<LinkId, Link>,
     inputs: UnboundedSender<Input>,
     source: Option<IpAddr>,
+    bind: Arc<[String]>,
     tls: Option<Arc<tls::Current>>,
 }
 
 impl Links {
-    /// `source` is the local address to connect from, if it matters. With `tls`, all links use it.
+    /// `source` is the local address to connect from, if it matters, and `bind` has those of the listeners. With `tls`, all links use it.
     pub(super) fn new(
         inputs: UnboundedSender<Input>,
         source: Option<IpAddr>,
+        bind: &[String],
         tls: Option<Arc<tls::Current>>,
     ) -> Links {
-        Links { all: HashMap::new(), inputs, source, tls }
+        Links { all: HashMap::new(), inputs, source, bind: bind.into(), tls }
     }
 
     /// Opens a link in the background.
@@ -47,14 +49,14 @@ impl Links {
         let (bytes, outgoing) = unbounded_channel();
         let inputs = self.inputs.clone();
         let tls = self.tls.as_ref().map(|tls| tls.get().and_then(|tls| tls.client()));
-        let source = self.source;
+        let (source, bind) = (self.source, self.bind.clone());
         let task = tokio::spawn(async move {
             let why = match tls {
                 // Without it, passwords would be sent as plain text.
                 Some(None) => LinkLoss::Insecure,
                 tls => {
                     let connector = Connector { source, keepalive: KEEPALIVE, tls: tls.flatten() };
-                    run(id, (&host, port), connector, outgoing, &inputs).await
+                    run(id, (&host, port), connector, &bind, outgoing, &inputs).await
                 }
             };
             let _ = inputs.send(Input::LinkDown { link: id, why });
@@ -86,13 +88,16 @@ async fn run(
     id: LinkId,
     (host, port): (&str, u16),
     mut connector: Connector,
+    bind: &[String],
     mut outgoing: UnboundedReceiver<Vec<u8>>,
     inputs: &UnboundedSender<Input>,
 ) -> LinkLoss {
-    let Some(ip) = resolve(host).await else { return LinkLoss::Unresolved };
+    let Some(addresses) = addresses(host, port).await else { return LinkLoss::Unresolved };
+    // Sentinels name a primary to each other by its IP address, so all must report the same one, whichever they reach.
+    let ip = addresses[0].ip();
     // A source of another family (IPv4 or IPv6) does not matter.
     connector.source = connector.source.filter(|source| source.is_ipv4() == ip.is_ipv4());
-    let stream = match connector.connect(&ip.to_string(), port).await {
+    let stream = match connector.connect_at(host, addresses).await {
         Ok(stream) => stream,
         Err(error) => {
             if error.kind() == ErrorKind::InvalidData {
@@ -102,7 +107,8 @@ async fn run(
         }
     };
     let Some((_, local)) = stream.addresses() else { return LinkLoss::Reset };
-    if inputs.send(Input::LinkUp { link: id, remote: ip, local: local.ip() }).is_err() {
+    let local = own_address::instead_of(local.ip(), bind).unwrap_or(local.ip());
+    if inputs.send(Input::LinkUp { link: id, remote: ip, local }).is_err() {
         return LinkLoss::Closed;
     }
     let (mut reader, mut writer) = tokio::io::split(stream);
@@ -148,14 +154,11 @@ async fn run(
     }
 }
 
-/// Returns the IP address of a host, IPv4 if it has both. Names are looked up on another thread.
-pub(super) async fn resolve(host: &str) -> Option<IpAddr> {
-    if let Ok(ip) = host.parse() {
-        return Some(ip);
-    }
-    let found = tokio::net::lookup_host((host, 0)).await.ok()?;
-    let all: Vec<IpAddr> = found.map(|a| a.ip()).collect();
-    all.iter().find(|ip| ip.is_ipv4()).or(all.first()).copied()
+/// Returns the addresses of a host, those of IPv4 first; at least one.
+pub(super) async fn addresses(host: &str, port: u16) -> Option<Vec<SocketAddr>> {
+    let mut all = connect::lookup(host, port).await.ok()?;
+    all.sort_by_key(SocketAddr::is_ipv6);
+    Some(all)
 }
 
 fn link_loss(error: &Error) -> LinkLoss {

@@ -186,7 +186,8 @@ async fn run(
     };
     let seed = seed::seed().map_err(|e| e.to_string())?;
     let metrics = metrics::start(server, &current)?;
-    let links = Links::new(inputs.clone(), source, server.tls_replication.then(|| current.clone()));
+    let links =
+        Links::new(inputs.clone(), source, &server.bind, server.tls_replication.then(|| current.clone()));
     let sessions = Sessions::new(server, current, inputs.clone());
     affinity::enter(Work::Clients);
     let core = Sentinel::new(config, facts, clock.now(), seed);

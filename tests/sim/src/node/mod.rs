@@ -300,7 +300,11 @@ impl NodeProcess {
                     && c == conn
                 {
                     let peer = Peer::default();
-                    self.node.step(ctx.now, Input::PrimaryConnected { attempt, peer }, &mut self.outs);
+                    self.node.step(
+                        ctx.now,
+                        Input::PrimaryConnected { attempt, peer, bound: None },
+                        &mut self.outs,
+                    );
                 }
             }
             // Only the bus replaces files this way.

@@ -225,7 +225,7 @@ impl Pair {
                     self.link = Some((attempt, self.primary.connect(now)));
                     own.node.step(
                         now,
-                        Input::PrimaryConnected { attempt, peer: Peer::default() },
+                        Input::PrimaryConnected { attempt, peer: Peer::default(), bound: None },
                         &mut own.outs,
                     );
                 }

@@ -6,6 +6,7 @@ use crate::log::Log;
 use crate::output::Outputs;
 use crate::replication::search::peer_password;
 use crate::replication::{Author, Repl, Source};
+use std::net::IpAddr;
 use tanist_config::ServerConfig;
 use tanist_keyspace::KeyList;
 use tanist_recovery::copy::{Preconditions, may_copy_from_redis};
@@ -19,6 +20,12 @@ fn announced_port(config: &ServerConfig) -> u16 {
         0 => config.main_port(),
         port => port,
     }
+}
+
+/// Returns `replica-announce-ip`, if that names a host. 0.0.0.0 and `::` do not.
+fn announced_host(config: &ServerConfig) -> Option<&String> {
+    let is_unspecified = |host: &str| host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified());
+    Some(&config.replica_announce_ip).filter(|host| !host.is_empty() && !is_unspecified(host))
 }
 
 impl Upstream {
@@ -58,8 +65,9 @@ impl Repl {
     /// Returns whether a change of the configuration makes the address wrong that the primary has for this replica. After a
     /// restart, that primary would not find the replica, and replace its newer data.
     pub(crate) fn must_announce_again(&self, old: &ServerConfig, new: &ServerConfig) -> bool {
-        let has_moved =
-            announced_port(old) != announced_port(new) || old.replica_announce_ip != new.replica_announce_ip;
+        let has_moved = announced_port(old) != announced_port(new)
+            || announced_host(old) != announced_host(new)
+            || announced_host(new).is_none() && old.bind != new.bind;
         // While TLS is being turned on, the present link may be the only one that works.
         has_moved
             && old.tls_replication == new.tls_replication
@@ -97,7 +105,6 @@ impl Repl {
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn handshake(&self, log: &Log, config: &ServerConfig) -> Handshake {
         let durable = self.election.durable();
-        let text = |s: &String| Some(s.clone()).filter(|s| !s.is_empty());
         let id = log.lineage.current().id;
         let pos = log.end();
         let needs_snapshot =
@@ -112,7 +119,7 @@ impl Repl {
             user: config.masteruser.clone(),
             password: config.masterauth.clone(),
             port: announced_port(config),
-            announce_ip: text(&config.replica_announce_ip),
+            announce_ip: announced_host(config).cloned(),
             version: crate::VALKEY_VERSION.to_owned(),
             group: durable.group.clone(),
             node: durable.node,

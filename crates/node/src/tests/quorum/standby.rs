@@ -194,7 +194,7 @@ fn standby_refuses_a_server_that_would_count_it() {
         let mut w = Group::world(STANDBY, 1, PersistentState::fresh(&mut Rng::from_seed(9)));
         make_standby(&mut w.node);
         w.node.start_replication(w.now, &mut w.outs);
-        w.step(Input::PrimaryConnected { attempt: 1, peer: Peer::default() });
+        w.step(Input::PrimaryConnected { attempt: 1, peer: Peer::default(), bound: None });
         w.outs.drain();
         w.node.primary_bytes(w.now, 1, replies.as_bytes(), &mut w.outs);
         let outputs: Vec<Output> = w.outs.drain().collect();
