@@ -4,7 +4,7 @@ use crate::client::Client;
 use crate::clock::Clock;
 use crate::disk::Disk;
 use crate::names::Lookup;
-use crate::net::{ConnId, DOMAIN, HostId, Net, Side};
+use crate::net::{ConnId, DOMAIN, HostId, LOOPBACK, Net, Side};
 use crate::node::NodeProcess;
 use crate::plan::DiskPlan;
 use crate::proxied::ProxyProcess;
@@ -104,8 +104,16 @@ pub(crate) struct Ctx<'a> {
 impl Ctx<'_> {
     /// Starts to connect. Unknown addresses never respond.
     pub(crate) fn dial(&mut self, address: &str, port: u16) -> ConnId {
-        let to = if self.lookup(address) == Lookup::Succeeds { HostId::at(address) } else { HostId::NOWHERE };
-        self.net.connect(self.world, self.me, to, port, self.queue)
+        self.net.connect(self.world, self.me, self.host_at(address), port, self.queue)
+    }
+
+    /// Returns the host to which an address leads from here.
+    pub(crate) fn host_at(&self, address: &str) -> HostId {
+        match self.lookup(address) {
+            Lookup::Succeeds if address == LOOPBACK => self.me,
+            Lookup::Succeeds => HostId::at(address),
+            Lookup::Fails | Lookup::Hangs => HostId::NOWHERE,
+        }
     }
 
     pub(crate) fn lookup(&self, address: &str) -> Lookup {

@@ -18,6 +18,7 @@
 
 #![forbid(unsafe_code)]
 
+mod addresses;
 mod advice;
 mod batch;
 mod calls;

@@ -16,6 +16,9 @@ use tanist_types::{Mono, Rng};
 /// The name of a host is its address with this suffix.
 pub(crate) const DOMAIN: &str = ".test";
 
+/// The address at which each host reaches itself.
+pub(crate) const LOOPBACK: &str = "127.0.0.1";
+
 /// A simulated host. Data nodes, sentinels and clients have ten ids each.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct HostId(pub(crate) usize);

@@ -51,6 +51,8 @@ pub struct Plan {
     pub tests_witnesses: bool,
     /// The nodes have host names, and the run begins with failures of the name server.
     pub has_names: bool,
+    /// The run begins with partitions while the addresses of the sentinels lead to others.
+    pub has_wrong_addresses: bool,
     /// Whether the group has a standby besides its nodes.
     pub has_standby: bool,
     /// Whether primaries are cut off and rejoin before the random faults.
@@ -394,6 +396,7 @@ impl Plan {
             copies_snapshot: false,
             tests_witnesses: false,
             has_names: false,
+            has_wrong_addresses: false,
             has_standby: false,
             tests_rejoins: false,
             tests_advice: false,

@@ -96,6 +96,9 @@ impl World {
         if self.plan.has_names {
             self.fail_over_without_names()?;
         }
+        if self.plan.has_wrong_addresses {
+            self.cut_off_with_wrong_addresses()?;
+        }
         if self.plan.tests_rejoins {
             self.test_rejoins()?;
         }

@@ -30,7 +30,9 @@ struct Session {
 /// A connection opened by the sentinel.
 struct Link {
     conn: ConnId,
-    host: String,
+    /// The id of the connection in the events for this end.
+    key: ConnId,
+    to: HostId,
     decoder: Decoder,
 }
 
@@ -152,13 +154,14 @@ impl SentinelProcess {
                 self.lookups.push(Input::Resolved { host, ip });
             }
             Output::Connect { link, host, port } => {
-                let conn = ctx.dial(&host, port);
-                self.conns.insert(conn, End::Link(link));
-                self.links.insert(link, Link { conn, host, decoder: Decoder::new() });
+                let (conn, to) = (ctx.dial(&host, port), ctx.host_at(&host));
+                let key = if to == ctx.me { conn.mirrored() } else { conn };
+                self.conns.insert(key, End::Link(link));
+                self.links.insert(link, Link { conn, key, to, decoder: Decoder::new() });
             }
             Output::Disconnect { link } => {
                 if let Some(l) = self.links.remove(&link) {
-                    self.conns.remove(&l.conn);
+                    self.conns.remove(&l.key);
                     ctx.close(l.conn, Side::Opener);
                 }
             }
@@ -214,7 +217,7 @@ impl SentinelProcess {
     fn connected(&mut self, conn: ConnId, ctx: &mut Ctx<'_>) {
         let Some(&End::Link(link)) = self.conns.get(&conn) else { return };
         let Some(l) = self.links.get(&link) else { return };
-        let (remote, local) = (ip(&l.host), ip(&ctx.me.address()));
+        let (remote, local) = (ip(&l.to.address()), ip(&ctx.me.address()));
         self.step(Input::LinkUp { link, remote, local }, ctx);
     }
 
@@ -233,14 +236,14 @@ impl SentinelProcess {
             match l.decoder.next() {
                 Ok(Some(value)) => {
                     if let Some((epoch, leader)) = vote(&value) {
-                        ctx.watch.voted(HostId::at(&l.host), epoch, leader);
+                        ctx.watch.voted(l.to, epoch, leader);
                     }
                     self.step(Input::LinkReply { link, value }, ctx);
                 }
                 Ok(None) => return,
                 Err(_) => {
                     ctx.close(l.conn, Side::Opener);
-                    self.conns.remove(&l.conn);
+                    self.conns.remove(&l.key);
                     self.links.remove(&link);
                     return self.step(Input::LinkDown { link, why: LinkLoss::Garbled }, ctx);
                 }

@@ -76,6 +76,8 @@ pub enum Stage {
     Recoveries,
     /// Nodes with quorum commit have host names, and fail while the name server is down or silent.
     Names,
+    /// A minority of the sentinels is cut off, while the addresses of the others lead to the own host or to that minority.
+    Addresses,
     /// Two groups get each other's addresses, lose disks and files, and are restored.
     Mixups,
     /// Applications use proxies, and check each reply, while nodes fail and connections break.
@@ -124,6 +126,7 @@ impl Stage {
             | Stage::Mishaps
             | Stage::Recoveries
             | Stage::Names
+            | Stage::Addresses
             | Stage::Mixups
             | Stage::Standby
             | Stage::Rejoins
@@ -277,6 +280,7 @@ impl Stage {
                 (plan.has_names, plan.settings.commits, plan.work.confirming) = (true, true, false);
                 (plan.faults.at_once, plan.work.think) = (1, ms(50));
             }
+            Stage::Addresses => crate::addresses::plan(&mut plan),
             Stage::Mixups => crate::mixups::plan(&mut plan),
             Stage::Proxies => crate::proxied::plan(&mut plan),
             Stage::Sessions => plan.has_twins = true,

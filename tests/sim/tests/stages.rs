@@ -37,6 +37,7 @@ fn seeds_pass_on_every_stage() {
         Stage::Mishaps,
         Stage::Recoveries,
         Stage::Names,
+        Stage::Addresses,
         Stage::Mixups,
         Stage::Proxies,
         Stage::Sessions,

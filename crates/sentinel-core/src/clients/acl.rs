@@ -64,8 +64,10 @@ pub(crate) fn check(user: &User, command: &str, args: &[Vec<u8>]) -> Result<(), 
     if user.has_all_permissions() {
         return Ok(());
     }
-    // Existing rules for sentinels do not name this command. A user who may request a vote may also fence a witness.
-    if command == "sentinel|fence-witness" && check(user, "sentinel|is-master-down-by-addr", args).is_ok() {
+    // Existing rules for sentinels do not name these commands, which belong to an election.
+    if matches!(command, "sentinel|fence-witness" | "sentinel|myid")
+        && check(user, "sentinel|is-master-down-by-addr", args).is_ok()
+    {
         return Ok(());
     }
     let row = Table.find(command.as_bytes()).unwrap_or(usize::MAX);

@@ -158,7 +158,7 @@ impl Sentinel {
         let flags = [
             (p.detector.down(), "s_down"),
             (true, "sentinel"),
-            (!p.link.is_usable(), "disconnected"),
+            (!p.is_usable(), "disconnected"),
             (p.down_reported_at.is_some(), "master_down"),
         ];
         let mut f = self.first_fields(p.run_id.to_string(), &p.addr, Some(p.run_id), &flags);

@@ -4,6 +4,7 @@ use super::{Abort, Failover, Kind, Phase};
 use crate::group::{DataNode, Group, NodeIx};
 use crate::monitor::takes_part;
 use crate::{Level, Sentinel, timing};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tanist_protocol::PickPolicy;
 use tanist_recovery::{
@@ -52,16 +53,20 @@ impl Sentinel {
         matches!(recovery::choose(&replies, &policy), Choice::Promote { .. })
     }
 
-    /// Lists all nodes of a group, in their order. A node is missing if `reply` returns `None` for it.
+    /// Lists all nodes of a group, in their order. A node is missing if `reply` returns `None` for it, or its address has led to
+    /// the process of an earlier one (S-AD1).
     fn replies<'a>(
         &self,
         g: &'a Group,
         witnesses: Witnesses<'a>,
         reply: impl Fn(&'a DataNode) -> Option<Reply<'a>>,
     ) -> Replies<'a> {
+        let mut counted = BTreeSet::new();
         let nodes = g.nodes.values().map(|n| {
+            let is_new =
+                |reply: &Reply<'_>| !matches!(reply, Reply::Fenced(status) if !counted.insert(status.run_id));
             let last_report = || n.last_status().filter(|_| takes_part(g, n, self.me));
-            let reply = reply(n).unwrap_or_else(|| Reply::Missing(last_report()));
+            let reply = reply(n).filter(is_new).unwrap_or_else(|| Reply::Missing(last_report()));
             Node {
                 reply,
                 is_primary: n.ix == g.primary,

@@ -23,6 +23,12 @@ impl DataNode {
         self.addr.same(addr) || self.aliases.iter().any(|a| a.addr.same(addr))
     }
 
+    /// Swaps its address for an alias that is an IP address and no loopback address. Returns whether it has one.
+    pub(crate) fn move_to_alias(&mut self) -> bool {
+        let alias = self.aliases.iter_mut().find(|alias| !alias.addr.is_loopback() && !alias.addr.is_name());
+        alias.map(|alias| std::mem::swap(&mut alias.addr, &mut self.addr)).is_some()
+    }
+
     /// Returns the run id of the connected process; `None` until it has replied to `INFO` on this connection.
     pub(crate) fn connected_run(&self) -> Option<RunId> {
         let up = self.cmd.up_since()?;

@@ -2,7 +2,7 @@
 
 use super::{Alias, NodeInfo};
 use crate::links::{Addr, Link};
-use crate::monitor::{BusyScript, Detector, Evidence, Foreign, Heartbeat, Placement};
+use crate::monitor::{BusyScript, Detector, Evidence, Foreign, Heartbeat, Placement, Scope};
 use tanist_protocol::{NodeRole, NodeStatus};
 use tanist_types::{Mono, NodeId, RunId};
 
@@ -15,6 +15,7 @@ pub(crate) struct NodeIx(pub(crate) u32);
 pub(crate) struct DataNode {
     pub(crate) ix: NodeIx,
     pub(crate) addr: Addr,
+    pub(crate) scope: Scope,
     /// Other addresses of this node.
     pub(super) aliases: Vec<Alias>,
     pub(crate) run_id: Option<RunId>,
@@ -93,6 +94,7 @@ impl DataNode {
         DataNode {
             ix,
             addr,
+            scope: Scope::Usual,
             aliases: Vec::new(),
             run_id: None,
             run_since: now,

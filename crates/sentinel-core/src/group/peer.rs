@@ -2,6 +2,7 @@
 
 use crate::links::{Addr, Link};
 use crate::monitor::Detector;
+use crate::peers::{Detour, Responder};
 use tanist_protocol::Vote;
 use tanist_types::{ConfigEpoch, Mono, RunId};
 
@@ -16,6 +17,8 @@ pub(crate) struct Peer {
     pub(crate) run_id: RunId,
     pub(crate) addr: Addr,
     pub(crate) link: Link,
+    pub(crate) responder: Responder,
+    pub(crate) detour: Detour,
     pub(crate) detector: Detector,
     pub(crate) last_hello: Mono,
     /// Configuration epoch in its last hello.
@@ -38,6 +41,8 @@ impl Peer {
             run_id,
             addr,
             link: Link::new(now),
+            responder: Responder::Unknown,
+            detour: Detour::None,
             detector: Detector::new(now),
             last_hello: now,
             config_epoch: ConfigEpoch(0),
@@ -48,8 +53,13 @@ impl Peer {
         }
     }
 
-    /// Returns whether it is connected, executes our commands and is not down.
+    /// Returns whether its connection leads to it, and it executes our commands.
+    pub(crate) fn is_usable(&self) -> bool {
+        self.link.is_usable() && self.is_identified()
+    }
+
+    /// Returns whether it is usable and not down.
     pub(crate) fn is_reachable(&self) -> bool {
-        self.link.is_usable() && !self.detector.down()
+        self.is_usable() && !self.detector.down()
     }
 }

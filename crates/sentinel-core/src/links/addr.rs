@@ -45,6 +45,11 @@ impl Addr {
         self.host.parse::<IpAddr>().is_err()
     }
 
+    /// Returns whether the host, as it is spelled, means the own host everywhere.
+    pub(crate) fn is_loopback(&self) -> bool {
+        self.host.eq_ignore_ascii_case("localhost") || self.host.parse().is_ok_and(is_loopback)
+    }
+
     /// Stores the IP address that a host name resolved to. Has no effect on an IP address.
     pub(crate) fn resolved(&mut self, ip: IpAddr) {
         if self.is_name() {
@@ -82,6 +87,11 @@ impl Addr {
         self.port == other.port
             && (self.host.eq_ignore_ascii_case(&other.host) || (self.ip.is_some() && self.ip == other.ip))
     }
+}
+
+/// Returns whether connections to this address stay on the host. Those to 0.0.0.0 and `::` do.
+pub(super) fn is_loopback(ip: IpAddr) -> bool {
+    ip.to_canonical().is_loopback() || ip.is_unspecified()
 }
 
 #[cfg(test)]

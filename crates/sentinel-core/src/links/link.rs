@@ -23,6 +23,8 @@ pub(crate) enum Awaiting {
     /// `PUBLISH` of a hello.
     Published,
     IsDown,
+    /// The id of another sentinel.
+    Id,
     /// The replicas that another sentinel knows.
     Replicas,
     /// A request that tests whether another sentinel permits requests for votes.
@@ -74,6 +76,8 @@ pub(crate) struct Link {
     answered: bool,
     /// The host name had no address at the last attempt.
     unresolved: bool,
+    /// The last connection led to another host.
+    pub(crate) is_remote: bool,
     pub(super) access: Access,
     /// Whether it has been logged that the instance rejects our commands.
     pub(crate) is_refusal_logged: bool,
@@ -90,6 +94,7 @@ impl Link {
             brief_connections: 0,
             answered: false,
             unresolved: false,
+            is_remote: false,
             access: Access::Granted,
             is_refusal_logged: false,
             refusals: Vec::new(),

@@ -6,10 +6,12 @@ mod hosts;
 mod link;
 
 pub(crate) use addr::Addr;
+use addr::is_loopback;
 pub(crate) use hosts::Hosts;
 pub(crate) use link::{Access, Awaiting, Link};
 
 use crate::group::{DataNode, Group, NodeIx, PeerIx};
+use crate::peers::Responder;
 use crate::{Level, LinkId, LinkLoss, Output, Sentinel, Subject, timing};
 use std::net::IpAddr;
 use std::time::Duration;
@@ -149,6 +151,7 @@ impl Sentinel {
         self.with_group(group, |s, g| {
             let Some(link) = link_of_mut(g, role) else { return };
             link.opened(now);
+            link.is_remote = remote.is_some_and(|ip| ip != local && !is_loopback(ip));
             match role {
                 LinkRole::Command(ix) => {
                     let Some(n) = g.nodes.get_mut(&ix) else { return };
@@ -177,9 +180,10 @@ impl Sentinel {
                     s.send_heartbeat(g, ix);
                 }
                 LinkRole::Peer(ix) => {
-                    if let Some((p, ip)) = g.peers.get_mut(&ix).zip(remote) {
-                        p.addr.resolved(ip);
-                    }
+                    let Some(p) = g.peers.get_mut(&ix) else { return };
+                    remote.inspect(|ip| p.addr.resolved(*ip));
+                    // The bus of a cluster has checked the id.
+                    p.responder = if s.embedded.is_some() { Responder::Expected } else { Responder::Unknown };
                     s.send_handshake(g, role, "cmd");
                     s.ping_peer(g, ix);
                     if g.primary().detector.down() {

@@ -44,7 +44,7 @@ impl Group {
 
 /// Returns whether a node takes part in a failover. `me` is this sentinel.
 pub(crate) fn takes_part(g: &Group, n: &DataNode, me: RunId) -> bool {
-    !is_left_out(g, n, me) && !has_outside_log(g, n, me)
+    !is_left_out(g, n, me) && !has_outside_log(g, n, me) && !g.is_local_only(n)
 }
 
 /// Returns whether the epoch and the log of a node are ignored: it is foreign, or has an expired restore beside a working primary.

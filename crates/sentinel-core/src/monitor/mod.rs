@@ -12,6 +12,7 @@ pub(crate) mod places;
 mod real_primary;
 mod repair;
 mod restores;
+mod scope;
 
 pub(crate) use busy::BusyScript;
 pub(crate) use detector::{Detector, Evidence};
@@ -20,6 +21,7 @@ pub(crate) use heartbeat::Heartbeat;
 pub(crate) use identity::KnownIdentity;
 pub(crate) use patience::Patience;
 pub(crate) use repair::Placement;
+pub(crate) use scope::Scope;
 
 use crate::failover::Detection;
 use crate::failover::{Reconf, epoch_of_primary};
@@ -99,6 +101,7 @@ impl Sentinel {
             | Awaiting::Login
             | Awaiting::Published
             | Awaiting::IsDown
+            | Awaiting::Id
             | Awaiting::Replicas
             | Awaiting::MayVote => {}
             Awaiting::Auth => self.refused_by(g, LinkRole::Command(ix), value),
@@ -253,6 +256,7 @@ impl Sentinel {
             self.discover_replicas(g);
         }
         self.record_outside_log(g, ix);
+        self.review_scope(g, ix);
         self.discover_members(g, ix);
         record_place(g, ix);
         self.review_identity(g);

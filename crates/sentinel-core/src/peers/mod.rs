@@ -6,23 +6,29 @@ mod hello;
 mod majority;
 mod missed_quorum;
 mod odown;
+mod route;
 
 pub(crate) use exclusion::{EXCLUDED, Exclusions, Membership};
 pub(crate) use hello::{Hello, parse_hello, usable};
 pub(crate) use majority::Majorities;
+pub(crate) use route::{Detour, Responder};
 
 use crate::failover::{Abort, Failover};
-use crate::group::{Group, PeerIx};
+use crate::group::{Group, Peer, PeerIx};
 use crate::links::{Addr, Awaiting, LinkRole};
 use crate::monitor::is_sign_of_life;
 use crate::{Level, Sentinel, Subject, timing};
+use std::net::IpAddr;
 use tanist_protocol::HELLO_CHANNEL;
 use tanist_resp::Value;
 use tanist_types::Epoch;
 
 impl Sentinel {
-    /// Sends `PING` to a sentinel.
+    /// Sends `PING` to a sentinel, after the request for its id if that is still unknown.
     pub(crate) fn ping_peer(&mut self, g: &mut Group, ix: PeerIx) {
+        if g.peers.get(&ix).is_some_and(|p| p.responder == Responder::Unknown) {
+            self.identify_peer(g, ix);
+        }
         let now = self.now.mono;
         let every = self.ping_every(g, None);
         if let Some(p) = g.peers.get_mut(&ix)
@@ -34,22 +40,28 @@ impl Sentinel {
 
     /// Handles a reply of another sentinel.
     pub(crate) fn peer_replied(&mut self, g: &mut Group, ix: PeerIx, what: Awaiting, value: &Value) {
+        let is_identified = g.peers.get(&ix).is_some_and(Peer::is_identified);
         match what {
+            Awaiting::Id => self.id_received(g, ix, value),
+            Awaiting::Info => self.process_received(g, ix, value),
             Awaiting::Ping => {
                 let now = self.now.mono;
                 if let Some(p) = g.peers.get_mut(&ix) {
-                    p.detector.answered(now, is_sign_of_life(value));
+                    p.detector.answered(now, is_identified && is_sign_of_life(value));
                 }
                 self.check_access(g, LinkRole::Peer(ix), value);
                 self.update_peer_state(g, ix);
             }
             Awaiting::IsDown => {
                 self.check_vote_access(g, ix, value);
-                self.down_report_received(g, ix, value);
+                if is_identified {
+                    self.down_report_received(g, ix, value);
+                }
             }
             Awaiting::Fence(epoch) => self.witness_fenced(g, ix, epoch, value),
             Awaiting::Replicas => {
                 g.hear_of_quorum_commit(value);
+                self.compare_addresses(g, ix, value);
                 self.replicas_listed(g, value);
             }
             Awaiting::MayVote => self.check_vote_access(g, ix, value),
@@ -107,11 +119,11 @@ impl Sentinel {
         }
     }
 
+    /// Returns the host for our hellos. An `announce-ip` of 0.0.0.0 or `::` names none.
     fn our_address(&self) -> Option<String> {
-        match &self.globals.announce_ip {
-            Some(ip) => Some(ip.clone()),
-            None => self.sessions.our_ip.map(|ip| ip.to_string()),
-        }
+        let is_host = |host: &String| !host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified());
+        let announced = self.globals.announce_ip.clone().filter(is_host);
+        announced.or_else(|| self.sessions.our_ip.map(|ip| ip.to_string()))
     }
 
     /// Handles a message on a node's hello channel.
@@ -147,6 +159,7 @@ impl Sentinel {
             p.last_hello = self.now.mono;
             p.config_epoch = hello.config_epoch;
         }
+        self.review_detour(g, ix);
         self.forget_former_ids(g, hello.run_id, &hello.addr);
         if let Some(node) = g.node_at(&hello.primary) {
             self.promotion_announced(g, node, Epoch(hello.config_epoch.0));
@@ -193,7 +206,7 @@ impl Sentinel {
             return;
         }
         p.addr = addr.clone();
-        p.lost_addr = None;
+        (p.lost_addr, p.detour) = (None, Detour::None);
         self.reopen_link(&mut p.link);
         let more = format!("ip {} port {} for {}", addr.shown(true), addr.port(), p.run_id);
         self.event(g, Level::Notice, "+sentinel-address-switch", Subject::Group, &more);

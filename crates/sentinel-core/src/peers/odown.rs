@@ -50,6 +50,10 @@ impl Sentinel {
             epoch: election.unwrap_or(self.epoch),
             candidate: election.map(|_| self.me),
         };
+        if election.is_some() {
+            // A sentinel that has refused to report its id may have got that permission since.
+            self.identify_peer(g, ix);
+        }
         if election.is_some() && g.nodes.values().any(|n| !n.is_reachable()) {
             self.ask_about_quorum_commit(g, ix);
         }

@@ -33,6 +33,10 @@ enum Reach {
 #[derive(Clone, Default)]
 struct Peer {
     id: String,
+    /// It lacks `SENTINEL MYID`, like Redis 6.0.
+    is_old: bool,
+    /// The run id that it reports for each of its replicas.
+    replica_run: String,
     reports_down: bool,
     /// Whom it votes for: `us`, `none`, or the start of an id.
     votes: String,
@@ -272,11 +276,19 @@ impl World {
                 vec![Value::Error(b"EXCLUDED An operator has removed this sentinel from the group".to_vec())]
             }
             "PUBLISH" => vec![Value::Int(1)],
+            "SENTINEL" if words[1] == "MYID" => vec![match self.peers.get(addr).filter(|p| !p.is_old) {
+                Some(p) => Value::Bulk(p.id.clone().into_bytes()),
+                None => Value::Error(b"ERR Unknown sentinel subcommand 'MYID'".to_vec()),
+            }],
+            "INFO" if self.peers.contains_key(addr) => {
+                let process = self.peers[addr].id.chars().rev().collect::<String>();
+                vec![Value::Bulk(format!("# Server\r\nrun_id:{process}\r\n").into_bytes())]
+            }
             "SENTINEL" if words[1] == "REPLICAS" => {
-                let at = &self.peers[addr].quorum_commit_at;
+                let Peer { quorum_commit_at: at, replica_run: run, .. } = &self.peers[addr];
                 let entry = |(ip, port): (&str, &str)| {
                     Value::Array(
-                        ["ip", ip, "port", port, "quorum-commit-at", at]
+                        ["ip", ip, "port", port, "runid", run, "flags", "slave", "quorum-commit-at", at]
                             .map(|word| Value::Bulk(word.into()))
                             .into(),
                     )

@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | `conf <line>` | a line of `sentinel.conf` |
 //! | `node <addr> [tanist] [field=value ...]` | adds or changes a node |
-//! | `peer <addr> id=<hex> [down=yes] [votes=us,none,<hex>] [denies=<commands>] [replicas=<addrs>] [quorum-commit-at=<epoch>:<offset>]` | adds or changes another sentinel |
+//! | `peer <addr> id=<hex> [down=yes] [votes=us,none,<hex>] [denies=<commands>] [old=yes] [replicas=<addrs>] [replica-run=<hex>] [quorum-commit-at=<epoch>:<offset>]` | adds or changes another sentinel |
 //! | `start` | the sentinel starts |
 //! | `up`, `refuse`, `hang`, `blackhole <addr>` | sets how connections to an address behave |
 //! | `crash <addr>` | resets the connections of an address and refuses new ones |
@@ -15,7 +15,7 @@
 //! | `disk good`, `broken`, `stuck`, `denied` | sets how the disk behaves |
 //! | `synced` | nodes send the replies that have waited because of `slow-disk=yes` or `late=yes` |
 //! | `do <session> <words>` | sends a command to the sentinel |
-//! | `hello <addr> epoch=<n> config=<n> primary=<addr> [group=<name>]` | sends a hello of that sentinel |
+//! | `hello <addr> epoch=<n> config=<n> primary=<addr> [group=<name>] [announces=<addr>]` | sends a hello of that sentinel |
 //! | `push <addr> <payload>` | a Tanist node publishes its state |
 //! | `file` | shows the configuration file |
 
@@ -164,6 +164,8 @@ impl World {
             p.id = long_id(id);
         }
         p.reports_down = field(words, "down").map_or(p.reports_down, |d| d == "yes");
+        p.is_old |= field(words, "old") == Some("yes");
+        p.replica_run = field(words, "replica-run").map_or_else(|| p.replica_run.clone(), long_id);
         p.denies = field(words, "denies").map_or_else(|| p.denies.clone(), str::to_owned);
         p.replicas = field(words, "replicas").map_or_else(|| p.replicas.clone(), str::to_owned);
         p.quorum_commit_at =
@@ -234,7 +236,7 @@ impl World {
         let id = self.peers.get(words[1]).map(|p| p.id.clone()).unwrap_or_default();
         let text = format!(
             "{},{id},{},{},{},{}",
-            comma(words[1]),
+            comma(field(words, "announces").unwrap_or(words[1])),
             get("epoch"),
             field(words, "group").unwrap_or("mymaster"),
             comma(get("primary")),
