@@ -18,6 +18,8 @@ record! {
         /// is the error with which the member has rejected a login or a command.
         refusal: String = "refusal",
         down_milliseconds: u64 = "s-down-time",
+        reply_age_milliseconds: u64 = "last-ok-ping-reply",
+        hello_age_milliseconds: u64 = "last-hello-message",
     }
     flags {}
     derived {
@@ -65,6 +67,14 @@ impl Listing {
     #[must_use]
     pub fn is_down(&self) -> bool {
         self.has_flag("s_down") || self.has_flag("o_down")
+    }
+
+    /// Whether it is a sentinel that runs, but does not reply at its address. Its hellos, which are two seconds apart, still
+    /// arrive through the nodes.
+    #[must_use]
+    pub fn is_only_heard(&self) -> bool {
+        let ages = self.hello_age_milliseconds.zip(self.reply_age_milliseconds);
+        !self.is_usable() && ages.is_some_and(|(hello, reply)| hello < 3_000 && reply > hello + 3_000)
     }
 
     /// Whether the sentinel reaches it.

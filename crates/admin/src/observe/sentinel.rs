@@ -59,6 +59,7 @@ pub(crate) fn sentinel_state(client: &mut Client, group: &Monitored) -> Result<S
         is_sentinel,
         is_unusable: !member.is_usable(),
         refusal: member.refusal.clone(),
+        unreached_at: member.is_only_heard().then(|| member.address.to_string()),
     };
     let nodes = [&group.primary].into_iter().chain(&replicas).map(|node| entry(node, false));
     let votes = text(&client.call(&["SENTINEL", "CKQUORUM", &group.name])?);

@@ -147,6 +147,8 @@ pub struct Listed {
     pub is_unusable: bool,
     /// The error with which it has rejected a login or a command of the sentinel.
     pub refusal: Option<String>,
+    /// The address that another sentinel announces, if its hellos arrive but it does not reply there.
+    pub unreached_at: Option<String>,
 }
 
 impl NodeState {

@@ -7,11 +7,15 @@ mod agreement;
 mod tests;
 
 use serde::Serialize;
+use tanist_observation::{Absence, Cause, Listed};
 
 use crate::case::Case;
 use crate::rules::{Effect, Finding, Rule};
 use crate::{Capacity, Deployment, Requirements};
 pub use agreement::group_status;
+
+/// A node of a cluster that announces a wrong address looks like one that is down.
+const WRONG_ADDRESS: &str = "If it runs, check its `cluster-announce-ip` and `cluster-announce-port`";
 
 /// Why the members are not in a steady state with one primary for all keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,7 +48,15 @@ impl Disagreement {
     #[must_use]
     pub fn of(deployment: &Deployment) -> Option<Disagreement> {
         match &deployment.survey {
-            Some(survey) => survey.disagreement().map(Disagreement::new),
+            Some(survey) => survey.disagreement().map(|text| {
+                let is_unreached = |node: &Listed| {
+                    let is_absent = |why: &Absence| matches!(why.cause, Cause::Refused | Cause::Silent);
+                    text.starts_with(&format!("{} ", node.address))
+                        && survey.failure(&node.id).is_some_and(is_absent)
+                };
+                let remedy = survey.map.nodes().iter().any(is_unreached).then(|| WRONG_ADDRESS.to_owned());
+                Disagreement { text, remedy }
+            }),
             None => agreement::judge(deployment).1,
         }
     }

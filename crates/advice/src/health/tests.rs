@@ -254,10 +254,22 @@ fn each_lack_is_named_with_its_remedy() {
         }),
         ("SENTINEL SET shop auth-pass", |g| view(g, 2).listed[0].is_unusable = true),
         ("`tanist leave 10.0.0.4:26379 --sentinel s:1 --tls`", |g| {
-            let gone =
-                Listed { name: "10.0.0.4:26379".into(), is_sentinel: true, is_unusable: true, refusal: None };
+            let gone = Listed {
+                name: "10.0.0.4:26379".into(),
+                is_sentinel: true,
+                is_unusable: true,
+                ..Listed::default()
+            };
             view(g, 2).listed.push(gone);
         }),
+        (
+            "announces 127.0.0.1:26379, but is not reached there, so it cannot vote. Set its `sentinel announce-ip`",
+            |g| {
+                let (name, unreached_at) = ("10.0.0.3:26379".into(), Some("127.0.0.1:26379".into()));
+                view(g, 2).listed[3] =
+                    Listed { name, is_sentinel: true, is_unusable: true, unreached_at, refusal: None };
+            },
+        ),
         ("has not found all members", |g| _ = view(g, 1).listed.remove(1)),
         ("is running a failover", |g| view(g, 1).group.primary.flags = "master,failover_in_progress".into()),
         ("SENTINEL SET shop quorum 2", |g| g.sentinels[1].watch.quorum = 3),

@@ -4,7 +4,7 @@ use tanist_observation::{Info, QuorumMember};
 use tanist_protocol::{GroupMatch, Identity};
 
 use super::Severity::{Critical, Note, Warning};
-use super::sentinels::is_hidden;
+use super::addresses::is_hidden;
 use super::{Effect, Fix, Found, Rule, Source, election, quoted};
 use crate::case::Case;
 use crate::deployment::{Node, NodeState, SyncProblem, WriteRefusal};

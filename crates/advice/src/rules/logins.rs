@@ -167,7 +167,8 @@ fn cannot_log_in(case: &Case<'_>, found: &mut Found) {
     let nodes = case.deployment.nodes.iter().map(|node| (&node.member, false));
     let all = nodes.chain(case.sentinels().map(|sentinel| (&sentinel.member, true)));
     for (member, is_sentinel) in all.filter(|(member, _)| member.is_up()) {
-        let refused = views(case, member).filter(|(_, is_unusable)| *is_unusable);
+        let refused = views(case, member)
+            .filter(|(sentinel, is_unusable)| *is_unusable && sentinel.member.name != member.name);
         let names: Vec<&str> = refused.map(|(sentinel, _)| sentinel.member.name.as_str()).collect();
         if !names.is_empty() {
             let evidence = format!("it replies, but is down or disconnected for {}", names.join(", "));
@@ -175,9 +176,10 @@ fn cannot_log_in(case: &Case<'_>, found: &mut Found) {
                 true => "SENTINEL CONFIG SET sentinel-pass PASSWORD".to_owned(),
                 false => format!("SENTINEL SET {} auth-pass PASSWORD", quoted(&case.deployment.name)),
             };
+            let directive = if is_sentinel { "sentinel announce-ip" } else { "replica-announce-ip" };
             let fix = Fix::Text(format!(
                 "If their log reports a wrong password, send them `{command}`. Otherwise the network between them has \
-                 failed, or the member is paused or has no role."
+                 failed, the member is paused or has no role, or it needs another `{directive}`."
             ));
             found.at(member, Critical, evidence, fix).causes(Effect::Risk);
         }

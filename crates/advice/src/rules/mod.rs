@@ -1,5 +1,6 @@
 //! The rules. Each finds one kind of mistake, and has the texts that explain it.
 
+mod addresses;
 mod cluster;
 mod election;
 mod group;

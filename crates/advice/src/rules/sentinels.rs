@@ -1,6 +1,6 @@
 //! The rules about the sentinels of a group, and about the detection of failures.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tanist_observation::Cause;
@@ -9,7 +9,7 @@ use tanist_topology::{Endpoint, majority};
 use super::Severity::{Critical, Note, Warning};
 use super::{Effect, Fix, Found, Rule, Source, quoted};
 use crate::case::Case;
-use crate::deployment::{Listed, Member, Node, Sentinel, SyncProblem, Watch, host_name, is_loopback};
+use crate::deployment::{Listed, Member, Sentinel, Watch, host_name, is_loopback};
 use crate::faults::FAILOVER;
 use crate::outcome::{Downtime, Fault};
 use crate::requirements::Input;
@@ -67,7 +67,7 @@ pub(super) const RULES: &[Rule] = &[
         "Put the file into a directory that the sentinel may write. In a container, mount the directory and not the file. Then send `SENTINEL FLUSHCONFIG`.",
         "reference/sentinel.md#a-file-that-cannot-be-written",
     ]).seen_in(Source::Host).casting_doubt(),
-    Rule::new("unreachable-address", unreachable, [
+    Rule::new("unreachable-address", super::addresses::unreachable, [
         "Clients and sentinels connect to the address that a member announces, which is wrong behind NAT or a port mapping.",
         "Set `replica-announce-ip` and `replica-announce-port`, or `sentinel announce-ip`, to an address that all hosts reach.",
         "operate/security.md#ports",
@@ -226,7 +226,9 @@ fn departed(case: &Case<'_>, found: &mut Found) {
             let evidence = "it does not monitor this group, but the other sentinels still count it";
             let fix = "Let it monitor the current primary, with the name and the settings that the others have, or remove it.";
             found.at(member, Warning, evidence, fix).causes(Effect::Risk);
-        } else if views(case, member).any(|(_, is_unusable)| is_unusable) {
+        } else if views(case, member).any(|(_, is_unusable)| is_unusable)
+            && !case.deployment.runs_unreached(member)
+        {
             let fix = match case.sentinels().all(|sentinel| sentinel.member.is_tanist()) {
                 true => format!("Start it, or run `{}`", case.deployment.invocation.leave(&member.name)),
                 false => format!(
@@ -413,109 +415,6 @@ fn cannot_save(case: &Case<'_>, found: &mut Found) {
             let is_fatal = !sentinel.member.is_tanist()
                 && case.needs.forbids_downtime(Fault::Power, Downtime::UntilRepair);
             found.at(sentinel, if is_fatal { Critical } else { Warning }, problem, Fix::Remedy);
-        }
-    }
-}
-
-/// Whether a node does not reply at its address, although its primary has it as a connected replica.
-pub(super) fn is_hidden(case: &Case<'_>, node: &Node) -> bool {
-    let is_connected = || {
-        case.running().any(|(_, state)| state.acknowledging_replicas().any(|name| name == node.member.name))
-    };
-    !node.member.is_up() && is_connected()
-}
-
-/// Reports a primary with a replica that is none of the known nodes. That one confirms writes from an unknown place.
-fn unknown_replicas(shard: &[&Node], found: &mut Found) {
-    let [primary @ Node { state: Some(state), .. }, replicas @ ..] = shard else { return };
-    let listed: Vec<String> = state.acknowledging_replicas().collect();
-    let distinct: BTreeSet<&String> = listed.iter().filter(|name| **name != primary.member.name).collect();
-    let known = replicas
-        .iter()
-        .filter(|node| !matches!(node.sync_problem, Some(SyncProblem::Chained | SyncProblem::Primary)))
-        .count();
-    if listed.len() > known.min(distinct.len()) {
-        let evidence =
-            "it has a replica that announces the address of another node, or is outside of its cluster";
-        let fix = Fix::text(
-            "`CLIENT LIST TYPE replica` shows where its replicas are. Let each announce its own address.",
-        );
-        found.at(primary, if primary.min_replicas() > 0 { Critical } else { Warning }, evidence, fix);
-    }
-}
-
-/// Reports nodes on different hosts that announce one address and port, as with a copied file.
-fn same_announcements(case: &Case<'_>, found: &mut Found) {
-    let mut hosts = BTreeMap::new();
-    for Node { member, config, .. } in case.configured() {
-        let (ip, port) = match case.deployment.is_cluster {
-            true => (&config.cluster_announce_ip, config.cluster_announce_port),
-            false => (&config.replica_announce_ip, config.replica_announce_port),
-        };
-        let address = (ip, if port == 0 { config.main_port() } else { port });
-        if !ip.is_empty() && *hosts.entry(address).or_insert(&member.host) != &member.host {
-            let evidence = format!("it announces {ip} with the same port as a node on another host");
-            found.at(member, Critical, evidence, "Let each node announce its own address.");
-        }
-    }
-}
-
-fn unreachable(case: &Case<'_>, found: &mut Found) {
-    same_announcements(case, found);
-    if case.deployment.connected_sentinels > 0 && case.deployment.sentinels.is_empty() {
-        let evidence =
-            "sentinels are connected to the nodes, but none was found, so the table lacks their failovers";
-        found.add(Critical, evidence, "Run this command with `--sentinel`.");
-    }
-    for sentinel in case.sentinels().filter(|sentinel| !sentinel.member.is_tanist()) {
-        let (mut seen, listed) = (BTreeSet::new(), sentinel.state.iter().flat_map(|state| &state.listed));
-        for twice in listed.filter(|listed| !listed.is_sentinel && !seen.insert(&listed.name)) {
-            let evidence =
-                format!("it lists {} under two addresses, and can make it its own replica", twice.name);
-            let fix = format!(
-                "Give that node `replica-announce-ip`. Then send `SENTINEL RESET {}` to one sentinel every 30 seconds.",
-                quoted(&case.deployment.name)
-            );
-            found.at(sentinel, Critical, evidence, fix);
-        }
-    }
-    for (member, why) in &case.deployment.contradictions {
-        found.at(member, Critical, *why, "Remove that directive.");
-    }
-    case.shards.iter().for_each(|shard| unknown_replicas(shard, found));
-    for node in case.deployment.nodes.iter().filter(|node| node.is_unseen && !case.deployment.is_running) {
-        // A replica that serves only local readers may be meant not to count.
-        let counts = node.config.replica_priority > 0
-            || case.configured().any(|other| other.config.quorum_commit || other.min_replicas() > 0);
-        let evidence =
-            "with its bind, protected-mode, ports and announced address, most sentinels cannot reach it";
-        found.at(node, Critical.only_if(counts), evidence, Fix::Remedy);
-    }
-    let has_other_hosts =
-        case.deployment.members().any(|member| member.is_up() && !is_loopback(&member.host));
-    for node in case.deployment.nodes.iter().filter(|_| case.deployment.is_running) {
-        if is_hidden(case, node) {
-            let why = node.member.failure.as_ref().map_or("", |absence| &absence.text);
-            found.at(
-                node,
-                Critical,
-                format!(
-                    "it is connected to its primary, unless it has just frozen, but this address fails: {why}"
-                ),
-                Fix::Remedy,
-            );
-        } else if has_other_hosts
-            && is_loopback(&node.member.host)
-            // A name can mean a loopback address only here.
-            && node.member.name.rsplit_once(':').is_none_or(|(host, _)| is_loopback(host.trim_matches(['[', ']'])))
-            && views(case, &node.member).next().is_some()
-        {
-            found.at(
-                node,
-                Critical,
-                "the sentinels send clients on other hosts to this loopback address",
-                Fix::Remedy,
-            );
         }
     }
 }

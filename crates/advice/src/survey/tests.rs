@@ -168,7 +168,12 @@ fn cluster_is_not_healthy_while_a_primary_awaits_a_witness() {
 #[test]
 fn node_that_differs_is_named() {
     assert_eq!(missing(MAP, Ok), [""; 0]);
-    assert_eq!(missing(MAP, |_| self::silent()), ["h2:1 cannot be asked: it does not reply"]);
+    assert_eq!(
+        missing(MAP, |_| self::silent()),
+        [
+            "h2:1 cannot be asked: it does not reply. If it runs, check its `cluster-announce-ip` and `cluster-announce-port`"
+        ]
+    );
     assert_eq!(
         missing(MAP, |b| Ok(Reading { summary: ClusterInfo::default(), ..b })),
         ["h2:1 reports that the cluster is down"]

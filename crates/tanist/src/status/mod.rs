@@ -23,7 +23,7 @@ pub(crate) use situation::Situation;
 ///
 /// The exit status is 0 if the group is healthy: all members agree on the primary, it accepts writes, and the group would
 /// survive the next failure. Otherwise it is 1, and the last lines say what is missing and which command helps. Without
-/// --wait, agreement is enough for a group with a single sentinel and quorum 1.
+/// --wait, a group with a single sentinel and quorum 1 need only agree and accept writes.
 #[derive(Args, Debug)]
 pub(crate) struct Status {
     /// Print the status as JSON
@@ -46,7 +46,8 @@ impl Status {
         loop {
             let situation = self.observe();
             let is_good = situation.as_ref().is_ok_and(|now| {
-                let needs_only_agreement = self.agree || self.wait.is_zero() && now.has_one_sentinel();
+                let needs_only_agreement =
+                    self.agree || self.wait.is_zero() && now.has_one_sentinel() && !now.health.has_outage;
                 now.health.missing.is_empty() || now.agrees && needs_only_agreement
             });
             if is_good || Instant::now() >= deadline {

@@ -63,7 +63,9 @@ impl Situation {
     pub(crate) fn has_one_sentinel(&self) -> bool {
         match (&self.local, &self.deployment.sentinels[..]) {
             (Some((_, view)), _) => view.sentinels.len() == 1,
-            (None, all) => matches!(all, [only] if only.watch.quorum == 1),
+            (None, all) => {
+                matches!(all, [only] if only.watch.quorum == 1 && only.state.iter().all(|state| state.peers().next().is_none()))
+            }
         }
     }
 
