@@ -43,6 +43,10 @@ impl Node {
         self.send_log(now, outs);
         // A promotion may have taken effect.
         self.follow_cluster(now, outs);
+        if self.repl.replicas.resync_limit.is_active() {
+            let counted = self.memory_users().maintained().counted();
+            self.repl.replicas.limit_resyncs(&self.config, (&self.data, &self.log), counted, now.mono, outs);
+        }
         if self.repl.replicas.links.may_lag() {
             self.throttle_writers(now, outs);
         }

@@ -239,7 +239,7 @@ pub enum Next {
 /// Reads the monotonic clock while the node works: for the slow log, latency and command statistics, and to
 /// bound slices of background work.
 ///
-/// Nothing else depends on it. In the simulator it is frozen.
+/// No decision depends on it. In the simulator it is frozen.
 pub trait Stopwatch {
     /// Returns the current time.
     fn read(&self) -> Mono;
@@ -252,6 +252,14 @@ pub trait Stopwatch {
     /// Announces that only `TANIST HEARTBEAT` follows on the connection whose batch is running. A shell may then answer it
     /// without the node.
     fn expect_heartbeats(&self) {}
+
+    /// Announces that the connection whose batch is running is that of a sentinel: see [`crate::Node::has_priority`].
+    fn expect_orders(&self) {}
+
+    /// Whether an order of a sentinel has waited for so long that the running batch should stop after its current command.
+    fn must_give_way(&self) -> bool {
+        false
+    }
 
     /// Announces that the connection whose batch is running only receives the notices of `TANIST WATCH` from now on.
     fn expect_watcher(&self) {}

@@ -7,7 +7,7 @@ use crate::replication::NodeStatus;
 use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_keyspace::ValueRef;
-use tanist_types::DbIndex;
+use tanist_types::{DbIndex, Mono};
 
 impl Node {
     /// The configuration that is in effect.
@@ -113,6 +113,22 @@ impl Node {
     #[must_use]
     pub fn has_suspended_work(&self) -> bool {
         self.scripting.suspended.is_some()
+    }
+
+    /// BU1: returns what the shell sends to the primary while this node is busy, if the primary accepts that.
+    #[inline]
+    #[must_use]
+    pub fn busy_notice(&self) -> Option<&'static [u8]> {
+        self.repl
+            .role
+            .upstream()
+            .filter(|up| up.link.takes_busy_notices)
+            .map(|_| tanist_replication::BUSY_NOTICE)
+    }
+
+    /// BU2: records since when the shell may have left input unread because it is overloaded, or `None` if it keeps up.
+    pub fn note_unread_input(&mut self, since: Option<Mono>) {
+        self.repl.unread_since = since;
     }
 
     /// Returns the node's state in its group.

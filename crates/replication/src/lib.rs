@@ -29,6 +29,7 @@ mod primary_link;
 mod replica_info;
 mod replica_link;
 mod replicas;
+mod reserve;
 mod resync;
 mod roster;
 mod search;
@@ -61,6 +62,7 @@ pub use replica_info::{
 };
 pub use replica_link::{Fault, LinkId, LinkPhase, ReplicaLink};
 pub use replicas::{ReplicaAction, ReplicaLine, Replicas, ReplicasConfig, WaitingLimit};
+pub use reserve::{Reserve, Resync, ResyncMemory, ResyncStage, ResyncVerdict};
 pub use resync::{FullSyncReason, Served, SyncDecision, SyncRequest};
 pub use roster::{LastKnown, Roster};
 pub use search::{
@@ -74,6 +76,6 @@ pub use tanist_protocol::{CommitPoint, Identity, Seal};
 pub use transfer::Spill;
 pub use wait_rule::{Acked, Count, Local, Rule, enough_replicas, good_replicas};
 pub use wire::{
-    Ack, AckRequest, Marker, PrimaryState, PsyncReply, PsyncRequest, Sender, parse_psync, parse_psync_reply,
-    put_ack, put_continue, put_full_sync, put_psync,
+    Ack, AckRequest, BUSY_NOTICE, FEATURES, Marker, PrimaryState, PsyncReply, PsyncRequest, Sender,
+    parse_psync, parse_psync_reply, put_ack, put_continue, put_full_sync, put_psync,
 };

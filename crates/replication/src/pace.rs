@@ -11,7 +11,7 @@ pub(crate) const MAX_LAG_OUT_OF_SYNC: u64 = 256 << 10;
 
 /// A replica without progress limits the log at least this long, and at most that long.
 const MIN_PATIENCE: Duration = Duration::from_millis(500);
-const MAX_PATIENCE: Duration = Duration::from_millis(2_500);
+pub(crate) const MAX_PATIENCE: Duration = Duration::from_millis(2_500);
 
 /// How far a replica is. The socket of a slow link takes bytes in bursts, seconds apart; between them only
 /// acknowledgements show progress.

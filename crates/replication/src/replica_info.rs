@@ -109,6 +109,8 @@ pub enum Replconf {
     Ack(Ack),
     /// The primary requests an acknowledgement: no reply, but acknowledge at once.
     GetAck,
+    /// The replica is running, but too busy to acknowledge: no reply.
+    Busy,
     /// The arguments from `first_key` on are keys that the replica has changed after `fork`: reply OK.
     Tail {
         /// The position up to which the logs are equal.
@@ -198,6 +200,7 @@ impl ReplicaInfo {
                     self.tail = Tail::Named(fork);
                     return Ok(Replconf::Tail { fork, first_key: 1 + args.len() - more.len() });
                 }
+                b"tanist-busy" => return Ok(Replconf::Busy),
                 b"getack" => return Ok(Replconf::GetAck),
                 b"ack" => return ack(value, more).map(Replconf::Ack),
                 b"tanist-id" => {

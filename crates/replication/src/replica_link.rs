@@ -9,6 +9,7 @@
 use crate::backlog::Backlog;
 use crate::pace::Pace;
 use crate::replica_info::ReplicaInfo;
+use crate::reserve::ResyncStage;
 use crate::transfer::Transfer;
 use crate::wait_rule::Acked;
 use crate::wire::Ack;
@@ -62,6 +63,8 @@ pub struct ReplicaLink {
     pub has_file: bool,
     /// When its handshake began.
     pub connected_at: Mono,
+    /// When it last reported that it is busy.
+    pub busy_at: Option<Mono>,
     pub(crate) state: State,
     pub(crate) acked: Acked,
     /// Position of the snapshot, where the log continues.
@@ -92,6 +95,8 @@ pub enum Fault {
     Overrun,
     /// The replica was too slow: its pending data exceeds a limit.
     TooSlow,
+    /// Its full resync needs more memory than `maxmemory` leaves for that.
+    Memory,
     /// The temporary file of its snapshot failed.
     Spill,
     /// The replica acknowledged bytes that it was never sent.
@@ -130,6 +135,7 @@ impl ReplicaLink {
             peer_ip,
             has_file: false,
             connected_at: now,
+            busy_at: None,
             state: State::Handshake,
             acked: Acked { last_seen: now, ..Acked::default() },
             log_from: LogPos::ZERO,
@@ -199,6 +205,32 @@ impl ReplicaLink {
     #[must_use]
     pub fn acked(&self) -> Acked {
         self.acked
+    }
+
+    /// BU1: the time of its last acknowledgement or busy notice. Only acknowledgements delay `repl-timeout`.
+    #[must_use]
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub fn last_heard(&self) -> Mono {
+        self.acked.last_seen.max(self.busy_at.unwrap_or(Mono::ZERO))
+    }
+
+    /// How far its full resync is, if that has begun and the log does not follow yet.
+    pub(crate) fn resync_stage(&self, transfer: Option<&Transfer>) -> Option<ResyncStage> {
+        let size = transfer.map_or(0, |transfer| transfer.len().unwrap_or(transfer.end().0));
+        match self.state {
+            State::SnapshotHead { .. } => Some(ResyncStage::Waiting),
+            State::SnapshotBody { cursor, progress, .. } => Some(ResyncStage::Receiving {
+                sent: cursor.0,
+                unsent: size.saturating_sub(cursor.0),
+                at: progress,
+            }),
+            State::Commit { .. } | State::Loaded => {
+                Some(ResyncStage::Loading { since: self.acked.last_seen })
+            }
+            State::Handshake | State::Snapshot { .. } | State::Online { .. } | State::AwaitClose { .. } => {
+                None
+            }
+        }
     }
 
     /// The first log position that the replica still needs.

@@ -10,9 +10,10 @@ use crate::observer::Observer;
 use crate::pace::{MAX_LAG_OUT_OF_SYNC, Pace, Progress};
 use crate::replica_info::{Dialect, ReplicaInfo, SnapshotFilter, SnapshotNeeds};
 use crate::replica_link::{Fault, Framing, LinkId, LinkPhase, ReplicaLink, State};
+use crate::reserve::Resync;
 use crate::resync::{FullSyncReason, Served, SyncDecision, SyncRequest};
 use crate::tail::Tail;
-use crate::transfer::{MAX_BUFFERED, Spill, Transfer};
+use crate::transfer::{MAX_BEHIND, MAX_BUFFERED, Spill, Transfer};
 use crate::wait_rule::Acked;
 use crate::wire::{self, Ack, PrimaryState, PsyncRequest};
 use std::collections::BTreeMap;
@@ -35,6 +36,8 @@ pub struct ReplicasConfig {
     pub limit: WaitingLimit,
     /// Pending bytes from which a replica slows the writers down (`repl-throttling-enabled`); `None` for never.
     pub throttle_from: Option<u64>,
+    /// The bytes that full resyncs may use beyond `maxmemory`; `None` without that limit.
+    pub reserve: Option<u64>,
 }
 
 /// Limits of the pending data of one replica, in bytes; zero for unlimited.
@@ -57,6 +60,7 @@ impl Default for ReplicasConfig {
             sync_max: 0,
             limit: WaitingLimit::default(),
             throttle_from: None,
+            reserve: None,
         }
     }
 }
@@ -403,7 +407,8 @@ impl Replicas {
             link.log_from = at;
         }
         let mark = tanist_types::RunId::random(rng).hex();
-        self.transfer = Some(Transfer::new(mark, needs_length, self.max_buffered));
+        let max_behind = self.config.reserve.map_or(MAX_BEHIND, |reserve| MAX_BEHIND.min(reserve / 4));
+        self.transfer = Some(Transfer::new(mark, needs_length, self.max_buffered, max_behind));
         (filter, first_bytes)
     }
 
@@ -489,6 +494,16 @@ impl Replicas {
         let room = self.links.values_mut().filter_map(room).min();
         self.may_lag = self.links.values().any(|link| link.pace != Pace::Free);
         room
+    }
+
+    /// Returns the links in a full resync; `end` is the end of the log.
+    pub fn resyncs(&self, end: LogPos) -> impl Iterator<Item = Resync> {
+        self.links.iter().filter(|(_, link)| !link.is_online()).filter_map(move |(&id, link)| {
+            let stage = link.resync_stage(self.transfer.as_ref())?;
+            let may_throttle =
+                self.config.throttle_from.is_some() && link.info.keeps_data() && !link.plain_sync;
+            Some(Resync { link: id, waiting: link.waiting(end), may_throttle, stage })
+        })
     }
 
     /// Bytes of the running snapshot in memory.

@@ -11,7 +11,7 @@ use tanist_types::LogPos;
 /// Bytes ahead of the fastest link at which the producer pauses.
 pub(crate) const MAX_BUFFERED: u64 = 256 << 10;
 /// Maximum number of bytes kept for links that are slower than the fastest one. Beyond it the fastest one waits.
-const MAX_BEHIND: u64 = 64 << 20;
+pub(crate) const MAX_BEHIND: u64 = 64 << 20;
 /// Number of bytes read back at a time.
 const READ_SIZE: usize = 128 << 10;
 
@@ -44,6 +44,8 @@ pub(crate) struct Transfer {
     stage: Stage,
     /// [`MAX_BUFFERED`], except in the simulator.
     max_buffered: u64,
+    /// [`MAX_BEHIND`], or less on a node with little memory.
+    max_behind: u64,
 }
 
 /// Location of the bytes of a snapshot.
@@ -60,9 +62,9 @@ enum Stage {
 }
 
 impl Transfer {
-    pub(crate) fn new(mark: [u8; 40], needs_length: bool, max_buffered: u64) -> Transfer {
+    pub(crate) fn new(mark: [u8; 40], needs_length: bool, max_buffered: u64, max_behind: u64) -> Transfer {
         let stage = if needs_length { Stage::Collected } else { Stage::Streamed };
-        Transfer { blocks: Blocks::new(LogPos::ZERO), mark, complete: false, stage, max_buffered }
+        Transfer { blocks: Blocks::new(LogPos::ZERO), mark, complete: false, stage, max_buffered, max_behind }
     }
 
     pub(crate) fn append(&mut self, bytes: &[u8]) {
@@ -98,7 +100,7 @@ impl Transfer {
 
     /// Returns whether the limit for slow links is reached, so that the others wait for them.
     pub(crate) fn is_full(&self) -> bool {
-        self.blocks.len() >= MAX_BEHIND
+        self.blocks.len() >= self.max_behind
     }
 
     /// Returns whether the producer should continue; `fastest` is the cursor of the fastest link.

@@ -230,6 +230,12 @@ impl Buffer {
         self.batch.clear();
     }
 
+    /// Forgets that the commands are parsed, so that another thread can begin with them.
+    pub(crate) fn unparse(&mut self) {
+        self.parsed = 0;
+        self.batch.reset();
+    }
+
     /// Frees the executed commands of a batch that is halted before the command `from`, and returns the new index of that.
     /// The last one stays, since the node takes index 0 for a new batch.
     pub(crate) fn drop_executed(&mut self, preparer: &Preparer, from: usize) -> usize {

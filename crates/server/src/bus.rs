@@ -1,9 +1,10 @@
 //! The connections to the other nodes of a cluster, the `cluster-config-file` and the file with the votes.
 //!
-//! One thread has all connections, so that clients delay no ping. The node sets all timeouts. Each file is written by a
+//! One thread has all connections, and overtakes the clients, so that they delay no ping. The node sets all timeouts. Each file is written by a
 //! thread of its own, so that a slow disk delays no ping either, and the map no vote.
 
 use crate::primary::connector;
+use crate::priority_lock::take_priority;
 use crate::shared_node::SharedNode;
 use bytes::Bytes;
 use std::cell::{Cell, RefCell};
@@ -74,6 +75,7 @@ pub(crate) fn start(shared: &Arc<SharedNode>, tasks: UnboundedReceiver<BusTask>)
     })?;
     let bus = shared.clone();
     spawn("bus", move || {
+        take_priority();
         let bus = Rc::new(Bus { shared: bus, links: RefCell::default(), files, votes });
         if let Err(error) =
             crate::start::runtime().and_then(|runtime| runtime.block_on(bus.clone().run(listeners, tasks)))
@@ -95,6 +97,7 @@ fn start_writer(
 ) -> Result<Writer, String> {
     let ((writer, texts), shared): ((Writer, _), _) = (mpsc::channel(), shared.clone());
     spawn(name, move || {
+        take_priority();
         for (path, text) in texts {
             report(&shared, event(write(&path, text.as_bytes()).map_err(|error| listen::describe(&error))));
         }

@@ -87,6 +87,7 @@ impl Listeners {
             // The socket is closed when the task has ended.
             let _ = task.await;
         }
+        self.shared.sockets.forget_closed();
     }
 
     /// Replaces the TCP listeners. The old sockets are closed first, since the new addresses may overlap; if the new

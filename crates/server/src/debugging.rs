@@ -41,7 +41,16 @@ impl Stopwatch for Link<'_> {
     }
 
     fn expect_heartbeats(&self) {
-        self.successor.set(self.successor.get().or(Some(Successor::Heartbeats)));
+        let earlier = self.successor.get().filter(|earlier| *earlier != Successor::Sentinels);
+        self.successor.set(earlier.or(Some(Successor::Heartbeats)));
+    }
+
+    fn expect_orders(&self) {
+        self.successor.set(self.successor.get().or(Some(Successor::Sentinels)));
+    }
+
+    fn must_give_way(&self) -> bool {
+        self.shared.must_give_way()
     }
 
     fn expect_watcher(&self) {

@@ -167,6 +167,8 @@ pub(crate) fn start(
     let entries = spawn("aof-write", shared, |host| host.shared.files().run_entries(host))?;
     shared.files().threads.get_or_init(|| LogThreads { disk, entries });
     spawn("state", shared, move |host| {
+        // Fences and promotions wait for this file.
+        crate::priority_lock::take_priority();
         for State(id, bytes) in states {
             host.shared.files().state_links.create_deferred();
             run_blocking(state.write(host, id, &bytes));

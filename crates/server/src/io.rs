@@ -1,7 +1,7 @@
-//! One I/O thread: its runtime, connections and shared buffers.
+//! One I/O thread: its runtime, connections and shared buffers. The last one serves the sentinels.
 
 use crate::buffer::Buffer;
-use crate::connection::{Connection, Handle, Successor};
+use crate::connection::{Connection, Handle, Moving, Successor};
 use crate::mailbox::Mail;
 use crate::reply_buffer::ReplyBuffer;
 use crate::shared_node::{SharedNode, ThreadIndex};
@@ -62,6 +62,11 @@ impl IoThread {
             stopped: Cell::new(false),
             mail: Cell::default(),
         }
+    }
+
+    /// Whether this is the thread for sentinels.
+    pub(crate) fn serves_sentinels(&self) -> bool {
+        self.thread == self.shared.sentinel_thread()
     }
 
     /// Takes a read buffer from the pool, or creates one.
@@ -129,6 +134,7 @@ impl IoThread {
                 Mail::NotifyDrained(session) => self.with_handle(session, Handle::notify_drained),
                 Mail::Resume(session) => self.with_handle(session, Handle::resume),
                 Mail::Arrive(arrival, place) => self.serve(arrival, place),
+                Mail::Adopt(moving) => self.adopt(*moving),
                 Mail::Stop => self.stopped.set(true),
             }
         }
@@ -176,24 +182,70 @@ impl IoThread {
                         io.handshake_began.notify_one();
                     }
                     let mut connection = Connection::new(io.clone(), stream, new_session, handle.clone());
-                    let SharedNode { heartbeats, watchers, .. } = &*io.shared;
-                    match (&mut connection).await {
-                        Some(Successor::Heartbeats) => {
-                            heartbeats.adopt(connection.into_stream(), *io.shared.clock())
-                        }
-                        Some(Successor::Watchers) => tokio::select! {
-                            _ = watchers.adopt(connection.into_stream(), &heartbeats.busy) => {}
-                            () = handle.closed() => {}
-                        },
-                        Some(Successor::Debugger) | None => drop(connection),
-                    }
-                    io.handles.borrow_mut().remove(&session);
-                    io.shared.disconnect(io.thread, session);
+                    let successor = (&mut connection).await;
+                    io.pass_on(session, connection, successor, handle);
                 }
                 Err(error) if stream.is_in_handshake() => IoThread::refuse_with_tls(stream, error).await,
                 Err(error) => stream.write_best_effort(error.as_bytes()),
             }
         });
+    }
+
+    /// Serves a connection of another thread. Its handle must exist at once, because its next mail may follow.
+    fn adopt(self: &Rc<Self>, moving: Moving) {
+        let (io, session) = (self.clone(), moving.session);
+        let (mut connection, handle) = Connection::unpack(self.clone(), moving);
+        self.handles.borrow_mut().insert(session, handle.clone());
+        tokio::task::spawn_local(async move {
+            if connection.register().is_err() {
+                handle.close(false);
+            }
+            let successor = (&mut connection).await;
+            io.pass_on(session, connection, successor, handle);
+        });
+    }
+
+    /// Passes a connection to its successor, or removes it.
+    fn pass_on(
+        self: &Rc<Self>,
+        session: SessionId,
+        connection: Connection,
+        successor: Option<Successor>,
+        handle: Rc<Handle>,
+    ) {
+        let SharedNode { heartbeats, watchers, .. } = &*self.shared;
+        match successor {
+            Some(Successor::Heartbeats) => heartbeats.adopt(connection.into_stream(), *self.shared.clock()),
+            Some(Successor::Watchers) => {
+                let (io, ended) = (self.clone(), watchers.adopt(connection.into_stream(), &heartbeats.busy));
+                tokio::task::spawn_local(async move {
+                    tokio::select! {
+                        _ = ended => {}
+                        () = handle.closed() => {}
+                    }
+                    io.remove(session);
+                });
+                return;
+            }
+            Some(to @ (Successor::Sentinels | Successor::Clients)) => {
+                return self.shared.move_connection(
+                    (self.thread, session),
+                    to == Successor::Sentinels,
+                    || {
+                        self.deliver();
+                        self.handles.borrow_mut().remove(&session);
+                        Mail::Adopt(Box::new(connection.pack()))
+                    },
+                );
+            }
+            Some(Successor::Debugger) | None => drop(connection),
+        }
+        self.remove(session);
+    }
+
+    fn remove(&self, session: SessionId) {
+        self.handles.borrow_mut().remove(&session);
+        self.shared.disconnect(self.thread, session);
     }
 }
 
@@ -208,11 +260,23 @@ pub(crate) async fn run(io: Rc<IoThread>) {
     if let (Ok(alarm), io) = (KernelTimer::new(), io.clone()) {
         tokio::task::spawn_local(async move { io.reply_buffer.expire(alarm).await });
     }
+    if io.serves_sentinels() {
+        crate::priority_lock::take_priority();
+    }
+    let shared = io.shared.clone();
+    match KernelTimer::new() {
+        Ok(alarm) if io.serves_sentinels() => {
+            drop(tokio::task::spawn_local(crate::accept::during_overload(shared, alarm)))
+        }
+        Ok(alarm) => drop(tokio::task::spawn_local(crate::overload::measure(shared, io.thread, alarm))),
+        Err(error) => tracing::warn!("No timer to detect an overload: {error}"),
+    }
     loop {
         io.shared.mailbox(io.thread).woken().await;
         io.deliver();
         if io.stopped.get() {
-            return;
+            // The connections send their last output.
+            return tokio::task::yield_now().await;
         }
     }
 }

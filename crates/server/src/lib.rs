@@ -11,7 +11,8 @@
 //!   connections.
 //! - `accept`: new connections; `io`: one I/O thread; `connection`: one client connection; `stream`: its addresses;
 //!   `buffer`: its read buffer; `mailbox`: messages between threads; `debugging`: the script debugger's connection.
-//! - `primary`: the connection to the primary; `migrate_io`: connections to other servers (`MIGRATE`).
+//! - `priority_lock`: lets the threads for sentinels overtake those for clients; `overload`: how far these are behind.
+//! - `primary`, `primary_wire`: the connection to the primary; `migrate_io`: connections to other servers (`MIGRATE`).
 //! - `bus`: the connections to the other nodes of a cluster.
 //! - `files`: the threads for the append-only file and the state file; `disk`: the thread for all other files.
 //! - `timer`: wakes the node for its deadlines; `control`: applies `CONFIG SET` to sockets, log and process; `host`:
@@ -40,7 +41,10 @@ mod migrate_io;
 mod options;
 mod outbox;
 mod output_channels;
+mod overload;
 mod primary;
+mod primary_wire;
+mod priority_lock;
 mod reply_buffer;
 mod service_status;
 mod shared_node;

@@ -3,6 +3,7 @@
 //! They are added under the node's lock, which keeps them in the node's order. The thread is woken once per batch,
 //! after the lock is released.
 
+use crate::connection::Moving;
 use crate::stream::Arrival;
 use bytes::Bytes;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,7 +12,6 @@ use tanist_node::SessionId;
 use tokio::sync::{Notify, OwnedSemaphorePermit};
 
 /// One message.
-#[derive(Debug)]
 pub(crate) enum Mail {
     /// Append to the connection's output buffer.
     Send(SessionId, Bytes),
@@ -23,12 +23,14 @@ pub(crate) enum Mail {
     Resume(SessionId),
     /// Serve a new connection. Its listener gets the permit back when the node has admitted or refused it.
     Arrive(Arrival, OwnedSemaphorePermit),
+    /// Serve a connection that another thread has served so far.
+    Adopt(Box<Moving>),
     /// Stop the thread.
     Stop,
 }
 
 /// The messages for one I/O thread.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Mailbox {
     mail: Mutex<Vec<Mail>>,
     filled: AtomicBool,

@@ -5,13 +5,14 @@
 //! are in the node's order. Most are caused by this future's own calls into the node: it finds them in its next
 //! iteration and is not woken for them.
 
+use crate::primary_wire::{SharedWire, Wire};
 use crate::shared_node::SharedNode;
 use crate::stream::{peer, yield_to_io};
 use std::collections::VecDeque;
 use std::io;
 use std::net::IpAddr;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tanist_config::ServerConfig;
@@ -82,7 +83,8 @@ impl LinkQueue {
 
 /// Processes the node's requests until the process ends.
 pub(crate) async fn run(shared: Arc<SharedNode>, requests: Arc<LinkQueue>) {
-    Upstream { shared, requests, state: State::Idle, output: Vec::new(), written: 0 }.await;
+    Upstream { shared, requests, state: State::Idle, wire: SharedWire::default(), notices: Once::new() }
+        .await;
 }
 
 /// The link to the primary; the future never completes.
@@ -90,9 +92,9 @@ struct Upstream {
     shared: Arc<SharedNode>,
     requests: Arc<LinkQueue>,
     state: State,
-    /// Data to send; `written` bytes of it have been sent.
-    output: Vec<u8>,
-    written: usize,
+    wire: SharedWire,
+    /// Starts the thread for busy notices.
+    notices: Once,
 }
 
 type Connecting = Pin<Box<dyn Future<Output = io::Result<Stream>>>>;
@@ -105,10 +107,11 @@ enum State {
     },
     Connected {
         attempt: u64,
-        stream: Stream,
         buffer: Box<[u8]>,
         /// The node has paused reading.
         held: bool,
+        /// The wire has the busy notice.
+        has_notice: bool,
     },
 }
 
@@ -128,11 +131,7 @@ impl Upstream {
                 self.state = State::Connecting { attempt, connecting };
             }
             LinkRequest::Send { attempt, bytes } if self.attempt() == Some(attempt) => {
-                if self.output.is_empty() {
-                    self.output = bytes;
-                } else {
-                    self.output.extend_from_slice(&bytes);
-                }
+                self.wire.lock().send(bytes);
             }
             LinkRequest::Hold { attempt, hold } if self.attempt() == Some(attempt) => {
                 if let State::Connected { held, .. } = &mut self.state {
@@ -147,8 +146,7 @@ impl Upstream {
     /// Closes the connection.
     fn disconnect(&mut self) {
         self.state = State::Idle;
-        self.output = Vec::new();
-        self.written = 0;
+        *self.wire.lock() = Wire::default();
     }
 
     /// Closes a failed connection and reports it to the node, which decides what to do next.
@@ -168,7 +166,8 @@ impl Upstream {
                     Poll::Ready(Ok(stream)) => {
                         let (peer, ends) = (peer(&stream), stream.addresses());
                         let buffer = vec![0; READ_SIZE].into_boxed_slice();
-                        self.state = State::Connected { attempt, stream, buffer, held: false };
+                        self.wire.lock().stream = Some(stream);
+                        self.state = State::Connected { attempt, buffer, held: false, has_notice: false };
                         self.shared.with_node(|node, now, outs| {
                             let bind = &node.config().bind;
                             let bound = ends.and_then(|(_, local)| own_address::instead_of(local.ip(), bind));
@@ -183,9 +182,10 @@ impl Upstream {
                 }
             }
             State::Connected { held: true, .. } => false,
-            State::Connected { attempt, stream, buffer, .. } => {
+            State::Connected { attempt, buffer, has_notice, .. } => {
                 let attempt = *attempt;
-                match stream.poll_read(cx, buffer) {
+                let read = self.wire.lock().poll_read(cx, buffer);
+                match read {
                     Poll::Pending => false,
                     Poll::Ready(Ok(0)) => {
                         self.connection_lost(attempt, "the primary has closed the connection".to_owned());
@@ -193,8 +193,15 @@ impl Upstream {
                     }
                     Poll::Ready(Ok(n)) => {
                         let bytes = &buffer[..n];
-                        self.shared
-                            .with_node(|node, now, outs| node.primary_bytes(now, attempt, bytes, outs));
+                        let notice = self.shared.with_node(|node, now, outs| {
+                            node.primary_bytes(now, attempt, bytes, outs);
+                            node.busy_notice()
+                        });
+                        if let Some(notice) = notice.filter(|_| !*has_notice) {
+                            *has_notice = true;
+                            self.wire.lock().notice = Some((notice, cx.waker().clone()));
+                            self.notices.call_once(|| self.wire.start_notices(self.shared.clone()));
+                        }
                         true
                     }
                     Poll::Ready(Err(error)) => {
@@ -203,23 +210,6 @@ impl Upstream {
                     }
                 }
             }
-        }
-    }
-
-    /// Sends the output, or drops it if that fails. Only reading ends a connection, because the socket may still have entries.
-    fn flush(&mut self, cx: &mut Context<'_>) {
-        let State::Connected { stream, .. } = &mut self.state else { return };
-        while self.written < self.output.len() {
-            match stream.poll_write(cx, &self.output[self.written..]) {
-                Poll::Pending => return,
-                Poll::Ready(Ok(n)) => self.written += n,
-                Poll::Ready(Err(_)) => break,
-            }
-        }
-        self.output.clear();
-        self.written = 0;
-        if stream.has_unsent() {
-            let _ = stream.poll_flush(cx);
         }
     }
 }
@@ -232,7 +222,7 @@ impl Future for Upstream {
             while let Some(request) = self.requests.next() {
                 self.handle_request(request);
             }
-            self.flush(cx);
+            self.wire.lock().flush(cx);
             if !self.advance(cx) && self.requests.wait(cx) {
                 return Poll::Pending;
             }

@@ -4,11 +4,14 @@
 //! so that all threads see them in the node's order. Other work (writing log lines, freeing memory) is done after the
 //! release, so that it blocks no other thread.
 
+use crate::accept::Sockets;
 use crate::disk::Disk;
 use crate::files::Files;
 use crate::heartbeats::Heartbeats;
 use crate::mailbox::{Mail, Mailbox};
 use crate::output_channels::{self, DeferredOutput, OutputChannels};
+use crate::overload::{self, Overload};
+use crate::priority_lock::PriorityLock;
 use crate::turn::Waiting;
 use crate::watchers::Watchers;
 use hashbrown::HashMap;
@@ -29,8 +32,9 @@ pub(crate) type ThreadIndex = usize;
 
 /// The node, shared by all threads.
 pub(crate) struct SharedNode {
-    inner: Mutex<Inner>,
+    inner: PriorityLock<Inner>,
     pub(crate) preparer: Preparer,
+    /// One for each thread for clients, and then that of the thread for sentinels.
     mailboxes: Vec<Mailbox>,
     /// Connections per thread.
     load: Vec<AtomicUsize>,
@@ -45,6 +49,8 @@ pub(crate) struct SharedNode {
     settings: Settings,
     pub(crate) heartbeats: Heartbeats,
     pub(crate) watchers: Watchers,
+    pub(crate) overload: Overload,
+    pub(crate) sockets: Sockets,
     /// Exit status, or `RUNNING`.
     status: AtomicI32,
     pub(crate) ended: Notify,
@@ -58,19 +64,21 @@ struct Inner {
     outs: Outputs,
     owners: HashMap<SessionId, ThreadIndex>,
     wall: Wall,
+    /// When the node next gets the state of [`SharedNode::overload`].
+    overload_due: Mono,
 }
 
 /// Work to do after the lock is released.
 #[derive(Default)]
 struct AfterUnlock {
     /// Threads with new messages, one bit each.
-    wake: u64,
+    wake: u128,
     deferred: Vec<DeferredOutput>,
 }
 
 impl SharedNode {
-    /// Maximum number of I/O threads: one bit each in [`AfterUnlock`].
-    pub(crate) const MAX_THREADS: usize = u64::BITS as usize;
+    /// Maximum number of threads for clients. Each has a bit in [`AfterUnlock`], and so has that for sentinels.
+    pub(crate) const MAX_THREADS: usize = 64;
 
     pub(crate) fn new(
         node: Node,
@@ -81,14 +89,15 @@ impl SharedNode {
         let threads = threads.clamp(1, SharedNode::MAX_THREADS);
         SharedNode {
             preparer: node.preparer(),
-            inner: Mutex::new(Inner {
+            inner: PriorityLock::new(Inner {
                 node,
                 outs: Outputs::new(),
                 owners: HashMap::new(),
                 wall: Wall::default(),
+                overload_due: Mono::ZERO,
             }),
-            mailboxes: (0..threads).map(|_| Mailbox::default()).collect(),
-            load: (0..threads).map(|_| AtomicUsize::new(0)).collect(),
+            mailboxes: (0..=threads).map(|_| Mailbox::default()).collect(),
+            load: (0..=threads).map(|_| AtomicUsize::new(0)).collect(),
             clock,
             deadline: AtomicU64::new(0),
             awaited: AtomicU64::new(0),
@@ -97,6 +106,8 @@ impl SharedNode {
             settings: Settings::default(),
             heartbeats: Heartbeats::default(),
             watchers: Watchers::default(),
+            overload: Overload::new(threads),
+            sockets: Sockets::default(),
             status: AtomicI32::new(RUNNING),
             ended: Notify::new(),
         }
@@ -153,16 +164,31 @@ impl SharedNode {
         let (mut inner, mut after_unlock) = (self.lock(), None);
         inner.node.prefetch_turn(batches.iter().map(|batch| (batch.session, batch.buffer.preparation())));
         for batch in batches.drain(..) {
+            if self.inner.must_give_way() {
+                inner = self.interrupt_turn(inner, after_unlock.take());
+            }
             self.run_locked(&mut inner, &mut after_unlock, |node, now, outs| run(batch, node, now, outs));
         }
         self.run_locked(&mut inner, &mut after_unlock, Node::end_turn);
         self.unlock(inner, after_unlock);
     }
 
+    /// Ends the step of a turn early, so that the orders of sentinels run before its other batches.
+    #[cold]
+    fn interrupt_turn(
+        &self,
+        mut inner: MutexGuard<'_, Inner>,
+        mut after_unlock: Option<AfterUnlock>,
+    ) -> MutexGuard<'_, Inner> {
+        self.run_locked(&mut inner, &mut after_unlock, Node::end_turn);
+        self.unlock(inner, after_unlock);
+        self.lock()
+    }
+
     /// Whether another I/O thread may have the node at this moment.
     #[inline]
     pub(crate) fn is_contended(&self) -> bool {
-        self.threads() > 1 && self.inner.try_lock().is_err()
+        self.threads() > 1 && self.inner.is_taken()
     }
 
     #[inline]
@@ -172,9 +198,13 @@ impl SharedNode {
         after_unlock: &mut Option<AfterUnlock>,
         action: impl FnOnce(&mut Node, Now, &mut Outputs) -> R,
     ) -> R {
-        let Inner { node, outs, wall, .. } = inner;
+        let Inner { node, outs, wall, overload_due, .. } = inner;
         // Read under the lock: the node's time never goes back.
         let now = self.clock.now_cached(wall);
+        if now.mono >= *overload_due {
+            *overload_due = now.mono + overload::PERIOD / 2;
+            node.note_unread_input(self.overload.unread_since(now.mono));
+        }
         self.heartbeats.busy.begin(now.mono);
         let result = action(node, now, outs);
         if !inner.outs.is_empty() {
@@ -212,18 +242,43 @@ impl SharedNode {
         self.with_node(|node, now, outs| node.step(now, tanist_node::Input::Closed(session), outs));
     }
 
-    /// The thread with the fewest connections.
+    /// Passes a connection to another thread: to that for sentinels if `seeks_priority` and the node grants it. `pack` runs
+    /// under the lock, so that it can deliver all earlier output for the connection.
+    pub(crate) fn move_connection(
+        &self,
+        (from, session): (ThreadIndex, SessionId),
+        seeks_priority: bool,
+        pack: impl FnOnce() -> Mail,
+    ) {
+        let mut inner = self.lock();
+        let has_priority = seeks_priority && inner.node.has_priority(session);
+        let to = if has_priority { self.sentinel_thread() } else { self.least_loaded() };
+        self.load[from].fetch_sub(1, Ordering::Relaxed);
+        self.load[to].fetch_add(1, Ordering::Relaxed);
+        inner.owners.insert(session, to);
+        self.mailboxes[to].push(pack());
+        drop(inner);
+        self.mailboxes[to].wake();
+    }
+
+    /// The thread for clients with the fewest connections.
     pub(crate) fn least_loaded(&self) -> ThreadIndex {
         let load = |i: &usize| self.load[*i].load(Ordering::Relaxed);
-        (0..self.load.len()).min_by_key(load).unwrap_or(0)
+        (0..self.threads()).min_by_key(load).unwrap_or(0)
     }
 
     pub(crate) fn mailbox(&self, thread: ThreadIndex) -> &Mailbox {
         &self.mailboxes[thread]
     }
 
+    /// The number of threads for clients.
     pub(crate) fn threads(&self) -> usize {
-        self.mailboxes.len()
+        self.mailboxes.len() - 1
+    }
+
+    /// The thread that serves the connections of sentinels.
+    pub(crate) fn sentinel_thread(&self) -> ThreadIndex {
+        self.threads()
     }
 
     pub(crate) fn clock(&self) -> &Clock {
@@ -251,7 +306,7 @@ impl SharedNode {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.lock()
     }
 
     /// The settings that can be read without the node's lock.
@@ -372,6 +427,10 @@ pub(crate) struct NewSession {
 impl Stopwatch for SharedNode {
     fn read(&self) -> Mono {
         self.clock.mono()
+    }
+
+    fn must_give_way(&self) -> bool {
+        self.inner.must_give_way()
     }
 
     fn note_running(&self, client: ClientId) {

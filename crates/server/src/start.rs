@@ -398,8 +398,8 @@ fn default_io_threads() -> u16 {
 
 /// Returns the number of file descriptors for other uses than client connections. Each I/O thread has a runtime and timers.
 pub(crate) fn reserved_files(threads: usize) -> u32 {
-    // About 30 are always open. The others are for files, and for connections until they are refused.
-    64 + 7 * threads.saturating_sub(1) as u32
+    // About 40 are always open. The others are for files, and for connections until they are refused.
+    72 + 8 * threads.saturating_sub(1) as u32
 }
 
 /// Builds a runtime without tokio's timers; see `tanist_runtime::alarm`.
@@ -469,20 +469,25 @@ fn announce((port, tls_port): (u16, u16), unixsocket: &str) {
 
 /// Starts the I/O threads other than the main thread.
 fn start_threads(shared: &Arc<SharedNode>) -> Result<Vec<JoinHandle<()>>, String> {
-    (1..shared.threads())
+    (1..=shared.sentinel_thread())
         .map(|thread| {
+            let name = if thread == shared.sentinel_thread() {
+                "sentinels".to_owned()
+            } else {
+                format!("io-{thread}")
+            };
             let shared = shared.clone();
             let run = move || match runtime() {
                 Ok(runtime) => runtime.block_on(io::run(Rc::new(IoThread::new(thread, shared)))),
                 Err(error) => tracing::warn!("I/O thread {thread} could not start: {error}"),
             };
-            std::thread::Builder::new().name(format!("io-{thread}")).spawn(run).map_err(|e| e.to_string())
+            std::thread::Builder::new().name(name).spawn(run).map_err(|e| e.to_string())
         })
         .collect()
 }
 
 fn stop_threads(shared: &SharedNode, threads: Vec<JoinHandle<()>>) {
-    for thread in 1..shared.threads() {
+    for thread in 1..=shared.sentinel_thread() {
         shared.mailbox(thread).push(Mail::Stop);
         shared.mailbox(thread).wake();
     }

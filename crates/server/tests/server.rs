@@ -22,6 +22,8 @@ mod loading;
 mod metrics;
 #[path = "server/moves.rs"]
 mod moves;
+#[path = "server/overload.rs"]
+mod overload;
 #[path = "server/recovery.rs"]
 mod recovery;
 #[path = "server/shards.rs"]

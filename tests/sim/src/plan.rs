@@ -57,6 +57,8 @@ pub struct Plan {
     pub has_standby: bool,
     /// Whether primaries are cut off and rejoin before the random faults.
     pub tests_rejoins: bool,
+    /// Whether the members of the first group or shard are busy for seconds before the random faults.
+    pub tests_busy: bool,
     /// Whether the run compares the doctor's report with what happens, instead of injecting random faults.
     pub tests_advice: bool,
     /// Whether the clients are applications behind proxies.
@@ -399,6 +401,7 @@ impl Plan {
             has_wrong_addresses: false,
             has_standby: false,
             tests_rejoins: false,
+            tests_busy: false,
             tests_advice: false,
             has_proxies: false,
             has_twins: false,

@@ -102,6 +102,9 @@ impl World {
         if self.plan.tests_rejoins {
             self.test_rejoins()?;
         }
+        if self.plan.tests_busy {
+            self.test_busy()?;
+        }
         if self.plan.tests_witnesses {
             self.test_witnesses()?;
         }

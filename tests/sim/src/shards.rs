@@ -111,6 +111,9 @@ impl World {
             self.fill_slots()?;
         }
         self.start_clients();
+        if self.plan.tests_busy {
+            self.test_busy()?;
+        }
         if self.plan.faults.kinds == [FaultKind::Shutdown] {
             self.stop_primaries_in_turn()?;
         }

@@ -62,6 +62,8 @@ pub enum Stage {
     FullDisks,
     /// Hosts hang and are cut off, and the sentinels detect that by heartbeats. Every second group has quorum commit.
     Silences,
+    /// The replicas of a group or a shard with quorum commit take seconds to apply a write.
+    Busy,
     /// Two data nodes have quorum commit, and their sentinels are witnesses.
     Witnesses,
     /// Nodes of a cluster crash, hang and are isolated, and clients follow redirects. Most clusters have quorum commit.
@@ -125,6 +127,7 @@ impl Stage {
             | Stage::MovesShort
             | Stage::Mishaps
             | Stage::Recoveries
+            | Stage::Busy
             | Stage::Names
             | Stage::Addresses
             | Stage::Mixups
@@ -270,6 +273,7 @@ impl Stage {
                 }
             }
             Stage::FullDisks => crate::disk_failures::plan(&mut plan),
+            Stage::Busy => crate::busy::plan(&mut plan),
             Stage::Witnesses => crate::witnesses::plan(&mut plan),
             Stage::Shards => crate::shards::plan(&mut plan),
             Stage::Moves => crate::moves::plan(&mut plan),

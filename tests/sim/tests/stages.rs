@@ -30,6 +30,7 @@ fn seeds_pass_on_every_stage() {
         Stage::Files,
         Stage::FullDisks,
         Stage::Silences,
+        Stage::Busy,
         Stage::Witnesses,
         Stage::Shards,
         Stage::Moves,

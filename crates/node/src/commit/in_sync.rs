@@ -14,7 +14,7 @@ use tanist_types::{LogPos, Mono, NodeId};
 const JOIN: Duration = Duration::from_secs(1);
 /// A dropped replica is added again when it ends a round within this time.
 const CAUGHT_UP: Duration = Duration::from_millis(500);
-/// A replica is dropped if writes have waited for so long, and it has sent nothing. One that only lags gets [`SILENCE`].
+/// A replica is dropped if writes have waited for so long, and it has sent nothing. One that lags or is busy gets [`SILENCE`].
 pub(super) const MUTE: Duration = Duration::from_millis(350);
 
 /// The progress of the replicas that are members.
@@ -77,7 +77,7 @@ impl InSync {
             && now >= self.joining_until
             && members.most_witnesses(|id| copies.is_witness_present(id, now));
         let mut replicas = members.nodes().iter().map(|member| member.id).filter(|id| *id != copies.own.node);
-        replicas.find_map(|node| match self.measure(node, copies, now) {
+        replicas.find_map(|node| match self.measure(node, copies, needs_replica, now) {
             Pace::Lost if may_drop => Some(members.with_dropped(Some(node))),
             Pace::Mute if may_drop && !needs_replica => Some(members.with_dropped(Some(node))),
             Pace::CaughtUp if members.dropped() == Some(node) => Some(members.with_dropped(None)),
@@ -103,16 +103,20 @@ impl InSync {
         self.held_up.is_some_and(|(_, since)| now.since(since) >= SILENCE) && now >= self.joining_until
     }
 
-    fn measure(&mut self, node: NodeId, copies: Copies<'_>, now: Mono) -> Pace {
+    fn measure(&mut self, node: NodeId, copies: Copies<'_>, needs_replica: bool, now: Mono) -> Pace {
         let last = self.rounds.extract_if(.., |round| round.node == node).next();
         if !copies.is_present(node, now) {
             return Pace::Lost;
         }
-        let links = copies.replicas.online().filter(|(_, link)| node_of(link) == Some(node));
-        let stored = links.map(|(_, link)| counted(link.acked(), copies.syncs)).max().unwrap_or_default();
+        let links = || copies.replicas.online().filter(|(_, link)| node_of(link) == Some(node));
+        let stored = links().map(|(_, link)| counted(link.acked(), copies.syncs)).max().unwrap_or_default();
         let next = Round { node, goal: copies.end, since: now };
-        let round = last.unwrap_or(next);
-        let (has_ended, time) = (stored >= round.goal, now.since(round.since));
+        let mut round = last.unwrap_or(next);
+        // Writes could not continue without it, so they wait for as long as it is busy.
+        if needs_replica && let Some(at) = links().filter_map(|(_, link)| link.busy_at).max() {
+            round.since = round.since.max(at);
+        }
+        let (has_ended, time) = (stored >= round.goal, copies.silence(round.since, now));
         self.rounds.push(if has_ended { next } else { round });
         match has_ended {
             true if time < CAUGHT_UP => Pace::CaughtUp,
@@ -121,7 +125,7 @@ impl InSync {
                 if time >= MUTE
                     && copies
                         .last_seen(node)
-                        .is_some_and(|at| now.since(at.max(self.listens_since)) >= MUTE) =>
+                        .is_some_and(|at| copies.silence(at.max(self.listens_since), now) >= MUTE) =>
             {
                 Pace::Mute
             }

@@ -2,7 +2,7 @@
 
 use super::Witnesses;
 use tanist_replication::{Acked, Lineage, Members, PersistentState, Reached, ReplicaLink, Replicas};
-use tanist_types::{LogPos, NodeId};
+use tanist_types::{LogPos, Mono, NodeId};
 
 /// The copies of a primary's log: its own, and those that its replicas have acknowledged.
 #[derive(Clone, Copy, Debug)]
@@ -21,6 +21,8 @@ pub(crate) struct Copies<'a> {
     pub(crate) own: &'a PersistentState,
     pub(crate) replicas: &'a Replicas,
     pub(crate) witnesses: &'a Witnesses,
+    /// Their messages since then may be unread.
+    pub(crate) unread_since: Option<Mono>,
 }
 
 /// All that decides whether an output may leave.

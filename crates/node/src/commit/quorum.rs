@@ -8,7 +8,7 @@ use tanist_cluster::Mates;
 use tanist_replication::{Address, Leases, Member, Members};
 use tanist_types::{LogPos, Mono, NodeId};
 
-/// A member is lost after this silence. It acknowledges at least once a second.
+/// A member is lost after this silence. It acknowledges at least once a second, or reports that it is busy.
 pub(crate) const SILENCE: Duration = Duration::from_millis(2_500);
 /// Time that the members have to connect to a new primary, before it refuses commands.
 const CONNECT: Duration = Duration::from_secs(3);
@@ -217,7 +217,24 @@ impl<'a> Copies<'a> {
 
     /// Whether a node is this primary, or is connected to it and not silent.
     pub(crate) fn is_present(&self, id: NodeId, now: Mono) -> bool {
-        id == self.own.node || self.last_seen(id).is_some_and(|at| now.since(at) < SILENCE)
+        id == self.own.node || self.last_seen(id).is_some_and(|at| self.silence(at, now) < SILENCE)
+    }
+
+    /// BU2: returns the time after `since` for which this node has read all that has arrived.
+    pub(super) fn silence(&self, since: Mono, now: Mono) -> Duration {
+        self.unread_since.unwrap_or(now).since(since)
+    }
+
+    /// Whether a majority is connected if the members in a full resync are counted, too.
+    pub(crate) fn awaits_resyncs(&self, now: Mono) -> bool {
+        let copies =
+            |id| self.replicas.attached().any(|(_, link)| !link.is_online() && node_of(link) == Some(id));
+        self.members().is_some_and(|members| {
+            members.is_majority(
+                |id| self.is_present(id, now) || copies(id),
+                |id| self.is_witness_present(id, now),
+            )
+        })
     }
 
     /// Whether a member is connected, but has not been heard for [`SILENCE`].
@@ -229,7 +246,7 @@ impl<'a> Copies<'a> {
     /// The time of the last message of a connected replica.
     pub(super) fn last_seen(&self, id: NodeId) -> Option<Mono> {
         let links = self.replicas.online().filter(|(_, link)| node_of(link) == Some(id));
-        links.map(|(_, link)| link.acked().last_seen).max()
+        links.map(|(_, link)| link.last_heard()).max()
     }
 
     /// This node as a member.

@@ -72,7 +72,8 @@ impl Copies<'_> {
     /// The sentinels that have reported recently, and would acknowledge an entry.
     fn present_witnesses(&self, now: Mono) -> impl Iterator<Item = WitnessId> {
         let log_end = self.lineage.log_end(self.end);
-        let recent = self.witnesses.0.iter().filter(move |Report { at, .. }| now.since(*at) < SILENCE);
+        let recent =
+            self.witnesses.0.iter().filter(move |Report { at, .. }| self.silence(*at, now) < SILENCE);
         recent
             .filter(move |Report { record, .. }| !record.is_ahead_of(log_end))
             .map(|Report { record, .. }| record.id)

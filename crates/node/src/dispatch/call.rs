@@ -13,6 +13,9 @@ use tanist_keyspace::KeyHash;
 use tanist_resp::{Args, OwnedArgs, Reply};
 use tanist_types::Now;
 
+/// A batch that has run for this long lets the orders of sentinels run between its commands.
+const SLOW_BATCH: Duration = Duration::from_millis(1);
+
 impl Node {
     /// Runs and counts a command that has passed all checks. Its effects are not logged yet.
     #[allow(clippy::too_many_arguments)]
@@ -112,6 +115,7 @@ impl Node {
         let cost = if timed {
             let cost = run.watch.read().since(before);
             run.timed += cost;
+            run.gives_way = run.timed >= SLOW_BATCH && run.watch.must_give_way();
             let cost =
                 cost + self.stats.stalled.saturating_sub(stalled_before) + earlier_cost.unwrap_or_default();
             // The duration of a blocked command or a suspended script is recorded when it ends; that of the

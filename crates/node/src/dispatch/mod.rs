@@ -4,7 +4,7 @@
 //! ([`checks`]) by what it may do ([`call_traits`]); then it runs ([`call`]) or is queued in a transaction
 //! ([`queue`]). Commands from replicas are handled separately ([`replica`]). Between commands, expired keys are
 //! removed and keys are evicted ([`memory`]), and blocked clients are served ([`blocked`]). Several batches can
-//! share one step ([`turn`]).
+//! share one step ([`turn`]), and those of sentinels overtake the others ([`priority`]).
 //!
 //! [`apply`] runs the commands of a log, [`script`] those of scripts, and [`suspended`] continues scripts after a pause.
 //! [`attached`] serves proxies, [`users`] replicates users, and [`stranded`] checks reads while the append-only file fails.
@@ -24,6 +24,7 @@ mod monitors;
 mod moves;
 mod permissions;
 mod preparation;
+mod priority;
 mod queue;
 mod replica;
 mod reserve;
@@ -54,6 +55,7 @@ use tanist_types::Now;
 pub(crate) use call_traits::CallTraits;
 pub(crate) use preparation::Prepared;
 pub use preparation::{Preparation, Preparer};
+pub use priority::SentinelUse;
 pub(crate) use queue::QueueRun;
 pub(crate) use routing::common_slot;
 pub use turn::StepEnd;
@@ -244,6 +246,10 @@ impl Node {
                 if session.waiting.is_some() {
                     return BatchResult { done, next: Next::Wait };
                 }
+                if run.gives_way {
+                    run.waits_for_replies = true;
+                    return BatchResult { done, next: Next::Wait };
+                }
                 if session.debug != DebugMode::Off {
                     // A debugger sends the earlier replies itself.
                     self.clients.shared_replies.inserts.copy_into(run.out);
@@ -414,6 +420,8 @@ pub(crate) struct Run<'a> {
     conditions: Option<Conditions>,
     /// The batch has stopped before a command that runs when the session's earlier replies have left.
     waits_for_replies: bool,
+    /// The batch is slow, and stops before its next command because an order of a sentinel waits.
+    gives_way: bool,
     /// The command of a blocked client runs again; `MONITOR` has already shown it.
     is_retry: bool,
     /// Total duration of the commands that were timed individually.
@@ -438,6 +446,7 @@ impl<'a> Run<'a> {
             began,
             conditions: None,
             waits_for_replies: false,
+            gives_way: false,
             is_retry: false,
             timed: Duration::ZERO,
             untimed: 0,

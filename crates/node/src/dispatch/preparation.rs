@@ -29,7 +29,7 @@ pub struct Preparation(pub(super) Vec<Prepared>);
 /// Prepares batches for one node, on any thread.
 #[derive(Clone, Debug)]
 pub struct Preparer {
-    table: Arc<CommandTable>,
+    pub(super) table: Arc<CommandTable>,
     hasher: KeyHasher,
 }
 

@@ -59,9 +59,13 @@ impl Node {
                 Some(_) => "this node CLUSTER FAILOVER TAKEOVER",
                 None => "a sentinel SENTINEL FAILOVER <group> ACCEPT-LOSS",
             };
+            let advice = match self.copies().awaits_resyncs(now.mono) {
+                true => "It returns when their full resyncs end".to_owned(),
+                false => format!("If the missing ones are gone for good, send {remedy}"),
+            };
             outs.log(
                 LogLevel::Warning,
-                format!("The majority of the members is lost: commands for data {fate}. If the missing ones are gone for good, send {remedy}."),
+                format!("The majority of the members is lost: commands for data {fate}. {advice}."),
             );
             self.commit.close_held_sessions();
         }

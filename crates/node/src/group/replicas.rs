@@ -103,12 +103,15 @@ impl Node {
         self.repl.replicas.send_to_link(link, &self.log, &mut self.stats, now, outs);
     }
 
-    /// Admits the writes for which the replicas that lag leave room.
+    /// Admits the writes for which the replicas that lag or are in a full resync leave room.
     #[cold]
     pub(crate) fn throttle_writers(&mut self, now: Now, outs: &mut Outputs) {
         let dropped = self.log.members().and_then(|members| members.dropped());
-        let room =
-            self.repl.replicas.links.room(self.log.end(), dropped, now.mono).filter(|_| !self.is_replica());
+        let rooms = [
+            self.repl.replicas.links.room(self.log.end(), dropped, now.mono),
+            self.repl.replicas.resync_limit.room,
+        ];
+        let room = rooms.into_iter().flatten().min().filter(|_| !self.is_replica());
         self.repl.replicas.throttle.admit(room, &mut self.clients.sessions, now.mono, outs);
     }
 

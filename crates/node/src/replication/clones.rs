@@ -21,7 +21,7 @@ impl Repl {
         let is_twin = |(_, other): (LinkId, &ReplicaLink)| {
             other.info.id.as_ref().is_some_and(|id| id.node == new.node && id.run != new.run)
                 && other.address() != link.address()
-                && now.mono.since(other.acked().last_seen) < SILENCE
+                && now.mono.since(other.last_heard()) < SILENCE
         };
         let own = self.election.durable();
         new.node == own.node

@@ -1,6 +1,7 @@
 //! The links to replicas: snapshots in slices, sending the log, acknowledgements.
 
 use super::differences::{Difference, Differences};
+use super::resync_limit::{ResyncLimit, reserve};
 use super::throttle::Throttle;
 use super::{Numbers, secs};
 use crate::clients::session::SessionId;
@@ -36,11 +37,12 @@ pub(crate) struct Downstream {
     pub(crate) links: Replicas,
     /// The writers that wait for a link.
     pub(crate) throttle: Throttle,
+    pub(crate) resync_limit: ResyncLimit,
     pub(crate) differences: Differences,
     /// Bytes in flight for each link: passed to the shell, and not reported as written.
     pub(super) credits: BTreeMap<LinkId, Credit>,
     /// The snapshot being produced; its bytes are added to `links`.
-    producing: Option<Producer>,
+    pub(super) producing: Option<Producer>,
     /// The temporary file of a snapshot whose length must be known before it is sent.
     spill: Option<u64>,
     /// End of the log when it was last sent to the links.
@@ -89,6 +91,7 @@ impl Downstream {
         Downstream {
             links: Replicas::new(replicas_config(config)),
             throttle: Throttle::default(),
+            resync_limit: ResyncLimit::default(),
             differences: Differences::default(),
             credits: BTreeMap::new(),
             producing: None,
@@ -303,6 +306,7 @@ impl Downstream {
             Dialect::Common => RdbVersion::V10,
         };
         let stream_db = log.selected.unwrap_or(DbIndex(0));
+        self.resync_limit.begin();
         let (filter, first_bytes) = self.links.begin_snapshot(served, needs, rng);
         for (link, bytes) in first_bytes {
             outs.send(SessionId(link.0), bytes);
@@ -446,11 +450,14 @@ impl Downstream {
     }
 
     /// Closes a failed link.
-    fn drop_replica(&mut self, link: LinkId, fault: Fault, outs: &mut Outputs) {
+    pub(super) fn drop_replica(&mut self, link: LinkId, fault: Fault, outs: &mut Outputs) {
         let why = match fault {
             Fault::Timeout => "it sent nothing for repl-timeout",
             Fault::Overrun => "it was too slow, and the data that it needs was dropped",
             Fault::TooSlow => "its pending data exceeds client-output-buffer-limit",
+            Fault::Memory => {
+                "the writes during its full resync need more memory than maxmemory leaves for them"
+            }
             Fault::Spill => "the temporary file of its snapshot failed",
             Fault::AckAhead => "it acknowledged data that it was never sent",
             Fault::Displaced => "it is an observer, and a replica needs a snapshot first",
@@ -557,12 +564,18 @@ fn waiting_limit(config: &ServerConfig) -> WaitingLimit {
 fn replicas_config(config: &ServerConfig) -> ReplicasConfig {
     let limit = waiting_limit(config);
     let lower = [limit.soft, limit.hard].into_iter().filter(|bytes| *bytes > 0).min();
+    // A replica that has just ended its full resync must not lag by more than it could during that.
+    let affordable =
+        reserve(config).map_or(u64::MAX, |reserve| config.repl_backlog_size.saturating_add(reserve / 2));
     ReplicasConfig {
         timeout: secs(config.repl_timeout),
         ping_period: secs(config.repl_ping_replica_period),
         sync_delay: secs(config.repl_diskless_sync_delay),
         sync_max: config.repl_diskless_sync_max_replicas as usize,
         limit,
-        throttle_from: lower.map(|bytes| bytes / 2).filter(|_| config.repl_throttling_enabled),
+        throttle_from: lower
+            .map(|bytes| affordable.min(bytes / 2))
+            .filter(|_| config.repl_throttling_enabled),
+        reserve: reserve(config),
     }
 }

@@ -25,6 +25,7 @@ impl Repl {
             own: self.election.durable(),
             replicas: &self.replicas.links,
             witnesses: &self.witnesses,
+            unread_since: self.unread_since,
         }
     }
 

@@ -35,6 +35,7 @@ mod peers;
 mod preconditions;
 mod report;
 mod restore;
+mod resync_limit;
 mod role;
 mod search;
 mod stall;
@@ -84,6 +85,8 @@ pub(crate) struct Repl {
     pub(crate) replicas: downstream::Downstream,
     /// What the witnesses have reported to this node since it last became the primary.
     pub(crate) witnesses: Witnesses,
+    /// BU2: what has arrived since then may be unread, because the shell is overloaded.
+    pub(crate) unread_since: Option<Mono>,
     pub(crate) copy: local_copy::LocalCopy,
     pub(crate) state_file: state_file::StateFile,
     pub(crate) disk: disk::Disk,
@@ -196,6 +199,7 @@ impl Repl {
             disk: disk::Disk::default(),
             restore: restore::Restore::default(),
             shard: ShardRecord::Stored,
+            unread_since: None,
             settings: Settings {
                 wants_quorum: config.quorum_commit,
                 is_in_cluster: config.cluster_enabled,

@@ -249,6 +249,8 @@ pub struct PrimaryLink {
     takes_acks: bool,
     /// The primary runs Tanist 0.2.0 or earlier, so its log lacks the subscriptions of proxies.
     pub is_early_tanist: bool,
+    /// The primary accepts [`wire::BUSY_NOTICE`].
+    pub takes_busy_notices: bool,
     /// Since when the link is not streaming.
     pub(crate) down_since: Option<Mono>,
 }
@@ -272,6 +274,7 @@ impl PrimaryLink {
             may_sync: true,
             takes_acks: true,
             is_early_tanist: false,
+            takes_busy_notices: false,
             down_since: Some(now),
         }
     }
@@ -357,6 +360,7 @@ impl PrimaryLink {
         let by_position = handshake.restore || matches!(handshake.request, PsyncRequest::TakeOver { .. });
         self.may_sync = !by_position && handshake.observer.is_none();
         self.takes_acks = true;
+        self.takes_busy_notices = false;
         self.state = State::Replies { expected, request: handshake.request };
         self.line.clear();
         self.log_during_load.clear();
@@ -520,7 +524,11 @@ impl PrimaryLink {
                     Some(Expect::Observer | Expect::Tail) if line != b"+OK" => {
                         return incoming.push(refused(line));
                     }
-                    Some(Expect::Epochs) => self.is_early_tanist = line == b"+OK",
+                    Some(Expect::Epochs) => {
+                        self.is_early_tanist = line == b"+OK";
+                        self.takes_busy_notices = line.starts_with(b"+OK ")
+                            && line.split(|b| *b == b' ').any(|word| word == b"busy");
+                    }
                     Some(_) => {}
                     None => return incoming.push(fault("an unexpected reply")),
                 }

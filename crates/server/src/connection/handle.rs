@@ -119,6 +119,17 @@ impl Handle {
         self.wake();
     }
 
+    /// Moves its state into a handle for another thread.
+    pub(super) fn take(&self) -> Handle {
+        Handle {
+            inbox: RefCell::new(self.inbox.take()),
+            resumed: self.resumed.clone(),
+            notify_when_drained: self.notify_when_drained.clone(),
+            closing: self.closing.clone(),
+            ..Handle::default()
+        }
+    }
+
     pub(super) fn request_close(&self, closing: Closing) {
         self.closing.set(self.closing.get().max(closing));
     }

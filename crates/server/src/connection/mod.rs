@@ -6,6 +6,7 @@
 
 mod batch;
 mod handle;
+mod lane;
 
 use crate::buffer::{Buffer, Commands, INITIAL_CAPACITY};
 use crate::debugging::Link;
@@ -15,6 +16,7 @@ use crate::shared_node::NewSession;
 use crate::stream::yield_to_io;
 use crate::turn::Waiting;
 use handle::{Closing, TurnState};
+use lane::Lane;
 use std::io::{self, IoSlice};
 use std::pin::{Pin, pin};
 use std::rc::Rc;
@@ -27,6 +29,7 @@ use tokio::io::AsyncReadExt as _;
 
 pub(crate) use batch::{Outcome, run_in_node};
 pub(crate) use handle::Handle;
+pub(crate) use lane::Moving;
 
 /// Maximum number of commands per batch, that is per lock of the node.
 const MAX_BATCH: usize = 128;
@@ -59,6 +62,7 @@ pub(crate) struct Connection {
     /// The last poll stopped at its limit although complete commands may be buffered.
     has_more: bool,
     successor: Option<Successor>,
+    lane: Lane,
 }
 
 /// Who uses a connection after its I/O thread.
@@ -70,6 +74,10 @@ pub(crate) enum Successor {
     Heartbeats,
     /// The thread for `TANIST WATCH`, likewise.
     Watchers,
+    /// The thread for sentinels, as soon as no batch is halted.
+    Sentinels,
+    /// A thread for clients, likewise.
+    Clients,
 }
 
 /// Input that has been read and not executed yet.
@@ -109,10 +117,7 @@ impl Future for Connection {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Successor>> {
         match self.advance(cx) {
-            Ok(())
-                if matches!(self.successor, Some(Successor::Heartbeats | Successor::Watchers))
-                    && self.is_at_rest() =>
-            {
+            Ok(()) if self.successor.is_some_and(|successor| self.is_ready_for(successor)) => {
                 Poll::Ready(self.successor)
             }
             Ok(()) => {
@@ -138,6 +143,7 @@ impl Connection {
     ) -> Connection {
         handle.in_handshake.set(stream.is_in_handshake());
         Connection {
+            lane: Lane::of_new(&io),
             io,
             handle,
             session: new_session.session,
@@ -184,6 +190,14 @@ impl Connection {
 
     pub(crate) fn into_stream(self) -> Stream {
         self.stream
+    }
+
+    fn is_ready_for(&self, successor: Successor) -> bool {
+        match successor {
+            Successor::Debugger => false,
+            Successor::Heartbeats | Successor::Watchers => self.is_at_rest(),
+            Successor::Sentinels | Successor::Clients => self.can_move(),
+        }
     }
 
     /// Whether all commands are answered.
@@ -437,7 +451,8 @@ impl Connection {
         let mut done = 0;
         loop {
             if resume_from.is_none() {
-                match buffer.parse(&self.io.shared.preparer, &self.limits(), MAX_BATCH) {
+                match buffer.parse(&self.io.shared.preparer, &self.limits(), self.lane.max_batch()) {
+                    Ok(_) if self.lane != Lane::Clients && self.leaves_lane(buffer) => return None,
                     Ok(progress) if progress.commands == 0 => {
                         buffer.drop_parsed();
                         return None;
@@ -505,7 +520,7 @@ impl Connection {
             }
             // If the node holds the reply, the next heartbeat moves the connection.
             Some(Successor::Heartbeats) => *successor = (out.len() > begin).then_some(Successor::Heartbeats),
-            Some(Successor::Watchers) => *successor = Some(Successor::Watchers),
+            Some(other) => *successor = Some(other),
         }
         if !inserts.is_empty() {
             output.take_replies(out, &inserts);

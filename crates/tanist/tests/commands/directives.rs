@@ -130,8 +130,9 @@ fn threads_run_on_their_cpus_and_the_score_is_set() {
         let threads: Vec<_> = fs::read_dir(format!("/proc/{pid}/task")).unwrap().flatten().collect();
         assert!(threads.len() > 1);
         for thread in threads {
-            let expected = if thread.file_name() == *pid { &last } else { &first };
             let Ok(status) = fs::read_to_string(thread.path().join("status")) else { continue };
+            let runs_commands = thread.file_name() == *pid || status.starts_with("Name:\tsentinels");
+            let expected = if runs_commands { &last } else { &first };
             // The thread that loads the data is started by the main thread.
             let is_pinned = status.contains(&format!("Cpus_allowed_list:\t{expected}\n"));
             assert!(is_pinned || status.starts_with("Name:\tload"), "{status}");

@@ -190,6 +190,11 @@ impl NodeProcess {
         !self.is_loading && self.node.config().cluster_enabled
     }
 
+    /// Returns the connection to the primary, and what the shell sends on it while the node is busy.
+    pub(crate) fn busy_notice(&self) -> Option<(ConnId, &'static [u8])> {
+        Some((self.primary?.1, self.node.busy_notice()?))
+    }
+
     pub(crate) fn deadline(&self) -> Option<Mono> {
         Some(self.node.next_deadline())
     }

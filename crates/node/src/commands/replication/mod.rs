@@ -273,7 +273,7 @@ fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             }
             // The replica must tell this log from that of an earlier version, which accepts any reply here.
             let is_node = args.get(1).is_some_and(|option| option == b"tanist-pos");
-            ctx.reply().simple(if is_node { "OK subscriptions" } else { "OK" });
+            ctx.reply().simple(if is_node { tanist_replication::FEATURES } else { "OK" });
         }
         Replconf::Tail { fork, first_key } => {
             ctx.node.repl.replicas.differences.add_tail(
@@ -285,6 +285,9 @@ fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             ctx.reply().ok();
         }
         Replconf::Ack(ack) => ctx.node.handle_ack(link, ack, ctx.now, ctx.outs),
+        Replconf::Busy => {
+            ctx.node.repl.replicas.links.link(link, ip, ctx.now.mono).busy_at = Some(ctx.now.mono)
+        }
         Replconf::GetAck => {}
     }
     Ok(())

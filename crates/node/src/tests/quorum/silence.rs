@@ -66,3 +66,71 @@ fn running_nodes_with_the_same_address_both_count() {
     wait_seconds(&mut c, 2);
     assert_eq!(members(&mut c, 0), 3);
 }
+
+/// Lets time pass in which the frozen replicas send only busy notices, as their shells do.
+pub(super) fn stay_busy(c: &mut Group, tenths: u32) {
+    for _ in 0..tenths {
+        let primary = &mut c.members[0].world;
+        let links: Vec<_> =
+            primary.node.repl.replicas.links.online().map(|(id, _)| SessionId(id.0)).collect();
+        for link in links {
+            assert_eq!(primary.raw(link, tanist_replication::BUSY_NOTICE).0, b"");
+        }
+        c.advance_ms(100);
+    }
+}
+
+/// Returns a group whose replicas are frozen, and the client whose write waits for them.
+fn group_with_waiting_write() -> (Group, SessionId) {
+    let mut c = group(3);
+    assert!(c.members[1].world.node.busy_notice().is_some());
+    freeze(&mut c, &[1, 2], true);
+    let id = c.members[0].world.connect();
+    c.members[0].world.replies(id, "SET a 1");
+    (c, id)
+}
+
+fn has_majority(c: &Group) -> bool {
+    c.members[0].world.node.commit.quorum.is_reached()
+}
+
+#[test]
+fn write_gets_its_reply_after_the_replicas_were_busy() {
+    let (mut c, id) = group_with_waiting_write();
+    stay_busy(&mut c, 200);
+    assert!(!c.members[0].replies.contains_key(&id), "a notice acknowledges nothing");
+    freeze(&mut c, &[1, 2], false);
+    c.run_until_idle();
+    assert_eq!(c.members[0].replies.remove(&id).as_deref(), Some(&b"+OK\r\n"[..]));
+}
+
+#[test]
+fn busy_replicas_are_lost_after_the_usual_silence() {
+    let (mut c, _) = group_with_waiting_write();
+    stay_busy(&mut c, 50);
+    c.advance_times(23, 100);
+    assert!(has_majority(&c));
+    c.advance_ms(100);
+    assert!(!has_majority(&c));
+}
+
+#[test]
+fn replicas_that_stay_busy_are_lost_after_repl_timeout() {
+    let (mut c, _) = group_with_waiting_write();
+    stay_busy(&mut c, 580);
+    assert!(has_majority(&c));
+    stay_busy(&mut c, 21);
+    assert!(!has_majority(&c));
+}
+
+#[test]
+fn overloaded_primary_counts_only_the_silence_that_it_has_read() {
+    let (mut c, id) = group_with_waiting_write();
+    let began = c.members[0].world.now.mono;
+    for (read, expected) in [(0, true), (2_000, true), (2_600, false)] {
+        c.members[0].world.node.note_unread_input(Some(began + Duration::from_millis(read)));
+        c.advance_times(80, 100);
+        assert_eq!(has_majority(&c), expected, "after it has read {read} ms");
+        assert_eq!(c.members[0].world.node.clients.sessions.get(id).is_some(), expected);
+    }
+}

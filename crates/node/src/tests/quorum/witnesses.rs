@@ -300,3 +300,23 @@ fn silent_replica_is_dropped_within_half_a_second_and_replaced_by_a_new_node() {
     wait(&mut c, 30);
     assert_eq!(["members", "in_sync", "witnesses"].map(|field| number(&mut c, field)), [2, 2, 3]);
 }
+
+#[test]
+fn busy_replica_is_dropped_like_one_that_lags_unless_writes_need_it() {
+    for (min_replicas, in_sync) in [(0, 1), (1, 2)] {
+        let (mut c, mut witnesses) = witnessed(2);
+        c.run(0, &format!("CONFIG SET min-replicas-to-write {min_replicas}"));
+        let mut in_sync_after = |c: &mut Group, tenths| {
+            for _ in 0..tenths {
+                super::silence::stay_busy(c, 1);
+                witnesses.iter_mut().for_each(|witness| _ = report(c, witness));
+            }
+            number(c, "in_sync")
+        };
+        in_sync_after(&mut c, 10);
+        freeze(&mut c, &[1], true);
+        c.run(0, "SET a 1");
+        assert_eq!(in_sync_after(&mut c, 20), 2);
+        assert_eq!(in_sync_after(&mut c, 30), in_sync);
+    }
+}

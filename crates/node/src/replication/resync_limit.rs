@@ -1,0 +1,76 @@
+//! Applies the limit for the memory of full resyncs ([`Reserve`]) to the links of a node.
+
+use super::downstream::Downstream;
+use crate::log::Log;
+use crate::output::Outputs;
+use tanist_config::ServerConfig;
+use tanist_keyspace::Keyspace;
+use tanist_replication::{Fault, Reserve, ResyncMemory, ResyncVerdict};
+use tanist_types::Mono;
+
+/// The reserve of the smallest nodes, in bytes.
+const MIN_RESERVE: u64 = 8 << 20;
+
+/// Returns the bytes that full resyncs may use beyond `maxmemory`. If that is three quarters of the memory, they get half
+/// of the rest.
+pub(super) fn reserve(config: &ServerConfig) -> Option<u64> {
+    (config.maxmemory > 0).then(|| MIN_RESERVE.max(config.maxmemory / 6))
+}
+
+/// The state of the limit.
+#[derive(Debug, Default)]
+pub(crate) struct ResyncLimit {
+    /// `None` from the end of the last full resync until the next one begins.
+    reserve: Option<Reserve>,
+    /// The bytes by which the log may grow; `None` for no limit.
+    pub(crate) room: Option<u64>,
+}
+
+impl ResyncLimit {
+    /// Records that a full resync begins.
+    pub(super) fn begin(&mut self) {
+        self.reserve.get_or_insert_default();
+    }
+
+    /// Whether [`Downstream::limit_resyncs`] must be called.
+    #[inline]
+    pub(crate) fn is_active(&self) -> bool {
+        self.reserve.is_some()
+    }
+}
+
+impl Downstream {
+    /// Sets the room for writers, or cancels a full resync. `counted` is the memory that counts for `maxmemory`.
+    #[cold]
+    pub(crate) fn limit_resyncs(
+        &mut self,
+        config: &ServerConfig,
+        (data, log): (&Keyspace, &Log),
+        counted: u64,
+        now: Mono,
+        outs: &mut Outputs,
+    ) {
+        let resyncs: Vec<_> = self.links.resyncs(log.end()).collect();
+        let (old_values, unproduced) = self.producing.as_ref().map_or((0, 0), |producer| {
+            let key_size = data.used_memory() as u64 / producer.total.max(1);
+            (data.snapshot_memory() as u64, key_size * producer.total.saturating_sub(producer.emitted))
+        });
+        let verdict = reserve(config).zip(self.resync_limit.reserve.as_mut()).map(|(reserve, state)| {
+            let (free, backlog) = (config.maxmemory.saturating_sub(counted), log.backlog.size().0);
+            let snapshot = old_values + self.links.held();
+            state.check(&resyncs, ResyncMemory { reserve, free, backlog, snapshot, unproduced }, now)
+        });
+        let room = match verdict {
+            Some(ResyncVerdict::Room(room)) => room,
+            Some(ResyncVerdict::Cancel(link)) => {
+                self.drop_replica(link, Fault::Memory, outs);
+                None
+            }
+            None => None,
+        };
+        if std::mem::replace(&mut self.resync_limit.room, room).or(room).is_some() {
+            self.links.check_lag();
+        }
+        self.resync_limit.reserve.take_if(|_| resyncs.is_empty());
+    }
+}

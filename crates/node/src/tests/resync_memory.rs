@@ -1,0 +1,76 @@
+//! A full cache stays within its memory while a replica copies it over a slow link.
+
+use super::*;
+
+const LIMIT: u64 = 12 << 20;
+/// That of a small node.
+const RESERVE: u64 = 8 << 20;
+const VALUE: usize = 16 << 10;
+
+/// What has happened in 20 seconds.
+#[derive(Default, Debug)]
+struct Result {
+    peak: u64,
+    is_cancelled: bool,
+    is_transferred: bool,
+    /// The writes in each second of the transfer.
+    writes: Vec<usize>,
+}
+
+/// Lets a client write 5 MB/s, while a replica with these options of `REPLCONF` reads 1 MB/s or nothing.
+fn slow_resync(setting: &str, options: &str, reads: bool) -> Result {
+    let mut w = super::replica_links::primary(&[]);
+    let limits = format!("maxmemory {LIMIT} maxmemory-policy allkeys-random repl-backlog-size 64kb");
+    assert_eq!(w.ask(&format!("CONFIG SET {limits} {setting}")), "OK");
+    let (writer, link, mut key) = (w.connect(), w.connect(), 0);
+    let mut write = |w: &mut World| {
+        key += 1;
+        w.send(writer, &[b"SET", key.to_string().as_bytes(), &[b'x'; VALUE]]).1 == Next::Wait
+    };
+    (0..LIMIT as usize / VALUE).for_each(|_| assert!(!write(&mut w)));
+    w.raw(link, &encode(&[&format!("REPLCONF capa eof {options}"), "PSYNC ? -1"]));
+    let (mut result, mut waits) = (Result::default(), false);
+    for round in 0..2_000 {
+        if reads && round % 25 == 0 {
+            w.step(Input::Drained(link));
+        }
+        w.advance_ms(10);
+        for output in w.outs.drain().collect::<Vec<_>>() {
+            match output {
+                Output::Resume(_) => waits = false,
+                Output::Close { session, .. } => result.is_cancelled |= session == link,
+                Output::Persist { id, .. } => w.step(Input::Persisted { id, result: Ok(()) }),
+                _ => {}
+            }
+        }
+        let stage = w.node.repl.replicas.links.resyncs(w.node.log.end()).next().map(|resync| resync.stage);
+        result.is_transferred = matches!(stage, Some(tanist_replication::ResyncStage::Loading { .. }));
+        if result.is_transferred || result.is_cancelled {
+            break;
+        }
+        result.writes.resize(round / 100 + 1, 0);
+        for _ in 0..3 {
+            waits = waits || write(&mut w);
+            result.writes[round / 100] += usize::from(!waits);
+        }
+        result.peak = result.peak.max(w.node.memory_users().parts(None).used());
+    }
+    result
+}
+
+#[test]
+fn writers_are_slowed_down_so_that_the_resync_ends_within_the_reserve() {
+    let result = slow_resync("repl-throttling-enabled yes", "capa psync2", true);
+    assert!(result.is_transferred && result.peak < LIMIT + RESERVE, "{result:?}");
+    assert!(result.writes[..10].iter().all(|count| *count > 0), "{result:?}");
+}
+
+#[test]
+fn resync_for_which_no_writer_waits_is_cancelled_at_the_reserve() {
+    for (throttling, options, reads) in
+        [("no", "capa psync2", true), ("yes", "capa psync2", false), ("yes", "rdb-only 1", false)]
+    {
+        let result = slow_resync(&format!("repl-throttling-enabled {throttling}"), options, reads);
+        assert!(result.is_cancelled && result.peak < LIMIT + RESERVE + (1 << 20), "{options}: {result:?}");
+    }
+}

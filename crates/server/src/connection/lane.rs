@@ -1,0 +1,116 @@
+//! Moves connections between the threads for clients and the thread for sentinels, which overtakes them.
+//!
+//! A connection moves to the thread for sentinels when the node has recognised it, and back with its first command that no
+//! sentinel sends. While the other threads are overloaded, that thread also accepts new connections. These may only log in
+//! there.
+
+use super::{BufferUsage, Connection, Handle, Input, MAX_BATCH, MAX_STASHED, Successor};
+use crate::buffer::Buffer;
+use crate::io::IoThread;
+use crate::outbox::Outbox;
+use std::rc::Rc;
+use tanist_node::{SentinelUse, SessionId};
+use tanist_runtime::stream::Stream;
+
+/// A sentinel names its connection with one of its first so many commands.
+const MAX_LOGIN_COMMANDS: u8 = 3;
+
+/// Which commands a connection may run on its present thread.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Lane {
+    /// All: it is on a thread for clients.
+    Clients,
+    /// So many more commands of a login, one at a time.
+    Login(u8),
+    /// Those of a sentinel.
+    Sentinels,
+}
+
+impl Lane {
+    /// That of a new connection on this thread.
+    pub(super) fn of_new(io: &IoThread) -> Lane {
+        if io.serves_sentinels() { Lane::Login(MAX_LOGIN_COMMANDS) } else { Lane::Clients }
+    }
+
+    /// Maximum number of commands in a batch.
+    #[inline]
+    pub(super) fn max_batch(self) -> usize {
+        if matches!(self, Lane::Login(_)) { 1 } else { MAX_BATCH }
+    }
+}
+
+/// A connection on its way to another thread.
+pub(crate) struct Moving {
+    pub(crate) session: SessionId,
+    handle: Handle,
+    stream: Stream,
+    must_authenticate: bool,
+    input: Input,
+    output: Outbox,
+    reported: BufferUsage,
+}
+
+impl Connection {
+    /// Returns whether the parsed commands must wait until the connection has moved, and prepares that.
+    #[cold]
+    pub(super) fn leaves_lane(&mut self, buffer: &mut Buffer) -> bool {
+        let preparer = &self.io.shared.preparer;
+        let mut uses =
+            (0..buffer.batch.len()).map(|at| preparer.sentinel_use(buffer.batch.args(at, buffer.waiting())));
+        let is_recognised = self.successor == Some(Successor::Sentinels);
+        let stays = !is_recognised
+            && buffer.of_last_command() <= MAX_STASHED
+            && match &mut self.lane {
+                Lane::Clients => true,
+                Lane::Sentinels => uses.all(|it| it.is_some()),
+                Lane::Login(left) => uses.all(|it| {
+                    let rest = left.checked_sub(1);
+                    *left = rest.unwrap_or(0);
+                    rest.is_some() && it == Some(SentinelUse::Login)
+                }),
+            };
+        if !stays {
+            self.successor = Some(if is_recognised { Successor::Sentinels } else { Successor::Clients });
+            self.has_more = true;
+            buffer.unparse();
+        }
+        !stays
+    }
+
+    /// Whether no batch has begun that needs this thread.
+    pub(super) fn can_move(&self) -> bool {
+        matches!(self.input, Input::Nothing | Input::Stashed(_) | Input::Buffered(_))
+    }
+
+    /// Returns all that another thread needs. The caller has delivered the connection's mail.
+    pub(crate) fn pack(self) -> Moving {
+        let Connection { session, handle, stream, must_authenticate, input, output, reported, .. } = self;
+        Moving { session, handle: handle.take(), stream, must_authenticate, input, output, reported }
+    }
+
+    /// Continues a connection on this thread. Returns it with its handle.
+    pub(crate) fn unpack(io: Rc<IoThread>, moving: Moving) -> (Connection, Rc<Handle>) {
+        let Moving { session, handle, stream, must_authenticate, input, output, reported } = moving;
+        let (handle, lane) =
+            (Rc::new(handle), if io.serves_sentinels() { Lane::Sentinels } else { Lane::Clients });
+        let connection = Connection {
+            io,
+            handle: handle.clone(),
+            session,
+            stream,
+            must_authenticate,
+            input,
+            output,
+            reported,
+            has_more: true,
+            successor: None,
+            lane,
+        };
+        (connection, handle)
+    }
+
+    /// Registers the socket of an unpacked connection with this thread.
+    pub(crate) fn register(&mut self) -> std::io::Result<()> {
+        self.stream.move_to_this_thread()
+    }
+}
