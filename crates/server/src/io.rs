@@ -3,10 +3,12 @@
 use crate::buffer::Buffer;
 use crate::connection::{Connection, Handle, Moving, Successor};
 use crate::mailbox::Mail;
+use crate::priority_lock::take_priority;
 use crate::reply_buffer::ReplyBuffer;
 use crate::shared_node::{SharedNode, ThreadIndex};
 use crate::stream::Arrival;
 use crate::turn::{self, Turn};
+use crate::{accept, overload};
 use hashbrown::HashMap;
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -260,16 +262,8 @@ pub(crate) async fn run(io: Rc<IoThread>) {
     if let (Ok(alarm), io) = (KernelTimer::new(), io.clone()) {
         tokio::task::spawn_local(async move { io.reply_buffer.expire(alarm).await });
     }
-    if io.serves_sentinels() {
-        crate::priority_lock::take_priority();
-    }
-    let shared = io.shared.clone();
-    match KernelTimer::new() {
-        Ok(alarm) if io.serves_sentinels() => {
-            drop(tokio::task::spawn_local(crate::accept::during_overload(shared, alarm)))
-        }
-        Ok(alarm) => drop(tokio::task::spawn_local(crate::overload::measure(shared, io.thread, alarm))),
-        Err(error) => tracing::warn!("No timer to detect an overload: {error}"),
+    if let Err(error) = watch_overload(&io) {
+        tracing::warn!("No timer to detect an overload: {error}");
     }
     loop {
         io.shared.mailbox(io.thread).woken().await;
@@ -279,4 +273,17 @@ pub(crate) async fn run(io: Rc<IoThread>) {
             return tokio::task::yield_now().await;
         }
     }
+}
+
+/// Starts the tasks that measure a thread for clients, or those with which the thread for sentinels follows them.
+fn watch_overload(io: &IoThread) -> std::io::Result<()> {
+    let shared = || io.shared.clone();
+    if io.serves_sentinels() {
+        take_priority();
+        tokio::task::spawn_local(accept::during_overload(shared(), KernelTimer::new()?));
+        tokio::task::spawn_local(overload::share_hangs(shared(), KernelTimer::new()?));
+    } else {
+        tokio::task::spawn_local(overload::measure(shared(), io.thread, KernelTimer::new()?));
+    }
+    Ok(())
 }

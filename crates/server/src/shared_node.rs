@@ -188,7 +188,13 @@ impl SharedNode {
     /// Whether another I/O thread may have the node at this moment.
     #[inline]
     pub(crate) fn is_contended(&self) -> bool {
-        self.threads() > 1 && self.inner.is_taken()
+        self.threads() > 1 && self.is_in_use()
+    }
+
+    /// Whether any thread has the node at this moment.
+    #[inline]
+    pub(crate) fn is_in_use(&self) -> bool {
+        self.inner.is_taken()
     }
 
     #[inline]

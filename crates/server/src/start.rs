@@ -487,6 +487,8 @@ fn start_threads(shared: &Arc<SharedNode>) -> Result<Vec<JoinHandle<()>>, String
 }
 
 fn stop_threads(shared: &SharedNode, threads: Vec<JoinHandle<()>>) {
+    // The thread for sentinels must not take this one for hung. An earlier status stays.
+    shared.end(0);
     for thread in 1..=shared.sentinel_thread() {
         shared.mailbox(thread).push(Mail::Stop);
         shared.mailbox(thread).wake();

@@ -99,3 +99,21 @@ fn write_gets_its_reply_although_the_only_other_member_is_busy_for_long() {
     assert_eq!(writer.command("SET a 1"), "OK");
     assert!(!primary.log().contains("majority of the members is lost"));
 }
+
+#[test]
+fn sentinel_gets_no_replies_while_the_thread_for_clients_hangs_in_a_call() {
+    let server = start("hang", "1");
+    let (mut sentinel, mut operator, pipe) = (sentinel(&server), client(&server), server.dir.join("pipe"));
+    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    operator.send(
+        b"CONFIG SET tls-replication yes tls-ca-cert-file pipe tls-cert-file pipe tls-key-file pipe\r\n",
+    );
+    sentinel.0.set_timeout(Some(std::time::Duration::from_secs(1))).unwrap();
+    wait_until("a PING without a reply", || sentinel.0.call_line("PING").is_err());
+    // The node reads an empty file, and finds no other one.
+    let writer = std::fs::File::create(&pipe).unwrap();
+    std::fs::remove_file(&pipe).unwrap();
+    drop(writer);
+    assert!(operator.read_text().starts_with("ERR"));
+    wait_until("the late reply", || sentinel.0.read().is_ok());
+}
