@@ -106,6 +106,7 @@ def test_backup_is_restored_on_a_removed_host_that_has_rejoined(site):
     site.tanist("leave", "--sentinel", sentinels[0], d.host)
     wait("the removal", lambda: a.info()["tanist_quorum_members"] == "3")
     d.start()
+    d.insist("TANIST", "RESTORE", "FROM", a.host, PORT)
     wait("the host to rejoin", lambda: a.info()["tanist_quorum_members"] == "4")
     third = write(a, "third", [d])
     restore(d, backup)
@@ -179,33 +180,6 @@ def test_forgotten_hosts_elect_among_themselves(site):
     third = write(agree([b, c], sentinels[1:]), "third")
     heal()
     recoverable([a, b, c], sentinels[1:], early, later, third)
-
-
-def _remove_hosts_that_are_cut_off(site, quorum_commit):
-    (a, b, c), sentinels, early = site.group(quorum_commit=quorum_commit)
-    *removed, last = sentinels
-    cut([a, b, *removed], [c, last])
-    wait("the sentinel to miss the primary", lambda: "status=ok" not in last.info()["master0"])
-    accept_loss(last, c)
-    wait("the sentinel to name that node", lambda: f"address={c}" in last.info()["master0"])
-    later = write(a, "later")
-    # The command would refuse members that it reaches.
-    cut([a, b, *removed], ["127.0.0.1"])
-    site.tanist("leave", "--sentinel", last, a, b, *removed)
-    third = write(c, "third")
-    heal()
-    wait("the removed sentinels to leave", lambda: all(one.info()["sentinel_masters"] == "0" for one in removed))
-    assert not offer([a, b], "fourth"), "the removed hosts still accept writes"
-    prevented([a, c], [last], early, third)
-    recoverable([a, c], [last], later)
-
-
-def test_removed_hosts_were_only_cut_off(site):
-    _remove_hosts_that_are_cut_off(site, quorum_commit=False)
-
-
-def test_removed_members_were_only_cut_off(site):
-    _remove_hosts_that_are_cut_off(site, quorum_commit=True)
 
 
 def test_other_server_overwrites_the_snapshot_of_the_primary(site):

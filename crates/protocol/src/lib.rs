@@ -34,6 +34,7 @@ mod hello;
 mod identity;
 pub mod info;
 mod push;
+mod removals;
 mod reply;
 pub mod report;
 mod request;
@@ -50,6 +51,7 @@ pub use commit_point::CommitPoint;
 pub use hello::{HELLO_CHANNEL, Hello};
 pub use identity::{Generation, GroupMatch, Identity, Seal, SyncRefusal};
 pub use push::{STATE_CHANNEL, StateChange, StatePush};
+pub use removals::{MAX_REMOVALS, RemovalState, Removals, RemovalsRequest, Removed, Suspect};
 pub use reply::{Preparation, Promise, Refusal};
 pub use request::{
     BadRequest, FenceRequest, FollowRequest, PickPolicy, PrepareRequest, PromoteRequest, Request,

@@ -21,6 +21,8 @@ words! {
         CaughtUp = "caught-up",
         /// A primary wants witnesses, or has an entry for them.
         Witness = "witness",
+        /// A primary has logged a change of the removals.
+        Removals = "removals",
         /// A reason that a later version has added.
         Other = "other",
     }

@@ -1,6 +1,6 @@
 //! The subcommands of `TANIST`, which sentinels, tools and restarted nodes send to a node.
 
-use crate::{Address, Identity, WitnessRecord};
+use crate::{Address, Identity, Removals, RemovalsRequest, Removed, WitnessRecord};
 use std::net::IpAddr;
 use std::time::Duration;
 use tanist_types::{Epoch, GroupId, Id, LogEnd, LogPos, NodeId, RunId};
@@ -10,7 +10,7 @@ use tanist_types::{Epoch, GroupId, Id, LogEnd, LogPos, NodeId, RunId};
 pub enum Request {
     /// `STATUS`: the reply is a [`NodeStatus`](crate::NodeStatus).
     Status,
-    /// `PROBE <run>`: the reply is 1 if the process has this run id. `None` stands for an invalid id.
+    /// `PROBE <id>`: the reply is 1 if the process has this run id or this group id. `None` stands for an invalid id.
     Probe(Option<RunId>),
     /// `HEARTBEAT`: the reply is the number of milliseconds for which the node has been busy. Afterwards the connection
     /// serves only this request.
@@ -25,6 +25,8 @@ pub enum Request {
     Forget(NodeId),
     /// `FORGET <host> <port>`: removes a replica or sentinel from those that the node asks for its role after a restart.
     ForgetPeer(Address),
+    /// Passes on the removals of the group: a primary logs them, and a node that they name stops serving.
+    Removals(RemovalsRequest),
     /// `RESTORE [FROM <host> <port>]`: replaces the data of the group, or copies the node that has done so.
     Restore(Option<Address>),
     /// Requests a promise; the reply is a [`NodeStatus`](crate::NodeStatus).
@@ -138,6 +140,10 @@ impl Request {
             Request::Policy(group, policy) => tanist!["POLICY", group, policy.word()],
             Request::Forget(node) => tanist!["FORGET", node],
             Request::ForgetPeer(at) => tanist!["FORGET", at.host, at.port],
+            Request::Removals(r) => {
+                let senders = Vec::from_iter(r.senders.iter().map(Removed::to_string));
+                tanist!["REMOVALS", r.group, r.removals, senders.join(",")]
+            }
             Request::Restore(None) => tanist!["RESTORE"],
             Request::Restore(Some(from)) => tanist!["RESTORE", "FROM", from.host, from.port],
             Request::Seal(id) => tanist!["SEAL", id],
@@ -164,7 +170,8 @@ impl Request {
             Request::Prepare(r) if r.target => words.push("TARGET".to_owned()),
             Request::Promote(r) if r.force => words.push("FORCE".to_owned()),
             Request::Promote(r) if r.alone => words.push("ALONE".to_owned()),
-            Request::Pause(_, _, Some(target)) => {
+            Request::Pause(_, _, Some(target))
+            | Request::Removals(RemovalsRequest { reached_at: Some(target), .. }) => {
                 words.extend([target.host.clone(), target.port.to_string()])
             }
             _ => {}
@@ -188,6 +195,16 @@ impl Request {
             }
             (b"FORGET", [id]) => Request::Forget(node(id)?),
             (b"FORGET", [host, port]) => Request::ForgetPeer(Address::from_arguments(host, port)?),
+            (b"REMOVALS", [id, list, senders, at @ ..]) => Request::Removals(RemovalsRequest {
+                group: GroupId::parse(id).map_err(|_| BadRequest::Invalid("group id"))?,
+                removals: Removals::parse(&String::from_utf8_lossy(list)),
+                senders: String::from_utf8_lossy(senders).split(',').filter_map(Removed::parse).collect(),
+                reached_at: match at {
+                    [] => None,
+                    [host, port] => Some(Address::from_arguments(host, port)?),
+                    _ => return Err(BadRequest::Syntax),
+                },
+            }),
             (b"RESTORE", []) => Request::Restore(None),
             (b"RESTORE", [from, host, port]) if from.eq_ignore_ascii_case(b"from") => {
                 Request::Restore(Some(Address::from_arguments(host, port)?))

@@ -1,6 +1,6 @@
 //! A node's state in its group: the reply to `TANIST STATUS` and `TANIST FENCE`, a map of strings.
 
-use crate::{Address, Identity, Promise, Readiness, Standing, SyncRefusal};
+use crate::{Address, Identity, Promise, Readiness, Removals, Standing, SyncRefusal};
 use std::time::Duration;
 use tanist_resp::{Reply, Value};
 use tanist_types::{BootCount, Epoch, Incarnation, LogEnd, LogPos, NodeId, ReplId, RunId, WitnessId};
@@ -102,6 +102,8 @@ pub struct NodeStatus {
     pub disk: Option<DiskCondition>,
     /// It refuses writes because of its disk.
     pub is_misconf: bool,
+    /// The members that its group has removed.
+    pub removals: Removals,
     pub standing: Standing,
     pub readiness: Readiness,
 }
@@ -193,6 +195,7 @@ impl NodeStatus {
             ("former-replicas", list(&self.former_replicas).filter(|all| !all.is_empty())),
             ("accepts-passive", flag(true).filter(|_| self.accepts_passive)),
             ("volatile", flag(true).filter(|_| self.is_volatile)),
+            ("removals", text(&self.removals).filter(|all| !all.is_empty())),
         ];
         let present = || fields.iter().filter_map(|(name, value)| Some([*name, value.as_deref()?]));
         reply.map(present().count());
@@ -257,6 +260,7 @@ impl NodeStatus {
 
             disk: text("disk").map(|word| DiskCondition::parse(word).unwrap_or(DiskCondition::StateFailed)),
             is_misconf: flag("misconf"),
+            removals: Removals::parse(text("removals").unwrap_or_default()),
             standing: match flag("restored") {
                 true => Standing::Restored,
                 false if flag("lapsed") => Standing::RestoreExpired,

@@ -53,8 +53,8 @@ pub use observer::{HeldSlots, Observer, Timestamp};
 pub use own_snapshots::OwnSnapshots;
 pub use peers::{KnownSentinel, Peers};
 pub use persistent::{
-    Contacts, FileRecord, LogRecord, PersistId, PersistentState, ProcessRecord, RestoreRecord, Service,
-    VoteRecord,
+    Contacts, FileRecord, LogRecord, PersistId, PersistentState, ProcessRecord, RemovalRecord, RestoreRecord,
+    Service, VoteRecord,
 };
 pub use primary_link::{Handshake, Incoming, LinkAction, LinkFault, PrimaryLink};
 pub use replica_info::{

@@ -7,9 +7,9 @@ use crate::own_snapshots::OwnSnapshots;
 use crate::peers::Peers;
 use crate::roster::Roster;
 use crate::standby::StandbyRecord;
-use tanist_protocol::{CommitPoint, Identity, Promise, Standing};
+use tanist_protocol::{CommitPoint, Identity, Promise, Removals, Standing};
 use tanist_recovery::start::{AckFloor, DurableRole};
-use tanist_types::{BootCount, Epoch, LogPos, NodeId, ReplId};
+use tanist_types::{BootCount, Epoch, GroupId, LogPos, NodeId, ReplId};
 
 /// The persistent state, stored in the state file.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -109,6 +109,20 @@ pub struct Contacts {
     pub followed: Option<NodeId>,
     /// OB3, OB4: the group that it observes as a standby, or has observed.
     pub standby: Option<StandbyRecord>,
+    /// RM1, RM3: the members that operators have removed.
+    pub removals: RemovalRecord,
+}
+
+/// The removals that concern a node.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub enum RemovalRecord {
+    /// It has received none.
+    #[default]
+    None,
+    /// Those of this group.
+    Others(GroupId, Removals),
+    /// Its group has removed it. It serves nothing and refuses all sentinels, until an operator gives it a role.
+    Own,
 }
 
 /// The last restore of a node.

@@ -6,6 +6,7 @@ use crate::tail::Tail;
 use crate::wire::Ack;
 use tanist_protocol::CommitPoint;
 use tanist_protocol::Identity;
+use tanist_protocol::Removals;
 use tanist_recovery::copy::Preconditions;
 use tanist_resp::Args;
 use tanist_types::{BootCount, Epoch, LogPos, NodeId, RunId};
@@ -96,6 +97,8 @@ pub struct ReplicaInfo {
     pub epochs: Option<(Epoch, Epoch)>,
     /// What it requires of the log.
     pub preconditions: Preconditions,
+    /// The removals of its group.
+    pub removals: Removals,
     /// Whether it can take a difference.
     pub tail: Tail,
 }
@@ -150,6 +153,7 @@ pub(crate) fn replconf_commands(h: &Handshake) -> Vec<Vec<String>> {
         h.preconditions.identity.map(|identity| replconf!["tanist-identity", identity]),
         h.preconditions.commit_point.map(|commit_point| replconf!["tanist-mark", commit_point]),
         h.preconditions.is_of_standby.then(|| replconf!["tanist-standby-terms", 1]),
+        (!h.removals.is_empty()).then(|| replconf!["tanist-removals", h.removals]),
         h.restore.then(|| replconf!["tanist-restore", 1]),
     ];
     commands.into_iter().flatten().collect()
@@ -186,6 +190,7 @@ impl ReplicaInfo {
                 b"tanist-observer" => info.observer = Some(Observer::parse(value).ok_or_else(syntax)?),
                 b"tanist-standby-terms" => info.preconditions.is_of_standby = number::<u8>(value)? == 1,
                 b"tanist-group-of" => info.preconditions.group_of = node_ids(value)?,
+                b"tanist-removals" => info.removals = Removals::parse(text(value)?),
                 b"tanist-keeps" => info.preconditions.kept_epoch = Some(Epoch(number(value)?)),
                 b"tanist-identity" => {
                     info.preconditions.identity = Some(Identity::parse(text(value)?).ok_or_else(syntax)?)
@@ -390,6 +395,7 @@ mod tests {
         let id = TanistId { group: None, node, run, boot: BootCount(3) };
         let sent = Handshake {
             consistency: crate::Consistency::Exact,
+            removals: Default::default(),
             observer: None,
             user: String::new(),
             password: String::new(),

@@ -13,14 +13,14 @@ use crate::election::{
 use crate::lineage::LogEnd;
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::{KnownSentinel, Peers};
-use crate::persistent::VoteRecord;
+use crate::persistent::{RemovalRecord, VoteRecord};
 use crate::roster::Roster;
 use crate::standby::StandbyRecord;
 use crc_fast::{CrcAlgorithm, checksum};
 use std::fmt::Write;
 use std::str::FromStr;
 use tanist_protocol::CommitPoint;
-use tanist_protocol::Identity;
+use tanist_protocol::{Identity, Removals};
 use tanist_types::{BootCount, Epoch, LogPos};
 
 const HEADER: &str = "tanist-state 2";
@@ -159,6 +159,11 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
         let name = if *is_promoted { "promoted-standby" } else { "standby" };
         let _ = writeln!(text, "{name} {}", encode_list(nodes, encode_address));
     }
+    let _ = match &state.contacts.removals {
+        RemovalRecord::None => Ok(()),
+        RemovalRecord::Others(group, removals) => writeln!(text, "removals {group} {removals}"),
+        RemovalRecord::Own => writeln!(text, "removed yes"),
+    };
     let crc = crc(text.as_bytes());
     let _ = writeln!(text, "checksum {crc}");
     text.into_bytes()
@@ -284,6 +289,12 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
                 let nodes = parse_with(("standby", value), |list| parse_list(list, parse_address))?;
                 durable.contacts.standby = Some(StandbyRecord { nodes, is_promoted: name != "standby" });
             }
+            Some(("removals", value)) => {
+                let (group, list) = value.split_once(' ').ok_or(StateFileError::Field("removals"))?;
+                durable.contacts.removals =
+                    RemovalRecord::Others(parse(("removals", group))?, Removals::parse(list));
+            }
+            Some(("removed", "yes")) => durable.contacts.removals = RemovalRecord::Own,
             Some(("flushed-end", value)) => {
                 durable.files.file_end = Some(LogPos(parse(("flushed-end", value))?))
             }
@@ -438,6 +449,9 @@ mod tests {
             Some(address("10.0.0.2")),
         );
         durable.files.snapshots = OwnSnapshots::new(Some(vec![0, u64::MAX]));
+        let removals = Removals::parse("1/excluded/1/address=::1:6379");
+        durable.contacts.removals =
+            RemovalRecord::Others(tanist_types::GroupId::from_bytes([1; 20]), removals);
         durable.vote.majority = true;
         durable.log.standing = Standing::Damaged;
         let identity = Identity::new(tanist_types::GroupId::random(&mut rng), tanist_protocol::Seal::Sealed);

@@ -88,6 +88,8 @@ pub enum PsyncReply {
     Fenced(Epoch),
     /// The replica runs with a copy of a member's files (rule B4).
     Cloned,
+    /// The group has removed the replica (rule RM2).
+    Removed,
     /// The log does not meet the [`Preconditions`](tanist_recovery::copy::Preconditions) of the replica.
     Unfit(SyncRefusal),
     /// Temporary refusal: the primary is loading, or its own link is down.
@@ -99,6 +101,8 @@ pub enum PsyncReply {
 impl PsyncReply {
     /// The error that is parsed as [`PsyncReply::Cloned`].
     pub const CLONED: &'static str = "CLONED another process has used this node id";
+    /// The error that is parsed as [`PsyncReply::Removed`].
+    pub const REMOVED: &'static str = "REMOVED an operator has removed this node from the group";
     /// The error of a replica without a link to its primary; parsed as [`PsyncReply::NotNow`].
     pub const NO_LINK: &'static str = "NOMASTERLINK Can't SYNC while not connected with my master";
 }
@@ -207,6 +211,7 @@ pub fn parse_psync_reply(line: &[u8]) -> PsyncReply {
         ["+FORK", pos, ..] => pos.parse().map_or_else(|_| refused(), |pos| PsyncReply::Fork(LogPos(pos))),
         ["-FENCED", epoch, ..] => epoch.parse().map_or_else(|_| refused(), |e| PsyncReply::Fenced(Epoch(e))),
         ["-CLONED", ..] => PsyncReply::Cloned,
+        ["-REMOVED", ..] => PsyncReply::Removed,
         ["-FOREIGN", ..] => PsyncReply::Unfit(SyncRefusal::Foreign),
         ["-CONFLICT", ..] => PsyncReply::Unfit(SyncRefusal::Conflict),
         ["-NOMASTERLINK" | "-LOADING" | "-MASTERDOWN" | "-NOPRIMARYLINK", ..] => {

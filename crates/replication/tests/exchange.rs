@@ -296,6 +296,7 @@ fn handshake(r: &Replica) -> Handshake {
     let mut rng = Rng::from_seed(1);
     Handshake {
         consistency: tanist_replication::Consistency::Exact,
+        removals: Default::default(),
         observer: None,
         user: String::new(),
         password: String::new(),

@@ -172,6 +172,7 @@ impl Sentinel {
             (_, LinkRole::Command(ix) | LinkRole::Channel(ix) | LinkRole::Heartbeat(ix)) => {
                 self.embedded.as_ref()?.ids.get(&ix).copied().map(LinkTarget::Node)
             }
+            (_, LinkRole::Notice(_)) => None,
             (group, LinkRole::Peer(ix)) => {
                 let id = self.groups.get(&group)?.peers.get(&ix)?.run_id;
                 Some(LinkTarget::Peer(NodeId::from_bytes(*id.as_bytes())))

@@ -35,6 +35,7 @@ mod links;
 mod metrics;
 mod monitor;
 mod peers;
+mod removals;
 mod scripts;
 mod tilt;
 mod timers;

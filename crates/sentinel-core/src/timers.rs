@@ -207,6 +207,10 @@ impl Sentinel {
                 );
             }
         }
+        for (ix, notice) in &g.notices {
+            notice.opens_at().into_iter().for_each(|at| f(at, Due::Open(LinkRole::Notice(*ix))));
+            notice.ends_at(g).into_iter().for_each(|at| f(at, Due::Replace(LinkRole::Notice(*ix))));
+        }
         self.decision_timers(g, f);
     }
 
@@ -256,7 +260,7 @@ impl Sentinel {
             LinkRole::Command(ix) => g.nodes.get(&ix).and_then(|n| n.detector.unanswered_since()),
             LinkRole::Peer(ix) => g.peers.get(&ix).and_then(|p| p.detector.unanswered_since()),
             LinkRole::Heartbeat(ix) => g.nodes.get(&ix).and_then(|n| n.heartbeat.unanswered_since()),
-            LinkRole::Channel(_) => None,
+            LinkRole::Channel(_) | LinkRole::Notice(_) => None,
         };
         if let (Some(up), Some(silent)) = (link.up_since(), silent) {
             let at = (up + self.timing.min_link_reconnect_period).max(silent + g.settings.down_after / 2);

@@ -151,6 +151,10 @@ pub(crate) const DISK_TIMEOUT: Duration = ms(1_000);
 pub(crate) const ABSTENTION: Duration = ms(11_000);
 /// Time to reach a primary that another sentinel has promoted beyond a partition, unless `down-after-milliseconds` is less.
 pub(crate) const ADOPTION_TIMEOUT: Duration = ms(2_000);
+/// Pause between two attempts to reach a removed node, besides the delay of any new connection.
+pub(crate) const NOTICE_PERIOD: Duration = ms(1_000);
+/// Maximum time that the node at a removed address may take for its replies.
+pub(crate) const NOTICE_TIMEOUT: Duration = ms(10_000);
 /// Maximum time for which an excluded sentinel stays to demote the primary of the removed hosts. After a partition, that takes
 /// new connections, a hello, and up to [`REPAIR_DELAY`].
 pub(crate) const LEAVE_TIMEOUT: Duration = ms(30_000);

@@ -45,6 +45,7 @@ mod plan;
 mod proxied;
 mod queue;
 mod rejoins;
+mod removals;
 mod run;
 mod sentinel;
 mod shards;

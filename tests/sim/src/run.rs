@@ -77,6 +77,9 @@ impl World {
         if self.plan.tests_advice {
             return self.run_advice();
         }
+        if self.plan.tests_removals {
+            return self.run_removals();
+        }
         if self.plan.shards > 0 {
             return self.run_cluster();
         }

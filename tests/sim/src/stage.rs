@@ -92,6 +92,8 @@ pub enum Stage {
     Rejoins,
     /// The doctor examines a group or a cluster in a random state. Its faults are then caused, and its fixes followed.
     Advice,
+    /// An operator removes hosts that are gone or only cut off, and they return.
+    Removals,
 }
 
 impl Stage {
@@ -134,6 +136,7 @@ impl Stage {
             | Stage::Standby
             | Stage::Rejoins
             | Stage::Advice
+            | Stage::Removals
             | Stage::Sessions
             | Stage::Proxies => {
                 vec![Kill, Pause, Isolate, Split, Pair, OneWay, Reset, Switchover, Force]
@@ -290,6 +293,7 @@ impl Stage {
             Stage::Sessions => plan.has_twins = true,
             Stage::Standby => crate::standby::plan(&mut plan),
             Stage::Rejoins => crate::rejoins::plan(&mut plan),
+            Stage::Removals => crate::removals::plan(&mut plan),
             Stage::Advice => crate::advice::plan(&mut plan),
             Stage::QuorumShort => shorten(&mut plan),
             Stage::Files => {

@@ -617,7 +617,7 @@ pub(crate) fn checker(plan: &Plan) -> InvariantChecker {
     }
     watch.is_shard = plan.shards > 0;
     watch.standby = plan.has_standby.then(StandbyCheck::default);
-    watch.scope = if plan.groups > 1 { Scope::Processes } else { Scope::Group };
+    watch.scope = if plan.groups > 1 || plan.tests_removals { Scope::Processes } else { Scope::Group };
     watch.may_resume = plan.settings.resumes;
     if !plan.settings.majority && !plan.settings.commits {
         watch.allow_best_effort();

@@ -45,12 +45,14 @@ fn seeds_pass_on_every_stage() {
         Stage::Standby,
         Stage::Rejoins,
         Stage::Advice,
+        Stage::Removals,
     ] {
         // Runs end early when too many nodes have lost their files.
         let seeds = match stage {
             Stage::Starts | Stage::Files => 16,
             Stage::Mishaps => 9,
             Stage::Mixups => 8,
+            Stage::Removals => 10,
             Stage::Advice | Stage::Moves | Stage::Recoveries => 6,
             Stage::MovesShort => 1,
             _ => 4,

@@ -242,6 +242,7 @@ pub(super) const PARTS: &[Part] = &[
         computes("disk faults", "$BUILT/debug/tanist-sim --seeds 200 --stage append-only"),
         computes("divergences", "$BUILT/debug/tanist-sim --seeds 200 --stage divergences"),
         computes("rejoins", "$BUILT/debug/tanist-sim --seeds 200 --stage rejoins"),
+        computes("removals", "$BUILT/debug/tanist-sim --seeds 100 --stage removals"),
         computes("mixups", "$BUILT/debug/tanist-sim --seeds 100 --stage mixups"),
         computes("proxies", "$BUILT/debug/tanist-sim --seeds 400 --stage proxies"),
         computes("sessions", "$BUILT/debug/tanist-sim --seeds 200 --stage sessions"),

@@ -4,6 +4,7 @@
 //! only then the sentinels, which would otherwise find it again in the primary's list of members.
 
 mod local;
+mod record;
 mod removal;
 pub mod scaling;
 pub mod stopping;
@@ -22,6 +23,7 @@ use tanist_advice::health::group_status;
 use tanist_client::sentinels::{self, PASSWORD_HINT, USER_HINT};
 use tanist_client::{Client, connect, resolve};
 use tanist_observation::QuorumMember;
+use tanist_protocol::Removed;
 use tanist_topology::{Endpoint, Kind};
 
 use self::local::Local;
@@ -30,7 +32,6 @@ use self::turn::Turn;
 use crate::observe::Depth;
 use crate::output::{print_progress, print_result, print_stderr};
 use crate::sentinel_file::OwnSentinel;
-use crate::suggest::Access;
 use crate::switchover::Request;
 use crate::target::Group;
 use crate::target::address::HOST;
@@ -202,7 +203,7 @@ impl Leave {
         require_majority(&all, &departure.ids)?;
         require_sentinels(remaining.len(), &silent, &all.invocation)?;
         self.retry(|| Ok(require_stored_copy(&group.observe(Depth::State)?, &node.client.describe()?)?))?;
-        warn_of_silent(&silent, &group.access);
+        departure.silent = silent;
 
         if is_primary {
             let (primary, _) = group.switch_over(self.timeout, Request::Plain)?;
@@ -282,7 +283,6 @@ impl Leave {
         let addresses =
             [group.access.sentinel.clone()].into_iter().chain(others.iter().map(Endpoint::to_string));
         let (mut remaining, silent) = connect_all(group, addresses.collect())?;
-        warn_of_silent(&silent, &group.access);
         let mut departure = Departure::default();
         departure.find(&mut remaining, &group.name, |member| is_gone(&member.address))?;
         let all = group.observe(Depth::State)?;
@@ -290,6 +290,7 @@ impl Leave {
         for member in &info.members {
             if let Some(address) = member.address.clone().filter(is_gone) {
                 departure.ids.push(member.id.clone());
+                departure.subjects.extend(Removed::at(&address.host, address.port));
                 departure.add(address);
             }
         }
@@ -313,6 +314,7 @@ impl Leave {
             require_no_rival(remaining.len(), &silent, removed.len())?;
         }
         require_commit(&group.name, info, &departure.ids)?;
+        departure.silent = silent;
         Ok((remaining, departure))
     }
 
@@ -356,15 +358,4 @@ fn connect_all(group: &Group, addresses: Vec<String>) -> Result<(Vec<Remaining>,
         bail!("no other sentinel of {} replies, so there is no group to leave", group.name);
     }
     Ok((all, silent))
-}
-
-fn warn_of_silent(silent: &[String], access: &Access) {
-    for address in silent {
-        print_stderr(format_args!(
-            "warning: the sentinel {address} does not reply and will keep its list; when it is back, run \
-             `{}` with the address of the host that has left. Until then, start no node on that host: the group could \
-             take it for its primary, and copy its data",
-            Access { sentinel: address.clone(), ..access.clone() }.suggest("leave HOST")
-        ));
-    }
 }

@@ -7,10 +7,11 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use tanist_client::{Client, sentinels};
 use tanist_observation::{Listing, Monitored};
-use tanist_protocol::{Address, MAX_WITNESSES, Request};
+use tanist_protocol::{Address, MAX_WITNESSES, Removed, Request};
 use tanist_topology::Endpoint;
 
 use super::Leave;
+use super::record::{subject_of, warn_of_old_lists};
 use crate::exclusions::Exclusions;
 use crate::host;
 use crate::output::{print_progress, print_stderr};
@@ -33,6 +34,10 @@ pub(super) struct Departure {
     pub(super) addresses: Vec<Endpoint>,
     /// Their ids in quorum commit.
     pub(super) ids: Vec<String>,
+    /// The same members, as the log of the group names them.
+    pub(super) subjects: Vec<Removed>,
+    /// The sentinels that stay, and do not reply.
+    pub(super) silent: Vec<String>,
     /// Whether a remaining sentinel would accept the removed ones again.
     pub(super) may_return: Cell<bool>,
 }
@@ -83,7 +88,11 @@ impl Leave {
         if self.excludes() {
             self.keep_out(remaining, name, departure)?;
         }
-        remaining.iter_mut().for_each(|sentinel| sentinel.warn_unless_saved(departure));
+        let mut unaware = departure.silent.clone();
+        unaware.extend(remaining.iter_mut().filter_map(|one| (!one.save()).then(|| one.address.clone())));
+        if !self.log_departure(group, remaining, departure)? {
+            warn_of_old_lists(&unaware, &group.access);
+        }
         let Some(sentinel) = remaining.first_mut() else { return Ok(()) };
         let monitored = sentinel.group(name)?;
         let nodes = sentinels::nodes(&mut sentinel.client, &monitored)?;
@@ -230,18 +239,17 @@ impl Leave {
 }
 
 impl Remaining {
-    /// A sentinel changes its lists even if it cannot write its file, and has the old ones after a restart.
-    fn warn_unless_saved(&mut self, departure: &Departure) {
+    /// Returns whether the sentinel has saved its lists, and warns if not. It changes them even if it cannot write its file.
+    fn save(&mut self) -> bool {
         let result = self.client.request(&["SENTINEL", "FLUSHCONFIG"]);
-        if let Some(why) = result.err().map(|e| e.to_string()).filter(|why| !is_unavailable(why)) {
-            print_stderr(format_args!(
-                "warning: the sentinel {} has not saved the removal ({why}). Repair its disk, and send it `SENTINEL FLUSHCONFIG`. \
-                 If it has restarted by then, remove {} there again. Until then, start no node on that host: the group could \
-                 take it for its primary, and copy its data",
-                self.address,
-                departure.listed()
-            ));
-        }
+        let Some(why) = result.err().map(|e| e.to_string()).filter(|why| !is_unavailable(why)) else {
+            return true;
+        };
+        print_stderr(format_args!(
+            "warning: the sentinel {} has not saved the removal ({why}). Repair its disk, and send it `SENTINEL FLUSHCONFIG`",
+            self.address
+        ));
+        false
     }
 
     pub(super) fn group(&mut self, name: &str) -> Result<Monitored> {
@@ -274,7 +282,10 @@ impl Departure {
         for sentinel in remaining {
             let mut listed = sentinel.listed(name)?;
             listed.insert(0, sentinel.group(name)?.primary);
-            listed.into_iter().filter(&leaves).for_each(|member| self.add(member.address));
+            for member in listed.into_iter().filter(&leaves) {
+                self.subjects.extend(subject_of(&member));
+                self.add(member.address);
+            }
         }
         Ok(())
     }
@@ -291,7 +302,7 @@ impl Departure {
 }
 
 /// Returns whether a sentinel lacks a subcommand, or the user the permission for it.
-fn is_unavailable(error: &str) -> bool {
+pub(super) fn is_unavailable(error: &str) -> bool {
     error.to_ascii_lowercase().contains("unknown") || error.starts_with("NOPERM")
 }
 

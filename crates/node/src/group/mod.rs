@@ -1,6 +1,6 @@
 //! This node in its group: what each step of replication means for the other components.
 //!
-//! - `members`: the members of a group with quorum commit.
+//! - `members`: the members of a group with quorum commit; `removals`: those that operators have removed.
 //! - `primary`: inputs from the primary; `sync`: replacing the data by its snapshot; `replicas`: serving replicas;
 //!   `observers`: serving observers.
 //! - `stall`: an entry of the primary that cannot be applied; `disk`: a disk that has failed.
@@ -15,6 +15,7 @@ mod members;
 mod notes;
 mod observers;
 mod primary;
+mod removals;
 mod replicas;
 mod scripts;
 mod set_aside;

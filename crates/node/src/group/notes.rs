@@ -1,5 +1,5 @@
 //! What clients need of the next primary besides the data: scripts, and the replies and subscriptions for proxies. Logs and
-//! snapshots contain them as the same notes.
+//! snapshots contain them as the same notes, and so the removals of the group.
 
 use crate::node::Node;
 use crate::proxied::Replies;
@@ -15,6 +15,7 @@ impl Node {
             return self.load_notes(&[]);
         }
         self.apply_script_note(note);
+        self.apply_removals_note(note);
         self.proxied.records.apply(note, self.log.end());
         self.proxied.subscribers.apply(note, &mut self.clients.pubsub);
     }
@@ -46,7 +47,11 @@ impl Node {
             return Vec::new();
         }
         let proxied = self.proxied.records.notes(self.log.end(), replies).into_iter();
-        self.script_notes().chain(proxied).chain(self.proxied.subscribers.notes()).collect()
+        self.script_notes()
+            .chain(proxied)
+            .chain(self.proxied.subscribers.notes())
+            .chain(self.removals_note())
+            .collect()
     }
 
     /// Replaces all that notes have added by the notes of a snapshot.

@@ -43,8 +43,9 @@ impl Node {
 
     /// Closes a failed link, so that another connection is tried.
     pub(super) fn upstream_failed(&mut self, fault: LinkFault, now: Now, outs: &mut Outputs) {
-        if self.repl.role.upstream().is_none() {
-            return;
+        let Some(up) = self.repl.role.upstream() else { return };
+        if fault == LinkFault::Removed {
+            return self.leave_as_removed(up.address.host.clone(), None, now, outs);
         }
         let (text, is_clone) = (fault.to_string(), fault == LinkFault::Cloned);
         let refusal = self.repl.close_failed_link(fault, now, outs);

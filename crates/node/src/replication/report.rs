@@ -283,6 +283,11 @@ impl Repl {
         self.publish_change(StateChange::Role, log, clients, outs);
     }
 
+    /// Publishes that the removals have changed.
+    pub(crate) fn publish_removals(&self, log: &Log, clients: &Clients, outs: &mut Outputs) {
+        self.publish_change(StateChange::Removals, log, clients, outs);
+    }
+
     fn publish_caught_up(&mut self, log: &Log, clients: &Clients, outs: &mut Outputs) {
         let Some(hold) = self.role.primary_mut().and_then(|primary| primary.hold.as_mut()) else { return };
         let has_caught_up = |target: &mut Address| {

@@ -197,6 +197,9 @@ impl Node {
     /// Prepares to receive the log of `primary`. Returns the link to it.
     fn follow(&mut self, primary: Address, now: Now, outs: &mut Outputs) -> Box<Upstream> {
         self.repl.end_claim();
+        if self.repl.election.is_removed() {
+            self.repl.copy.freshness.withhold();
+        }
         self.log.keep_for_primary(now.mono);
         outs.log(LogLevel::Notice, format!("Connecting to PRIMARY {primary}"));
         // In a cluster, `CONFIG REWRITE` must not write the directive: with it, the node would start as a standalone one.

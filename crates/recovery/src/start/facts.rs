@@ -56,6 +56,8 @@ pub struct Stored {
     pub standing: Standing,
     /// `tanist restore` has requested a restore, for whichever files.
     pub has_restore_request: bool,
+    /// Its group has removed it, and no operator has given it a role since.
+    pub is_removed: bool,
     /// A restore has begun, and too few of the former members have copied its data.
     pub awaits_copies: bool,
 }

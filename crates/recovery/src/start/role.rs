@@ -42,6 +42,7 @@ reasons! {
     /// Why a node has its first role.
     Why {
         RestoreRequested: "'tanist restore' was run for these files, so they replace the data of the group",
+        Removed: "an operator has removed this node from its group, so it serves nothing",
         Standby: "this node is a standby, so it searches for the primary of its group",
         FormerShard: "the data files are those of the shard that this node has left",
         NewShard: "the map has this node as the primary of another shard than its state file, so it continues as a new node",
@@ -64,6 +65,7 @@ type Choice = (Role, Why);
 
 const RULES: &[fn(&Facts) -> Option<Choice>] = &[
     restore_on_request,
+    stay_removed,
     observe_as_standby,
     delete_copy_of_former_shard,
     follow_in_shard,
@@ -86,6 +88,12 @@ pub(super) fn choose(facts: &Facts) -> Choice {
 /// B6: an operator restores a backup to undo a mistake. With any other role, the node would copy the mistake from its group.
 fn restore_on_request(facts: &Facts) -> Option<Choice> {
     facts.log.is_to_be_restored.then_some((Role::Restore, Why::RestoreRequested))
+}
+
+/// RM3: the configuration of a removed node still names its former primary, or declares it a primary.
+fn stay_removed(facts: &Facts) -> Option<Choice> {
+    let DurableRole::Replica(nowhere) = &facts.stored.role else { return None };
+    facts.stored.is_removed.then(|| (Role::FollowStored(nowhere.clone()), Why::Removed))
 }
 
 /// OB3: the configured address may be that of a node which has left the group, so a standby with data begins at its last primary.

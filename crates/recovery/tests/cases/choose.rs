@@ -125,6 +125,7 @@ fn status(node: &Words<'_>, group: &Words<'_>) -> NodeStatus {
             .map(|it| identity(if node.has("other-group") { "h" } else { "g" }, it)),
         former_replicas: Vec::new(),
         is_volatile: false,
+        removals: Default::default(),
         disk: node.has("failed-disk").then_some(DiskCondition::StateFailed),
         is_misconf: false,
         standing: standings.iter().find(|(word, _)| node.has(word)).map_or(Standing::Regular, |(_, it)| *it),

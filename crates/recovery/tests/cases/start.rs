@@ -92,6 +92,7 @@ fn set_stored(stored: &mut Stored, name: &str, value: &str) {
         "synced" => stored.synced = Some(log_end(value)),
         "blank" => stored.standing = Standing::Blank,
         "behind" => stored.standing = Standing::Behind,
+        "removed" => stored.is_removed = true,
         "restore-requested" => stored.has_restore_request = true,
         "awaits-copies" => stored.awaits_copies = true,
         _ => panic!("unknown word {name}"),

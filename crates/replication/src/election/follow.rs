@@ -53,6 +53,7 @@ impl ElectionState {
 
     /// Follows this primary on an operator's command. Leaves the group.
     pub fn follow_manually(&mut self, primary: &Address) {
+        self.end_own_removal();
         self.store.update(|state| {
             state.group = None;
             // `tanist leave` names port 0. The node may then begin another group, which needs an id of its own.

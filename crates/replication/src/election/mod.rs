@@ -15,6 +15,7 @@ mod identity;
 mod origin;
 mod prepare;
 mod promote;
+mod removals;
 mod restore;
 mod resume;
 mod shard;

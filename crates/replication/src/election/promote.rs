@@ -72,6 +72,7 @@ impl ElectionState {
         if let Role::Primary(current) = self.role {
             return current;
         }
+        self.end_own_removal();
         let was_primary = self.durable().role == DurableRole::Primary;
         self.change_standing(|standing| standing::after_manual_promotion(standing, was_primary));
         let known = self.durable().vote.promised.epoch.max(self.durable().vote.accepted);

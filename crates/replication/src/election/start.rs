@@ -67,6 +67,7 @@ impl PersistentState {
             synced: self.files.synced,
             standing: self.log.standing,
             has_restore_request: matches!(self.restore.last, Some(Restoration::Requested(_))),
+            is_removed: self.contacts.removals == crate::RemovalRecord::Own,
             awaits_copies: self.restore.former_members.is_some(),
         }
     }

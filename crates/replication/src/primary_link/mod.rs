@@ -22,7 +22,7 @@ use crate::wire::{self, Ack, PrimaryState, PsyncReply, PsyncRequest};
 use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::time::Duration;
-use tanist_protocol::SyncRefusal;
+use tanist_protocol::{Removals, SyncRefusal};
 use tanist_recovery::copy::Preconditions;
 use tanist_resp::encode_command;
 use tanist_text::lossless;
@@ -61,6 +61,8 @@ pub struct Handshake {
     pub preconditions: Preconditions,
     /// How its data relates to its log.
     pub consistency: Consistency,
+    /// The removals of its group.
+    pub removals: Removals,
 }
 
 impl Handshake {
@@ -184,6 +186,9 @@ pub enum LinkFault {
     /// The primary has seen another process with this node's id.
     #[error("the files of this node are a copy of a member's, or an older version of its own")]
     Cloned,
+    /// The group of the primary has removed this node.
+    #[error("an operator has removed this node from the group")]
+    Removed,
     /// The log does not meet the preconditions of this node.
     #[error("it {}", .0.cause())]
     Unfit(SyncRefusal),
@@ -576,6 +581,7 @@ impl PrimaryLink {
             }
             PsyncReply::Fenced(epoch) => incoming.push(Incoming::Failed(LinkFault::Fenced(epoch))),
             PsyncReply::Cloned => incoming.push(Incoming::Failed(LinkFault::Cloned)),
+            PsyncReply::Removed => incoming.push(Incoming::Failed(LinkFault::Removed)),
             PsyncReply::Unfit(why) => incoming.push(Incoming::Failed(LinkFault::Unfit(why))),
             PsyncReply::NotNow(text) => incoming.push(Incoming::Failed(LinkFault::NotNow(text))),
             PsyncReply::Refused(text) if self.may_sync && line.starts_with(b"-ERR") => {

@@ -13,6 +13,7 @@ fn handshake(password: &str) -> Handshake {
     let mut rng = Rng::from_seed(2);
     Handshake {
         consistency: Consistency::Exact,
+        removals: Default::default(),
         observer: None,
         user: String::new(),
         password: password.into(),

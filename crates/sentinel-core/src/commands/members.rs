@@ -4,17 +4,19 @@
 use super::{Call, Done, Outcome};
 use crate::election::distant_epoch;
 use crate::failover::{Failover, Kind, Order};
-use crate::group::{DataNode, Group, NodeIx, PeerIx};
+use crate::group::{DataNode, Group, NodeIx};
 use crate::links::Addr;
-use crate::peers::{EXCLUDED, Membership, usable};
+use crate::peers::usable;
+use crate::removals::{EXCLUDED, Membership};
 use crate::{Level, Sentinel, Subject};
+use tanist_protocol::{RemovalState, Removed};
 use tanist_resp::Reply;
 use tanist_types::RunId;
 
 const IN_PROGRESS: &str = "INPROG Failover already in progress";
 const ABSTAINS: &str = "ERR This sentinel has just started, cannot save its votes and does not vote yet";
 
-/// How long a removed sentinel stays out of the group.
+/// How long a removed member stays out of the group.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Removal {
     UntilDiscovered,
@@ -124,7 +126,7 @@ impl Sentinel {
         self.remove_member(call, r, Removal::UntilDiscovered)
     }
 
-    /// `SENTINEL EXCLUDE <group> <host> <port>`: like `FORGET`, but a sentinel cannot return.
+    /// `SENTINEL EXCLUDE <group> <host> <port>`: like `FORGET`, but the member cannot return, and the whole group removes it.
     pub(crate) fn cmd_exclude(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         self.remove_member(call, r, Removal::Final)
     }
@@ -133,7 +135,7 @@ impl Sentinel {
     /// an epoch that they will not reach (S-EX2). Replies with the configuration epoch that shows the success.
     pub(crate) fn cmd_renew(&mut self, call: &Call<'_>, r: &mut Reply<'_>) -> Outcome {
         let g = self.named(call)?;
-        if !g.exclusions.could_elect() || !g.is_tanist() {
+        if g.excluded_sentinels().len() < 2 || !g.is_tanist() {
             r.int(0);
         } else if g.is_busy() || self.is_failed_over_elsewhere(g) {
             r.error(IN_PROGRESS);
@@ -171,6 +173,16 @@ impl Sentinel {
     }
 
     fn forget(&mut self, g: &mut Group, addr: &Addr, removal: Removal) -> usize {
+        let mut removals = g.removals.clone();
+        match removal {
+            Removal::Final => {
+                g.members_at(addr).into_iter().for_each(|it| removals.remove(it, RemovalState::Excluded))
+            }
+            // An excluded address gets no more notices.
+            Removal::UntilDiscovered => {
+                Removed::at(addr.host(), addr.port()).inspect(|at| removals.advance(at, RemovalState::Left));
+            }
+        }
         let node = g.node_at(addr);
         if let Some(ix) = node {
             self.remove_replica(g, ix);
@@ -180,15 +192,12 @@ impl Sentinel {
             n.info.members.retain(|(_, member)| !member.same(addr));
             n.info.replicas.retain(|replica| !replica.same(addr));
         }
-        let at_address = g.peers.values().filter(|p| p.lost_addr.as_ref().unwrap_or(&p.addr).same(addr));
-        let peers: Vec<PeerIx> = at_address.map(|p| p.ix).collect();
+        let peers = g.peers_at(addr);
         for ix in &peers {
-            if removal == Removal::Final {
-                g.exclusions.add(g.peers[ix].run_id);
-            }
             self.event(g, Level::Warning, "-sentinel", Subject::Peer(*ix), "");
             self.remove_peer(g, *ix);
         }
+        self.change_removals(g, removals);
         usize::from(node.is_some()) + peers.len()
     }
 }

@@ -3,7 +3,8 @@
 use super::{Call, Done, Outcome};
 use crate::Sentinel;
 use crate::clients::Session;
-use crate::peers::{EXCLUDED, parse_hello};
+use crate::peers::parse_hello;
+use crate::removals::EXCLUDED;
 use std::collections::BTreeSet;
 use tanist_protocol::HELLO_CHANNEL;
 use tanist_resp::Reply;
@@ -83,7 +84,7 @@ impl Sentinel {
         if let Some(hello) = parse_hello(&call.args[2])
             && let Some(g) = self.group_named(&hello.group)
         {
-            if g.exclusions.contains(hello.run_id) {
+            if g.excludes(hello.run_id) {
                 return Err(EXCLUDED.into());
             }
             self.with_group(g.id, |s, g| s.hello_received(g, hello));

@@ -4,7 +4,6 @@ use super::{Call, Done, Outcome, show};
 use crate::failover::Abort;
 use crate::group::{DataNode, Group, GroupIx, NodeIx, Peer, PeerIx};
 use crate::links::Addr;
-use crate::peers::Exclusions;
 use crate::{Level, Sentinel, Subject, conf};
 use tanist_protocol::{DownReply, DownRequest};
 use tanist_resp::Reply;
@@ -197,7 +196,8 @@ impl Sentinel {
         let is_removed = |p: &&Peer| !(keep && p.is_reachable());
         let peers: Vec<PeerIx> = g.peers.values().filter(is_removed).map(|p| p.ix).collect();
         peers.into_iter().for_each(|ix| self.remove_peer(g, ix));
-        g.exclusions = Exclusions::default();
+        // The primary returns those that are in its log.
+        self.change_removals(g, tanist_protocol::Removals::default());
         g.outage.odown_since = None;
         g.repoint = None;
         g.candidacy.at = None;

@@ -65,8 +65,8 @@ impl Sentinel {
             }
             g.settings.renames.insert(value.to_ascii_uppercase(), second.to_owned());
         } else if option == "excluded" {
-            let invalid = |_| format!("ERR Invalid argument '{value}' for SENTINEL SET '{option}'");
-            self.set_exclusions(g, value.parse().map_err(invalid)?)?;
+            let invalid = || format!("ERR Invalid argument '{value}' for SENTINEL SET '{option}'");
+            self.set_exclusions(g, &crate::removals::parse_ids(value).ok_or_else(invalid)?)?;
         } else {
             let name = canonical(option);
             let known = GROUP_OPTIONS.contains(&name.as_str());

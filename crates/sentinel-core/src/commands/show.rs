@@ -110,9 +110,7 @@ impl Sentinel {
             f.push(("missing-group-id", own.group.to_string()));
         }
         f.extend(g.identity.sealed().map(|own| ("group-id", own.group.to_string())));
-        if !g.exclusions.is_empty() {
-            f.push(("excluded", g.exclusions.to_string()));
-        }
+        f.extend(g.excluded_text().map(|ids| ("excluded", ids)));
         if !g.settings.silent_after.is_zero() {
             let beat = &g.primary().heartbeat;
             f.push(("silent-after-milliseconds", g.settings.silent_after.as_millis().to_string()));

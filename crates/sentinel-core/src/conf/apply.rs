@@ -1,7 +1,7 @@
 //! Converts the lines of the file to settings and state. Settings that concern all groups come first, then
 //! the groups, then their settings: the order of the lines does not matter.
 
-use super::file::{DETOURS, EXCLUSIONS, File, IDENTITY, KNOWN_LOG, Line, WITNESS, canonical};
+use super::file::{DETOURS, EXCLUSIONS, File, IDENTITY, KNOWN_LOG, Line, REMOVALS, WITNESS, canonical};
 use super::{BadConfig, GroupSettings, Loaded, LoadedGroup, server_directives, users};
 use crate::links::Addr;
 use crate::timing::Timing;
@@ -63,7 +63,8 @@ fn apply_note(loaded: &mut Loaded, line: &Line) {
             g.identity = Identity::parse(text).filter(Identity::is_sealed);
             g.is_cache = more.first().is_some_and(|word| word == "cache");
         }
-        [ids] if name == EXCLUSIONS => g.exclusions = ids.parse().unwrap_or_default(),
+        [ids] if name == EXCLUSIONS => g.excluded = crate::removals::parse_ids(ids).unwrap_or_default(),
+        [list] if name == REMOVALS => g.removals = tanist_protocol::Removals::parse(list),
         // WI4: an included file is never written, and a copied one has the record of another sentinel.
         [id, record] if name == WITNESS && is_own(id) && !line.included => {
             g.witness = WitnessRecord::parse(record)

@@ -97,7 +97,9 @@ pub(crate) const KNOWN_LOG: &str = "known-log";
 /// Name of the note with the sealed identity of a group.
 pub(crate) const IDENTITY: &str = "identity";
 
-/// Name of the note with the [`Exclusions`](crate::peers::Exclusions) of a group.
+/// Name of the note with the [`Removals`](tanist_protocol::Removals) of a group.
+pub(crate) const REMOVALS: &str = "removals";
+/// Name of the note with the excluded sentinels among them. Earlier versions read and write only this one.
 pub(crate) const EXCLUSIONS: &str = "excluded";
 
 /// Name of the note with the ids of the sentinels whose addresses lead to others.
@@ -259,8 +261,9 @@ fn parse_lines(text: &str, included: bool, file: Option<&str>) -> Result<Vec<Lin
         let file = file.map(str::to_owned);
         let trimmed = text.trim();
         let note = trimmed.strip_prefix(NOTE).and_then(|words| split(words).ok());
-        let is_note =
-            |name: &String| [KNOWN_LOG, IDENTITY, EXCLUSIONS, WITNESS, DETOURS].contains(&name.as_str());
+        let is_note = |name: &String| {
+            [KNOWN_LOG, IDENTITY, EXCLUSIONS, REMOVALS, WITNESS, DETOURS].contains(&name.as_str())
+        };
         let note = note.filter(|words| words.first().is_some_and(is_note));
         let mut line = Line { number: i + 1, text: text.to_owned(), words: Vec::new(), note, included, file };
         if !trimmed.is_empty() && !trimmed.starts_with('#') {

@@ -18,7 +18,7 @@ pub(crate) use users::{FileUsers, UserSource};
 use crate::group::{Group, GroupIx};
 use crate::links::Addr;
 use crate::monitor::KnownIdentity;
-use crate::peers::{Detour, Exclusions};
+use crate::peers::Detour;
 use crate::timing::Timing;
 use crate::{Level, Sentinel, Subject};
 use std::fmt;
@@ -77,7 +77,8 @@ pub(crate) struct LoadedGroup {
     pub(crate) history: History,
     pub(crate) identity: Option<Identity>,
     pub(crate) is_cache: bool,
-    pub(crate) exclusions: Exclusions,
+    pub(crate) removals: tanist_protocol::Removals,
+    pub(crate) excluded: Vec<RunId>,
     pub(crate) witness: Option<WitnessRecord>,
     pub(crate) replicas: Vec<Addr>,
     pub(crate) peers: Vec<(RunId, Addr)>,
@@ -100,7 +101,8 @@ impl LoadedGroup {
             history,
             identity: None,
             is_cache: false,
-            exclusions: Exclusions::default(),
+            removals: tanist_protocol::Removals::default(),
+            excluded: Vec::new(),
             witness: None,
             replicas,
             peers,
@@ -225,7 +227,7 @@ impl Sentinel {
         g.history = loaded.history;
         g.is_cache = loaded.is_cache;
         g.identity = loaded.identity.map_or(KnownIdentity::None, KnownIdentity::Sealed);
-        g.exclusions = loaded.exclusions;
+        g.load_removals(loaded.removals, &loaded.excluded);
         g.ballot.vote.epoch = loaded.leader_epoch;
         g.ballot.durable = g.ballot.vote;
         self.epoch = self.epoch.max(loaded.leader_epoch);

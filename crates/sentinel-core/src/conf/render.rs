@@ -1,6 +1,6 @@
 //! Renders settings and state as statements of the file, in Redis' order and spelling.
 
-use super::file::{DETOURS, EXCLUSIONS, IDENTITY, KNOWN_LOG, NOTE, WITNESS, WantedStatement};
+use super::file::{DETOURS, EXCLUSIONS, IDENTITY, KNOWN_LOG, NOTE, REMOVALS, WITNESS, WantedStatement};
 use super::{Globals, STALE_VIEW};
 use crate::Sentinel;
 use crate::group::Group;
@@ -93,8 +93,11 @@ impl Sentinel {
             let kind = if g.is_cache { "cache" } else { "stored" };
             out.add_line(NOTE.trim_end(), true, 2, &[IDENTITY, name, &identity.to_string(), kind]);
         }
-        if !g.exclusions.is_empty() {
-            out.add_line(NOTE.trim_end(), true, 2, &[EXCLUSIONS, name, &g.exclusions.to_string()]);
+        if let Some(ids) = g.excluded_text() {
+            out.add_line(NOTE.trim_end(), true, 2, &[EXCLUSIONS, name, &ids]);
+        }
+        if !g.removals.is_empty() {
+            out.add_line(NOTE.trim_end(), true, 2, &[REMOVALS, name, &g.removals.to_string()]);
         }
         if let Some(witness) = self.witnesses.get(name) {
             out.add_line(

@@ -8,7 +8,7 @@
 use super::request::LossRequest;
 use crate::failover::{Abort, Kind};
 use crate::group::{DataNode, Group};
-use crate::peers::Membership;
+use crate::removals::Membership;
 use crate::{Sentinel, timing};
 use std::time::Duration;
 use tanist_protocol::{Promise, Vote};

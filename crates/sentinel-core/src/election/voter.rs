@@ -1,7 +1,7 @@
 //! This sentinel as a voter: one vote per group and epoch (S-VO1), durable before it is sent (S-VO2).
 
 use crate::group::Group;
-use crate::peers::Membership;
+use crate::removals::Membership;
 use crate::{Level, PersistId, Sentinel, SessionId};
 use std::time::Duration;
 use tanist_protocol::Vote;

@@ -22,12 +22,13 @@ use crate::election::{Ballot, Candidacy};
 use crate::failover::{Detection, DiskFailure, Failover, Repoint};
 use crate::links::Addr;
 use crate::monitor::{KnownIdentity, Patience};
-use crate::peers::{Exclusions, Majorities};
+use crate::peers::Majorities;
+use crate::removals::Notices;
 use crate::timing;
 use std::collections::BTreeMap;
 
 use tanist_protocol::report::Failovers;
-use tanist_protocol::{NodeRole, NodeStatus, PickPolicy};
+use tanist_protocol::{NodeRole, NodeStatus, PickPolicy, Removals};
 use tanist_recovery::guesses::{History, has_missed_end_of_quorum};
 use tanist_types::{ConfigEpoch, LogEnd, Mono, RunId};
 
@@ -49,7 +50,9 @@ pub(crate) struct Group {
     pub(crate) is_cache: bool,
     pub(crate) nodes: BTreeMap<NodeIx, DataNode>,
     pub(crate) peers: BTreeMap<PeerIx, Peer>,
-    pub(crate) exclusions: Exclusions,
+    /// The copy of the list in the log of the group.
+    pub(crate) removals: Removals,
+    pub(crate) notices: Notices,
     next_ix: u32,
     /// Whether the nodes use quorum commit.
     quorum_commit: bool,
@@ -112,7 +115,8 @@ impl Group {
             is_cache: false,
             nodes: BTreeMap::from([(ix, DataNode::new(ix, primary, now))]),
             peers: BTreeMap::new(),
-            exclusions: Exclusions::default(),
+            removals: Removals::default(),
+            notices: Notices::new(),
             next_ix: 1,
             quorum_commit: false,
             outage: Outage::default(),

@@ -47,6 +47,10 @@ pub(crate) enum Awaiting {
     /// A request that tests whether that primary permits `SLAVEOF`.
     MayDemote(Epoch),
     ScriptKill,
+    /// `PROBE` with the group id, to a removed address.
+    Probe,
+    /// `REMOVALS`, to the node there.
+    Notice,
 }
 
 /// Which of our commands an instance executes.

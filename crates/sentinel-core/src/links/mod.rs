@@ -12,6 +12,7 @@ pub(crate) use link::{Access, Awaiting, Link};
 
 use crate::group::{DataNode, Group, NodeIx, PeerIx};
 use crate::peers::Responder;
+use crate::removals::NoticeIx;
 use crate::{Level, LinkId, LinkLoss, Output, Sentinel, Subject, timing};
 use std::net::IpAddr;
 use std::time::Duration;
@@ -26,6 +27,7 @@ pub(crate) enum LinkRole {
     Channel(NodeIx),
     Heartbeat(NodeIx),
     Peer(PeerIx),
+    Notice(NoticeIx),
 }
 
 impl LinkRole {
@@ -34,6 +36,7 @@ impl LinkRole {
         match self {
             LinkRole::Command(ix) | LinkRole::Channel(ix) | LinkRole::Heartbeat(ix) => Subject::Node(ix),
             LinkRole::Peer(ix) => Subject::Peer(ix),
+            LinkRole::Notice(_) => Subject::Group,
         }
     }
 }
@@ -42,7 +45,9 @@ impl Group {
     /// Returns the links to all instances.
     pub(crate) fn links(&self) -> impl Iterator<Item = &Link> {
         let nodes = self.nodes.values().flat_map(DataNode::links);
-        nodes.chain(self.peers.values().map(|p| &p.link))
+        nodes
+            .chain(self.peers.values().map(|p| &p.link))
+            .chain(self.notices.values().map(|notice| &notice.link))
     }
 }
 
@@ -58,6 +63,7 @@ pub(crate) fn link_of(g: &Group, role: LinkRole) -> Option<&Link> {
         LinkRole::Channel(ix) => g.nodes.get(&ix).map(|n| &n.sub.link),
         LinkRole::Heartbeat(ix) => g.nodes.get(&ix).map(|n| &n.heartbeat.link),
         LinkRole::Peer(ix) => g.peers.get(&ix).map(|p| &p.link),
+        LinkRole::Notice(ix) => g.notices.get(&ix).map(|notice| &notice.link),
     }
 }
 
@@ -67,6 +73,7 @@ fn link_of_mut(g: &mut Group, role: LinkRole) -> Option<&mut Link> {
         LinkRole::Channel(ix) => g.nodes.get_mut(&ix).map(|n| &mut n.sub.link),
         LinkRole::Heartbeat(ix) => g.nodes.get_mut(&ix).map(|n| &mut n.heartbeat.link),
         LinkRole::Peer(ix) => g.peers.get_mut(&ix).map(|p| &mut p.link),
+        LinkRole::Notice(ix) => g.notices.get_mut(&ix).map(|notice| &mut notice.link),
     }
 }
 
@@ -93,6 +100,7 @@ impl Sentinel {
                 g.nodes.get(&ix).map(|n| n.addr.clone())
             }
             LinkRole::Peer(ix) => g.peers.get(&ix).map(|p| p.addr.clone()),
+            LinkRole::Notice(ix) => g.notices.get(&ix).map(|notice| notice.addr.clone()),
         };
         let (Some(addr), now) = (addr, self.now.mono) else { return };
         let Some(link) = link_of_mut(g, role) else { return };
@@ -179,6 +187,7 @@ impl Sentinel {
                     s.send_handshake(g, role, "heartbeat");
                     s.send_heartbeat(g, ix);
                 }
+                LinkRole::Notice(ix) => s.notice_connected(g, ix),
                 LinkRole::Peer(ix) => {
                     let Some(p) = g.peers.get_mut(&ix) else { return };
                     remote.inspect(|ip| p.addr.resolved(*ip));
@@ -210,7 +219,7 @@ impl Sentinel {
     }
 
     /// Authenticates and sets the connection's name.
-    fn send_handshake(&mut self, g: &mut Group, role: LinkRole, kind: &str) {
+    pub(crate) fn send_handshake(&mut self, g: &mut Group, role: LinkRole, kind: &str) {
         let is_peer = matches!(role, LinkRole::Peer(_));
         let client = if is_peer { "CLIENT" } else { g.settings.command("CLIENT") }.to_owned();
         let login = self.login(g, role);
@@ -265,7 +274,7 @@ impl Sentinel {
                     self.failover_link_lost(g, ix, &unanswered);
                 }
             }
-            LinkRole::Channel(_) => {}
+            LinkRole::Channel(_) | LinkRole::Notice(_) => {}
             LinkRole::Heartbeat(ix) => {
                 g.nodes.entry(ix).and_modify(|n| n.heartbeat.link_lost(why, now));
             }
@@ -301,6 +310,7 @@ impl Sentinel {
                     s.check_refusal(g, role, what, &value);
                     s.peer_replied(g, ix, what, &value);
                 }
+                (LinkRole::Notice(ix), Some(what)) => s.notice_replied(g, ix, what, &value),
                 _ => s.drop_link(g, role),
             },
         });

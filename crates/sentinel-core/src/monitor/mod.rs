@@ -103,6 +103,8 @@ impl Sentinel {
             | Awaiting::IsDown
             | Awaiting::Id
             | Awaiting::Replicas
+            | Awaiting::Probe
+            | Awaiting::Notice
             | Awaiting::MayVote => {}
             Awaiting::Auth => self.refused_by(g, LinkRole::Command(ix), value),
             Awaiting::Heartbeat => self.heartbeat_answered(g, ix, value),
@@ -269,6 +271,7 @@ impl Sentinel {
             self.locate_primary_for(g, ix);
         }
         self.release_moved_replica(g, ix);
+        self.exchange_removals(g, ix);
         self.maintain(g, ix);
     }
 
@@ -365,6 +368,7 @@ impl Sentinel {
         }
         self.failover_observed(g, ix);
         self.find_primary(g);
+        self.exchange_removals(g, ix);
         self.maintain(g, ix);
     }
 

@@ -8,7 +8,7 @@ use super::is_left_out;
 use super::places::{is_foreign_member, is_foreign_primary};
 use super::restores::{Restore, restore_of};
 use crate::group::{DataNode, Group, NodeIx, Role};
-use crate::peers::Membership;
+use crate::removals::Membership;
 use crate::{Level, Sentinel, Subject, timing};
 use std::time::Duration;
 use tanist_protocol::NodeStatus;

@@ -1,8 +1,8 @@
 //! Tracks whether majorities of the sentinels and of the nodes are reachable. Without enough sentinels no failover is
 //! possible; the log and `INFO sentinel` show that in advance.
 
-use super::Membership;
 use crate::group::Group;
+use crate::removals::Membership;
 use crate::{Level, Sentinel, timing};
 use tanist_protocol::NodeStatus;
 use tanist_types::Mono;

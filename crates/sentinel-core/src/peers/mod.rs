@@ -1,6 +1,5 @@
 //! Other sentinels: discovers them by their hello messages, pings them, and adopts newer configurations.
 
-mod exclusion;
 mod former_ids;
 mod hello;
 mod majority;
@@ -8,7 +7,6 @@ mod missed_quorum;
 mod odown;
 mod route;
 
-pub(crate) use exclusion::{EXCLUDED, Exclusions, Membership};
 pub(crate) use hello::{Hello, parse_hello, usable};
 pub(crate) use majority::Majorities;
 pub(crate) use route::{Detour, Responder};
@@ -140,7 +138,7 @@ impl Sentinel {
         }
         let names_ok = self.globals.resolve_hostnames || !(hello.addr.is_name() || hello.primary.is_name());
         let is_assigned = || g.peer_by_id(&hello.run_id).is_some() && g.node_at(&hello.primary).is_some();
-        if !names_ok || g.exclusions.contains(hello.run_id) || self.embedded.is_some() && !is_assigned() {
+        if !names_ok || g.excludes(hello.run_id) || self.embedded.is_some() && !is_assigned() {
             return;
         }
         if !(self.locate(g, &mut hello.addr) & self.locate(g, &mut hello.primary)) {

@@ -84,7 +84,7 @@ impl Sentinel {
         let DownRequest { primary: Some(primary), epoch, candidate } = request else { return false };
         let groups = self.groups_at(&Addr::new(&primary.host, primary.port));
         let Some((first, others)) = groups.split_first() else { return false };
-        if candidate.is_some_and(|id| groups.iter().any(|g| self.groups[g].exclusions.contains(id))) {
+        if candidate.is_some_and(|id| groups.iter().any(|g| self.groups[g].excludes(id))) {
             return false;
         }
         let name = self.sessions.all.get(&session).map(|s| s.name.clone()).unwrap_or_default();

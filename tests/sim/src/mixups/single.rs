@@ -251,7 +251,7 @@ impl World {
     }
 
     /// Checks for longer than an election and a resync take that something stays true.
-    fn keep_true(&mut self, what: &str, holds: impl Fn(&World) -> bool) -> Result<(), Failure> {
+    pub(crate) fn keep_true(&mut self, what: &str, holds: impl Fn(&World) -> bool) -> Result<(), Failure> {
         for _ in 0..60 {
             self.run_for(ms(100))?;
             if !holds(self) {
@@ -261,20 +261,20 @@ impl World {
         Ok(())
     }
 
-    fn leads(&self, id: HostId) -> bool {
+    pub(crate) fn leads(&self, id: HostId) -> bool {
         self.node_status(id).is_some_and(|status| status.role == NodeRole::Primary)
     }
 
-    fn has_key(&self, id: HostId, key: &str) -> bool {
+    pub(crate) fn has_key(&self, id: HostId, key: &str) -> bool {
         self.node(id).is_some_and(|node| node.string(key.as_bytes()).is_some())
     }
 
-    fn end_all(&mut self, hosts: &[HostId], how: StopKind) {
+    pub(crate) fn end_all(&mut self, hosts: &[HostId], how: StopKind) {
         hosts.iter().for_each(|id| self.end(*id, how));
     }
 
     /// Starts these processes in this order, with random pauses.
-    fn start_all(&mut self, hosts: &[HostId]) -> Result<(), Failure> {
+    pub(crate) fn start_all(&mut self, hosts: &[HostId]) -> Result<(), Failure> {
         hosts.iter().try_for_each(|id| {
             self.start(*id);
             let pause = self.fault_rng.between(ms(0), ms(200));

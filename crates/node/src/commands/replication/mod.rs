@@ -76,7 +76,7 @@ pub(super) const COMMANDS: &[TableEntry] = &[
         ),
     TableEntry::new("tanist|probe", 3, Family::Server, tanist::execute, &[TANIST, NO_AUTH])
         .since("7.2.0")
-        .about("Returns whether the process has this run id.", "O(1)"),
+        .about("Returns whether the process has this run id or this group id.", "O(1)"),
     TableEntry::new("tanist|attach", -3, Family::Server, tanist::attach, &[TANIST, NO_AUTH, SKIP_SLOWLOG])
         .since("7.2.0")
         .about(
@@ -116,6 +116,9 @@ pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("tanist|forget", -3, Family::Server, tanist::execute, &[TANIST])
         .since("7.2.0")
         .about("Removes a member of quorum commit, or the record of a replica or sentinel.", "O(1)"),
+    TableEntry::new("tanist|removals", -5, Family::Server, tanist::execute, &[TANIST])
+        .since("7.2.0")
+        .about("Passes on the members that the group has removed.", PER_CLIENT),
     TableEntry::new("tanist|restore", -2, Family::Server, tanist::execute, &[OPERATE, NO_MULTI])
         .since("7.2.0")
         .about(
@@ -209,6 +212,7 @@ fn start_sync(ctx: &mut Ctx<'_>, request: SyncRequest) -> Outcome {
         return Err(Error::fixed(SyncRefusal::Foreign.error()));
     }
     let node = &mut *ctx.node;
+    node.check_removal(link).map_err(Error::fixed)?;
     node.repl
         .check_preconditions(link, request.request, &node.log, &mut node.rng, ctx.outs)
         .map_err(|why| Error::fixed(why.on_wire().error()))?;
@@ -304,6 +308,10 @@ const STANDBY: Error = Error::fixed(
     "ERR This node is a standby, which takes no part in its group. An operator can make it the primary of a new group with \
      REPLICAOF NO ONE.",
 );
+
+/// RM3, RM4: the reply to a sentinel that would assign a role across a removal.
+const REMOVED: Error =
+    Error::fixed("REMOVED an operator has removed this node or that sentinel from the group");
 
 /// `ROLE`
 fn role(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {

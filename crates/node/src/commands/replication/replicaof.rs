@@ -3,7 +3,7 @@
 //! Operators, scripts and the sentinels of Redis and Valkey send `REPLICAOF`, so it must not lose what quorum commit has
 //! acknowledged (rule T6). `TANIST RESTORE` is the command that may.
 
-use super::{MEMBER, STANDBY};
+use super::{MEMBER, REMOVED, STANDBY};
 use crate::clients::session::Waiting;
 use crate::commands::prelude::*;
 use crate::replication::{Files, Membership, Source};
@@ -19,6 +19,9 @@ pub(super) const RESTORED: Error =
 pub(super) fn replicaof(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if ctx.node.repl.is_standby() {
         return of_standby(ctx, args);
+    }
+    if ctx.session.has_name_of_sentinel() && !ctx.node.obeys_sentinel(ctx.session) {
+        return Err(REMOVED);
     }
     let membership = ctx.node.repl.membership(&ctx.node.log);
     // A sentinel that sends this command does not know which node has all committed writes.

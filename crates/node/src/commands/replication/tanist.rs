@@ -16,7 +16,7 @@ use tanist_protocol::{
 };
 use tanist_recovery::start::standing::yields_restored_data;
 use tanist_replication::RequestId;
-use tanist_types::{NodeId, ShardId};
+use tanist_types::{NodeId, RunId, ShardId};
 
 /// Maximum time for which one command can hold writes.
 const MAX_PAUSE: Duration = Duration::from_secs(60);
@@ -34,7 +34,7 @@ pub(super) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
             ("RESTORE FROM <host> <port>", "Copy the restored primary at this address, as a new node."),
             ("ATTACH, CONFIRM, WATCH", "Only proxies send these."),
             (
-                "FENCE, FOLLOW, HEARTBEAT, LOCATE, LOGIN, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, RESUME, SEAL, WITNESS",
+                "FENCE, FOLLOW, HEARTBEAT, LOCATE, LOGIN, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, REMOVALS, RESUME, SEAL, WITNESS",
                 "Only sentinels send these.",
             ),
         ],
@@ -108,6 +108,7 @@ pub(super) fn from_sentinel(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 }
 
 /// Parses and executes a request.
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     let request = Request::parse(&args.iter().skip(1).collect::<Vec<_>>())?;
     // OB1: a standby only reports its state, whatever sentinels have been configured with its address.
@@ -117,6 +118,11 @@ pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     );
     if ctx.node.repl.is_standby() && !is_open_to_standby {
         return Err(super::STANDBY);
+    }
+    let assigns_role =
+        matches!(request, Request::Fence(_) | Request::Prepare(_) | Request::Promote(_) | Request::Follow(_));
+    if assigns_role && !ctx.node.obeys_sentinel(ctx.session) {
+        return Err(super::REMOVED);
     }
     match request {
         Request::Status => ctx
@@ -130,9 +136,10 @@ pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             ctx.reply().int(0);
         }
         // A restarted node asks whether an address is its own. That requires no password, because the node may not
-        // have that of another one.
-        Request::Probe(run) => {
-            let same = run == Some(ctx.node.identity.run_id);
+        // have that of another one. A sentinel asks for the group id before it sends its password to a removed address.
+        Request::Probe(id) => {
+            let group = ctx.node.group_id().map(|group| RunId::from_bytes(*group.as_bytes()));
+            let same = id.is_some() && (id == Some(ctx.node.identity.run_id) || id == group);
             ctx.reply().int(i64::from(same));
         }
         Request::Policy(_, policy) => {
@@ -148,6 +155,11 @@ pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         Request::Forget(id) => forget(ctx, id)?,
         Request::ForgetPeer(address) => {
             ctx.node.repl.forget_peer(&address, ctx.outs);
+            ctx.reply().ok();
+        }
+        Request::Removals(_) if ctx.node.is_loading() => return Err(Error::LOADING),
+        Request::Removals(request) => {
+            ctx.node.receive_removals(&request, ctx.session.id, ctx.now, ctx.outs).map_err(Error::fixed)?;
             ctx.reply().ok();
         }
         Request::Restore(from) => super::replicaof::restore(ctx, from)?,

@@ -131,6 +131,7 @@ impl Repl {
             observer: self.is_standby().then_some(Observer::Standby),
             preconditions: Preconditions::of(&self.as_replica(source, log)),
             consistency: self.election.consistency(),
+            removals: self.election.removals(),
         }
     }
 

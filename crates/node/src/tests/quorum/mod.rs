@@ -9,6 +9,7 @@ mod handover;
 mod identity;
 mod observers;
 mod proxied;
+mod removals;
 mod restores;
 mod silence;
 mod standby;

@@ -1,69 +1,16 @@
-//! Keeps the sentinels of removed hosts out of their former group (rule S-EX1).
+//! What a sentinel does when the others reject its hellos, because an operator has removed its host (rules S-EX1 and S-EX3).
 //!
-//! A host that was down when an operator removed it still has its list of the group, and a node with old data. Its sentinel
-//! would join again by its next hello, and could have that node elected. So the remaining sentinels store its id and reject
-//! its hellos and its requests for votes. A sentinel that has never met that host gets the id from the operator, through
-//! `SENTINEL SET <group> excluded`.
-//!
-//! Removed hosts that were only cut off can still have a primary, which nobody else monitors. So a rejected sentinel of Tanist
-//! nodes first makes that node follow the group's primary (rule S-EX3), and only then stops monitoring the group.
+//! The removed hosts can still have a primary that no notice reaches: one of an earlier version, or at a new address. So a rejected
+//! sentinel of Tanist nodes first makes that node follow the group's primary, and only then stops monitoring the group.
 
 use crate::failover::Abort;
 use crate::group::{Group, GroupIx, Peer, PeerIx, Role};
-use crate::{Level, Sentinel, Subject, timing};
-use std::fmt;
-use std::str::FromStr;
+use crate::{Level, Sentinel, timing};
 use tanist_resp::Value;
 use tanist_types::{Mono, RunId};
 
 /// The reply to the hello of an excluded sentinel.
 pub(crate) const EXCLUDED: &str = "EXCLUDED An operator has removed this sentinel from the group";
-
-/// The ids of the excluded sentinels, oldest first.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(crate) struct Exclusions(Vec<RunId>);
-
-impl Exclusions {
-    /// Adds an id. A full list drops its oldest one.
-    pub(crate) fn add(&mut self, id: RunId) {
-        self.0.retain(|other| *other != id);
-        if self.0.len() == timing::MAX_PEERS {
-            self.0.remove(0);
-        }
-        self.0.push(id);
-    }
-
-    pub(crate) fn contains(&self, id: RunId) -> bool {
-        self.0.contains(&id)
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    /// Returns whether these sentinels could be a majority by their own lists.
-    pub(crate) fn could_elect(&self) -> bool {
-        self.0.len() > 1
-    }
-}
-
-impl fmt::Display for Exclusions {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0.iter().map(ToString::to_string).collect::<Vec<_>>().join(","))
-    }
-}
-
-impl FromStr for Exclusions {
-    type Err = <RunId as FromStr>::Err;
-
-    fn from_str(text: &str) -> Result<Exclusions, Self::Err> {
-        let mut all = Exclusions::default();
-        for id in text.split_terminator(',') {
-            all.add(id.parse()?);
-        }
-        Ok(all)
-    }
-}
 
 /// Whether this sentinel belongs to a group, according to the replies to its hellos.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -109,21 +56,6 @@ impl Sentinel {
             }
             Some(_) => {}
         }
-    }
-
-    /// Replaces the exclusions, and removes the sentinels that they name.
-    pub(crate) fn set_exclusions(&mut self, g: &mut Group, all: Exclusions) -> Result<(), &'static str> {
-        let named: Vec<PeerIx> = g.peers.values().filter(|p| all.contains(p.run_id)).map(|p| p.ix).collect();
-        // A smaller majority could elect a node that lacks acknowledged writes.
-        if !named.is_empty() && (g.failover.is_some() || g.primary().detector.down()) {
-            return Err("ERR The primary is down or being replaced: try again when the group has a primary");
-        }
-        for ix in named {
-            self.event(g, Level::Warning, "-sentinel", Subject::Peer(ix), "");
-            self.remove_peer(g, ix);
-        }
-        g.exclusions = all;
-        Ok(())
     }
 
     /// Stops monitoring a group whose sentinels have excluded this one, once nothing is left to do there. Without other

@@ -1,0 +1,83 @@
+"""An operator removes hosts, and they return with their files, or another server gets their address."""
+
+from tests.lab.faults import crash, cut, heal, start
+from tests.lab.processes import wait
+from tests.lab.site import PORT, agree
+
+from .checks import accept_loss, has, offer, prevented, recoverable, untouched, write
+from .scenario import MARKS, known_replica
+
+pytestmark = MARKS
+
+
+def has_stopped(node):
+    return node.info().get("master_port") == "0"
+
+
+def _remove_hosts_that_are_cut_off(site, quorum_commit):
+    """Returns the nodes, the sentinels, and the keys of both sides, of the first two hosts and of the last one."""
+    (a, b, c), sentinels, early = site.group(quorum_commit=quorum_commit)
+    *removed, last = sentinels
+    cut([a, b, *removed], [c, last])
+    wait("the sentinel to miss the primary", lambda: "status=ok" not in last.info()["master0"])
+    accept_loss(last, c)
+    wait("the sentinel to name that node", lambda: f"address={c}" in last.info()["master0"])
+    later = write(a, "later")
+    # The command would refuse members that it reaches.
+    cut([a, b, *removed], ["127.0.0.1"])
+    site.tanist("leave", "--sentinel", last, a, b, *removed)
+    return (a, b, c), sentinels, early, later, write(c, "third")
+
+
+def _stay_out_until_joined(nodes, sentinel, early, later, third):
+    a, b, c = nodes
+    wait("the removed nodes to stop", lambda: has_stopped(a) and has_stopped(b))
+    crash(a)
+    a.start()
+    assert not offer([a, b], "fourth"), "the removed hosts still accept writes"
+    assert not has(a, early) and not has(b, early), "the removed hosts still serve reads"
+    assert c.info()["connected_slaves"] == "0"
+    a.order("TANIST", "RESTORE", "FROM", c.host, PORT)
+    prevented([a, c], [sentinel], early, third)
+    recoverable([a, c], [sentinel], later)
+
+
+def test_removed_hosts_were_only_cut_off(site):
+    nodes, (*removed, last), *keys = _remove_hosts_that_are_cut_off(site, quorum_commit=False)
+    heal()
+    wait("the removed sentinels to leave", lambda: all(one.info()["sentinel_masters"] == "0" for one in removed))
+    _stay_out_until_joined(nodes, last, *keys)
+
+
+def test_removed_members_outlast_their_sentinels_and_a_restart_of_the_group(site):
+    nodes, sentinels, *keys = _remove_hosts_that_are_cut_off(site, quorum_commit=True)
+    crash(*sentinels, nodes[2])
+    start(nodes[2], sentinels[2])
+    heal()
+    _stay_out_until_joined(nodes, sentinels[2], *keys)
+
+
+def test_sentinel_that_missed_a_removal_leaves_a_new_server_at_that_address_alone(site):
+    (a, b, c, d), sentinels, early = site.group(size=4)
+    crash(sentinels[2], d)
+    assert "warning" not in site.tanist("leave", "--sentinel", sentinels[0], d)
+    stranger = site.node(host=d.host)
+    theirs = write(stranger, "theirs")
+    sentinels[2].start()
+    wait("the sentinel to forget the node", lambda: known_replica(d) not in sentinels[2].config.read_text())
+    untouched([stranger], theirs)
+    prevented([a, b, c], sentinels, early)
+
+
+def test_redis_replica_follows_a_log_with_a_removal(site):
+    (a, b, c), sentinels, early = site.group()
+    crash(c)
+    before = site.redis(f"replicaof {a.host} {PORT}")
+    write(a, "second", [before])
+    site.tanist("leave", "--sentinel", sentinels[0], c)
+    after = site.redis(f"replicaof {a.host} {PORT}")
+    later = write(a, "later", [b, before, after])
+    assert a.info()["sync_full"] == "4", "a replica has needed another resync"
+    c.start()
+    wait("the removed node to stop", lambda: has_stopped(c))
+    prevented([agree([a, b], sentinels), b], sentinels, early, later)
