@@ -3,7 +3,8 @@
 //! A small one is a listpack of members and scores in this order, as in Redis. A large one is a hash table of
 //! members and a counted tree, which finds ranks in logarithmic time.
 //!
-//! Scores are never NaN; callers reject it.
+//! Scores are never NaN; callers reject it. Minus zero becomes zero, because a listpack has no sign for it, and the copies
+//! of a set need not have its encoding.
 
 mod large;
 mod rank_tree;
@@ -158,6 +159,7 @@ impl SortedSet {
     /// Sets the score of a member. Returns the previous score. If both are equal, nothing changes.
     pub fn set(&mut self, member: &[u8], score: f64, policy: &EncodingPolicy) -> Option<f64> {
         debug_assert!(!score.is_nan());
+        let score = score + 0.0;
         if let Some(old) = self.set_compact(member, score, policy) {
             return old;
         }
@@ -420,8 +422,7 @@ fn has_room(pack: &Listpack, member: &[u8], policy: &EncodingPolicy) -> bool {
         && pack.would_fit(member.len() + double::MAX_LEN)
 }
 
-/// Returns the score as an integer if it is one, up to 2^62 as in Redis' listpacks. Minus zero becomes zero,
-/// as in Redis.
+/// Returns the score as an integer if it is one, up to 2^62 as in Redis' listpacks.
 fn integral(score: f64) -> Option<i64> {
     const MAX_INTEGRAL: f64 = (1u64 << 62) as f64;
     (score.abs() <= MAX_INTEGRAL && score.trunc() == score).then_some(score as i64)
@@ -434,7 +435,8 @@ fn parse_score(value: Value<'_>) -> Option<f64> {
         Value::Int(n) => Some(n as f64),
         Value::Str(text) => {
             let score: f64 = std::str::from_utf8(text).ok()?.parse().ok()?;
-            (!score.is_nan()).then_some(score)
+            // Redis 7.0 stores minus zero as text.
+            (!score.is_nan()).then_some(score + 0.0)
         }
     }
 }

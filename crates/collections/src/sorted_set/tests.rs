@@ -191,3 +191,19 @@ fn scores_are_stored_as_in_redis() {
         assert_eq!(stored(score), (None, text.as_bytes().to_vec()));
     }
 }
+
+#[test]
+fn minus_zero_loses_its_sign_in_every_encoding() {
+    let mut of_redis_7 = Listpack::new();
+    of_redis_7.push_pair(&b"m"[..], &b"-0"[..]).unwrap();
+    for policy in [policy(8, 64), policy(0, 0)] {
+        let (mut added, mut changed, mut pushed) = <(SortedSet, SortedSet, SortedSet)>::default();
+        added.set(b"m", -0.0, &policy);
+        changed.set(b"m", 1.0, &policy);
+        changed.set(b"m", -0.0, &policy);
+        pushed.push_last(b"m", -0.0, &policy);
+        for set in [added, changed, pushed, SortedSet::from_untrusted(of_redis_7.clone(), &policy).unwrap()] {
+            assert_eq!(set.score(b"m").map(f64::to_bits), Some(0), "{:?}", set.encoding());
+        }
+    }
+}

@@ -92,7 +92,7 @@ pub(super) struct Query {
     pub(super) has_count: bool,
 }
 
-/// Turns -0.0 into 0.0, because not all encodings preserve the sign.
+/// Turns -0.0 into 0.0, as a sorted set does.
 fn unsigned_zero(score: f64) -> f64 {
     score + 0.0
 }
@@ -172,8 +172,8 @@ impl Query {
                             let later = inputs[at + 1..]
                                 .iter()
                                 .filter_map(|(other, weight)| Some(weighted(other.score(member)?, *weight)));
-                            let combine = |a, b| unsigned_zero(aggregate.combine_scores(a, b));
-                            add(member, later.fold(unsigned_zero(weighted(score, *weight)), combine));
+                            let combine = |a, b| aggregate.combine_scores(a, b);
+                            add(member, later.fold(weighted(score, *weight), combine));
                         }
                         true
                     });
@@ -185,7 +185,7 @@ impl Query {
                         let score = weighted(score, *weight);
                         let combined =
                             result.score(member).map_or(score, |old| aggregate.combine_scores(old, score));
-                        result.set(member, unsigned_zero(combined), policy);
+                        result.set(member, combined, policy);
                         true
                     });
                 }
@@ -199,7 +199,7 @@ impl Query {
                             // As in Redis, infinity times zero stays NaN here.
                             combined = aggregate.combine_scores(combined, product(score, *weight));
                         }
-                        add(member, unsigned_zero(combined));
+                        add(member, combined);
                         true
                     });
                 }

@@ -77,8 +77,7 @@ fn value(name: &str, rng: &mut Rng, now: i64, ids: &[String]) -> String {
         "k" => key(rng),
         "v" => pick(rng, &["1", "2", "3", "a", "b", "c"]).into(),
         "n" => rng.below(6).to_string(),
-        // Not -0: as in Redis, only the encoding of large sorted sets keeps its sign.
-        "f" => pick(rng, &["0", "1", "2", "0.3", "-1.5", "inf"]).into(),
+        "f" => pick(rng, &["0", "-0", "1", "2", "0.3", "-1.5", "inf"]).into(),
         "db" => pick(rng, &["0", "0", "0", "1"]).into(),
         "ms" => pick(rng, &["1", "10", "40", "5000"]).into(),
         "at" => (now + pick(rng, &[-30, 0, 10, 40])).to_string(),
