@@ -51,6 +51,6 @@ pub use skip_set::SkipSet;
 pub use sorted_set::{Member, SortedSet};
 pub use stream::{
     AddError, Consumer, Delivery, Fields, Group, GroupMut, Groups, IdWindow, Limits as TrimLimits, NewId,
-    Producers, Range as StreamRange, Stream, StreamEntry, StreamExtras, StreamId, StreamMeta, StreamView,
-    Trim, node_entries as stream_node_entries,
+    Producers, Range as StreamRange, Spared, Stream, StreamEntry, StreamExtras, StreamId, StreamMeta,
+    StreamView, Trim, node_entries as stream_node_entries,
 };

@@ -8,12 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) struct Released {
     queue: BTreeMap<u64, StreamId>,
     positions: BTreeMap<StreamId, u64>,
+    /// The entries before this position are deleted from the stream.
+    first_claimable: u64,
 }
 
 impl Released {
     pub(super) fn push(&mut self, id: StreamId) {
         self.remove(id);
-        let position = self.queue.last_key_value().map_or(0, |(last, _)| last + 1);
+        let position = self.queue.last_key_value().map_or(0, |(last, _)| last + 1).max(self.first_claimable);
         self.queue.insert(position, id);
         self.positions.insert(id, position);
     }
@@ -30,6 +32,20 @@ impl Released {
 
     pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = StreamId> {
         self.queue.values().copied()
+    }
+
+    /// Returns the first `max` entries that exist. Later calls skip the deleted ones before them.
+    pub(super) fn claimable(&mut self, exists: impl Fn(StreamId) -> bool, max: usize) -> Vec<StreamId> {
+        let mut ids = Vec::new();
+        for (position, id) in self.queue.range(self.first_claimable..) {
+            match exists(*id) {
+                _ if ids.len() == max => break,
+                true => ids.push(*id),
+                false if ids.is_empty() => self.first_claimable = position + 1,
+                false => {}
+            }
+        }
+        ids
     }
 }
 

@@ -21,6 +21,7 @@ pub struct Group {
     pending: BTreeMap<StreamId, Delivery>,
     /// The consumers; `None` is a free slot.
     consumers: Vec<Option<Consumer>>,
+    free_slots: Vec<usize>,
     indexes: BTreeMap<Box<[u8]>, usize>,
     /// The memory of one copy of their names.
     name_bytes: usize,
@@ -74,6 +75,18 @@ impl Group {
         self.indexes.values().map(|&index| self.at(index))
     }
 
+    /// Returns the consumers that have pending entries, ordered by name.
+    #[must_use]
+    pub fn consumers_with_pending(&self) -> Vec<&Consumer> {
+        if self.indexes.len() <= self.pending.len() {
+            return self.consumers().filter(|consumer| !consumer.pending.is_empty()).collect();
+        }
+        let owners: BTreeSet<usize> = self.pending.values().filter_map(Delivery::owner).collect();
+        let mut owners: Vec<&Consumer> = owners.into_iter().map(|index| self.at(index)).collect();
+        owners.sort_unstable_by_key(|consumer| &consumer.name);
+        owners
+    }
+
     /// Returns the index of the consumer with this name.
     #[must_use]
     pub fn consumer_index(&self, name: &[u8]) -> Option<usize> {
@@ -100,15 +113,12 @@ impl Group {
     /// Adds a consumer, whose name must be new. Returns its index.
     pub fn add_consumer(&mut self, name: &[u8], seen: u64) -> usize {
         let consumer = Some(Consumer { name: name.into(), seen, ..Consumer::default() });
-        let index = match self.consumers.iter().position(Option::is_none) {
-            Some(free) => free,
-            None => {
-                // Most groups have one consumer.
-                self.consumers.reserve_exact(usize::from(self.consumers.is_empty()));
-                self.consumers.push(None);
-                self.consumers.len() - 1
-            }
-        };
+        let index = self.free_slots.pop().unwrap_or_else(|| {
+            // Most groups have one consumer.
+            self.consumers.reserve_exact(usize::from(self.consumers.is_empty()));
+            self.consumers.push(None);
+            self.consumers.len() - 1
+        });
         self.consumers[index] = consumer;
         self.name_bytes += size_class(name.len());
         let old = self.indexes.insert(name.into(), index);
@@ -116,17 +126,17 @@ impl Group {
         index
     }
 
-    /// Removes a consumer and its pending entries. Returns their number, or `None` if there is no such
-    /// consumer.
-    pub fn remove_consumer(&mut self, name: &[u8]) -> Option<usize> {
+    /// Removes a consumer and its pending entries. Returns their ids, or `None` if there is no such consumer.
+    pub(super) fn take_consumer(&mut self, name: &[u8]) -> Option<BTreeSet<StreamId>> {
         let index = self.indexes.remove(name)?;
         let consumer = self.consumers[index].take()?;
+        self.free_slots.push(index);
         for id in &consumer.pending {
             self.pending.remove(id).into_iter().for_each(|old| self.by_idle_time.remove(old.at, *id));
         }
         self.name_bytes -= size_class(name.len());
         self.free_empty_trees();
-        Some(consumer.pending.len())
+        Some(consumer.pending)
     }
 
     /// Number of pending entries.
@@ -143,6 +153,10 @@ impl Group {
         self.pending.range(range).map(|(id, delivery)| {
             (*id, *delivery, delivery.owner().map_or(&[][..], |owner| &self.at(owner).name))
         })
+    }
+
+    pub(super) fn pending_ids(&self, range: impl RangeBounds<StreamId>) -> impl Iterator<Item = StreamId> {
+        self.pending.range(range).map(|(id, _)| *id)
     }
 
     /// Returns the last delivery of a pending entry.
@@ -174,7 +188,7 @@ impl Group {
     }
 
     /// Removes a pending entry. Returns false if it was not pending.
-    pub fn acknowledge(&mut self, id: StreamId) -> bool {
+    pub(super) fn remove_pending(&mut self, id: StreamId) -> bool {
         let Some(old) = self.pending.remove(&id) else { return false };
         self.unlink(id, old);
         self.free_empty_trees();
@@ -189,7 +203,7 @@ impl Group {
         }
         if self.indexes.is_empty() {
             self.indexes.clear();
-            self.consumers = Vec::new();
+            (self.consumers, self.free_slots) = Default::default();
         }
     }
 
@@ -205,8 +219,7 @@ impl Group {
 
     /// Returns up to `max` pending entries that still exist, and are released or were delivered no later than `until`.
     pub fn claimable(&mut self, stream: StreamView<'_>, until: Option<u64>, max: usize) -> Vec<StreamId> {
-        let mut ids: Vec<StreamId> =
-            self.released.iter().filter(|id| stream.contains(*id)).take(max).collect();
+        let mut ids: Vec<StreamId> = self.released.claimable(|id| stream.contains(id), max);
         let delivered = self.pending.iter().filter(|(_, delivery)| delivery.owner().is_some());
         let index = self
             .by_idle_time
@@ -247,6 +260,7 @@ impl Group {
     pub(super) fn allocated(&self) -> usize {
         size_class(size_of::<Group>())
             + self.consumers.len() * size_of::<Option<Consumer>>()
+            + self.free_slots.len() * size_of::<usize>()
             + 2 * self.name_bytes
             + tree_bytes::<(Box<[u8]>, usize)>(self.indexes.len())
             + tree_bytes::<(StreamId, Delivery)>(self.pending.len())

@@ -10,6 +10,7 @@ mod id;
 mod node;
 mod producers;
 mod range;
+mod removable;
 #[cfg(test)]
 mod tests;
 mod trees;
@@ -32,6 +33,7 @@ pub use id::StreamId;
 pub use node::{Fields, StreamEntry, node_entries};
 pub use producers::{IdWindow, Producers};
 pub use range::Range;
+pub use removable::Spared;
 pub use trim::{Limits, Trim};
 pub use view::StreamView;
 
@@ -133,7 +135,7 @@ impl Stream {
     /// Returns the consumer groups by name.
     #[must_use]
     pub fn groups(&self) -> &GroupsByName {
-        self.0.groups.by_name()
+        &self.0.groups.by_name
     }
 
     /// Returns the consumer groups for changes.
@@ -317,6 +319,8 @@ impl Stream {
 
     /// Sets the last id. Returns `false` if an entry has a higher one.
     pub fn set_last(&mut self, id: StreamId) -> bool {
+        // New entries may get ids that a trim has passed.
+        self.0.groups.checked = Default::default();
         let is_free = self.clear_ids(|taken| taken > id);
         if is_free {
             self.0.meta.last = id;

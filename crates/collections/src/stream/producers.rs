@@ -137,9 +137,16 @@ impl Producers {
     #[must_use]
     pub fn tracked(&self, now: u64) -> (usize, usize) {
         let start = self.window.start(now);
-        let is_current = |own: &&Producer| own.by_age.last().is_some_and(|(entry, _)| *entry >= start);
-        let old = self.by_age.iter().take_while(|(entry, ..)| *entry < start).count();
-        (self.by_name.values().filter(is_current).count(), self.by_age.len() - old)
+        if self.by_age.last().is_none_or(|(entry, ..)| *entry < start) {
+            return (0, 0);
+        }
+        let (mut producers, mut ids) = (self.by_name.len(), self.by_age.len());
+        for (entry, name, id) in self.by_age.iter().take_while(|(entry, ..)| *entry < start) {
+            let latest = self.by_name.get(name).and_then(|own| own.by_age.last());
+            producers -= usize::from(latest.is_some_and(|latest| (&latest.0, &latest.1) == (entry, id)));
+            ids -= 1;
+        }
+        (producers, ids)
     }
 
     pub(super) fn allocated(&self) -> usize {
@@ -174,6 +181,8 @@ mod tests {
                 let latest = added.iter().rev().filter(|(own, ..)| *own == producer).take(3);
                 let expected = latest.filter(|(_, own, at)| *own == id && at + 2000 >= now).map(|(.., at)| *at).next();
                 prop_assert_eq!(producers.find(&[producer], &[id], now).map(|entry| entry.ms), expected);
+                let current = || producers.iter().map(|(_, ids)| ids.filter(|(_, entry)| entry.ms + 2000 >= now).count());
+                prop_assert_eq!(producers.tracked(now), (current().filter(|ids| *ids > 0).count(), current().sum::<usize>()));
                 if expected.is_none() {
                     producers.record(&[producer], &[id], StreamId { ms: now, seq: 0 }, now);
                     added.push((producer, id, now));

@@ -187,8 +187,8 @@ fn claimed_entry_moves_to_the_new_consumer() {
     group.deliver(id, one, 5, 1);
     group.deliver(id, two, 6, 2);
     assert!(group.at(one).pending().is_empty() && group.at(two).pending().contains(&id));
-    assert_eq!(group.remove_consumer(b"two"), Some(1));
-    assert_eq!((group.pending_len(), group.acknowledge(id)), (0, false));
+    assert_eq!(group.take_consumer(b"two"), Some([id].into()));
+    assert_eq!((group.pending_len(), group.remove_pending(id)), (0, false));
 }
 
 #[test]
@@ -214,4 +214,29 @@ fn lag_is_unknown_after_deletions() {
     assert_eq!(counts(&mut stream, None), (Some(2), None), "an unread entry was deleted");
     assert_eq!(counts(&mut stream, Some(3)), (None, None));
     assert_eq!(counts(&mut stream, Some(5)), (Some(5), Some(0)), "the count at the last entry is known");
+}
+
+#[test]
+fn slots_of_removed_consumers_are_reused_and_owners_are_listed_by_name() {
+    let mut group = Group::default();
+    let [d, c, b, a] = [b"d", b"c", b"b", b"a"].map(|name| group.add_consumer(name, 0));
+    group.take_consumer(b"c");
+    group.take_consumer(b"b");
+    assert_eq!([b"e", b"f", b"g"].map(|name| group.add_consumer(name, 0)), [b, c, 4]);
+    for ms in 0..8 {
+        group.deliver(StreamId { ms, seq: 0 }, if ms == 0 { d } else { a }, 0, 1);
+        let names: Vec<u8> = group.consumers_with_pending().iter().map(|consumer| consumer.name[0]).collect();
+        assert_eq!(names, if ms == 0 { &b"d"[..] } else { b"ad" });
+    }
+}
+
+#[test]
+fn released_entries_that_are_deleted_are_passed_once() {
+    let (mut released, id) = (claims::Released::default(), |ms| StreamId { ms, seq: 0 });
+    (1..=4).for_each(|ms| released.push(id(ms)));
+    assert_eq!(released.claimable(|id| id.ms == 4, 9), [id(4)]);
+    released.remove(id(4));
+    released.remove(id(3));
+    released.push(id(5));
+    assert_eq!(released.claimable(|_| true, 9), [id(5)]);
 }

@@ -5,7 +5,7 @@ use super::effects::{ClaimedEntry, log_claims, log_consumer, log_group};
 use super::id::{parse_end, parse_strict};
 use super::{CONSUMER, GROUP, group_missing_at, millis, reply_entry, reply_id};
 use crate::prelude::*;
-use tanist_keyspace::collections::{Delivery, Group, Stream, StreamId, StreamMeta, StreamView};
+use tanist_keyspace::collections::{Delivery, Group, GroupMut, Stream, StreamId, StreamMeta, StreamView};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("xclaim", -6, Family::Stream, xclaim, &[WRITE, FAST])
@@ -134,7 +134,7 @@ fn consumer(group: &mut Group, name: &[u8], now: u64, changes: &mut Claimed) -> 
 }
 
 /// Removes a deleted entry from the pending list.
-fn remove_deleted(group: &mut Group, id: StreamId, changes: &mut Claimed) -> bool {
+fn remove_deleted(group: &mut GroupMut<'_>, id: StreamId, changes: &mut Claimed) -> bool {
     let Some(delivery) = group.delivery(id) else { return false };
     group.acknowledge(id);
     let Some(owner) = delivery.owner().map(|owner| group.at(owner).name.clone()) else {

@@ -36,6 +36,8 @@ pub(super) const COMMANDS: &[TableEntry] = &[
 
 /// Default `COUNT` of `XINFO STREAM FULL`.
 const DEFAULT_COUNT: u64 = 10;
+/// Maximum number of nodes that are read for `radix-tree-nodes`.
+const MAX_COUNTED_NODES: usize = 256;
 
 /// `XINFO HELP`
 fn xinfo_help(ctx: &mut Ctx<'_>, _: Args<'_, '_>) -> Outcome {
@@ -140,13 +142,15 @@ fn reply_stream_fields(reply: &mut Reply<'_>, stream: &Stream) {
 }
 
 /// Number of nodes that Redis' radix tree would have for these ids: one at each branch, one for each run of
-/// bytes between branches, and one at each leaf.
+/// bytes between branches, and one at each leaf. For a long stream, it is estimated from the first ones.
 fn tree_nodes(stream: &Stream) -> u64 {
-    let mut count = stream.nodes().len().max(1) as u64;
+    let all = stream.nodes().len().max(1);
+    let counted = all.min(MAX_COUNTED_NODES);
+    let mut count = counted as u64;
     // Depths of the open branches, deepest last.
     let mut open: Vec<usize> = Vec::new();
     let mut previous: Option<u128> = None;
-    for (id, _) in stream.nodes() {
+    for (id, _) in stream.nodes().take(counted) {
         let bits = u128::from(id.ms) << 64 | u128::from(id.seq);
         if let Some(previous) = previous {
             let shared = (previous ^ bits).leading_zeros() as usize / 8;
@@ -160,7 +164,7 @@ fn tree_nodes(stream: &Stream) -> u64 {
     if previous.is_some() {
         close(&mut open, None, 16, &mut count);
     }
-    count
+    count * all as u64 / counted as u64
 }
 
 /// Closes the branches deeper than `to`; the deepest run of bytes ends at `depth`.

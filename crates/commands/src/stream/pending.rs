@@ -95,9 +95,9 @@ fn reply_summary(reply: &mut Reply<'_>, group: &Group) {
     };
     reply_id(reply, first);
     reply_id(reply, last);
-    let with_pending = || group.consumers().filter(|consumer| !consumer.pending().is_empty());
-    reply.array(with_pending().count());
-    for consumer in with_pending() {
+    let with_pending = group.consumers_with_pending();
+    reply.array(with_pending.len());
+    for consumer in with_pending {
         reply.array(2);
         reply.bulk(&consumer.name);
         reply.bulk_int(consumer.pending().len() as i64);

@@ -7,7 +7,7 @@ use super::{GROUP, IDS, IdText, REFERENCES};
 use crate::prelude::*;
 use std::collections::BTreeMap;
 use std::ops::Range;
-use tanist_keyspace::collections::{Stream, StreamId, Trim, TrimLimits, stream_node_entries};
+use tanist_keyspace::collections::{Spared, Stream, StreamId, Trim, TrimLimits};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("xdelex", -5, Family::Stream, xdelex, &[WRITE, FAST])
@@ -66,37 +66,6 @@ fn is_referenced(stream: &Stream, id: StreamId) -> bool {
     stream.groups().values().any(|group| group.last < id || group.delivery(id).is_some())
 }
 
-/// Returns the entries that a trim removes. Redis logs the command itself, so this must stop where that does: after the
-/// first node whose removal would be more than the trim asks for, and before one that could exceed `limit`.
-fn removable(stream: &Stream, trim: Trim, limit: u64, references: References) -> Vec<StreamId> {
-    let (len, mut ids) = (stream.meta().len, Vec::new());
-    let read =
-        stream.groups().values().map(|group| group.last).min().filter(|_| references == References::Respect);
-    for (base, pack) in stream.nodes().take_while(|(base, _)| read.is_none_or(|last| *base <= last)) {
-        let node: Vec<StreamId> = stream_node_entries(base, pack).map(|entry| entry.id).collect();
-        let removed = ids.len() as u64;
-        let (excess, is_last) = match trim {
-            Trim::MaxLen(max) => {
-                let excess = (len - removed).saturating_sub(max);
-                (excess, excess < node.len() as u64)
-            }
-            Trim::MinId(min) => (len, node.last().is_some_and(|last| *last >= min)),
-        };
-        if limit != 0 && removed + node.len() as u64 > limit {
-            break;
-        }
-        let old = node.into_iter().filter(|id| !matches!(trim, Trim::MinId(min) if *id >= min));
-        ids.extend(
-            old.filter(|id| references == References::Delete || !is_referenced(stream, *id))
-                .take(excess as usize),
-        );
-        if is_last {
-            break;
-        }
-    }
-    ids
-}
-
 impl Removal {
     /// Trims a stream. Only `KEEPREF` can be limited to whole nodes.
     pub(super) fn by_trimming(
@@ -110,7 +79,8 @@ impl Removal {
             removal.trimmed = (stream.trim(trim, limits), stream.meta().len);
             return removal;
         }
-        let ids = removable(stream, trim, limits.entries, references);
+        let spared = if references == References::Respect { Spared::Referenced } else { Spared::None };
+        let ids = stream.removable(trim, limits.entries, spared);
         let first = stream.iter().zip(&ids).take_while(|(entry, id)| entry.id == **id).count();
         let exactly = TrimLimits { whole_nodes: false, entries: 0 };
         // Nodes must stay or go as in Redis, because later trims depend on them.
