@@ -62,7 +62,7 @@ impl User {
         for rule in rules {
             user.apply(&rule, context).map_err(|error| format!("'{}': {error}", quoted(&rule)))?;
         }
-        user.refresh_flags();
+        user.finish_rules();
         Ok(user)
     }
 }

@@ -62,7 +62,7 @@ impl Users {
         if !errors.is_empty() {
             return Err(LineError::Rules(errors));
         }
-        user.refresh_flags();
+        user.finish_rules();
         self.put(user);
         Ok(())
     }

@@ -133,7 +133,7 @@ impl Users {
         for (i, rule) in rules.iter().enumerate() {
             user.apply(rule, context).map_err(|error| (i, error))?;
         }
-        user.refresh_flags();
+        user.finish_rules();
         Ok(user)
     }
 }

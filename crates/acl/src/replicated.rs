@@ -87,7 +87,7 @@ impl UserChange {
         let Some(rules) = &self.rules else { return Ok(None) };
         let mut user = User::without_permissions(&self.name, false);
         rules.iter().try_for_each(|rule| user.apply(rule, AclContext { channels: false, ..context }))?;
-        user.refresh_flags();
+        user.finish_rules();
         Ok(Some(user))
     }
 
@@ -252,6 +252,13 @@ mod tests {
             assert_eq!(UsersEntry::parse(&entry.encode()), Some(entry));
         }
         assert_eq!(UsersEntry::parse(b"TANIST-MEMBERS:-"), None);
+    }
+
+    #[test]
+    fn repeated_patterns_are_merged_in_the_place_of_the_first() {
+        let change = UserChange::parse(b"user a %R~b ~a %W~b %R~a &d &c &d").unwrap();
+        let line = change.user(CONTEXT).unwrap().unwrap().line();
+        assert_eq!(String::from_utf8(line).unwrap(), "user a off ~b ~a resetchannels &d &c -@all");
     }
 
     #[test]

@@ -73,7 +73,7 @@ pub fn merged<'a>(words: impl IntoIterator<Item = &'a [u8]>) -> Result<Vec<Vec<u
 }
 
 impl User {
-    /// Applies a rule. Call [`User::refresh_flags`] after the last one.
+    /// Applies a rule. Call [`User::finish_rules`] after the last one.
     ///
     /// # Errors
     /// If the rule is invalid. The user must not be used then.
@@ -199,11 +199,7 @@ impl Selector {
         if !(read || write) || has_spaces(rest) {
             return Err(RuleError::Syntax);
         }
-        let patterns = self.keys.listed();
-        match patterns.iter_mut().find(|p| *p.glob == *rest) {
-            Some(known) => (known.read, known.write) = (known.read || read, known.write || write),
-            None => patterns.push(KeyPattern { glob: rest.into(), read, write }),
-        }
+        self.keys.listed().push(KeyPattern { glob: rest.into(), read, write });
         Ok(())
     }
 
@@ -214,10 +210,7 @@ impl Selector {
         if has_spaces(pattern) {
             return Err(RuleError::Syntax);
         }
-        let patterns = self.channels.listed();
-        if !patterns.iter().any(|p| **p == *pattern) {
-            patterns.push(pattern.into());
-        }
+        self.channels.listed().push(pattern.into());
         Ok(())
     }
 

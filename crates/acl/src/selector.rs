@@ -2,7 +2,7 @@
 
 use super::AclContext;
 use super::commands::CommandSet;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use tanist_text::glob;
 
 /// A pattern of keys, with the allowed kinds of access.
@@ -78,6 +78,26 @@ impl Selector {
     /// Whether everything is allowed, including commands of later versions.
     pub(crate) fn is_all(&self) -> bool {
         self.commands.is_all() && self.keys.is_all() && self.channels.is_all() && self.databases.is_all()
+    }
+
+    /// Merges each repeated pattern into its first occurrence. A search for each rule would take quadratic time.
+    pub(crate) fn merge_patterns(&mut self) {
+        if let Scope::Listed(patterns) = &mut self.keys {
+            let mut places = BTreeMap::new();
+            for new in std::mem::take(patterns) {
+                let place = *places.entry(new.glob.clone()).or_insert(patterns.len());
+                match patterns.get_mut(place) {
+                    Some(known) => {
+                        (known.read, known.write) = (known.read || new.read, known.write || new.write)
+                    }
+                    None => patterns.push(new),
+                }
+            }
+        }
+        if let Scope::Listed(patterns) = &mut self.channels {
+            let mut known = BTreeSet::new();
+            patterns.retain(|pattern| known.insert(pattern.clone()));
+        }
     }
 
     /// Allows or denies a command and its subcommands.

@@ -51,7 +51,7 @@ pub struct User {
     pub passwords: Vec<Password>,
     /// Permissions. The first selector holds the user's own rules and always exists.
     pub selectors: Vec<Selector>,
-    /// Whether some selector allows everything; updated by [`User::refresh_flags`].
+    /// Whether some selector allows everything; updated by [`User::finish_rules`].
     has_all: bool,
 }
 
@@ -94,8 +94,9 @@ impl User {
         &mut self.selectors[0]
     }
 
-    /// Updates derived fields after a change of permissions.
-    pub fn refresh_flags(&mut self) {
+    /// Merges repeated patterns and updates derived fields, after a change of permissions.
+    pub fn finish_rules(&mut self) {
+        self.selectors.iter_mut().for_each(Selector::merge_patterns);
         self.has_all = self.selectors.iter().any(Selector::is_all);
     }
 
