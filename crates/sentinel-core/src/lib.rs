@@ -250,7 +250,7 @@ impl Sentinel {
     }
 
     fn group_named(&self, name: &str) -> Option<&Group> {
-        self.groups.values().map(Box::as_ref).find(|g| g.name == name)
+        self.groups.named(name)
     }
 
     /// Calls `f` with the sentinel and one of its groups. The group is not in the map while `f` runs.

@@ -154,7 +154,7 @@ impl Sentinel {
 
     /// Stops monitoring a group. Returns its name.
     pub(crate) fn remove_group(&mut self, id: GroupIx) -> Option<String> {
-        let g = self.groups.remove(&id)?;
+        let g = self.groups.delete(id)?;
         self.witnesses.remove(&g.name);
         self.event(&g, Level::Warning, "-monitor", Subject::Group, "");
         g.links().for_each(|link| self.close_link(link));

@@ -54,7 +54,7 @@ pub(crate) fn load(file: &File) -> Result<Loaded, BadConfig> {
 /// Applies a note, unless it is invalid or its group is gone: people and other versions keep it as a comment.
 fn apply_note(loaded: &mut Loaded, line: &Line) {
     let Some([name, group, values @ ..]) = line.note.as_deref() else { return };
-    let Some(g) = loaded.groups.iter_mut().find(|g| g.name == *group) else { return };
+    let Some(g) = loaded.group_indexes.get(group).map(|at| &mut loaded.groups[*at]) else { return };
     let is_own = |id: &String| loaded.globals.id.is_some_and(|own| id.parse() == Ok(own));
     match values {
         [ids] if name == DETOURS => g.detours = ids.split(',').filter_map(|id| id.parse().ok()).collect(),
@@ -110,7 +110,7 @@ fn monitor_statement(loaded: &mut Loaded, line: &Line, name: &str, args: &[Strin
     if quorum == 0 {
         return Err("The quorum must be a number of at least 1.".into());
     }
-    if let Some(known) = loaded.groups.iter().find(|g| g.name == *group) {
+    if let Some(known) = loaded.group_indexes.get(group).map(|at| &loaded.groups[*at]) {
         if line.included && !known.included {
             return Ok(true);
         }
@@ -125,13 +125,14 @@ fn monitor_statement(loaded: &mut Loaded, line: &Line, name: &str, args: &[Strin
     }
     let addr = address(host, port, loaded.globals.resolve_hostnames)?;
     let new = LoadedGroup::new(group.clone(), addr, quorum, &Timing::default());
+    loaded.group_indexes.insert(group.clone(), loaded.groups.len());
     loaded.groups.push(LoadedGroup { included: line.included, ..new });
     Ok(true)
 }
 
 fn group_statement(loaded: &mut Loaded, line: &Line, name: &str, args: &[String]) -> Result<bool, String> {
-    // Skip what the earlier passes have applied; the clone is discarded.
-    if name == "monitor" && args.len() == 4 || global_statement(&mut loaded.clone(), line, name, args)? {
+    // Skip what the earlier passes have applied.
+    if name == "monitor" && args.len() == 4 || global_statement(&mut Loaded::default(), line, name, args)? {
         return Ok(true);
     }
     let names = loaded.globals.resolve_hostnames;
@@ -140,11 +141,8 @@ fn group_statement(loaded: &mut Loaded, line: &Line, name: &str, args: &[String]
     if name == "quorum" || !MULTI_VALUE_STATEMENTS.contains(&name) && !GROUP_OPTIONS.contains(&name) {
         return Err(UNKNOWN.into());
     }
-    let g = loaded
-        .groups
-        .iter_mut()
-        .find(|g| g.name == *group)
-        .ok_or("No earlier line monitors a group with this name.")?;
+    let at = loaded.group_indexes.get(group).ok_or("No earlier line monitors a group with this name.")?;
+    let g = &mut loaded.groups[*at];
     match (name, args) {
         ("config-epoch", [n]) => {
             g.config_epoch = g.config_epoch.max(ConfigEpoch(number(n)?));

@@ -120,6 +120,8 @@ pub(crate) struct Loaded {
     pub(crate) users: FileUsers,
     pub(crate) epoch: Epoch,
     pub(crate) groups: Vec<LoadedGroup>,
+    /// The index of each of them, by its name.
+    group_indexes: std::collections::BTreeMap<String, usize>,
 }
 
 /// A valid configuration.
@@ -171,7 +173,7 @@ impl Config {
     /// Returns whether it has a group of this name.
     #[must_use]
     pub fn monitors(&self, group: &str) -> bool {
-        self.loaded.groups.iter().any(|g| g.name == group)
+        self.loaded.group_indexes.contains_key(group)
     }
 
     /// Returns the maximum number of incoming connections.
@@ -250,6 +252,6 @@ impl Sentinel {
         }
         let more = format!("quorum {}", g.settings.quorum);
         self.event(&g, Level::Warning, "+monitor", Subject::Group, &more);
-        self.groups.insert(id, Box::new(g));
+        self.groups.add(g);
     }
 }

@@ -9,6 +9,7 @@ use tanist_types::Mono;
 pub(crate) struct Groups {
     /// Boxed, so that removing and inserting one moves only a pointer.
     all: BTreeMap<GroupIx, Box<Group>>,
+    by_name: BTreeMap<String, GroupIx>,
     changed: BTreeSet<GroupIx>,
     timers: BTreeMap<GroupIx, Mono>,
     /// The same timers, the earliest first.
@@ -16,11 +17,28 @@ pub(crate) struct Groups {
 }
 
 impl Groups {
+    /// Adds a new group.
+    pub(crate) fn add(&mut self, group: Group) {
+        self.by_name.insert(group.name.clone(), group.id);
+        self.insert(group.id, Box::new(group));
+    }
+
+    /// Removes a group for good.
+    pub(crate) fn delete(&mut self, id: GroupIx) -> Option<Box<Group>> {
+        self.remove(&id).inspect(|group| _ = self.by_name.remove(&group.name))
+    }
+
+    pub(crate) fn named(&self, name: &str) -> Option<&Group> {
+        self.all.get(self.by_name.get(name)?).map(Box::as_ref)
+    }
+
+    /// Puts back a group from [`Groups::remove`].
     pub(crate) fn insert(&mut self, id: GroupIx, group: Box<Group>) {
         self.changed.insert(id);
         self.all.insert(id, group);
     }
 
+    /// Takes a group out while it is changed.
     pub(crate) fn remove(&mut self, id: &GroupIx) -> Option<Box<Group>> {
         self.changed.insert(*id);
         self.all.remove(id)
