@@ -67,7 +67,7 @@ struct Bench {
     /// Make all measurements, not only those of the page. Takes hours
     #[arg(long, conflicts_with = "only")]
     all: bool,
-    /// Only the rows of the sweep that contain this text
+    /// Only the rows of the sweep, or the kinds of items in `growth`, that contain this text
     #[arg(long, value_name = "TEXT")]
     rows: Option<String>,
     /// List the measurements
@@ -91,7 +91,7 @@ struct Bench {
     /// Measure nothing; write the page from the results of the last run
     #[arg(long)]
     render: bool,
-    /// Use this release binary instead of building one
+    /// Use this program instead of a release build. Publish only figures of the shipped one
     #[arg(long, value_name = "PATH")]
     tanist: Option<PathBuf>,
     /// First of several consecutive ports for the servers
@@ -137,7 +137,7 @@ pub(crate) struct Setting {
     pub(crate) quick: bool,
     /// Number of connections in the CPU rows.
     pub(crate) connections: usize,
-    /// The text that rows of the sweep must contain.
+    /// The text that rows of the sweep, and kinds of items in `growth`, must contain.
     pub(crate) rows: Option<String>,
     /// Directory for the servers' files.
     pub(crate) scratch: PathBuf,
@@ -179,7 +179,8 @@ impl Bench {
                 println!("\n{}: {}\n\n{table}", measurement.name, measurement.about);
             }
         }
-        sweep::summary(&results).filter(|_| !self.no_own).iter().for_each(|summary| println!("{summary}"));
+        let summaries = [sweep::summary(&results), growth::summary(&results)];
+        summaries.iter().flatten().filter(|_| !self.no_own).for_each(|summary| println!("{summary}"));
         if !page::is_complete(&results) {
             println!("The page is unchanged: it needs all of its measurements from one commit.");
         } else if self.no_write || self.no_own || self.quick {

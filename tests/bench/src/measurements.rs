@@ -270,7 +270,7 @@ pub(super) static MEASUREMENTS: &[Measurement] = &[
     },
     Measurement {
         name: "growth",
-        about: "Factor by which the CPU time per channel, client, user or other item grows with ten times as many",
+        about: "Factor by which the CPU time per item, or per report, grows with ten times as many items; 1 is in proportion",
         rounds: 3,
         measure: Alone(growth::growth),
     },
