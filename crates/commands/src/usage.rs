@@ -2,12 +2,13 @@
 
 use tanist_config::ServerConfig;
 use tanist_config::choice::MaxmemoryPolicy;
-use tanist_keyspace::{Access, AccessOnWrite, Entry, Keyspace};
-use tanist_types::{DbIndex, Rng, UnixMs};
+use tanist_keyspace::{Access, AccessOnWrite, AccessTime, Entry, Keyspace};
+use tanist_types::{DbIndex, Rng};
 
-/// How accesses are recorded; updated on every timer tick.
+/// How accesses are recorded; updated on every timer tick. They are also read with its time, so that none is in the future.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Usage {
+    now: AccessTime,
     access: Access,
     lfu: Option<Lfu>,
     /// Only changes count as accesses (the `lrm` policies).
@@ -23,13 +24,14 @@ struct Lfu {
 
 impl Usage {
     /// Returns the tracking for the configured policy at time `now`.
-    pub fn new(config: &ServerConfig, now: UnixMs) -> Usage {
+    pub fn new(config: &ServerConfig, now: AccessTime) -> Usage {
         let lfu =
             matches!(config.maxmemory_policy, MaxmemoryPolicy::AllkeysLfu | MaxmemoryPolicy::VolatileLfu)
                 .then_some(Lfu { decay_minutes: config.lfu_decay_time, log_factor: config.lfu_log_factor });
         let counts_only_changes =
             matches!(config.maxmemory_policy, MaxmemoryPolicy::AllkeysLrm | MaxmemoryPolicy::VolatileLrm);
         Usage {
+            now,
             access: if lfu.is_some() { Access::lfu_new(now) } else { Access::lru(now) },
             lfu,
             counts_only_changes,
@@ -47,8 +49,13 @@ impl Usage {
     }
 
     /// Returns the decayed LFU counter of an entry (`OBJECT FREQ`).
-    pub fn frequency(&self, entry: Entry<'_>, now: UnixMs) -> u8 {
-        entry.access().lfu_counter(now, self.lfu.map_or(0, |l| l.decay_minutes))
+    pub fn frequency(&self, entry: Entry<'_>) -> u8 {
+        entry.access().lfu_counter(self.now, self.lfu.map_or(0, |l| l.decay_minutes))
+    }
+
+    /// Returns the seconds since an entry was last used (`OBJECT IDLETIME`).
+    pub fn idle_secs(&self, entry: Entry<'_>) -> u32 {
+        entry.access().lru_idle_secs(self.now)
     }
 
     /// Whether the time of an entry is that of its last change.
@@ -68,11 +75,13 @@ impl Usage {
 
     /// Records an access to `entry`.
     #[inline]
-    pub(crate) fn touch(&self, entry: Entry<'_>, now: UnixMs, rng: &mut Rng) {
+    pub(crate) fn touch(&self, entry: Entry<'_>, rng: &mut Rng) {
         match self.lfu {
             None if self.counts_only_changes => {}
             None => entry.set_access(self.access),
-            Some(l) => entry.set_access(entry.access().lfu_used(now, l.decay_minutes, l.log_factor, rng)),
+            Some(l) => {
+                entry.set_access(entry.access().lfu_used(self.now, l.decay_minutes, l.log_factor, rng))
+            }
         }
     }
 }

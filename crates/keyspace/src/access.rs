@@ -2,7 +2,20 @@
 //!
 //! The keyspace only stores them. The node interprets them according to `maxmemory-policy`.
 
-use tanist_types::{Rng, UnixMs};
+use tanist_types::{Mono, Now, Rng, UnixMs};
+
+/// The time in usage bits, in seconds. It is the Unix time at the start of the node, and advances with the monotonic clock. With
+/// the wall clock, a step back would make the keys that were used last the oldest, and one forward would reset all counters.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct AccessTime(i64);
+
+impl AccessTime {
+    /// Returns the time `now` of a node that was `started` then.
+    #[must_use]
+    pub fn new(started: Now, now: Mono) -> AccessTime {
+        AccessTime(UnixMs(started.wall().0.saturating_add(now.since(started.mono).as_millis() as i64)).secs())
+    }
+}
 
 /// Usage bits: seconds modulo 2²⁴ (LRU), or 16 bits of minutes and an 8-bit logarithmic counter (LFU).
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -44,39 +57,39 @@ impl Access {
 
     /// The LRU clock at `now`, in seconds.
     #[must_use]
-    pub const fn lru(now: UnixMs) -> Access {
-        Access(now.secs() as u32 & MASK)
+    pub const fn lru(now: AccessTime) -> Access {
+        Access(now.0 as u32 & MASK)
     }
 
     /// Seconds since an entry with these LRU bits was last used; the clock wraps after 194 days.
     #[must_use]
-    pub const fn lru_idle_secs(self, now: UnixMs) -> u32 {
+    pub const fn lru_idle_secs(self, now: AccessTime) -> u32 {
         Access::lru(now).0.wrapping_sub(self.0) & MASK
     }
 
     /// LRU bits of an entry that was last used `idle_secs` ago (`RESTORE IDLETIME`), capped at the clock's
     /// range.
     #[must_use]
-    pub const fn lru_idle(now: UnixMs, idle_secs: u32) -> Access {
+    pub const fn lru_idle(now: AccessTime, idle_secs: u32) -> Access {
         let idle = if idle_secs > MASK { MASK } else { idle_secs };
         Access(Access::lru(now).0.wrapping_sub(idle) & MASK)
     }
 
     /// LFU bits of a new entry.
     #[must_use]
-    pub const fn lfu_new(now: UnixMs) -> Access {
+    pub const fn lfu_new(now: AccessTime) -> Access {
         Access::lfu(now, LFU_INITIAL)
     }
 
     /// LFU bits with the given counter.
     #[must_use]
-    pub const fn lfu(now: UnixMs, counter: u8) -> Access {
+    pub const fn lfu(now: AccessTime, counter: u8) -> Access {
         Access(lfu_minutes(now) << 8 | counter as u32)
     }
 
     /// The counter at `now`: decremented once per `decay_minutes` without use. Zero disables the decay.
     #[must_use]
-    pub const fn lfu_counter(self, now: UnixMs, decay_minutes: u32) -> u8 {
+    pub const fn lfu_counter(self, now: AccessTime, decay_minutes: u32) -> u8 {
         let counter = self.0 as u8;
         if decay_minutes == 0 {
             return counter;
@@ -89,7 +102,7 @@ impl Access {
     /// LFU bits after another use: decayed, then incremented with probability 1 / ((counter - 5) × factor +
     /// 1).
     #[must_use]
-    pub fn lfu_used(self, now: UnixMs, decay_minutes: u32, log_factor: u32, rng: &mut Rng) -> Access {
+    pub fn lfu_used(self, now: AccessTime, decay_minutes: u32, log_factor: u32, rng: &mut Rng) -> Access {
         let counter = self.lfu_counter(now, decay_minutes);
         let base = u64::from(counter.saturating_sub(LFU_INITIAL));
         let raise = counter < u8::MAX && rng.chance(1, base * u64::from(log_factor) + 1);
@@ -98,8 +111,8 @@ impl Access {
 }
 
 /// Minutes modulo 2¹⁶.
-const fn lfu_minutes(now: UnixMs) -> u32 {
-    now.secs().div_euclid(60) as u32 & 0xffff
+const fn lfu_minutes(now: AccessTime) -> u32 {
+    now.0.div_euclid(60) as u32 & 0xffff
 }
 
 #[cfg(test)]
@@ -108,8 +121,8 @@ mod tests {
 
     #[test]
     fn idle_time_is_right_after_clock_wraps() {
-        let before = UnixMs((0xff_ffff - 3) * 1000);
-        let after = UnixMs((0xff_ffff + 8) * 1000);
+        let before = AccessTime(0xff_ffff - 3);
+        let after = AccessTime(0xff_ffff + 8);
         assert_eq!(Access::lru(before).lru_idle_secs(after), 11);
         assert_eq!(Access::lru_idle(after, 11), Access::lru(before));
     }
@@ -117,8 +130,8 @@ mod tests {
     #[test]
     #[cfg_attr(miri, ignore = "too slow")]
     fn lfu_counter_decays_and_saturates() {
-        let now = UnixMs(1_700_000_000_000);
-        let later = UnixMs(now.0 + 7 * 60_000);
+        let now = AccessTime(1_700_000_000);
+        let later = AccessTime(now.0 + 7 * 60);
         let access = Access::lfu(now, 20);
         assert_eq!(access.lfu_counter(now, 1), 20);
         assert_eq!(access.lfu_counter(later, 1), 13);

@@ -1,6 +1,7 @@
 //! All databases, and operations on several of them: `MOVE`, `COPY`, `SWAPDB`, `FLUSHALL`, snapshots.
 
-use crate::access::{Access, AccessOnWrite};
+use crate::access::{Access, AccessOnWrite, AccessTime};
+use crate::databases::{Databases, Keys, Round};
 use crate::db::{Cursor, Db, ExpireProgress};
 use crate::entry::{Entry, OwnedEntry};
 use crate::index::{KeyHasher, KeyOrder};
@@ -53,12 +54,8 @@ pub(crate) type CreatedKeys = Vec<(DbIndex, Box<[u8]>)>;
 #[derive(Debug)]
 pub struct Keyspace {
     hasher: KeyHasher,
-    dbs: Vec<Db>,
-    /// The databases from this index on have never been changed. Most applications use only the first one, and some sums over all
-    /// of them are needed for each command.
-    used_dbs: usize,
-    /// The memory of each of those, in bytes.
-    unused_db_bytes: usize,
+    pub(crate) dbs: Databases,
+    access_time: AccessTime,
     access_on_write: AccessOnWrite,
     policy: EncodingPolicy,
     snapshot: Option<Snapshot>,
@@ -86,14 +83,13 @@ impl Keyspace {
     }
 
     fn with_hasher(hasher: KeyHasher, databases: u16) -> Keyspace {
-        let dbs = (0..databases).map(|_| Db::new(hasher)).collect();
+        let dbs = Databases::new(hasher, databases);
         let policy = EncodingPolicy::new(hasher.seed);
         let access_on_write = AccessOnWrite::default();
         Keyspace {
             hasher,
             dbs,
-            used_dbs: 0,
-            unused_db_bytes: Db::new(hasher).used_memory(),
+            access_time: AccessTime::default(),
             access_on_write,
             policy,
             snapshot: None,
@@ -110,7 +106,7 @@ impl Keyspace {
     #[must_use]
     pub fn new_like(&self) -> Keyspace {
         let mut new = Keyspace::with_hasher(self.hasher, self.databases());
-        new.access_on_write = self.access_on_write;
+        new.set_access_on_write(self.access_on_write, self.access_time);
         new.policy = self.policy;
         new
     }
@@ -139,13 +135,24 @@ impl Keyspace {
     #[inline]
     #[must_use]
     pub fn db(&self, index: DbIndex) -> &Db {
-        &self.dbs[index.index()]
+        &self.dbs[index]
     }
 
     /// Returns the databases that have keys.
     #[must_use]
     pub fn filled_databases(&self) -> Vec<DbIndex> {
-        self.used_databases().filter(|index| !self.db(*index).is_empty()).collect()
+        self.databases_with(Keys::All).collect()
+    }
+
+    /// Iterates over the databases that have such keys, without time for the others.
+    pub fn databases_with(&self, keys: Keys) -> impl Iterator<Item = DbIndex> {
+        let mut round = Round::new(keys, DbIndex(0));
+        std::iter::from_fn(move || round.next(self))
+    }
+
+    /// Returns the database of a random one among such keys; `None` if there are none.
+    pub fn random_database(&self, keys: Keys, rng: &mut Rng) -> Option<DbIndex> {
+        self.dbs.locate(keys, rng.below(self.dbs.count(keys).max(1) as u64) as usize)
     }
 
     /// Database `index` for writing. Panics if it does not exist.
@@ -155,8 +162,7 @@ impl Keyspace {
         if self.removed.has_grown() {
             self.limit_removed();
         }
-        self.note_used(index);
-        let db = &mut self.dbs[index.index()];
+        let db = &mut self.dbs[index];
         let writer = Writer {
             index,
             snapshot: &mut self.snapshot,
@@ -165,17 +171,6 @@ impl Keyspace {
             access_on_write: self.access_on_write,
         };
         DbMut { db, writer, policy: &self.policy, created: &mut self.created }
-    }
-
-    #[inline]
-    fn note_used(&mut self, index: DbIndex) {
-        self.used_dbs = self.used_dbs.max(index.index() + 1);
-    }
-
-    /// Returns the databases that may have keys.
-    #[inline]
-    pub fn used_databases(&self) -> impl Iterator<Item = DbIndex> + use<> {
-        (0..self.used_dbs as u16).map(DbIndex)
     }
 
     #[cold]
@@ -204,13 +199,12 @@ impl Keyspace {
     /// Prepares an empty database for this number of keys, `expiring` of them with an expiry. An estimate that is
     /// too high costs little memory. Call [`Keyspace::end_reserve`] when all keys are added.
     pub fn reserve(&mut self, index: DbIndex, keys: usize, expiring: usize) {
-        self.note_used(index);
-        self.dbs[index.index()].store.reserve(keys, expiring);
+        self.dbs[index].store.reserve(keys, expiring);
     }
 
     /// Frees what was reserved and not used.
     pub fn end_reserve(&mut self) {
-        self.dbs.iter_mut().for_each(|db| db.store.end_reserve());
+        (0..self.databases()).for_each(|index| self.dbs[DbIndex(index)].store.end_reserve());
     }
 
     /// The LRU or LFU bits of created entries.
@@ -219,9 +213,15 @@ impl Keyspace {
         self.access_on_write.access
     }
 
-    /// Sets the LRU or LFU bits of entries that are created or overwritten from now on.
-    pub fn set_access_on_write(&mut self, stamp: AccessOnWrite) {
-        self.access_on_write = stamp;
+    /// Sets the LRU or LFU bits of entries that are created or overwritten from now on, and the time in them.
+    pub fn set_access_on_write(&mut self, stamp: AccessOnWrite, now: AccessTime) {
+        (self.access_on_write, self.access_time) = (stamp, now);
+    }
+
+    /// The time of the last [`Keyspace::set_access_on_write`]. No entry was used later.
+    #[must_use]
+    pub fn access_time(&self) -> AccessTime {
+        self.access_time
     }
 
     /// The limits that decide how collections are encoded.
@@ -238,13 +238,13 @@ impl Keyspace {
     /// Keys in all databases.
     #[must_use]
     pub fn total_keys(&self) -> usize {
-        self.dbs.iter().map(Db::len).sum()
+        self.dbs.count(Keys::All)
     }
 
     /// Returns the number of keys in a slot, over all databases.
     #[must_use]
     pub fn slot_len(&self, slot: HashSlot) -> usize {
-        self.dbs.iter().map(|db| db.slot_len(slot)).sum()
+        self.databases_with(Keys::All).map(|index| self.db(index).slot_len(slot)).sum()
     }
 
     /// The slots that are hidden or frozen.
@@ -286,16 +286,14 @@ impl Keyspace {
     /// Whether any hash has fields that expire.
     #[must_use]
     pub fn has_expiring_fields(&self) -> bool {
-        self.dbs[..self.used_dbs].iter().any(|db| db.expiring_fields_len() > 0)
+        self.dbs.count(Keys::WithExpiringFields) > 0
     }
 
     /// Estimated bytes that data and tables take from the allocator, including what an active snapshot holds.
     #[must_use]
     pub fn used_memory(&self) -> usize {
         let garbage: usize = self.garbage.iter().map(Store::bytes).sum();
-        let (used, unused) = self.dbs.split_at(self.used_dbs);
-        let empty = unused.len() * self.unused_db_bytes;
-        used.iter().map(Db::used_memory).sum::<usize>() + empty + self.snapshot_memory() + garbage
+        self.dbs.bytes() + self.snapshot_memory() + garbage
     }
 
     /// The part of [`Keyspace::used_memory`] that only the active snapshot needs.
@@ -318,21 +316,21 @@ impl Keyspace {
 
     /// Swaps two databases (`SWAPDB`).
     pub fn swap(&mut self, a: DbIndex, b: DbIndex) {
-        self.note_used(a.max(b));
-        self.dbs.swap(a.index(), b.index());
+        self.dbs.swap(a, b);
         if let Some(snapshot) = &mut self.snapshot {
-            snapshot.swap(a, b);
+            snapshot.swap(&self.dbs, a, b);
         }
     }
 
     /// Replaces the data with that of `other`, made by [`Keyspace::new_like`], and returns the old data. An
     /// active snapshot continues with the old data. Panics if the seeds or numbers of databases differ, or if
     /// `other` has an active snapshot.
-    pub fn replace(&mut self, mut other: Keyspace) -> Garbage {
+    pub fn replace(&mut self, other: Keyspace) -> Garbage {
         assert!(self.hasher == other.hasher && self.dbs.len() == other.dbs.len() && other.snapshot.is_none());
         let garbage = self.flush_all();
-        self.dbs = std::mem::take(&mut other.dbs);
-        self.used_dbs = other.used_dbs;
+        self.dbs = other.dbs;
+        // They may be those of an earlier snapshot.
+        (0..self.databases()).for_each(|index| self.dbs[DbIndex(index)].snapshot_slot = None);
         self.stream_extras = other.stream_extras;
         garbage
     }
@@ -345,7 +343,6 @@ impl Keyspace {
         aside.stream_extras = self.stream_extras;
         if self.snapshot.is_none() {
             std::mem::swap(&mut self.dbs, &mut aside.dbs);
-            aside.used_dbs = self.used_dbs;
             return aside;
         }
         for index in (0..self.databases()).map(DbIndex) {
@@ -364,7 +361,7 @@ impl Keyspace {
     pub fn absorb(&mut self, mut other: Keyspace) {
         assert!(self.hasher == other.hasher && self.dbs.len() == other.dbs.len() && other.snapshot.is_none());
         self.note_stream_extras(other.stream_extras);
-        for index in (0..self.databases()).map(DbIndex) {
+        for index in other.filled_databases() {
             for key in other.db(index).keys() {
                 let h = self.hash(&key);
                 if let Some(entry) = other.db_mut(index).take(&key, h) {
@@ -396,7 +393,7 @@ impl Keyspace {
     /// Replaces a database with an empty one. Returns the old data unless the active snapshot needs it.
     fn detach(&mut self, index: DbIndex) -> Option<Store> {
         let new = Db::new(self.hasher);
-        let mut old = std::mem::replace(&mut self.dbs[index.index()], new);
+        let mut old = std::mem::replace(&mut self.dbs[index], new);
         let Some(snapshot) = &mut self.snapshot else { return Some(old.store) };
         snapshot.take_tracked(index, &mut old.store);
         match old.snapshot_slot {
@@ -447,7 +444,7 @@ impl Keyspace {
         budget: usize,
         report: &mut dyn FnMut(Entry<'_>),
     ) -> ExpireProgress {
-        self.dbs[index.index()].expired(now, budget, &self.masks, report)
+        self.dbs[index].expired(now, budget, &self.masks, report)
     }
 
     /// Starts a snapshot of the current data. Collections over `piece_threshold` bytes are emitted in pieces,
@@ -530,13 +527,10 @@ impl Keyspace {
     /// Panics unless the invariants of all tables hold. Slow: for tests.
     pub fn check(&self) {
         self.dbs.iter().for_each(Db::check);
-        assert!(
-            self.dbs[self.used_dbs..]
-                .iter()
-                .all(|db| db.is_empty() && db.used_memory() == self.unused_db_bytes)
-        );
+        self.dbs.check();
+        self.snapshot.iter().for_each(Snapshot::check);
         let mut tracked = 0;
-        for db in &self.dbs {
+        for db in self.dbs.iter() {
             db.store.for_each(&mut |entry| tracked += usize::from(snapshot::tracker(entry).is_some()));
         }
         let listed = self.snapshot.as_ref().map_or(0, Snapshot::tracked);

@@ -17,6 +17,7 @@ extern crate self as tanist_keyspace;
 
 mod access;
 mod bulk;
+mod databases;
 mod db;
 mod defragment;
 mod entry;
@@ -31,8 +32,9 @@ mod store;
 mod value;
 mod write;
 
-pub use access::{Access, AccessOnWrite};
+pub use access::{Access, AccessOnWrite, AccessTime};
 pub use bulk::{DuplicateKey, NewKeys, NewValue};
+pub use databases::{Keys, Round};
 pub use db::{Cursor, Db, ExpireProgress};
 pub use defragment::DefragPass;
 pub use entry::{Entry, OwnedEntry};

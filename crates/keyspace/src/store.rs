@@ -30,6 +30,10 @@ impl Store {
         Store { hasher, main, volatile, fields, entry_bytes: 0 }
     }
 
+    pub(crate) fn hasher(&self) -> KeyHasher {
+        self.hasher
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.main.len()
     }

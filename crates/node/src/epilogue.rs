@@ -2,7 +2,6 @@
 
 use crate::clients::session::SessionId;
 use crate::commit::{Copies, Positions};
-use crate::input::Stopped;
 use crate::node::Node;
 use crate::output::Outputs;
 use tanist_cluster::Work;
@@ -17,7 +16,7 @@ impl Node {
     pub(crate) fn end_step(&mut self, now: Now, before: usize, outs: &mut Outputs) {
         self.follow_up(outs);
         if self.has_ready_clients() {
-            self.serve_ready(now, &Stopped(now.mono), outs);
+            self.serve_ready(now, &self.event_watch(now), outs);
         }
         self.advance_moves(Work::Decisions, now, outs);
         self.follow_cluster(now, outs);

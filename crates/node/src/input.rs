@@ -295,6 +295,18 @@ pub enum Forked {
     Child,
 }
 
+/// The stopwatch for inputs that bring none: that of [`crate::Node::set_stopwatch`], or one that is stopped at their time.
+pub(crate) struct EventWatch(pub(crate) Option<SharedStopwatch>, pub(crate) Mono);
+
+/// A stopwatch that a node can keep.
+pub(crate) type SharedStopwatch = std::sync::Arc<dyn Stopwatch + Send + Sync>;
+
+impl Stopwatch for EventWatch {
+    fn read(&self) -> Mono {
+        self.0.as_ref().map_or(self.1, |watch| watch.read())
+    }
+}
+
 /// A stopwatch that always returns the same time.
 pub(crate) struct Stopped(pub(crate) Mono);
 

@@ -8,7 +8,7 @@ use crate::commit::Commit;
 use crate::config_changes::ConfigChanges;
 use crate::context::Handler;
 use crate::host::HostInfo;
-use crate::input::{Identity, Input, Peer, Stopped, Stopwatch};
+use crate::input::{EventWatch, Identity, Input, Peer, SharedStopwatch, Stopped, Stopwatch};
 use crate::log::Log;
 use crate::memory::Memory;
 use crate::memory::expiry::is_paused_for_expiry;
@@ -30,7 +30,7 @@ use std::time::Duration;
 use tanist_cluster::Work;
 use tanist_commands::usage::Usage;
 use tanist_config::ServerConfig;
-use tanist_keyspace::{KeyOrder, Keyspace};
+use tanist_keyspace::{AccessTime, KeyOrder, Keyspace};
 use tanist_protocol::session::{CHECKPOINT, Frame};
 use tanist_replication::LinkId;
 use tanist_resp::{Proto, ProtocolError, Reply};
@@ -79,6 +79,7 @@ pub struct Node {
     pub(crate) migration: Migrations,
     pub(crate) shutdown: Shutdowns,
     pub(crate) debug: DebugSwitches,
+    stopwatch: Option<SharedStopwatch>,
     next_cron: Mono,
 }
 
@@ -146,6 +147,7 @@ impl Node {
                 skip_checksums: false,
                 cron_paused: false,
             },
+            stopwatch: None,
             next_cron: now.mono + CRON,
             config,
         };
@@ -156,6 +158,17 @@ impl Node {
         node.commit.leases.configure(&node.config);
         node.clients.memory.configure(&node.config);
         node
+    }
+
+    /// Sets the stopwatch for the commands that run outside of a client's batch: those of the primary, of a hand-over of
+    /// slots, and of blocked clients. Without one, they count with no time.
+    pub fn set_stopwatch(&mut self, watch: impl Stopwatch + Send + Sync + 'static) {
+        self.stopwatch = Some(Arc::new(watch));
+    }
+
+    /// Returns the stopwatch for such commands. Those of the append-only file were timed when they first ran.
+    pub(crate) fn event_watch(&self, now: Now) -> EventWatch {
+        EventWatch(self.stopwatch.clone().filter(|_| !self.log.is_replaying), now.mono)
     }
 
     /// Accepts a new connection.
@@ -283,8 +296,9 @@ impl Node {
     /// Sets the time, and the format that `maxmemory-policy` needs, with which accesses to entries are
     /// recorded from now on.
     pub(crate) fn refresh_stamp(&mut self, now: Now) {
-        self.memory.usage = Usage::new(&self.config, now.wall());
-        self.data.set_access_on_write(self.memory.usage.access_on_write());
+        let now = AccessTime::new(self.started, now.mono);
+        self.memory.usage = Usage::new(&self.config, now);
+        self.data.set_access_on_write(self.memory.usage.access_on_write(), now);
     }
 
     fn run_timers(&mut self, now: Now, outs: &mut Outputs, watch: &dyn Stopwatch) {
@@ -465,6 +479,7 @@ impl Node {
         if self.memory.process.startup == 0 {
             self.memory.process.startup = self.host.allocator.allocated;
         }
+        self.clients.sessions.settle(now.mono);
         let used = self.memory_users().parts(None).used();
         if used > self.memory.process.peak {
             (self.memory.process.peak, self.memory.process.peak_time) = (used, now.wall().secs());

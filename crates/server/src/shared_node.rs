@@ -81,11 +81,12 @@ impl SharedNode {
     pub(crate) const MAX_THREADS: usize = 64;
 
     pub(crate) fn new(
-        node: Node,
+        mut node: Node,
         threads: usize,
         clock: Clock,
         output_channels: OutputChannels,
     ) -> SharedNode {
+        node.set_stopwatch(MonotonicClock(clock));
         let threads = threads.clamp(1, SharedNode::MAX_THREADS);
         SharedNode {
             preparer: node.preparer(),
@@ -428,6 +429,15 @@ pub(crate) struct NewSession {
     pub(crate) session: SessionId,
     /// Only small commands are accepted until the client has authenticated.
     pub(crate) must_authenticate: bool,
+}
+
+/// The stopwatch that the node keeps.
+struct MonotonicClock(Clock);
+
+impl Stopwatch for MonotonicClock {
+    fn read(&self) -> Mono {
+        self.0.mono()
+    }
 }
 
 impl Stopwatch for SharedNode {

@@ -12,12 +12,12 @@ impl Ctx<'_> {
     /// An expired entry is removed first: on a primary through the log, on a writable replica only locally.
     pub(crate) fn lookup(&mut self, key: &[u8], hash: KeyHash) -> Option<Entry<'_>> {
         self.expire_if_due(key, hash);
-        let (now, expiry_now) = (self.now.wall(), self.expiry_now());
+        let expiry_now = self.expiry_now();
         let found = live(self.data.db(self.caller.db).find(key, hash), expiry_now);
         if let Some(entry) = found
             && !self.caller.no_touch
         {
-            self.usage.touch(entry, now, self.rng);
+            self.usage.touch(entry, self.rng);
         }
         found
     }
@@ -74,12 +74,12 @@ impl Ctx<'_> {
         notify_miss: bool,
         f: impl FnOnce(Option<Entry<'_>>, &mut Reply<'_>) -> R,
     ) -> R {
-        let (now, expiry_now) = (self.now.wall(), self.expiry_now());
+        let expiry_now = self.expiry_now();
         let found = self.data.db(self.caller.db).find(key, hash);
         if let Some(entry) = live(found, expiry_now) {
             self.stats.hits += 1;
             if touch {
-                self.usage.touch(entry, now, self.rng);
+                self.usage.touch(entry, self.rng);
             }
             return f(Some(entry), &mut Reply::new(self.out, self.caller.proto));
         }
@@ -104,7 +104,7 @@ impl Ctx<'_> {
         hash: KeyHash,
         decide: impl FnOnce(Option<Entry<'_>>) -> Change<'v>,
     ) {
-        let (db, now, expiry_now) = (self.caller.db, self.now.wall(), self.expiry_now());
+        let (db, expiry_now) = (self.caller.db, self.expiry_now());
         let touch = !self.caller.no_touch;
         let (usage, rng) = (self.usage, &mut *self.rng);
         let mut decide = Some(decide);
@@ -114,7 +114,7 @@ impl Ctx<'_> {
                     return Change::Leave;
                 }
                 if touch {
-                    usage.touch(entry, now, rng);
+                    usage.touch(entry, rng);
                 }
             }
             decide.take().map_or(Change::Leave, |decide| decide(found))
@@ -161,7 +161,7 @@ impl Ctx<'_> {
         missing: Missing,
         f: impl FnOnce(&mut T, &EncodingPolicy) -> R,
     ) -> Result<Option<Edited<R>>, Error> {
-        let (db, now, expiry_now) = (self.caller.db, self.now.wall(), self.expiry_now());
+        let (db, expiry_now) = (self.caller.db, self.expiry_now());
         let touch = !self.caller.no_touch;
         let (usage, rng) = (self.usage, &mut *self.rng);
         let mut f = Some(f);
@@ -172,7 +172,7 @@ impl Ctx<'_> {
         let usable = |entry: Entry<'_>| {
             let usable = live(Some(entry), expiry_now).is_some();
             if usable && touch {
-                usage.touch(entry, now, rng);
+                usage.touch(entry, rng);
             }
             usable
         };
@@ -215,14 +215,14 @@ impl Ctx<'_> {
     /// If the value has another type.
     pub(crate) fn lookup_typed<T: Typed>(&mut self, key: &[u8], hash: KeyHash) -> Result<Option<&T>, Error> {
         self.expire_if_due(key, hash);
-        let (now, expiry_now) = (self.now.wall(), self.expiry_now());
+        let expiry_now = self.expiry_now();
         let Some(entry) = live(self.data.db(self.caller.db).find(key, hash), expiry_now) else {
             self.stats.misses += 1;
             return Ok(None);
         };
         self.stats.hits += 1;
         if !self.caller.no_touch {
-            self.usage.touch(entry, now, self.rng);
+            self.usage.touch(entry, self.rng);
         }
         T::of(entry.value()).map(Some).ok_or(Error::WRONG_TYPE)
     }

@@ -232,7 +232,7 @@ fn read_payload(payload: &[u8], ctx: &Ctx<'_>) -> Result<(Restored, bool), Error
 
 /// Sets the access time or frequency from the options.
 fn set_access(ctx: &mut Ctx<'_>, key: &[u8], hash: KeyHash, options: &Options) {
-    let now = ctx.wall();
+    let now = ctx.data.access_time();
     let access = match (options.frequency, options.idle_secs) {
         (Some(frequency), _) if ctx.usage.is_lfu() => Access::lfu(now, frequency),
         (_, Some(idle)) if !ctx.usage.is_lfu() => {

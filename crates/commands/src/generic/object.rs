@@ -54,7 +54,7 @@ fn object_refcount(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 
 /// `OBJECT FREQ key`
 fn object_freq(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let (usage, now) = (ctx.usage, ctx.wall());
+    let usage = ctx.usage;
     if !usage.is_lfu() {
         return not_tracked(
             ctx,
@@ -63,7 +63,7 @@ fn object_freq(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
              switching between policies at runtime LRU and LFU data will take some time to adjust.",
         );
     }
-    inspect(ctx, args, |entry, reply| reply.int(usage.frequency(entry, now).into()))
+    inspect(ctx, args, |entry, reply| reply.int(usage.frequency(entry).into()))
 }
 
 /// `OBJECT IDLETIME key`
@@ -76,8 +76,8 @@ fn object_idletime(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
              between policies at runtime LRU and LFU data will take some time to adjust.",
         );
     }
-    let now = ctx.wall();
-    inspect(ctx, args, |entry, reply| reply.int(entry.access().lru_idle_secs(now).into()))
+    let usage = ctx.usage;
+    inspect(ctx, args, |entry, reply| reply.int(usage.idle_secs(entry).into()))
 }
 
 /// Replies that the policy does not record this value: null if the key does not exist, else the error `why`.

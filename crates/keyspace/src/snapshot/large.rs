@@ -13,7 +13,7 @@ use super::part::{
     table_info, tracked_mut, tracker_bytes,
 };
 use crate::access::Access;
-use crate::db::Db;
+use crate::databases::Databases;
 use crate::entry::{EntryMut, OwnedEntry};
 use crate::store::Store;
 use std::collections::BTreeMap;
@@ -190,11 +190,11 @@ impl LargeCollections {
     }
 
     /// Stops tracking the collections that are still in the keyspace. Returns the memory to free.
-    pub(super) fn untrack(&mut self, dbs: &mut [Db]) -> Vec<DeferredFree> {
+    pub(super) fn untrack(&mut self, dbs: &mut Databases) -> Vec<DeferredFree> {
         let mut garbage = Vec::new();
         for large in self.all.values() {
             if let Location::Live(db, h, key) = &large.location
-                && let store = &mut dbs[db.index()].store
+                && let store = &mut dbs[*db].store
                 && let Some(mut slot) = store.slot(key, *h)
             {
                 let untracked = slot.edit(|entry| tracked_mut(entry)?.untrack());
@@ -209,7 +209,7 @@ impl LargeCollections {
     /// moved to `deferred_free`; `emitted` counts all finished ones.
     pub(super) fn emit(
         &mut self,
-        dbs: &mut [Db],
+        dbs: &mut Databases,
         budget: usize,
         only_begun: bool,
         emit: &mut dyn FnMut(DbIndex, SnapshotPart<'_>),
@@ -261,7 +261,7 @@ impl Large {
     /// Emits more pieces. Returns the progress and the collection's new memory use.
     fn emit_pieces(
         &mut self,
-        dbs: &mut [Db],
+        dbs: &mut Databases,
         budget: usize,
         emit: &mut dyn FnMut(Piece<'_>),
     ) -> (EmitProgress, usize) {
@@ -274,7 +274,7 @@ impl Large {
                 (progress, entry.entry().allocated() + tracker_bytes(entry.entry()))
             }
             (Location::Live(db, h, key), Some(outline)) => {
-                let store = &mut dbs[db.index()].store;
+                let store = &mut dbs[*db].store;
                 let Some(mut slot) = store.slot(key, *h) else {
                     unreachable!("a live collection is in its database")
                 };

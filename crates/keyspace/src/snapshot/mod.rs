@@ -19,7 +19,7 @@ mod part;
 mod queue;
 mod selection;
 
-use crate::db::Db;
+use crate::databases::Databases;
 use crate::entry::{Entry, EntryMut, OwnedEntry};
 use crate::store::Store;
 use crate::value::{StrRef, ValueRef};
@@ -46,6 +46,8 @@ pub(crate) struct Snapshot {
     at: DbSlot,
     /// Position in that database: entries with lower hashes have been emitted.
     cursor: u64,
+    /// The memory for the databases after that one, in bytes.
+    later_bytes: usize,
     /// Old values to emit.
     queue: Queue,
     large: LargeCollections,
@@ -57,13 +59,21 @@ pub(crate) struct Snapshot {
 
 #[derive(Debug)]
 struct Database {
+    /// Its index when the snapshot began, and after the swaps since.
     index: DbIndex,
+    current_index: DbIndex,
     len: usize,
     volatile: usize,
     /// The old store, if the database was flushed after the snapshot began.
     detached: Option<Store>,
     /// Hashes that the walk skips.
     skip_set: SkipSet,
+}
+
+impl Database {
+    fn bytes(&self) -> usize {
+        self.skip_set.bytes() + self.detached.as_ref().map_or(0, Store::bytes)
+    }
 }
 
 /// Progress of a snapshot.
@@ -80,14 +90,16 @@ pub struct SnapshotProgress {
 impl Snapshot {
     /// Starts a snapshot and assigns a slot to each database that is not empty. Collections over
     /// `piece_threshold` bytes are emitted in pieces.
-    pub(crate) fn begin(dbs: &mut [Db], only: Option<Selection>, piece_threshold: usize) -> Snapshot {
+    pub(crate) fn begin(dbs: &mut Databases, only: Option<Selection>, piece_threshold: usize) -> Snapshot {
         let mut databases = Vec::new();
-        for (index, db) in (0..=u16::MAX).map(DbIndex).zip(dbs) {
+        for index in (0..dbs.len() as u16).map(DbIndex) {
+            let db = &mut dbs[index];
             db.snapshot_slot = (!db.is_empty()).then_some(DbSlot(databases.len()));
             if !db.is_empty() {
                 let (len, volatile) = (db.len(), db.expires_len());
                 databases.push(Database {
                     index,
+                    current_index: index,
                     len,
                     volatile,
                     detached: None,
@@ -102,6 +114,7 @@ impl Snapshot {
             only,
             at: DbSlot(0),
             cursor: 0,
+            later_bytes: 0,
             queue,
             large,
             piece_threshold,
@@ -117,7 +130,20 @@ impl Snapshot {
     pub(crate) fn claim(&mut self, slot: DbSlot, h: KeyHash) -> bool {
         (slot > self.at || slot == self.at && h.0 >= self.cursor)
             && self.only.as_ref().is_none_or(|only| only.contains(h))
-            && self.databases[slot.0].skip_set.insert(h)
+            && self.change(slot, |db| db.skip_set.insert(h))
+    }
+
+    /// Changes what is kept for a database, and counts its memory.
+    #[inline]
+    fn change<R>(&mut self, slot: DbSlot, change: impl FnOnce(&mut Database) -> R) -> R {
+        let db = &mut self.databases[slot.0];
+        if slot <= self.at {
+            return change(db);
+        }
+        self.later_bytes -= db.bytes();
+        let result = change(db);
+        self.later_bytes += db.bytes();
+        result
     }
 
     /// Saves the old value of an entry whose hash was claimed.
@@ -166,7 +192,10 @@ impl Snapshot {
     }
 
     /// Records that two databases were swapped.
-    pub(crate) fn swap(&mut self, a: DbIndex, b: DbIndex) {
+    pub(crate) fn swap(&mut self, dbs: &Databases, a: DbIndex, b: DbIndex) {
+        for index in [a, b] {
+            dbs[index].snapshot_slot.inspect(|slot| self.databases[slot.0].current_index = index);
+        }
         self.large.swap(a, b);
     }
 
@@ -177,7 +206,7 @@ impl Snapshot {
 
     /// Stops tracking the collections that are still in the keyspace, when the snapshot is aborted. Returns
     /// the memory to free.
-    pub(crate) fn untrack(&mut self, dbs: &mut [Db]) -> Vec<DeferredFree> {
+    pub(crate) fn untrack(&mut self, dbs: &mut Databases) -> Vec<DeferredFree> {
         self.large.untrack(dbs)
     }
 
@@ -186,7 +215,7 @@ impl Snapshot {
         if slot < self.at {
             return Some(store);
         }
-        self.databases[slot.0].detached = Some(store);
+        self.change(slot, |db| db.detached = Some(store));
         None
     }
 
@@ -203,8 +232,16 @@ impl Snapshot {
 
     /// Bytes that only the snapshot owns.
     pub(crate) fn bytes(&self) -> usize {
-        let owned = |db: &Database| db.skip_set.bytes() + db.detached.as_ref().map_or(0, Store::bytes);
-        self.queue.bytes() + self.large.bytes() + self.databases.iter().map(owned).sum::<usize>()
+        let walked = self.databases.get(self.at.0).map_or(0, Database::bytes);
+        self.queue.bytes() + self.large.bytes() + walked + self.later_bytes
+    }
+
+    /// Panics unless the memory of the databases is counted correctly. Slow: for tests.
+    pub(crate) fn check(&self) {
+        assert_eq!(
+            self.later_bytes,
+            self.databases.iter().skip(self.at.0 + 1).map(Database::bytes).sum::<usize>()
+        );
     }
 
     /// Index, number of keys and number of keys with an expiry of each database when the snapshot began.
@@ -216,7 +253,7 @@ impl Snapshot {
     /// `garbage`, finished entries of large collections to `deferred_free`.
     pub(crate) fn next(
         &mut self,
-        dbs: &mut [Db],
+        dbs: &mut Databases,
         budget: usize,
         emit: &mut dyn FnMut(DbIndex, SnapshotPart<'_>),
         garbage: &mut Vec<Store>,
@@ -236,6 +273,7 @@ impl Snapshot {
                 garbage.extend(db.detached.take());
                 db.skip_set = SkipSet::for_len(0);
                 self.at.0 += 1;
+                self.later_bytes -= self.databases.get(self.at.0).map_or(0, Database::bytes);
                 self.cursor = 0;
             }
         }
@@ -248,12 +286,11 @@ impl Snapshot {
     /// finished.
     fn walk(
         &mut self,
-        dbs: &mut [Db],
+        dbs: &mut Databases,
         budget: usize,
         emit: &mut dyn FnMut(DbIndex, SnapshotPart<'_>),
         deferred_free: &mut Vec<OwnedEntry>,
     ) -> usize {
-        let live = dbs.iter().position(|db| db.snapshot_slot == Some(self.at));
         let mut left = budget;
         let mut large = Vec::new();
         loop {
@@ -266,11 +303,10 @@ impl Snapshot {
                 let Some(first) = only.first_from(self.cursor) else { return left };
                 self.cursor = first;
             }
-            let Database { index, detached, skip_set, .. } = &mut self.databases[self.at.0];
-            let (store, live) = match (detached, live) {
-                (Some(store), _) => (store, None),
-                (None, Some(live)) => (&mut dbs[live].store, Some(live)),
-                (None, None) => unreachable!("a database of the snapshot is live or was flushed"),
+            let Database { index, current_index, detached, skip_set, .. } = &mut self.databases[self.at.0];
+            let (store, live) = match detached {
+                Some(store) => (store, None),
+                None => (&mut dbs[*current_index].store, Some(*current_index)),
             };
             // Each bucket costs a little, so that a run of empty ones is bounded too.
             left = left.saturating_sub(16);
@@ -292,7 +328,7 @@ impl Snapshot {
                 }
             });
             for (h, key) in large.drain(..) {
-                self.large.add_found(store, live.map(|live| DbIndex(live as u16)), *index, (h, &key));
+                self.large.add_found(store, live, *index, (h, &key));
             }
             let Some(position) = next else { return left.max(1) };
             self.cursor = position;

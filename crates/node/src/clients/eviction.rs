@@ -66,11 +66,16 @@ impl ClientMemory {
     /// Updates the sum with a session's current size. Returns whether the part that is limited has grown.
     fn measure(&mut self, s: &mut Session, now: Mono) -> bool {
         let (before, round) = (self.limited(), self.round);
-        let size = if counts(s) { s.memory() as u64 } else { 0 };
+        let (size, delayed) = sizes(s, now);
         self.sum =
             self.sum - std::mem::replace(&mut s.counted, Counted { round, size }).size_in(round) + size;
-        self.set_delayed(s.id, size.min(s.delayed_memory(now) as u64));
+        self.set_delayed(s.id, delayed);
         self.limited() > before
+    }
+
+    /// Whether [`ClientMemory::measure`] would change nothing.
+    fn is_current(&self, s: &Session, now: Mono) -> bool {
+        sizes(s, now) == (s.counted.size_in(self.round), self.delayed_of.get(&s.id).copied().unwrap_or(0))
     }
 
     /// Measures a session if it has freed memory, as `EXEC` does.
@@ -132,6 +137,15 @@ impl Clients {
         self.sessions.get_mut(id).is_some_and(|s| self.memory.measure(s, now))
     }
 
+    /// Measures those of these sessions whose size has changed. The others stay in the sums of the idle sessions.
+    fn update_clients(&mut self, ids: Vec<SessionId>, now: Mono) {
+        for id in ids {
+            if self.sessions.get(id).is_some_and(|s| !self.memory.is_current(s, now)) {
+                self.add_client(id, now);
+            }
+        }
+    }
+
     /// Measures a session including the request of `size` bytes that it has sent, before any command of it
     /// runs. Returns `false` if the session is closed for it.
     #[inline]
@@ -155,9 +169,7 @@ impl Clients {
 
     /// Measures all sessions again: commands of other clients may have made them larger.
     fn count_all_clients(&mut self, now: Mono, stats: &mut Stats, outs: &mut Outputs) {
-        for id in self.sessions.ids().collect::<Vec<_>>() {
-            self.add_client(id, now);
-        }
+        self.update_clients(self.sessions.ids().collect(), now);
         self.evict_surplus_clients(now, stats, outs);
     }
 
@@ -167,9 +179,7 @@ impl Clients {
             self.count_all_clients(now, stats, outs);
         } else if self.memory.enabled {
             // Their time to catch up may have passed.
-            for id in Vec::from_iter(self.memory.delayed_of.keys().copied()) {
-                self.add_client(id, now);
-            }
+            self.update_clients(self.memory.delayed_of.keys().copied().collect(), now);
         }
     }
 
@@ -204,6 +214,12 @@ impl Clients {
             outs.push(Output::Close { session: id, flush: false });
         }
     }
+}
+
+/// Returns the bytes with which a session counts, and the part that it has because it was delayed.
+fn sizes(s: &Session, now: Mono) -> (u64, u64) {
+    let size = if counts(s) { s.memory() as u64 } else { 0 };
+    (size, size.min(s.delayed_memory(now) as u64))
 }
 
 /// Whether the session counts as a client. A session that is being closed frees its memory soon.

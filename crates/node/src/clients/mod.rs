@@ -1,6 +1,6 @@
 //! Connected clients: their sessions and everything that is kept for them.
 //!
-//! - `session`: the state of one connection; `describe`: its line in `CLIENT LIST`; `acl`: users and permissions.
+//! - `session`: the state of one connection; `sessions`: all of them; `describe`: a line in `CLIENT LIST`; `acl`: users and permissions.
 //! - `buffers`, `eviction`: limits on the memory of connections.
 //! - `changed_keys`: keys whose changes are not in the log yet; `held`: output that waits for a commit.
 //! - `waiting`: clients whose command waits; `blocking`: those that wait for keys; `watch`: transactions and watched keys.
@@ -22,6 +22,7 @@ mod notify;
 pub(crate) mod pubsub;
 pub(crate) mod session;
 pub(crate) mod session_index;
+mod sessions;
 mod shared_replies;
 pub(crate) mod tracking;
 mod waiting;

@@ -1,10 +1,10 @@
-//! The channels or patterns of one session.
+//! The channels, patterns or tracked prefixes of one session.
 
 use std::collections::BTreeSet;
 use std::ops::Deref;
 
 /// A set of names that knows its size, since a session is measured after each batch.
-#[derive(Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Names {
     set: BTreeSet<Box<[u8]>>,
     bytes: usize,
@@ -21,6 +21,11 @@ impl Names {
     /// Returns whether the name was there.
     pub(crate) fn remove(&mut self, name: &[u8]) -> bool {
         self.set.take(name).inspect(|name| self.bytes -= name.len()).is_some()
+    }
+
+    /// The total length of the names.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
     }
 
     /// Estimated memory in bytes.

@@ -6,6 +6,7 @@ use crate::clients::eviction::Counted;
 use crate::clients::grace::Grace;
 use crate::clients::held::HeldOutput;
 use crate::clients::names::Names;
+pub(crate) use crate::clients::sessions::Sessions;
 use crate::clients::tracking::{Mode, Tracking};
 use crate::clients::watch::{ExecStart, Multi, Watches};
 use crate::command::Command;
@@ -14,8 +15,6 @@ pub(crate) use crate::input::SessionId;
 use crate::output::Outputs;
 use crate::stats::command_log::Caller;
 use bytes::Bytes;
-use hashbrown::HashMap;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use tanist_protocol::session::ClientId;
 use tanist_protocol::{HELLO_CHANNEL, STATE_CHANNEL};
@@ -342,7 +341,7 @@ impl Session {
     pub(crate) fn memory(&self) -> usize {
         let names = self.channels.memory() + self.patterns.memory() + self.shard_channels.memory();
         let prefixes: usize = match self.tracking.as_ref().map(|t| &t.mode) {
-            Some(Mode::Prefixes(prefixes)) => prefixes.iter().map(|p| p.len() + PREFIX_OVERHEAD).sum(),
+            Some(Mode::Prefixes(prefixes)) => prefixes.bytes() + prefixes.len() * PREFIX_OVERHEAD,
             _ => 0,
         };
         size_of::<Session>()
@@ -411,99 +410,5 @@ pub(crate) fn apply_reply_mode(session: &mut Session, out: &mut Vec<u8>, start: 
     }
 }
 
-/// All sessions. The running session is taken out, so that a command handler can borrow it together with the
-/// node.
-#[derive(Debug, Default)]
-pub(crate) struct Sessions {
-    slots: HashMap<SessionId, Option<Box<Session>>>,
-    /// Ids in order of connection, so that lists are deterministic.
-    order: BTreeMap<SessionId, ClientId>,
-    by_client_id: HashMap<ClientId, SessionId>,
-    next: u64,
-}
-
 /// The position of a write that a full resync has discarded. No replica reaches it.
 pub(crate) const DISCARDED: LogPos = LogPos(u64::MAX);
-
-impl Sessions {
-    /// Records that the log with the sessions' writes was replaced. Positions in the new one say nothing about them.
-    pub(crate) fn discard_writes(&mut self) {
-        for id in self.ids().collect::<Vec<_>>() {
-            if let Some(session) = self.get_mut(id).filter(|session| session.last_write > LogPos::ZERO) {
-                session.last_write = DISCARDED;
-            }
-        }
-    }
-
-    /// Returns the id for the next connection.
-    pub(crate) fn next_id(&mut self) -> SessionId {
-        self.next += 1;
-        SessionId(self.next)
-    }
-
-    pub(crate) fn insert(&mut self, session: Session) {
-        self.order.insert(session.id, session.client_id);
-        self.slots.insert(session.id, Some(Box::new(session)));
-    }
-
-    /// Gives the running session the id that it has on all nodes.
-    pub(crate) fn rename(&mut self, session: &mut Session, client_id: ClientId) {
-        session.client_id = client_id;
-        self.order.insert(session.id, client_id);
-        self.by_client_id.insert(client_id, session.id);
-    }
-
-    /// Returns the session that clients name by this id.
-    pub(crate) fn find(&self, client_id: ClientId) -> Option<SessionId> {
-        let id = self.by_client_id.get(&client_id).copied().unwrap_or(SessionId(client_id.0));
-        (self.order.get(&id) == Some(&client_id)).then_some(id)
-    }
-
-    /// Takes a session out while its batch runs.
-    pub(crate) fn take(&mut self, id: SessionId) -> Option<Box<Session>> {
-        self.slots.get_mut(&id)?.take()
-    }
-
-    /// Whether the session's batch is running, so that the session is taken out.
-    pub(crate) fn is_running(&self, id: SessionId) -> bool {
-        self.slots.get(&id).is_some_and(Option::is_none)
-    }
-
-    /// Puts a session back after its batch.
-    pub(crate) fn put_back(&mut self, session: Box<Session>) {
-        if let Some(slot) = self.slots.get_mut(&session.id) {
-            *slot = Some(session);
-        }
-    }
-
-    pub(crate) fn remove(&mut self, id: SessionId) -> Option<Box<Session>> {
-        let client_id = self.order.remove(&id)?;
-        if self.by_client_id.get(&client_id) == Some(&id) {
-            self.by_client_id.remove(&client_id);
-        }
-        self.slots.remove(&id)?
-    }
-
-    pub(crate) fn get(&self, id: SessionId) -> Option<&Session> {
-        self.slots.get(&id)?.as_deref()
-    }
-
-    pub(crate) fn get_mut(&mut self, id: SessionId) -> Option<&mut Session> {
-        self.slots.get_mut(&id)?.as_deref_mut()
-    }
-
-    /// Number of connections, including the running session.
-    pub(crate) fn len(&self) -> usize {
-        self.slots.len()
-    }
-
-    /// Ids in order of connection, including the running session.
-    pub(crate) fn ids(&self) -> impl Iterator<Item = SessionId> + '_ {
-        self.order.keys().copied()
-    }
-
-    /// All sessions except the running one, in order of connection.
-    pub(crate) fn others(&self) -> impl Iterator<Item = &Session> + '_ {
-        self.ids().filter_map(|id| self.get(id))
-    }
-}

@@ -178,7 +178,7 @@ fn mix_value(digest: &mut Digest, entry: &Entry<'_>) {
 
 fn object(ctx: &mut Ctx<'_>, key: &[u8], fast: bool) -> Outcome {
     let hash = ctx.node.data.hash(key);
-    let now = ctx.now.wall();
+    let now = ctx.node.data.access_time();
     // Includes an expired key that still exists.
     let entry = ctx.node.data.db(ctx.session.db).find(key, hash).ok_or(Error::NO_SUCH_KEY)?;
     let mut dump = Vec::new();
@@ -191,7 +191,7 @@ fn object(ctx: &mut Ctx<'_>, key: &[u8], fast: bool) -> Outcome {
     let line = format!(
         "Value at:0x0 refcount:1 encoding:{}{serialized} lru:{} lru_seconds_idle:{}",
         entry.encoding().name(),
-        now.secs() & 0xff_ffff,
+        tanist_keyspace::Access::lru(now).bits(),
         entry.access().lru_idle_secs(now),
     );
     ctx.reply().simple(&line);

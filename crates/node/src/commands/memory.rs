@@ -1,9 +1,8 @@
 //! `MEMORY`: reports memory use.
 
-use super::info::{MemoryStats, ratio, total_keys};
+use super::info::{MemoryStats, ratio};
 use crate::commands::prelude::*;
 use std::borrow::Cow;
-use tanist_types::DbIndex;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::container("memory", Family::Server, "Reports memory use.").since("4.0.0"),
@@ -87,7 +86,7 @@ fn figures(ctx: &Ctx<'_>) -> Vec<(Cow<'static, str>, Figure)> {
     let node = &*ctx.node;
     let m = MemoryStats::of(node, Some(ctx.session));
     let (rss, a) = (node.host.rss, &node.host.allocator);
-    let keys = total_keys(node);
+    let keys = node.data.total_keys() as u64;
     let int = |n: u64| Figure::Int(n as i64);
     let difference = |part: u64, whole: u64| Figure::Int(part as i64 - whole as i64);
     let named = |figures: Vec<(&'static str, Figure)>| figures.into_iter().map(|(name, f)| (name.into(), f));
@@ -107,9 +106,9 @@ fn figures(ctx: &Ctx<'_>) -> Vec<(Cow<'static, str>, Figure)> {
         ("lua.caches", int(node.scripting.scripts.memory().1 as u64)),
         ("functions.caches", int(node.scripting.libraries.memory().1 as u64)),
     ]));
-    for i in (0..node.data.databases()).filter(|&i| !node.data.db(DbIndex(i)).is_empty()) {
-        let (main, expires) = node.data.db(DbIndex(i)).table_memory();
-        figures.push((format!("db.{i}").into(), Figure::Tables(main, expires)));
+    for i in node.data.filled_databases() {
+        let (main, expires) = node.data.db(i).table_memory();
+        figures.push((format!("db.{}", i.0).into(), Figure::Tables(main, expires)));
     }
     figures.extend(named(vec![
         ("overhead.db.hashtable.lut", int(m.tables)),

@@ -5,7 +5,7 @@
 use super::{Prepared, Run, WINDOW};
 use crate::command::Command;
 use crate::error::Error;
-use crate::input::Stopped;
+use crate::input::Stopwatch;
 use crate::log::apply::{Applier, ApplyError, BATCH, Kind, LIMITS, Transaction, optional_effect};
 use crate::log::failure::Failure;
 use crate::node::Node;
@@ -28,11 +28,14 @@ impl Node {
         outs: &mut Outputs,
     ) -> Result<(), ApplyError> {
         let mut scratch = std::mem::take(&mut applier.scratch);
-        let stopped = Stopped(now.mono);
-        let mut run = Run::new(now, &mut scratch, outs, &stopped);
+        let watch = self.event_watch(now);
+        let (began, mut run) = (watch.read(), Run::new(now, &mut scratch, outs, &watch));
         let mut applied = 0..0;
         applier.record_checkpoint(&mut self.log);
         let result = self.apply_commands(applier, batch, buf, &mut run, &mut applied);
+        if !self.log.is_replaying {
+            self.update_fast_cost(&run, watch.read().since(began));
+        }
         applier.record(&mut self.log, &buf[applied]);
         scratch.clear();
         scratch.shrink_to(crate::log::effects::KEPT_CAPACITY);

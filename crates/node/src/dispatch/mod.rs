@@ -157,7 +157,7 @@ impl Node {
         let end = watch.read();
         session.last_busy = end;
         self.stats.count_cycle(end.since(now.mono));
-        self.update_fast_cost(&run, end);
+        self.update_fast_cost(&run, end.since(run.now.mono));
         let Run { waits_for_replies, conditions, .. } = run;
         let written = (run.out.len() - begin + self.clients.shared_replies.inserts.bytes()) as u64;
         session.bytes_out += written;
@@ -399,12 +399,11 @@ impl Node {
     }
 
     /// Updates the average duration of constant-time commands, which are not timed individually.
-    fn update_fast_cost(&mut self, run: &Run<'_>, end: tanist_types::Mono) {
+    fn update_fast_cost(&mut self, run: &Run<'_>, elapsed: Duration) {
         if run.untimed == 0 {
             return;
         }
-        let all = end.since(run.now.mono).saturating_sub(run.timed);
-        let mean = all / run.untimed;
+        let mean = elapsed.saturating_sub(run.timed) / run.untimed;
         self.stats.fast_cost = (self.stats.fast_cost * 7 + mean) / 8;
     }
 }

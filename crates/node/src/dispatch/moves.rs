@@ -177,7 +177,8 @@ impl NodeStore<'_> {
     /// Returns the keys of a slot that the next step deletes, and their database.
     fn next_keys(&mut self, slot: HashSlot, limit: usize) -> Option<(DbIndex, Vec<Box<[u8]>>)> {
         let (data, purged) = (&self.node.data, &mut self.node.transfers.purged);
-        let db = (0..data.databases()).map(DbIndex).find(|db| data.db(*db).slot_len(slot) > 0)?;
+        let db =
+            data.databases_with(tanist_keyspace::Keys::All).find(|db| data.db(*db).slot_len(slot) > 0)?;
         let from = purged.filter(|last| (last.0, last.1) == (slot, db)).map_or(Cursor(0), |last| last.2);
         let mut keys = Vec::new();
         *purged = Some((
@@ -212,7 +213,7 @@ impl Store for NodeStore<'_> {
 
     fn has_expiring(&self) -> bool {
         let data = &self.node.data;
-        data.has_expiring_fields() || (0..data.databases()).any(|db| data.db(DbIndex(db)).expires_len() > 0)
+        data.has_expiring_fields() || data.databases_with(tanist_keyspace::Keys::Expiring).next().is_some()
     }
 
     fn obstacle(&self) -> Option<String> {

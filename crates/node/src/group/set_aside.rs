@@ -72,13 +72,13 @@ impl Node {
     }
 
     /// Begins the file. [`Node::advance_set_aside`] must follow when the link to the primary is in place again.
-    pub(super) fn begin_set_aside(&mut self, source: SourceLog, now: Now, outs: &mut Outputs) {
+    pub(super) fn begin_set_aside(&mut self, source: SourceLog, outs: &mut Outputs) {
         self.set_aside.begin(&self.log, source);
-        self.write_set_aside(now, outs);
+        self.write_set_aside(outs);
     }
 
-    fn write_set_aside(&mut self, now: Now, outs: &mut Outputs) {
-        self.set_aside.write_next(&self.log, &mut self.data, self.saving.scale, now, outs);
+    fn write_set_aside(&mut self, outs: &mut Outputs) {
+        self.set_aside.write_next(&self.log, &mut self.data, self.saving.scale, outs);
     }
 
     /// Begins the snapshot when the data is not in use, and continues the full resync when the file is durable.
@@ -94,7 +94,7 @@ impl Node {
             let format = Format::Rdb(RdbFormat::for_files(&self.config, &self.data));
             let (info, threshold) = (self.snapshot_info(false, now), PIECE_THRESHOLD / self.saving.scale);
             self.set_aside.begin_snapshot(Producer::begin(&mut self.data, format, &info, threshold));
-            self.write_set_aside(now, outs);
+            self.write_set_aside(outs);
         }
         if self.set_aside.end_if_done() {
             self.continue_sync(now, outs, |node, up, outs| node.replace_old_data(up, now, outs));
@@ -127,7 +127,7 @@ impl Node {
                     );
                     outs.log(LogLevel::Warning, text);
                 }
-                self.write_set_aside(now, outs);
+                self.write_set_aside(outs);
             }
             // The node cannot replace its former files either.
             Err(SetAsideError::ReadOnly(why)) => self.drop_unkept(&why, outs),

@@ -57,7 +57,7 @@ impl Node {
             return self.replace_old_data(up, now, outs);
         }
         up.await_set_aside(now, outs);
-        self.begin_set_aside(source, now, outs);
+        self.begin_set_aside(source, outs);
         Ok(())
     }
 

@@ -19,11 +19,13 @@ use crate::input::Stopwatch;
 use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_config::choice::MaxmemoryPolicy;
-use tanist_keyspace::{Entry, KeyHash, Keyspace};
-use tanist_types::{DbIndex, Mono, Now, UnixMs};
+use tanist_keyspace::{Entry, KeyHash, Keys, Keyspace, Round};
+use tanist_types::{DbIndex, Mono, Now};
 
 /// Maximum number of candidates kept between samples.
 const MAX_CANDIDATES: usize = 16;
+/// Maximum number of databases that are sampled for one eviction.
+const MAX_DATABASES: usize = 16;
 /// Number of samples whose cache misses overlap.
 const PARALLEL_SAMPLES: usize = 8;
 /// Duration of a slice per unit of `maxmemory-eviction-tenacity`: half a millisecond at its default, 10.
@@ -31,15 +33,7 @@ const TIME_PER_TENACITY: Duration = Duration::from_micros(50);
 /// Maximum number of keys of a slice per unit.
 const KEYS_PER_TENACITY: u64 = 64;
 
-/// Which keys may be evicted.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Scope {
-    All,
-    /// Only keys with an expiry.
-    Volatile,
-}
-
-/// Which of them is evicted first.
+/// Which key is evicted first.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Criterion {
     /// Least recently used.
@@ -52,16 +46,16 @@ enum Criterion {
 }
 
 /// Returns what the configured policy evicts; `None` for `noeviction`.
-fn policy(config: &ServerConfig) -> Option<(Scope, Criterion)> {
+fn policy(config: &ServerConfig) -> Option<(Keys, Criterion)> {
     Some(match config.maxmemory_policy {
         MaxmemoryPolicy::NoEviction => return None,
-        MaxmemoryPolicy::AllkeysLru | MaxmemoryPolicy::AllkeysLrm => (Scope::All, Criterion::Lru),
-        MaxmemoryPolicy::AllkeysLfu => (Scope::All, Criterion::Lfu),
-        MaxmemoryPolicy::AllkeysRandom => (Scope::All, Criterion::Random),
-        MaxmemoryPolicy::VolatileLru | MaxmemoryPolicy::VolatileLrm => (Scope::Volatile, Criterion::Lru),
-        MaxmemoryPolicy::VolatileLfu => (Scope::Volatile, Criterion::Lfu),
-        MaxmemoryPolicy::VolatileRandom => (Scope::Volatile, Criterion::Random),
-        MaxmemoryPolicy::VolatileTtl => (Scope::Volatile, Criterion::Ttl),
+        MaxmemoryPolicy::AllkeysLru | MaxmemoryPolicy::AllkeysLrm => (Keys::All, Criterion::Lru),
+        MaxmemoryPolicy::AllkeysLfu => (Keys::All, Criterion::Lfu),
+        MaxmemoryPolicy::AllkeysRandom => (Keys::All, Criterion::Random),
+        MaxmemoryPolicy::VolatileLru | MaxmemoryPolicy::VolatileLrm => (Keys::Expiring, Criterion::Lru),
+        MaxmemoryPolicy::VolatileLfu => (Keys::Expiring, Criterion::Lfu),
+        MaxmemoryPolicy::VolatileRandom => (Keys::Expiring, Criterion::Random),
+        MaxmemoryPolicy::VolatileTtl => (Keys::Expiring, Criterion::Ttl),
     })
 }
 
@@ -83,7 +77,7 @@ pub(crate) struct Eviction {
     /// Policy for which the scores were computed.
     scored: Option<MaxmemoryPolicy>,
     /// Next database from which a random policy evicts.
-    next_db: u16,
+    next_db: DbIndex,
     /// Whether another slice must follow at once.
     pub(crate) more: bool,
     /// Nothing could be evicted. The next attempt waits for the timer or a write.
@@ -131,12 +125,11 @@ impl Eviction {
         true
     }
 
-    fn pick_random(&mut self, remover: &mut Remover<'_>, scope: Scope) -> Option<Candidate> {
-        let databases = remover.data.databases();
-        for _ in 0..databases {
-            let db = DbIndex(self.next_db % databases);
-            self.next_db = (db.0 + 1) % databases;
+    fn pick_random(&mut self, remover: &mut Remover<'_>, scope: Keys) -> Option<Candidate> {
+        let mut round = Round::new(scope, self.next_db);
+        while let Some(db) = round.next(remover.data) {
             if let Some(entry) = random(remover.data, db, scope, remover.rng) {
+                self.next_db = DbIndex(db.0 + 1);
                 return Some(Candidate {
                     score: 0,
                     db,
@@ -199,8 +192,7 @@ impl Memory {
         let Bound { time, keys } = Bound::of(config.maxmemory_eviction_tenacity);
         let began = watch.read();
         for _ in 0..keys {
-            let Some(Candidate { db, hash, key, .. }) = self.pick(remover, scope, criterion, now.wall())
-            else {
+            let Some(Candidate { db, hash, key, .. }) = self.pick(remover, scope, criterion) else {
                 return EvictOutcome::None;
             };
             let picked = remover.read_if_monitored(watch);
@@ -221,29 +213,19 @@ impl Memory {
     }
 
     /// Chooses the next key to evict.
-    fn pick(
-        &mut self,
-        remover: &mut Remover<'_>,
-        scope: Scope,
-        criterion: Criterion,
-        now: UnixMs,
-    ) -> Option<Candidate> {
+    fn pick(&mut self, remover: &mut Remover<'_>, scope: Keys, criterion: Criterion) -> Option<Candidate> {
         if criterion == Criterion::Random {
             return self.eviction.pick_random(remover, scope);
         }
         loop {
-            let mut any = false;
-            for db in remover.data.used_databases() {
-                any |= self.sample(remover, db, scope, criterion, now);
-            }
-            if !any {
+            if !self.sample_databases(remover, scope, criterion) {
                 self.eviction.pool.clear();
                 return None;
             }
             // The candidate may have been removed or lost its expiry since it was sampled.
             while let Some(candidate) = self.eviction.pool.pop() {
                 let entry = remover.data.db(candidate.db).find(&candidate.key, candidate.hash);
-                if entry.is_some_and(|e| scope == Scope::All || e.expiry().is_some())
+                if entry.is_some_and(|e| scope == Keys::All || e.expiry().is_some())
                     && !remover.data.masks().freezes(&candidate.key)
                 {
                     if let Some(next) = self.eviction.pool.last() {
@@ -255,19 +237,30 @@ impl Memory {
         }
     }
 
+    /// Samples each database. Among many it draws some by their number of keys, so that a large one is not missed. Returns
+    /// whether any has a key to evict.
+    fn sample_databases(&mut self, remover: &mut Remover<'_>, scope: Keys, criterion: Criterion) -> bool {
+        let are_many = usize::from(remover.data.databases()) > MAX_DATABASES
+            && remover.data.databases_with(scope).nth(MAX_DATABASES).is_some();
+        let (mut round, mut any) = (Round::new(scope, DbIndex(0)), false);
+        for _ in 0..MAX_DATABASES {
+            let next = if are_many {
+                remover.data.random_database(scope, remover.rng)
+            } else {
+                round.next(remover.data)
+            };
+            let Some(db) = next else { break };
+            any |= self.sample(remover, db, scope, criterion);
+        }
+        any
+    }
+
     /// Offers a few random keys of a database to the pool. Returns whether it has any.
-    fn sample(
-        &mut self,
-        remover: &mut Remover<'_>,
-        db: DbIndex,
-        scope: Scope,
-        criterion: Criterion,
-        now: UnixMs,
-    ) -> bool {
+    fn sample(&mut self, remover: &mut Remover<'_>, db: DbIndex, scope: Keys, criterion: Criterion) -> bool {
         let data = &*remover.data;
         let score = |entry: Entry<'_>| match criterion {
-            Criterion::Lru => u64::from(entry.access().lru_idle_secs(now)),
-            Criterion::Lfu => u64::from(u8::MAX - self.usage.frequency(entry, now)),
+            Criterion::Lru => u64::from(self.usage.idle_secs(entry)),
+            Criterion::Lfu => u64::from(u8::MAX - self.usage.frequency(entry)),
             Criterion::Ttl => u64::MAX - entry.expiry().map_or(u64::MAX, |at| at.0.max(0) as u64),
             Criterion::Random => 0,
         };
@@ -349,7 +342,7 @@ impl Remover<'_> {
 fn random<'d>(
     data: &'d Keyspace,
     db: DbIndex,
-    scope: Scope,
+    scope: Keys,
     rng: &mut tanist_types::Rng,
 ) -> Option<Entry<'d>> {
     const TRIES: usize = 64;
@@ -358,11 +351,8 @@ fn random<'d>(
 
 /// Returns a random key of the scope, without reading its entry.
 #[inline]
-fn draw<'d>(data: &'d Keyspace, db: DbIndex, scope: Scope, rng: &mut tanist_types::Rng) -> Option<Entry<'d>> {
-    match scope {
-        Scope::All => data.db(db).random(rng),
-        Scope::Volatile => data.db(db).random_volatile(rng),
-    }
+fn draw<'d>(data: &'d Keyspace, db: DbIndex, scope: Keys, rng: &mut tanist_types::Rng) -> Option<Entry<'d>> {
+    if scope == Keys::All { data.db(db).random(rng) } else { data.db(db).random_volatile(rng) }
 }
 
 /// Limits of one slice. At least one key is evicted.

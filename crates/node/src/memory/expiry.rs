@@ -13,7 +13,7 @@ use crate::shutdown::Shutdowns;
 use crate::snapshot::Saving;
 use tanist_commands::expiry::expiry_verb;
 use tanist_config::ServerConfig;
-use tanist_keyspace::KeyHash;
+use tanist_keyspace::{KeyHash, Keys, Round};
 use tanist_types::{DbIndex, UnixMs};
 
 /// Maximum number of keys examined per slice, over all databases.
@@ -27,7 +27,7 @@ const MAX_STALE_PERCENT: usize = 10;
 #[derive(Debug, Default)]
 pub(crate) struct ExpireCycle {
     /// Database at which the next slice starts.
-    next_db: u16,
+    next_db: DbIndex,
     /// Percentage of expired keys among those with an expiry, averaged over many slices.
     pub(crate) stale_percent: f64,
     /// Number of slices that reached their limit while more keys were expired.
@@ -100,17 +100,14 @@ impl Memory {
 impl ExpireCycle {
     /// Removes expired keys. Returns whether another slice should follow at once.
     fn expire_keys(&mut self, remover: &mut Remover<'_>, now: UnixMs) -> bool {
-        let databases = remover.data.databases();
+        let mut round = Round::new(Keys::Expiring, self.next_db);
         let (mut examined, mut expired) = (0, 0);
-        for _ in 0..databases {
-            let db = DbIndex(self.next_db % databases);
-            if remover.data.db(db).expires_len() > 0 {
-                let seen = self.expire_some(remover, db, now, MAX_EXAMINED - examined);
-                examined += seen.0;
-                expired += seen.1;
-            }
-            self.next_db = (db.0 + 1) % databases;
+        while let Some(db) = round.next(remover.data) {
+            let seen = self.expire_some(remover, db, now, MAX_EXAMINED - examined);
+            examined += seen.0;
+            expired += seen.1;
             if examined >= MAX_EXAMINED {
+                self.next_db = DbIndex(db.0 + 1);
                 break;
             }
         }

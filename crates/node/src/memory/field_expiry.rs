@@ -7,7 +7,7 @@
 use super::Remover;
 use std::collections::VecDeque;
 use tanist_commands::expiry::{fields_effect, remove_fields};
-use tanist_keyspace::{Keyspace, ValueRef};
+use tanist_keyspace::{Keys, Keyspace, Round, ValueRef};
 use tanist_types::{DbIndex, UnixMs};
 
 /// Maximum number of fields examined per slice, over all databases.
@@ -17,7 +17,7 @@ const MAX_EXAMINED: usize = 200;
 #[derive(Debug, Default)]
 pub(crate) struct FieldCycle {
     /// Database whose index is scanned, and the position in it.
-    db: u16,
+    db: DbIndex,
     from: u64,
     pending: VecDeque<PendingHash>,
     /// Reused buffer for expired fields.
@@ -41,7 +41,7 @@ impl FieldCycle {
         }
         let (mut examined, mut removed) = (0, 0);
         // A part of an index may be empty, so the number of steps is limited too.
-        let mut steps = MAX_EXAMINED;
+        let (mut steps, mut has_more) = (MAX_EXAMINED, true);
         while examined < MAX_EXAMINED && steps > 0 {
             steps -= 1;
             match self.pending.pop_front() {
@@ -51,7 +51,7 @@ impl FieldCycle {
                     examined += seen;
                     removed += removed_here;
                 }
-                None if self.find_hashes(remover.data) => {}
+                None if has_more => has_more = self.find_hashes(remover.data),
                 None => break,
             }
         }
@@ -60,15 +60,16 @@ impl FieldCycle {
 
     /// Queues some of the hashes with expiring fields. Returns `false` at the end of the last database.
     fn find_hashes(&mut self, data: &Keyspace) -> bool {
-        let db = DbIndex(self.db % data.databases());
+        let db = self.db;
         let next = data.db(db).visit_expiring_fields(self.from, &mut |entry| {
             self.pending.push_back(PendingHash { db, key: entry.key().into(), from: 0 });
         });
         self.from = next.unwrap_or(0);
         if next.is_none() {
-            self.db = (db.0 + 1) % data.databases();
+            let later = Round::new(Keys::WithExpiringFields, DbIndex(db.0 + 1)).next(data);
+            self.db = later.filter(|later| *later > db).unwrap_or(DbIndex(0));
         }
-        next.is_some() || self.db != 0
+        next.is_some() || self.db != DbIndex(0)
     }
 
     /// Removes the expired fields among the next `budget` fields of a hash. Returns how many were examined

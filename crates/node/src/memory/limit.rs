@@ -8,7 +8,7 @@
 //! `docs/internals/decisions/2026-11-27-what-maxmemory-counts.md`.
 
 use crate::clients::Clients;
-use crate::clients::session::{Session, SessionKind};
+use crate::clients::session::Session;
 use crate::log::Log;
 use crate::replication::Repl;
 use crate::scripting::Scripting;
@@ -77,15 +77,14 @@ pub(crate) struct MemoryUsers<'a> {
 impl MemoryUsers<'_> {
     /// Returns the used memory. `clients.sessions` does not contain the `running` session, if any.
     pub(crate) fn parts(&self, running: Option<&Session>) -> Parts {
-        let mut parts = self.parts_without_sessions();
-        for s in self.clients.sessions.others().chain(running) {
-            let bytes = s.memory() as u64;
-            match s.kind {
-                SessionKind::Replica => parts.replicas += bytes,
-                SessionKind::Normal | SessionKind::Pubsub => parts.clients += bytes,
-            }
+        let tally = self.clients.sessions.tally(running);
+        let (clients, replicas) = (tally.client_bytes as u64, tally.replica_bytes as u64);
+        Parts {
+            clients,
+            replicas,
+            delayed: self.clients.memory.delayed().min(clients),
+            ..self.parts_without_sessions()
         }
-        Parts { delayed: self.clients.memory.delayed().min(parts.clients), ..parts }
     }
 
     #[inline]

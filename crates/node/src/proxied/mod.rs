@@ -85,9 +85,6 @@ impl Proxied {
 
     /// Returns the memory of all replies and subscriptions that are kept, in bytes.
     pub(crate) fn memory(&self, sessions: &Sessions) -> usize {
-        let attachments = self.attached.values().filter_map(|id| sessions.get(*id)?.attachment.as_ref());
-        self.records.memory()
-            + self.subscribers.memory()
-            + attachments.map(|attachment| attachment.memory()).sum::<usize>()
+        self.records.memory() + self.subscribers.memory() + sessions.tally(None).attachment_bytes
     }
 }

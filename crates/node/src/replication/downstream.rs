@@ -378,7 +378,7 @@ impl Downstream {
             && let Some(mut producer) = self.producing.take()
         {
             let mut bytes = Vec::new();
-            let done = producer.slice(data, now.wall(), SLICE / self.scale, &mut bytes);
+            let done = producer.slice(data, SLICE / self.scale, &mut bytes);
             self.links.feed_snapshot(&bytes);
             outs.push_garbage(data.take_garbage());
             if done {

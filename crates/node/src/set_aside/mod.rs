@@ -13,7 +13,7 @@ use std::time::Duration;
 use tail::{TailReader, Unavailable};
 use tanist_keyspace::Keyspace;
 use tanist_replication::{Address, Consistency, Lineage};
-use tanist_types::{LogPos, Mono, Now, Rng};
+use tanist_types::{LogPos, Mono, Rng};
 
 /// Bytes of a file that are produced at a time.
 const PIECE: usize = 64 << 10;
@@ -141,14 +141,7 @@ impl SetAside {
     }
 
     /// Passes the next piece to the shell, which has written all earlier ones. Pieces are divided by `scale`.
-    pub(crate) fn write_next(
-        &mut self,
-        log: &Log,
-        data: &mut Keyspace,
-        scale: usize,
-        now: Now,
-        outs: &mut Outputs,
-    ) {
+    pub(crate) fn write_next(&mut self, log: &Log, data: &mut Keyspace, scale: usize, outs: &mut Outputs) {
         let Some(Running { source, stage }) = self.running.as_deref_mut() else { return };
         let (mut bytes, size) = (Vec::new(), PIECE / scale);
         let complete = match stage {
@@ -158,7 +151,7 @@ impl SetAside {
                 Err(Unavailable) => return *stage = Stage::AwaitsData,
             },
             Stage::Snapshot(producer) => {
-                let has_ended = producer.slice(data, now.wall(), size, &mut bytes);
+                let has_ended = producer.slice(data, size, &mut bytes);
                 outs.push_garbage(data.take_garbage());
                 has_ended.then_some((SetAsideKind::Snapshot, producer.total))
             }

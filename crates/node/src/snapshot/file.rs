@@ -307,7 +307,7 @@ impl Saving {
                 return false;
             }
             let before = watch.read();
-            run.produced = run.producer.slice(data, now.wall(), SLICE / self.scale, &mut run.chunk);
+            run.produced = run.producer.slice(data, SLICE / self.scale, &mut run.chunk);
             outs.push_garbage(data.take_garbage());
             let after = watch.read();
             // If no client waits for the save, it leaves most of the time to running commands.

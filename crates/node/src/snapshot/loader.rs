@@ -9,7 +9,9 @@ use std::fmt;
 use std::time::Duration;
 use tanist_commands::usage::Usage;
 use tanist_config::ServerConfig;
-use tanist_keyspace::{Access, DuplicateKey, KeyList, Keyspace, NewKeys, NewValue, Object, StrValue};
+use tanist_keyspace::{
+    Access, AccessTime, DuplicateKey, KeyList, Keyspace, NewKeys, NewValue, Object, StrValue,
+};
 use tanist_rdb::{Item, Limits, RdbError, RdbVersion, Reader, Str};
 use tanist_replication::Consistency;
 use tanist_types::{DbIndex, LogPos, ReplId, UnixMs};
@@ -239,7 +241,7 @@ impl Attributes {
         expiry: Option<UnixMs>,
         (idle, freq): (Option<Duration>, Option<u8>),
         is_lfu: bool,
-        now: UnixMs,
+        now: AccessTime,
     ) -> Attributes {
         let access = if is_lfu {
             freq.map(|counter| Access::lfu(now, counter))
@@ -378,6 +380,7 @@ impl Loader {
         self.tail.rotate_left(new);
         let kept = self.tail.len() - new;
         self.tail[kept..].copy_from_slice(&bytes[bytes.len() - new..]);
+        let access_time = self.loaded.data.access_time();
         while let Some(item) = self.reader.next_item()? {
             match item {
                 Item::Aux { key, value } => match key {
@@ -409,7 +412,7 @@ impl Loader {
                     if loaded.skips_expired(self.expires && is_expired(expiry, now), self.repl_id) {
                         continue;
                     }
-                    let attributes = Attributes::new(expiry, (idle, freq), self.is_lfu, now);
+                    let attributes = Attributes::new(expiry, (idle, freq), self.is_lfu, access_time);
                     loaded.add(
                         &mut self.new_keys,
                         self.keep,
@@ -420,7 +423,7 @@ impl Loader {
                 }
                 Item::Begin { key, kind, expiry, idle, freq } => {
                     let builder = Builder::new(kind).ok_or(RdbError::UnsupportedType { kind, at: 0 })?;
-                    let attributes = Attributes::new(expiry, (idle, freq), self.is_lfu, now);
+                    let attributes = Attributes::new(expiry, (idle, freq), self.is_lfu, access_time);
                     let skipped =
                         self.loaded.skips_expired(self.expires && is_expired(expiry, now), self.repl_id);
                     self.building = Some(Building { key: key.to_vec(), builder, attributes, skipped });

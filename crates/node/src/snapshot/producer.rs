@@ -157,15 +157,10 @@ impl Producer {
     }
 
     /// Appends about `budget` more bytes to `out`. Returns whether the snapshot is complete.
-    pub(crate) fn slice(
-        &mut self,
-        data: &mut Keyspace,
-        now: UnixMs,
-        budget: usize,
-        out: &mut Vec<u8>,
-    ) -> bool {
+    pub(crate) fn slice(&mut self, data: &mut Keyspace, budget: usize, out: &mut Vec<u8>) -> bool {
         let progress = match &mut self.encoder {
             Encoder::Rdb(encoder) => {
+                let now = data.access_time();
                 let progress = data.snapshot_next(budget, &mut |db, part| encoder.put(db, part, now));
                 encoder.take_into(out);
                 progress

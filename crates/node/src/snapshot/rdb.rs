@@ -5,10 +5,10 @@ use super::producer::RdbFormat;
 use crate::snapshot::usage::StoredUse;
 use crate::values::{self, pieces};
 use std::collections::BTreeSet;
-use tanist_keyspace::{Entry, KeyList, Keyspace, SnapshotPart, ValueRef};
+use tanist_keyspace::{AccessTime, Entry, KeyList, Keyspace, SnapshotPart, ValueRef};
 use tanist_rdb::{Attributes, Aux, RdbVersion, TypeCode, Writer};
 use tanist_replication::Consistency;
-use tanist_types::{DbIndex, UnixMs};
+use tanist_types::DbIndex;
 
 #[derive(Debug)]
 pub(super) struct RdbEncoder {
@@ -18,7 +18,7 @@ pub(super) struct RdbEncoder {
     db: Option<DbIndex>,
     /// The encoding of the large collection being written.
     kind: TypeCode,
-    /// Number of keys and of expiring keys of each database at the start.
+    /// Number of keys and of expiring keys of each database at the start, in order.
     counts: Vec<(DbIndex, u64, u64)>,
 }
 
@@ -40,7 +40,7 @@ pub(crate) fn whole_difference(
     let distinct: BTreeSet<&[u8]> = keys.iter().collect();
     for db in data.filled_databases() {
         for entry in distinct.iter().filter_map(|key| data.db(db).find(key, data.hash(key))) {
-            encoder.put(db, SnapshotPart::Entry(entry), info.at);
+            encoder.put(db, SnapshotPart::Entry(entry), data.access_time());
         }
     }
     encoder.finish()
@@ -93,7 +93,7 @@ impl RdbEncoder {
         self.writer.aux("tanist-difference", Aux::Text(keys.as_bytes()));
     }
 
-    pub(super) fn put(&mut self, db: DbIndex, part: SnapshotPart<'_>, now: UnixMs) {
+    pub(super) fn put(&mut self, db: DbIndex, part: SnapshotPart<'_>, now: AccessTime) {
         if self.db != Some(db) {
             self.select(db);
         }
@@ -116,8 +116,9 @@ impl RdbEncoder {
     fn select(&mut self, db: DbIndex) {
         self.writer.select(db);
         if self.db.is_none_or(|last| last < db)
-            && let Some(&(_, keys, expires)) = self.counts.iter().find(|c| c.0 == db)
+            && let Ok(at) = self.counts.binary_search_by_key(&db, |(index, ..)| *index)
         {
+            let (_, keys, expires) = self.counts[at];
             self.writer.resize(keys, expires);
         }
         self.db = Some(db);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_config::choice::MaxmemoryPolicy;
-use tanist_keyspace::Access;
+use tanist_keyspace::{Access, AccessTime};
 use tanist_rdb::Attributes;
 use tanist_types::UnixMs;
 
@@ -31,7 +31,7 @@ impl StoredUse {
 
     /// Returns the snapshot attributes of an entry at time `now`.
     #[inline]
-    pub(crate) fn attributes(self, expiry: Option<UnixMs>, access: Access, now: UnixMs) -> Attributes {
+    pub(crate) fn attributes(self, expiry: Option<UnixMs>, access: Access, now: AccessTime) -> Attributes {
         let plain = Attributes::from(expiry);
         match self {
             StoredUse::Nothing => plain,

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tanist_keyspace::{Collection, Cursor, Entry, Keyspace, ValueRef};
+use tanist_keyspace::{Collection, Cursor, Entry, Keys, Keyspace, Round, ValueRef};
 use tanist_types::{DbIndex, Mono};
 
 /// Number of keys that are counted in one slice.
@@ -63,7 +63,11 @@ impl KeySizes {
             if *cursor != Cursor(0) {
                 return;
             }
-            (db.0, budget) = (db.0 + 1, budget.saturating_sub(seen));
+            let later = Round::new(Keys::All, DbIndex(db.0 + 1)).next(data).filter(|later| later > db);
+            (*db, budget) = (later.unwrap_or(DbIndex(data.databases())), budget.saturating_sub(seen));
+            if budget == 0 && later.is_some() {
+                return;
+            }
         }
         self.counted = std::mem::take(histograms);
         self.scan = None;

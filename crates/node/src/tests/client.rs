@@ -243,3 +243,32 @@ fn hello_checks_only_its_last_login_and_only_after_all_options() {
     w.run(c, "HELLO 2 AUTH app old AUTH app new");
     assert_eq!(w.run(c, "ACL WHOAMI"), "app");
 }
+
+#[test]
+fn info_counts_idle_clients_and_follows_their_changes() {
+    let (mut w, [own, blocked, subscriber, watcher]) = World::new().with_clients();
+    let counts = |w: &mut World| {
+        let fields = [
+            "blocked_clients",
+            "clients_in_timeout_table",
+            "pubsub_clients",
+            "watching_clients",
+            "active_clients",
+        ];
+        fields.map(|name| w.info(own, name)).join(" ")
+    };
+    w.send(blocked, &[b"BLPOP", b"list", b"100"]);
+    w.run(subscriber, "SUBSCRIBE news");
+    w.run(watcher, "WATCH k");
+    assert_eq!(counts(&mut w), "1 1 1 1 4");
+    let memory = w.info(own, "mem_clients_normal");
+    w.advance_ms(1000);
+    w.step(Input::Host(Box::default()));
+    assert_eq!((counts(&mut w), w.info(own, "mem_clients_normal")), ("1 1 1 1 1".into(), memory));
+    w.run_all(own, &["RPUSH list a", "SET k v"]);
+    w.step(Input::Closed(subscriber));
+    assert_eq!(counts(&mut w), "0 0 0 0 1");
+    w.advance_ms(1000);
+    w.step(Input::Host(Box::default()));
+    assert_eq!(counts(&mut w), "0 0 0 0 1");
+}

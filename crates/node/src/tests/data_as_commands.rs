@@ -10,7 +10,7 @@ fn as_commands(w: &mut World, piece_threshold: usize, mut between: impl FnMut(&m
     let format = Format::Commands { timestamp: false };
     let mut producer = Producer::begin(&mut w.node.data, format, &info, piece_threshold);
     let mut commands = Vec::new();
-    while !producer.slice(&mut w.node.data, w.now.wall(), 4096, &mut commands) {
+    while !producer.slice(&mut w.node.data, 4096, &mut commands) {
         between(w);
     }
     assert_eq!(producer.emitted, producer.total);

@@ -285,3 +285,38 @@ fn node_sleeps_while_nothing_can_be_evicted() {
     w.advance_ms(100);
     assert_eq!(w.run(id, "DBSIZE"), ":0");
 }
+
+#[test]
+fn jump_of_the_wall_clock_changes_no_idle_time_and_no_frequency() {
+    const DAY_US: i64 = 86_400_000_000;
+    for (policy, probe, expected) in
+        [("allkeys-lru", "OBJECT IDLETIME k", ":61"), ("allkeys-lfu", "OBJECT FREQ k", ":4")]
+    {
+        for jump in [-DAY_US, DAY_US] {
+            let (mut w, c) = World::configured(&[("maxmemory-policy", policy)]).with_client();
+            w.run(c, "SET k v");
+            w.now.wall_us += jump;
+            w.advance_ms(61_000);
+            assert_eq!(w.run(c, probe), expected, "{policy} {jump}");
+        }
+    }
+}
+
+#[test]
+fn old_keys_of_a_large_database_are_evicted_before_the_new_ones_of_many_small_ones() {
+    let (mut w, c) =
+        World::configured(&[("databases", "200"), ("maxmemory-policy", "allkeys-lru")]).with_client();
+    let value = "x".repeat(1000);
+    w.run(c, "SELECT 100");
+    (0..1000).for_each(|i| _ = w.run(c, &format!("SET k{i} {value}")));
+    w.advance_ms(10_000);
+    (0..200).for_each(|db| w.run_all(c, &[&format!("SELECT {db}"), "SET hot v"]));
+    let used: u64 = w.info(c, "used_memory").parse().unwrap();
+    w.run(c, &format!("CONFIG SET maxmemory {}", used - 300_000));
+    w.advance_times(5, 100);
+    assert!(w.node.stats.evicted_keys > 200);
+    for db in 0..200 {
+        w.run(c, &format!("SELECT {db}"));
+        assert_eq!(w.run(c, "EXISTS hot"), ":1", "{db}");
+    }
+}

@@ -428,3 +428,23 @@ fn lazyfreed_objects_counts_large_values_only() {
     w.run(c, "CONFIG RESETSTAT");
     assert_eq!(freed(&mut w), "0");
 }
+
+#[test]
+fn replica_times_the_commands_of_its_primary() {
+    /// Advances by 20 ms with each reading.
+    struct Slow(std::sync::atomic::AtomicU64);
+    impl Stopwatch for Slow {
+        fn read(&self) -> Mono {
+            Mono::from_millis(self.0.fetch_add(20, std::sync::atomic::Ordering::Relaxed))
+        }
+    }
+    let mut c = Group::replicated(2);
+    c.members[1].world.node.set_stopwatch(Slow(0.into()));
+    for line in ["ZADD z 1 a", "ZADD z 2 b", "ZUNIONSTORE total 1 z"] {
+        c.run(0, line);
+    }
+    let stats = c.run(1, "INFO commandstats");
+    assert!(stats.contains("cmdstat_zunionstore:calls=1,usec=20000,"), "{stats}");
+    assert!(stats.contains("cmdstat_zadd:calls=2,") && !stats.contains("zadd:calls=2,usec=0,"), "{stats}");
+    assert!(c.run(1, "SLOWLOG GET 1").contains("ZUNIONSTORE total 1 z"));
+}

@@ -14,11 +14,11 @@ pub(crate) use message::{CHANNEL, InvalidKeys};
 pub(crate) use table::Table;
 
 use crate::clients::Clients;
+use crate::clients::names::Names;
 use crate::clients::session::{Session, SessionId};
 use crate::command::{Command, Flags};
 use crate::keys;
 use crate::output::Outputs;
-use std::collections::BTreeSet;
 use tanist_protocol::session::ClientId;
 use tanist_resp::{Args, Proto, Reply};
 
@@ -32,7 +32,7 @@ pub(crate) enum Mode {
     /// Keys that it reads, except after `CLIENT CACHING NO`.
     OptOut,
     /// All keys with one of these prefixes (`BCAST`).
-    Prefixes(BTreeSet<Box<[u8]>>),
+    Prefixes(Names),
 }
 
 /// Settings of `CLIENT TRACKING`.

@@ -4,6 +4,7 @@ use super::filter::{Filters, syntax};
 use crate::clients::describe::{Running, line};
 use crate::clients::session::{Session, SessionId};
 use crate::commands::prelude::*;
+use tanist_protocol::session::ClientId;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("client|info", 2, Family::Connection, info, &[CONTROL, NO_DATA])
@@ -76,7 +77,12 @@ pub(super) fn matching(ctx: &Ctx<'_>, filters: &Filters) -> Vec<SessionId> {
     let matches = |&id: &SessionId| {
         session(ctx, id).filter(is_open).is_some_and(|s| filters.matches(s, id == own, ctx.now.mono))
     };
-    all(ctx).into_iter().filter(matches).collect()
+    let Some(ids) = filters.ids() else { return all(ctx).into_iter().filter(matches).collect() };
+    let listed = ids.iter().filter_map(|id| ctx.node.clients.sessions.find(ClientId(*id)));
+    let mut found: Vec<SessionId> =
+        listed.chain(ctx.node.primary_session().map(|s| s.id)).filter(matches).collect();
+    found.sort_unstable();
+    found
 }
 
 /// All sessions, oldest first, including the running one and the link to the primary.

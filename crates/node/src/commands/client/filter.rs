@@ -4,6 +4,7 @@
 use crate::clients::describe::flags;
 use crate::clients::session::{Session, SessionKind};
 use crate::commands::prelude::*;
+use std::collections::BTreeSet;
 use std::mem::discriminant;
 use tanist_types::Mono;
 
@@ -44,7 +45,7 @@ pub(super) const fn syntax(first: [Arg; 7], not_type: Arg) -> [Arg; 27] {
 
 #[derive(Debug, PartialEq, Eq)]
 enum Filter {
-    Ids(Vec<u64>),
+    Ids(BTreeSet<u64>),
     Kind(Kind),
     User(Box<[u8]>),
     Addr(String),
@@ -99,7 +100,7 @@ impl Filters {
             if let Filter::Ids(ids) = &mut filter {
                 // `ID` takes several ids.
                 while let Some(more) = args.get(i).filter(|a| a.first().is_some_and(u8::is_ascii_digit)) {
-                    ids.push(number(more, "client-id")?);
+                    ids.insert(number(more, "client-id")?);
                     i += 1;
                 }
             }
@@ -120,6 +121,13 @@ impl Filters {
         }
     }
 
+    /// Returns the only ids that can match, if a filter lists them.
+    pub(super) fn ids(&self) -> Option<&BTreeSet<u64>> {
+        self.all
+            .iter()
+            .find_map(|filter| if let (false, Filter::Ids(ids)) = filter { Some(ids) } else { None })
+    }
+
     /// Whether a session matches; `own` if it is the session that runs the command.
     pub(super) fn matches(&self, session: &Session, own: bool, now: Mono) -> bool {
         !(own && self.skip_me) && self.all.iter().all(|(negated, f)| f.holds(session, now) != *negated)
@@ -129,7 +137,7 @@ impl Filters {
 fn parse_filter(ctx: &Ctx<'_>, name: &str, value: &[u8]) -> Result<Filter, Error> {
     let text = || String::from_utf8_lossy(value).into_owned();
     Ok(match name {
-        "id" => Filter::Ids(vec![number(value, "client-id")?]),
+        "id" => Filter::Ids([number(value, "client-id")?].into()),
         "type" => Filter::Kind(parse_kind(value)?),
         "user" => match ctx.node.clients.users.get(value) {
             Some(user) => Filter::User(user.name.clone()),

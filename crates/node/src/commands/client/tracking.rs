@@ -1,6 +1,7 @@
 //! Client-side caching: `CLIENT TRACKING`, `CACHING`, `TRACKINGINFO`, `GETREDIR`.
 
 use crate::clients::describe::redirection;
+use crate::clients::names::Names;
 use crate::clients::tracking::{Mode, Tracking};
 use crate::commands::prelude::*;
 use std::collections::BTreeSet;
@@ -176,7 +177,7 @@ fn start(ctx: &mut Ctx<'_>, options: &Options<'_>) {
         (true, ..) => {
             let mut prefixes = match old.map(|t| t.mode) {
                 Some(Mode::Prefixes(prefixes)) => prefixes,
-                _ => BTreeSet::new(),
+                _ => Names::default(),
             };
             // The empty prefix matches all keys.
             for prefix in
@@ -254,7 +255,7 @@ fn trackinginfo(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let redirect = redirection(tracking.as_deref());
     let prefixes = match tracking.map(|t| t.mode) {
         Some(Mode::Prefixes(prefixes)) => prefixes,
-        _ => BTreeSet::new(),
+        _ => Names::default(),
     };
     let mut reply = ctx.reply();
     reply.map(3);

@@ -4,7 +4,7 @@ use super::{Fields, Source};
 use crate::clients::session::Session;
 use crate::node::Node;
 use tanist_config::choice::Choice;
-use tanist_types::DbIndex;
+use tanist_keyspace::Keys;
 
 /// Memory statistics in bytes.
 pub(crate) struct MemoryStats {
@@ -28,10 +28,9 @@ impl MemoryStats {
     pub(crate) fn of(node: &Node, own: Option<&Session>) -> MemoryStats {
         let parts = node.memory_users().parts(own);
         let used = parts.used();
-        // Without replicas, the log beyond the backlog is not shown as theirs.
-        let databases = (0..node.data.databases()).map(|i| node.data.db(DbIndex(i)));
-        let tables = databases.filter(|db| !db.is_empty()).map(|db| db.table_memory());
+        let tables = node.data.databases_with(Keys::All).map(|db| node.data.db(db).table_memory());
         let tables = tables.map(|(main, expires)| (main + expires) as u64).sum();
+        // Without replicas, the log beyond the backlog is not shown as theirs.
         let surplus = if parts.replicas > 0 { parts.surplus } else { 0 };
         MemoryStats {
             used,
@@ -157,11 +156,6 @@ fn scripts(node: &Node, f: &mut Fields) {
     f.put("used_memory_functions", functions);
     f.put("used_memory_scripts", eval + functions);
     f.put("used_memory_scripts_human", human((eval + functions) as u64));
-}
-
-/// Number of keys in all databases.
-pub(crate) fn total_keys(node: &Node) -> u64 {
-    (0..node.data.databases()).map(|i| node.data.db(DbIndex(i)).len() as u64).sum()
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ mod replication;
 mod server;
 mod stats;
 
-pub(crate) use memory::{MemoryStats, ratio, total_keys};
+pub(crate) use memory::{MemoryStats, ratio};
 pub(crate) use replication::backlog_memory;
 
 use crate::clients::session::Session;

@@ -1,7 +1,6 @@
 //! Sections `server`, `tls`, `clients`, `cpu`, `cluster`, `scriptingengines` and `debug`.
 
 use super::{Fields, Source};
-use crate::clients::session::Waiting;
 use std::time::Duration;
 use tanist_config::choice::Choice;
 
@@ -32,8 +31,7 @@ pub(super) fn server(from: &Source<'_>, f: &mut Fields) {
     f.put("hz", node.config.hz);
     f.put("configured_hz", node.config.hz);
     f.put("clients_hz", node.config.hz);
-    // Redis' 24-bit LRU clock.
-    f.put("lru_clock", from.now.wall().secs() & 0xff_ffff);
+    f.put("lru_clock", tanist_keyspace::Access::lru(node.data.access_time()).bits());
     f.put("executable", &host.executable);
     f.put("config_file", &host.config_file);
     f.flag("io_threads_active", host.io_threads > 1);
@@ -58,36 +56,23 @@ pub(super) fn tls(from: &Source<'_>, f: &mut Fields) {
     }
 }
 
-/// A client counts as active for this long after a command.
-const ACTIVE_TIME: Duration = Duration::from_millis(512);
-
 pub(super) fn clients(from: &Source<'_>, f: &mut Fields) {
     let node = from.node;
-    // In one pass: there can be thousands of clients, which are rarely in the cache.
-    let (mut replicas, mut blocked, mut subscribed, mut watching, mut with_timeout) = (0, 0, 0, 0, 0);
-    let mut active = 0;
-    for session in node.clients.sessions.others().chain(from.session) {
-        active += usize::from(from.now.mono.since(session.last_active) <= ACTIVE_TIME);
-        replicas += usize::from(session.kind == crate::SessionKind::Replica);
-        blocked += usize::from(session.is_blocked());
-        subscribed += usize::from(session.is_subscribed());
-        watching += usize::from(!session.watched.is_empty());
-        with_timeout += usize::from(matches!(session.waiting, Some(Waiting::Blocked { until: Some(_) })));
-    }
-    f.put("connected_clients", node.clients.sessions.len() - replicas);
+    let tally = node.clients.sessions.tally(from.session);
+    f.put("connected_clients", node.clients.sessions.len() - tally.replicas);
     f.put("cluster_connections", from.node.cluster.as_ref().map_or(0, |cluster| cluster.core.connections()));
     f.put("maxclients", node.config.maxclients);
     let (input, output) = node.clients.buffers.recent.largest(from.now.mono);
     f.put("client_recent_max_input_buffer", input);
     f.put("client_recent_max_output_buffer", output);
-    f.put("blocked_clients", blocked);
+    f.put("blocked_clients", tally.blocked);
     f.put("tracking_clients", node.clients.tracking.clients);
-    f.put("pubsub_clients", subscribed);
-    f.put("watching_clients", watching);
+    f.put("pubsub_clients", tally.subscribed);
+    f.put("watching_clients", tally.watching);
     f.put("tanist_proxied_clients", node.proxied.attached.len());
     f.put("tanist_proxied_reply_bytes", node.proxied.memory(&node.clients.sessions));
-    f.put("active_clients", active);
-    f.put("clients_in_timeout_table", with_timeout);
+    f.put("active_clients", node.clients.sessions.active(from.session, from.now.mono));
+    f.put("clients_in_timeout_table", tally.with_timeout);
     f.put("total_watched_keys", node.clients.watchers.len());
     let (keys, keys_for_gone) = node.clients.blocking.keys();
     f.put("total_blocking_keys", keys);

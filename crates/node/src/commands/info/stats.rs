@@ -124,7 +124,7 @@ pub(super) fn key_sizes(from: &Source<'_>, f: &mut Fields) {
 }
 
 pub(super) fn keyspace(from: &Source<'_>, f: &mut Fields) {
-    for index in 0..from.node.data.databases() {
+    for DbIndex(index) in from.node.data.filled_databases() {
         let db = from.node.data.db(DbIndex(index));
         let keys = from.node.data.visible_len(DbIndex(index));
         if keys == 0 {

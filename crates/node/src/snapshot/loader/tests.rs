@@ -48,7 +48,7 @@ fn producer(data: &mut Keyspace, version: RdbVersion, info: &SnapshotInfo) -> Pr
 fn write(data: &mut Keyspace, budget: usize) -> Vec<u8> {
     let mut producer = producer(data, RdbVersion::V11, &head());
     let mut bytes = Vec::new();
-    while !producer.slice(data, NOW, budget, &mut bytes) {}
+    while !producer.slice(data, budget, &mut bytes) {}
     assert_eq!(producer.emitted, producer.total);
     bytes
 }
@@ -131,7 +131,7 @@ fn changed_large_collections_are_saved_as_of_the_start() {
     let (mut bytes, mut slices) = (Vec::new(), 0);
     loop {
         let before = bytes.len();
-        let done = producer.slice(&mut data, NOW, 4096, &mut bytes);
+        let done = producer.slice(&mut data, 4096, &mut bytes);
         // A list node can have 8 KiB, and so can the stream's group.
         assert!(bytes.len() - before < 24 << 10, "{} bytes in a slice", bytes.len() - before);
         if done {
@@ -163,7 +163,7 @@ fn expired_keys_are_skipped_without_a_log_position() {
     {
         let mut producer = producer(&mut data, RdbVersion::V11, &SnapshotInfo { log, ..head() });
         let mut bytes = Vec::new();
-        while !producer.slice(&mut data, NOW, 1 << 20, &mut bytes) {}
+        while !producer.slice(&mut data, 1 << 20, &mut bytes) {}
         let mut loader = Loader::new(&data, Limits::default(), expires, NOW);
         assert_eq!(loader.feed(&bytes, NOW), Ok(true));
         let loaded = loader.finish().expect("complete");
