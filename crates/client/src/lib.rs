@@ -366,6 +366,8 @@ pub fn resolve(address: &str) -> Result<SocketAddr> {
 
 /// Connects to a member and authenticates.
 pub fn connect(address: &str, password: Option<&str>) -> Result<Client> {
+    // A name without an address has an error of its own.
+    resolve(address)?;
     let (host, port) = split(address)?;
     Endpoint::new(host, port)
         .login_within(MEMBER_TIMEOUT, password)
