@@ -72,9 +72,9 @@ class Deployment:
         return report
 
     def is_flawless(self):
-        """Ignores the note `no-backup`, because only the cases of that rule run a backup."""
+        """Ignores the notes `no-backup` and `info-misleads-tools`, because only the cases of those rules avoid them."""
         report = self.report()
-        findings = [finding for finding in report["findings"] if finding["rule"] != "no-backup"]
+        findings = [finding for finding in report["findings"] if finding["rule"] not in ("no-backup", "info-misleads-tools")]
         return not findings and not any(replica["obstacles"] for replica in report["replicas"])
 
     def findings(self, rule):
@@ -138,6 +138,13 @@ setting("min-replicas-outage", "min-replicas-to-write 2")
 setting("idle-link-timeout", "repl-timeout 10")
 setting("memory-limit", "maxmemory 0", tanist=True)
 setting("clients-unlimited", "maxclients 9", slice(1))
+setting(
+    "info-misleads-tools",
+    "compatible-info no",
+    tanist=True,
+    classic=False,
+    before=lambda site: site.everywhere("CONFIG SET compatible-info yes"),
+)
 case("users-differ", tanist=True)(lambda site: site.nodes[0].order("ACL SETUSER app on >other +@read ~*"))
 case("quorum-out-of-reach", tanist=True)(lambda site: site.sentinels[1].order("SENTINEL SET g quorum 3"))
 case("sentinels-disagree", tanist=True)(lambda site: site.sentinels[2].order("SENTINEL SET g down-after-milliseconds 9000"))
@@ -189,7 +196,11 @@ def replica_with_the_only_copy(site):
     replica.order("REPLICAOF NO ONE")
     replica.order("SET only here")
     replica.order(f"REPLICAOF {site.hosts[0]} 6379")
-    wait("the first finding", lambda: [(one["rule"], one["severity"]) for one in site.report()["findings"][:1]] == [("node-down", "critical")], TIMEOUT)
+    wait(
+        "the first finding",
+        lambda: [(one["rule"], one["severity"]) for one in site.report()["findings"][:1]] == [("node-down", "critical")],
+        TIMEOUT,
+    )
 
 
 @case("node-down", tanist=True)
@@ -658,7 +669,9 @@ def deleted_file_of_a_sentinel(site):
 @case("unsafe-restart", cluster=True, tanist=True, classic=False)
 def deleted_map(site):
     # A node of a new cluster may still write the file again.
-    wait("the finding", lambda: (site.nodes[0].directory / "nodes.conf").unlink(missing_ok=True) or site.findings("unsafe-restart"), TIMEOUT)
+    wait(
+        "the finding", lambda: (site.nodes[0].directory / "nodes.conf").unlink(missing_ok=True) or site.findings("unsafe-restart"), TIMEOUT
+    )
     site.nodes[0].order("CLUSTER SAVECONFIG")
     assert not site.findings("unsafe-restart")
     site.nodes[0].append("cluster-config-file other.conf")
@@ -716,7 +729,9 @@ def option_includes_a_file(site):
 case("settings-differ", tanist=True)(lambda site: site.nodes[2].restart("replica-priority 0", "databases 4"))
 
 
-case("unreachable-address", tanist=True)(lambda site: site.node(3, f"replicaof {site.hosts[0]} 6379", f"replica-announce-ip {site.hosts[1]}"))
+case("unreachable-address", tanist=True)(
+    lambda site: site.node(3, f"replicaof {site.hosts[0]} 6379", f"replica-announce-ip {site.hosts[1]}")
+)
 case("failover-command-missing")(lambda site: site.nodes[0].append('rename-command CONFIG ""'))
 
 
@@ -768,7 +783,11 @@ def two_nodes_with_one_file(site):
     (directory := first.directory / "second").mkdir()
     second = site.lab.start(directory, [*first.command, first.config, "--port", 6380, "--dir", directory])
     try:
-        wait("the shared file", lambda: any("one configuration file" in one["evidence"] for one in site.findings("unsaved-settings")), TIMEOUT)
+        wait(
+            "the shared file",
+            lambda: any("one configuration file" in one["evidence"] for one in site.findings("unsaved-settings")),
+            TIMEOUT,
+        )
     finally:
         second.kill()
         first.order("CONFIG SET maxmemory 300mb")

@@ -149,7 +149,7 @@ class Server(Member):
         return self.call("CLUSTER", "MYID")
 
     def is_primary(self):
-        info = self.info()
+        info = self.info("default")
         return info.get("role") == "master" and info.get("tanist_role", "primary") == "primary"
 
     def named(self):

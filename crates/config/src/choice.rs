@@ -42,6 +42,8 @@ choices! {
     AppendFsync { EverySec = "everysec", Always = "always", No = "no" }
     /// Whether a cluster node stops if it cannot save its configuration file.
     ClusterConfigSave { Sync = "sync", BestEffort = "best-effort" }
+    /// Whether `INFO` omits the additions that tools for Redis would misread.
+    CompatibleInfo { Auto = "auto", Yes = "yes", No = "no" }
     /// Which address of a node a cluster returns to clients.
     EndpointType { Ip = "ip", Hostname = "hostname", Unknown = "unknown-endpoint" }
     /// Whether protected commands and directives are allowed, and from where.
@@ -85,4 +87,16 @@ choices! {
     TlsAuthClients { No = "no", Yes = "yes", Optional = "optional" }
     /// The certificate field with the user name of a TLS client.
     TlsAuthUser { Cn = "CN", Uri = "URI", Off = "off" }
+}
+
+impl CompatibleInfo {
+    /// Returns whether it is in effect in a process that was started under this path or name.
+    #[must_use]
+    pub fn applies_to(self, program: &str) -> bool {
+        let name = program.rsplit('/').next().unwrap_or_default();
+        match self {
+            CompatibleInfo::Auto => name.starts_with("redis-") || name.starts_with("valkey-"),
+            choice => choice == CompatibleInfo::Yes,
+        }
+    }
 }

@@ -395,7 +395,8 @@ fn rewritten_with(config: &ServerConfig, old: &[u8], with_defaults: bool) -> Res
 }
 
 /// Directives that earlier versions refuse. With the default value, their lines are removed, so that those can start.
-const OMITTED: [&str; 6] = [
+const OMITTED: [&str; 7] = [
+    "compatible-info",
     "quorum-commit-forming",
     "quorum-commit-wait",
     "repl-throttling-enabled",

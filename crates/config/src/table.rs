@@ -6,8 +6,8 @@
 //! that both can read a rewritten file. Sizes are in bytes.
 
 use crate::choice::{
-    AclPubsubDefault, AppendFsync, ClusterConfigSave, DisklessLoad, EndpointType, LogFormat, LogLevel,
-    LogTimestamp, MaxmemoryPolicy, OomScoreAdj, PropagationError, ProtectedAction, RdbVersionCheck,
+    AclPubsubDefault, AppendFsync, ClusterConfigSave, CompatibleInfo, DisklessLoad, EndpointType, LogFormat,
+    LogLevel, LogTimestamp, MaxmemoryPolicy, OomScoreAdj, PropagationError, ProtectedAction, RdbVersionCheck,
     RedisVersion, ReportedVersion, Supervised, SyslogFacility, TlsAuthClients, TlsAuthUser,
 };
 use crate::codec::{Bool, Codec, Int, Memory, MemoryOrNone, Octal, Text, Word};
@@ -283,6 +283,8 @@ directives! {
     "repl-redis-version" [] repl_redis_version: RedisVersion = RedisVersion::V8_0, Word::<RedisVersion>::new(), Runtime, Active;
     /// The version in `INFO`, `HELLO` and scripts, by which client libraries enable features.
     "reported-redis-version" [] reported_redis_version: ReportedVersion = ReportedVersion::V7_4, Word::<ReportedVersion>::new(), Startup, Active;
+    /// Whether `INFO` omits the additions that tools for Redis would misread.
+    "compatible-info" [] compatible_info: CompatibleInfo = CompatibleInfo::Auto, Word::<CompatibleInfo>::new(), Runtime, Active;
     /// Whether full resyncs are sent without a file.
     "repl-diskless-sync" [] repl_diskless_sync: bool = true, Bool, Runtime, NoEffect;
     /// Seconds to wait for more replicas before a full resync starts.

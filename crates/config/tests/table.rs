@@ -10,8 +10,9 @@ const OWN_DEFAULT: [(&str, &str); 3] = [
 ];
 
 /// Directives that Valkey does not have.
-const OWN: [&str; 22] = [
+const OWN: [&str; 23] = [
     "cluster-silent-after",
+    "compatible-info",
     "config-relative-paths",
     "lua-memory-limit",
     "metrics-port",

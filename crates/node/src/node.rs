@@ -55,6 +55,8 @@ pub struct Node {
     pub(crate) identity: Identity,
     pub(crate) started: Now,
     pub(crate) host: HostInfo,
+    /// The path or name under which the process was started.
+    pub(crate) program: Box<str>,
     pub(crate) rng: Rng,
     pub(crate) table: Arc<CommandTable>,
     /// By index in the command table; `None` for a container.
@@ -121,6 +123,7 @@ impl Node {
             identity,
             started: now,
             host: HostInfo::default(),
+            program: Box::default(),
             rng,
             data: Keyspace::ordered(seeds.hash, u16::try_from(databases).unwrap_or(u16::MAX), order),
             clients: Clients::new(&config),

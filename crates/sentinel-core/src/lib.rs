@@ -81,6 +81,8 @@ pub struct ProcessInfo {
     pub hz: u32,
     /// The directive `availability-zone`; without effect.
     pub availability_zone: String,
+    /// Whether the directive `compatible-info` is in effect.
+    pub has_compatible_info: bool,
     /// Listening addresses, as in `INFO`.
     pub listeners: Vec<String>,
 }

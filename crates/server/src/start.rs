@@ -45,7 +45,8 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
 /// Like [`main`]. Calls `on_start` as soon as the process has its log and may start threads.
 #[must_use]
 pub fn main_with(args: Vec<OsString>, on_start: impl FnOnce()) -> ExitCode {
-    let args: Vec<String> = args.into_iter().skip(1).map(|a| lossless::text(a.as_bytes())).collect();
+    let mut args = args.into_iter().map(|a| lossless::text(a.as_bytes()));
+    let (program, args) = (args.next().unwrap_or_default(), Vec::from_iter(args));
     match args.first().map(String::as_str) {
         Some("-v" | "--version") => {
             let (version, commit) = (env!("CARGO_PKG_VERSION"), tanist_version::COMMIT);
@@ -56,7 +57,7 @@ pub fn main_with(args: Vec<OsString>, on_start: impl FnOnce()) -> ExitCode {
             println!("{USAGE}");
             ExitCode::SUCCESS
         }
-        _ => match start(&args, on_start) {
+        _ => match start(&program, &args, on_start) {
             Ok(status) => ExitCode::from(u8::try_from(status).unwrap_or(1)),
             Err(text) => {
                 // The reader of standard error may be gone.
@@ -75,7 +76,7 @@ const USAGE: &str = "Usage: tanist-server [/path/to/tanist.conf] [options] [-]
 Options are the directives of the configuration file: --port 7777 --replicaof 127.0.0.1 8888";
 
 /// Runs a server. The error is for standard error, since there is no log yet.
-fn start(args: &[String], on_start: impl FnOnce()) -> Result<i32, String> {
+fn start(program: &str, args: &[String], on_start: impl FnOnce()) -> Result<i32, String> {
     let line = CommandLine::parse(args);
     let options = Options::read(&line)?;
     let config = &options.loaded.config;
@@ -101,7 +102,7 @@ fn start(args: &[String], on_start: impl FnOnce()) -> Result<i32, String> {
         title::start(config, options.file.as_deref(), "");
     }
     on_start();
-    Ok(serve(options, log, &supervisor, &startup).unwrap_or_else(|text| {
+    Ok(serve(program, options, log, &supervisor, &startup).unwrap_or_else(|text| {
         for line in text.lines() {
             tracing::warn!("{line}");
         }
@@ -141,6 +142,7 @@ const LAUNCHER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs the server from opening its sockets to its shutdown. Returns the exit status.
 fn serve(
+    program: &str,
     options: Options,
     log: log::Handle,
     supervisor: &Supervisor,
@@ -241,6 +243,7 @@ fn serve(
     shared.with_node(|node, _, _| {
         shared.settings().follow(node.config());
         shared.settings().tls.set(tls);
+        node.set_program(program);
         node.begin_start();
     });
     shared.with_node(bus::open)?;

@@ -84,6 +84,7 @@ impl Join {
                 .context("nothing was changed")?;
             node.protect(&settings)?;
             settings.apply(&mut node.client)?;
+            super::node::make_info_compatible(&mut node.client)?;
             node.open_and_save()?;
             settings.report()?;
             lines.iter().try_for_each(|lines| restart_with(&mut node, lines))?;

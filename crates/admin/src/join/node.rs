@@ -61,6 +61,14 @@ pub(super) fn setting(node: &mut Client, name: &str) -> Result<String> {
         .with_context(|| format!("the node does not report {name}"))
 }
 
+/// Sets `compatible-info` on a new member, unless the operator has chosen a value or its release lacks the directive.
+pub(super) fn make_info_compatible(node: &mut Client) -> Result<()> {
+    if node.setting("compatible-info")? == "auto" {
+        node.request(&["CONFIG", "SET", "compatible-info", "yes"])?;
+    }
+    Ok(())
+}
+
 /// Whether a value of `bind` keeps other hosts out. The command then replaces it.
 pub(super) fn binds_only_loopback(bind: &str) -> bool {
     bind.split(' ').all(is_loopback)
@@ -199,6 +207,9 @@ impl LocalNode {
         }
         // A member keeps the address under which the group has it.
         let is_member = self.state.info.is_linked() || self.state.has_replicas();
+        if !is_member {
+            make_info_compatible(node)?;
+        }
         let is_clone = is_of_neighbour(plan, &setting(node, "replica-announce-ip")?);
         if plan.this.host.parse::<IpAddr>().is_err() || is_clone || !is_member && has_other_source(plan) {
             node.configure(config(plan).announce(&plan.this.host, None))?;

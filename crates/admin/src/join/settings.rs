@@ -11,13 +11,14 @@ use super::warn;
 use crate::output::print_result;
 
 /// Beginnings of the names of directives that describe one host or process, or that `join` sets itself.
-const OWN: [&str; 32] = [
+const OWN: [&str; 33] = [
     "aclfile",
     "appenddirname",
     "appendfilename",
     "availability-zone",
     "bind",
     "cluster-",
+    "compatible-info",
     "config-relative-paths",
     "daemonize",
     "dbfilename",

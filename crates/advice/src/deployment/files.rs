@@ -140,7 +140,8 @@ impl MemberFile {
     /// Whether it has a line that Redis and Valkey would refuse.
     #[must_use]
     pub fn is_only_for_tanist(&self) -> bool {
-        const OWN: [&str; 19] = [
+        const OWN: [&str; 20] = [
+            "compatible-info",
             "lua-memory-limit",
             "metrics-port",
             "metrics-tls",

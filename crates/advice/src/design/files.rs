@@ -251,6 +251,9 @@ fn configuration(topology: &Topology, kind: Kind, index: usize, password: &str) 
             config.announce(&at.host, None);
         }
     }
+    if kind == Kind::Node {
+        config.set("compatible-info", "yes");
+    }
     if kind == Kind::Node && topology.quorum_commit && topology.shards == 0 {
         config.set("quorum-commit-wait", "2000");
     }

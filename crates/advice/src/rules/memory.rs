@@ -47,7 +47,19 @@ pub(super) const RULES: &[Rule] = &[
         "Use `SCAN`, end `MONITOR`, and pass values to scripts as arguments.",
         "operate/security.md#limit-what-clients-can-do",
     ]).seen_in(Source::Members),
+    Rule::new("info-misleads-tools", misleading_info, [
+        "Tools for Redis misread some additions to `INFO`: redis_exporter reports no keys, and a probe that searches for `role` finds two lines.",
+        "Set `compatible-info yes`.",
+        "operate/monitoring.md#tools-for-redis",
+    ]).seen_in(Source::Members),
 ];
+
+fn misleading_info(case: &Case<'_>, found: &mut Found) {
+    for (node, _) in case.running().filter(|(_, state)| state.info.lacks_compatible_info) {
+        let evidence = "its `INFO` has fields that tools for Redis can misread";
+        found.at(node, Note, evidence, Fix::set("compatible-info", "yes"));
+    }
+}
 
 /// Returns a running node's part of a host with this many nodes, or the memory of its container if that is less.
 fn available(state: &NodeState, nodes: usize) -> Option<Bytes> {

@@ -146,6 +146,8 @@ pub(crate) struct Session {
     pub(crate) last_write: LogPos,
     /// Has sent a command that identifies it as a sentinel.
     pub(crate) sentinel: bool,
+    /// Has requested the fields of `INFO` that `compatible-info` omits.
+    pub(crate) reads_all_info: bool,
     /// Has read or changed data. It is treated like any client even if it seems to be a sentinel.
     pub(crate) uses_data: bool,
     /// Stayed connected through a change of the node's role because it seemed to be a sentinel.
@@ -216,6 +218,7 @@ impl Session {
             pushes: Vec::new(),
             last_write: LogPos::ZERO,
             sentinel: false,
+            reads_all_info: false,
             uses_data: false,
             outlived_role: false,
             ending: None,

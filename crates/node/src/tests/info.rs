@@ -107,3 +107,40 @@ fn load_figures_grow_with_commands_and_events() {
     assert_eq!(number(&w, "eventloop_cycles"), 1.0);
     assert!(number(&w, "used_active_time_main_thread") > 0.0016);
 }
+
+#[test]
+fn compatible_info_follows_the_name_of_the_program_unless_it_is_set() {
+    let cases = [
+        ("auto", "/opt/redis-8/tanist-server", false),
+        ("auto", "/usr/bin/redis-server", true),
+        ("auto", "valkey-server", true),
+        ("yes", "tanist", true),
+        ("no", "redis-server", false),
+    ];
+    for (value, program, is_on) in cases {
+        let (mut w, c) = World::configured(&[("compatible-info", value)]).with_client();
+        w.node.set_program(program);
+        w.run(c, "SET k v");
+        let text = w.run(c, "INFO");
+        let parts = super::field(&text, "db0").expect("a database").split(',').count();
+        assert_eq!(
+            (text.matches("role").count(), parts),
+            if is_on { (1, 4) } else { (2, 5) },
+            "{value} {program}"
+        );
+    }
+}
+
+#[test]
+fn our_programs_get_the_fields_that_compatible_info_omits() {
+    let mut w = World::configured(&[("compatible-info", "yes")]);
+    for first in
+        ["INFO default", "CLIENT SETNAME sentinel-0123abcd-cmd", "TANIST STATUS", "REPLCONF tanist-position"]
+    {
+        let c = w.connect();
+        assert!(!w.run(c, "INFO all").contains("tanist_role"));
+        w.run(c, first);
+        assert!(w.run(c, "INFO").contains("tanist_role:primary"), "{first}");
+    }
+    assert_eq!(field(&w, "tanist_role"), "primary", "for the metrics");
+}

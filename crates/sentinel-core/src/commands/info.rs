@@ -16,7 +16,9 @@ impl Sentinel {
         let all =
             asked.is_empty() || asked.iter().any(|s| matches!(s.as_str(), "all" | "default" | "everything"));
         let is_requested = |section: &str| all || asked.iter().any(|name| name == section);
-        let mut text = self.info_sections(is_requested);
+        // Our tools send `INFO default`.
+        let is_complete = !self.facts.has_compatible_info || asked.iter().any(|name| name == "default");
+        let mut text = self.info_sections(is_requested, is_complete);
         // Redis has no such section, so `all` does not include it.
         if asked.iter().any(|name| name == "failovers") {
             self.info_failovers(&mut text);
@@ -28,10 +30,10 @@ impl Sentinel {
     /// Returns all sections of `INFO`.
     #[must_use]
     pub fn info(&self) -> String {
-        self.info_sections(|_| true)
+        self.info_sections(|_| true, true)
     }
 
-    fn info_sections(&self, is_requested: impl Fn(&str) -> bool) -> String {
+    fn info_sections(&self, is_requested: impl Fn(&str) -> bool, is_complete: bool) -> String {
         let mut text = String::new();
         for section in SECTIONS.iter().filter(|section| is_requested(section)) {
             if !text.is_empty() {
@@ -42,7 +44,7 @@ impl Sentinel {
                 "clients" => self.info_clients(&mut text),
                 "stats" => self.info_stats(&mut text),
                 "cpu" => self.info_cpu(&mut text),
-                _ => self.info_sentinel(&mut text),
+                _ => self.info_sentinel(&mut text, is_complete),
             }
         }
         text
@@ -253,7 +255,8 @@ impl Sentinel {
         section(out, "CPU", &lines);
     }
 
-    fn info_sentinel(&self, out: &mut String) {
+    /// Unless it `is_complete`, the line of a group ends with the number of sentinels, as in Redis.
+    fn info_sentinel(&self, out: &mut String, is_complete: bool) {
         let flags = u8::from(self.crash_after_election) + 2 * u8::from(self.crash_after_promotion);
         let tilt = self.tilt.until.map(|until| until - self.timing.tilt_period);
         let since = tilt.map_or(-1, |at| self.now.mono.since(at).as_secs() as i64);
@@ -275,15 +278,22 @@ impl Sentinel {
                 g.settings.auth_pass.as_ref().map(|_| g.settings.auth_user.as_deref().unwrap_or("default"));
             let _ = write!(
                 out,
-                "master{i}:name={},status={status},address={}:{},slaves={},sentinels={},can_failover={},auth_user={}\r\n",
+                "master{i}:name={},status={status},address={}:{},slaves={},sentinels={}",
                 g.name,
                 ListValue(addr.shown(names)),
                 addr.port(),
                 g.nodes.len() - 1,
                 g.voters(),
-                u8::from(!g.majorities.is_shortage_reported()),
-                ListValue(user.unwrap_or_default().to_owned())
             );
+            if is_complete {
+                let can_failover = u8::from(!g.majorities.is_shortage_reported());
+                let _ = write!(
+                    out,
+                    ",can_failover={can_failover},auth_user={}",
+                    ListValue(user.unwrap_or_default())
+                );
+            }
+            out.push_str("\r\n");
         }
     }
 }

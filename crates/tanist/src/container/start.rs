@@ -73,6 +73,7 @@ pub(super) fn server(group: &Group, args: &[String]) -> (Vec<String>, Vec<Compan
     }
     // Only ports that are published can be reached from outside.
     defaults.set("protected-mode", "no");
+    defaults.set("compatible-info", "yes");
     if let Some(millis) = &group.quorum_commit_wait {
         defaults.set("quorum-commit-wait", millis);
     }
@@ -367,7 +368,12 @@ mod tests {
     #[test]
     fn first_node_is_the_primary_of_a_new_group() {
         let password = ["--requirepass \"x y\"", "--masterauth \"x y\""];
-        let common = [&["--protected-mode no"], &password[..], &["--primary-resume-timeout 0"]].concat();
+        let common = [
+            &["--protected-mode no", "--compatible-info yes"],
+            &password[..],
+            &["--primary-resume-timeout 0"],
+        ]
+        .concat();
         assert_eq!(
             options("a", &["--dir", "/nonexistent"]),
             [&common[..], &["--replica-announce-ip a", "--replicate-users yes"]].concat()
@@ -380,7 +386,10 @@ mod tests {
     fn options_of_the_user_are_kept() {
         let args =
             ["--protected-mode", "yes", "--slaveof", "x", "1", "--requirepass", "p", "--masterauth", "p"];
-        assert_eq!(options("b", &args), ["--primary-resume-timeout 0", "--replica-announce-ip b"]);
+        assert_eq!(
+            options("b", &args),
+            ["--compatible-info yes", "--primary-resume-timeout 0", "--replica-announce-ip b"]
+        );
     }
 
     #[test]

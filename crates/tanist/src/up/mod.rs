@@ -351,6 +351,7 @@ impl Up {
         if self.server_bin.is_none() {
             topology.directives.node.insert(1, "replicate-users yes".to_owned());
             topology.directives.node.insert(2, "quorum-commit-wait 2000".to_owned());
+            topology.directives.node.insert(3, "compatible-info yes".to_owned());
         }
         topology.directives.extend(self.directives());
         configuration::add_detection(

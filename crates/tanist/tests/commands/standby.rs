@@ -36,7 +36,7 @@ fn sentinel(primary: &Server) -> Server {
 }
 
 fn field(node: &Server, name: &str) -> String {
-    node.info("replication", name).unwrap_or_default()
+    node.info("default", name).unwrap_or_default()
 }
 
 fn offset(node: &Server) -> u64 {

@@ -26,6 +26,7 @@ pub(super) fn config(index: usize, plan: &Plan) -> ServerConfig {
         ("save", s.save.split(' ').collect()),
         ("client-output-buffer-limit", ["replica"].into_iter().chain(s.replica_limit).collect()),
         ("repl-throttling-enabled", vec!["no"]),
+        ("compatible-info", vec!["yes"]),
         ("enable-protected-configs", vec!["yes"]),
         ("enable-debug-command", vec!["yes"]),
         ("appendonly", vec![if s.fsync.is_empty() { "no" } else { "yes" }]),

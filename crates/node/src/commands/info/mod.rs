@@ -10,6 +10,7 @@ mod persistence;
 mod replication;
 mod server;
 mod stats;
+mod view;
 
 pub(crate) use memory::{MemoryStats, ratio};
 pub(crate) use replication::backlog_memory;
@@ -122,8 +123,9 @@ fn info(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if requested.iter().any(|name| matches!(name.as_str(), "keysizes" | "all" | "everything")) {
         ctx.node.stats.key_sizes.request(&ctx.node.data, ctx.now.mono);
     }
+    ctx.session.reads_all_info |= requested.iter().any(|name| name == "default");
     let from = Source { node: ctx.node, now: ctx.now, session: Some(ctx.session) };
-    let text = sections(&from, &requested);
+    let text = view::restrict(sections(&from, &requested), ctx.node, ctx.session);
     ctx.reply().verbatim(*b"txt", text.as_bytes());
     Ok(())
 }

@@ -36,6 +36,7 @@ pub(super) fn server(from: &Source<'_>, f: &mut Fields) {
     f.put("config_file", &host.config_file);
     f.flag("io_threads_active", host.io_threads > 1);
     f.put("availability_zone", &node.config.availability_zone);
+    f.flag("tanist_compatible_info", node.has_compatible_info());
     if let Some(ending) = &node.shutdown.running {
         f.put("shutdown_in_milliseconds", ending.time_left(from.now.mono).as_millis());
     }

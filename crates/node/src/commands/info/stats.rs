@@ -2,6 +2,7 @@
 
 use super::{Fields, Source};
 use crate::stats::key_sizes::KINDS;
+use tanist_config::choice::ReportedVersion;
 use tanist_types::DbIndex;
 
 pub(super) fn stats(from: &Source<'_>, f: &mut Fields) {
@@ -124,18 +125,21 @@ pub(super) fn key_sizes(from: &Source<'_>, f: &mut Fields) {
 }
 
 pub(super) fn keyspace(from: &Source<'_>, f: &mut Fields) {
+    // Valkey and Redis each have one of these parts, and redis_exporter skips a line with both.
+    let names = match (from.node.has_compatible_info(), from.node.config.reported_redis_version) {
+        (false, _) => &["keys_with_volatile_items", "subexpiry"][..],
+        (true, ReportedVersion::V7_2) => &["keys_with_volatile_items"],
+        (true, _) => &["subexpiry"],
+    };
     for DbIndex(index) in from.node.data.filled_databases() {
         let db = from.node.data.db(DbIndex(index));
         let keys = from.node.data.visible_len(DbIndex(index));
         if keys == 0 {
             continue;
         }
-        let line = format!(
-            "keys={keys},expires={},avg_ttl={},keys_with_volatile_items={hashes},subexpiry={hashes}",
-            db.expires_len().min(keys),
-            db.avg_ttl_ms(),
-            hashes = db.expiring_fields_len()
-        );
+        let mut line =
+            format!("keys={keys},expires={},avg_ttl={}", db.expires_len().min(keys), db.avg_ttl_ms());
+        line.extend(names.iter().map(|name| format!(",{name}={}", db.expiring_fields_len())));
         f.put(&format!("db{index}"), line);
     }
 }

@@ -260,6 +260,8 @@ fn is_of_other_shard(ctx: &Ctx<'_>, link: LinkId) -> bool {
 /// `REPLCONF option value [option value ...]`
 fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if args.len() == 2 && args.at(1).eq_ignore_ascii_case(crate::replication::POSITION) {
+        // The node that asks sends `INFO` next, and prefers that reply.
+        ctx.session.reads_all_info = true;
         let text = super::info::position(ctx.node, ctx.now);
         ctx.reply().verbatim(*b"txt", text.as_bytes());
         return Ok(());

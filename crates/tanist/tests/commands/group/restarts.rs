@@ -347,7 +347,7 @@ fn assert_waits_after_a_takeover(group: &mut Group, after_crash: fn(&Group)) {
     group.start(1);
     // Twice the timeout.
     std::thread::sleep(std::time::Duration::from_secs(2));
-    assert!(!group.call(1, "INFO").contains("tanist_role:primary"));
+    assert!(!group.call(1, "INFO default").contains("tanist_role:primary"));
     group.start(0);
     group.await_value(&[0, 1], "k", "v");
 }
