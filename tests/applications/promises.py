@@ -35,6 +35,10 @@ def named(*applications):
     return lambda one: one.application in applications
 
 
+def has_planned_worker(one):
+    return one.fault == "switchover" and one.application in ("celery", "sidekiq")
+
+
 def has_helpful_settings(one):
     """The manual names this exception."""
     return one.application != "redis-py-pubsub"
@@ -47,6 +51,7 @@ PROMISES = [
     Promise("scripts and scans continue", named("redis-py-evalsha", "redis-py-scan"), recovers),
     Promise("no application sees NOQUORUM", lacks_majority, lambda one: "NOQUORUM" not in one.refusals),
     Promise("applications survive a primary without its majority", can_rejoin_majority, recovers),
+    Promise("a planned switchover loses no job", has_planned_worker, lambda one: not one.missing),
     Promise("no client of the proxy sees READONLY", uses_proxy, lambda one: "READONLY" not in one.refusals),
     Promise("clients of the proxy recover", uses_proxy, recovers),
     Promise("clients of the proxy notice nothing but the pause", is_hidden, is_undisturbed),

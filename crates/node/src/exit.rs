@@ -147,17 +147,20 @@ impl Node {
         }
     }
 
-    /// Shutdown by a signal. While timers are paused (`DEBUG PAUSE-CRON`) it waits.
+    /// Shutdown by a signal. It waits while timers are paused (`DEBUG PAUSE-CRON`), and for workers that have just taken a job.
     pub fn shutdown_by_signal(&mut self, now: Now, request: ShutdownRequest, outs: &mut Outputs) {
-        if self.debug.cron_paused {
+        if self.debug.cron_paused || self.repl.role.await_workers(now.mono) {
             self.shutdown.pending_signal = Some(request);
         } else {
             self.shutdown(now, request, None, outs);
         }
     }
 
-    /// Starts the shutdown requested by a signal while timers were paused, or repeats one that has failed.
+    /// Starts the shutdown of a signal that has had to wait, or repeats one that has failed.
     pub(crate) fn run_pending_signal(&mut self, now: Now, outs: &mut Outputs) {
+        if self.shutdown.pending_signal.is_some() && self.repl.role.await_workers(now.mono) {
+            return;
+        }
         if let Some(request) =
             self.shutdown.pending_signal.take().or_else(|| self.shutdown.due_retry(now.mono))
         {

@@ -47,7 +47,7 @@ impl ShutdownRequest {
 #[derive(Debug, Default)]
 pub(crate) struct Shutdowns {
     pub(crate) running: Option<Shutdown>,
-    /// Requested by a signal while timers are paused.
+    /// Requested by a signal that has to wait.
     pub(crate) pending_signal: Option<ShutdownRequest>,
     retry: Option<Retry>,
 }

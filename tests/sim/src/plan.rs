@@ -49,6 +49,8 @@ pub struct Plan {
     pub copies_snapshot: bool,
     /// The run begins with situations in which the rules of witnesses matter.
     pub tests_witnesses: bool,
+    /// The run has only a stop of all members of a group, and their start one after the other.
+    pub starts_in_order: bool,
     /// The nodes have host names, and the run begins with failures of the name server.
     pub has_names: bool,
     /// The run begins with partitions while the addresses of the sentinels lead to others.
@@ -399,6 +401,7 @@ impl Plan {
             seeded_nodes: 0,
             copies_snapshot: false,
             tests_witnesses: false,
+            starts_in_order: false,
             has_names: false,
             has_wrong_addresses: false,
             has_standby: false,

@@ -82,6 +82,8 @@ pub enum Stage {
     Addresses,
     /// Two groups get each other's addresses, lose disks and files, and are restored.
     Mixups,
+    /// After switchovers, a group stops, loses the files of its sentinels, and starts each host when the one before is ready.
+    OrderedStarts,
     /// Applications use proxies, and check each reply, while nodes fail and connections break.
     Proxies,
     /// The same commands run directly and through a proxy with faults, and clients abuse its protocol.
@@ -133,6 +135,7 @@ impl Stage {
             | Stage::Names
             | Stage::Addresses
             | Stage::Mixups
+            | Stage::OrderedStarts
             | Stage::Standby
             | Stage::Rejoins
             | Stage::Advice
@@ -289,6 +292,10 @@ impl Stage {
             }
             Stage::Addresses => crate::addresses::plan(&mut plan),
             Stage::Mixups => crate::mixups::plan(&mut plan),
+            Stage::OrderedStarts => {
+                plan.starts_in_order = true;
+                crate::mixups::plan(&mut plan);
+            }
             Stage::Proxies => crate::proxied::plan(&mut plan),
             Stage::Sessions => plan.has_twins = true,
             Stage::Standby => crate::standby::plan(&mut plan),

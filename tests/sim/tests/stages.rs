@@ -40,6 +40,7 @@ fn seeds_pass_on_every_stage() {
         Stage::Names,
         Stage::Addresses,
         Stage::Mixups,
+        Stage::OrderedStarts,
         Stage::Proxies,
         Stage::Sessions,
         Stage::Standby,

@@ -196,6 +196,7 @@ pub(super) const PARTS: &[Part] = &[
         isolated("rules", "promtool test rules deploy/prometheus/alerts_test.yml"),
         isolated("alerts", "$PYTEST tests/deploy/test_alerts.py --tanist=$TESTED/tanist -n8"),
         isolated("dashboard", "$PYTEST tests/deploy/test_dashboard.py --tanist=$TESTED/tanist"),
+        isolated("tools for Redis", "$PYTEST tests/deploy/test_redis_tools.py --tanist=$TESTED/tanist -n4"),
     ]),
     full("packages", &[
         isolated("installation", "tests/deploy/package.sh $BUILT/packages/*.deb"),
@@ -244,6 +245,7 @@ pub(super) const PARTS: &[Part] = &[
         computes("rejoins", "$BUILT/debug/tanist-sim --seeds 200 --stage rejoins"),
         computes("removals", "$BUILT/debug/tanist-sim --seeds 100 --stage removals"),
         computes("mixups", "$BUILT/debug/tanist-sim --seeds 100 --stage mixups"),
+        computes("ordered starts", "$BUILT/debug/tanist-sim --seeds 40 --stage ordered-starts"),
         computes("proxies", "$BUILT/debug/tanist-sim --seeds 400 --stage proxies"),
         computes("sessions", "$BUILT/debug/tanist-sim --seeds 200 --stage sessions"),
         computes("slow disks", "$BUILT/debug/tanist-sim --seeds 100 --stage slow-disks"),

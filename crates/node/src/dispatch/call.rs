@@ -6,6 +6,7 @@ use crate::clients::session::{ReplyMode, Session, Waiting};
 use crate::command::{Command, Family, Flags};
 use crate::context::{Ctx, Handler};
 use crate::node::Node;
+use crate::replication::takes_job;
 use crate::stats::slots::SlotLoad;
 use crate::table::CommandIndex;
 use std::time::Duration;
@@ -87,6 +88,13 @@ impl Node {
         }
         if command.family == Family::Stream {
             self.note_stream_changes(command, args);
+        }
+        if takes_job(session, command)
+            && changes.count > 0
+            && !in_transaction
+            && let Some(primary) = self.repl.role.primary_mut()
+        {
+            primary.pops.note(run.now.mono);
         }
         self.stats.dirty_since_save += changes.count;
         self.log.changes += changes.count;

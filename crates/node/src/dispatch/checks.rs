@@ -7,7 +7,7 @@ use crate::commit::Room;
 use crate::error::Error;
 use crate::keys;
 use crate::node::Node;
-use crate::replication::Author;
+use crate::replication::{Author, takes_job};
 use crate::table::CommandIndex;
 use std::time::Duration;
 use tanist_config::choice::ProtectedAction;
@@ -79,7 +79,22 @@ impl Node {
         {
             return verdict;
         }
+        if takes_job(session, command) && self.repl.role.primary().is_some_and(|own| own.pops.are_held()) {
+            return Verdict::Hold;
+        }
+        if command.flags.has(Flags::ADMIN) && self.waits_for_workers(session, command, run.now) {
+            return Verdict::Hold;
+        }
         self.check_state(run, session, index, command, args)
+    }
+
+    /// Whether a command stops all writes, and must first leave workers the time to record their jobs.
+    #[cold]
+    fn waits_for_workers(&mut self, session: &Session, command: &Command, now: Now) -> bool {
+        matches!(command.full_name, "tanist|pause" | "failover" | "shutdown")
+            && session.multi.is_none()
+            && !self.scripting.is_suspended()
+            && self.repl.role.await_workers(now.mono)
     }
 
     /// Returns the error for a command that must be enabled by a directive.
@@ -420,7 +435,7 @@ impl Node {
                 && copy.freshness.is_readable()
         };
         if self.is_stale() && !traits.runs_stale() && !is_exempt() {
-            match self.repl.is_without_role() {
+            match self.repl.is_without_role() || self.repl.last_primary.is_forgotten() {
                 // After any other error Redis tries `SYNC`, without a pause, and then never acknowledges the log.
                 _ if command.full_name == "psync" => Some(Error::fixed(PsyncReply::NO_LINK)),
                 // A node without a role answers `PING`: otherwise liveness probes would kill it, or an
@@ -517,6 +532,7 @@ impl Node {
     pub(crate) fn is_stale(&self) -> bool {
         self.is_replica()
             && (self.repl.is_resuming()
+                || self.repl.last_primary.is_forgotten()
                 || self.repl.copy.stalls.has_partial_entry()
                 || (!self.repl.copy.freshness.is_readable() || !self.config.replica_serve_stale_data)
                     && !self.repl.is_fresh_replica())

@@ -338,6 +338,9 @@ impl Node {
             Err(_) if self.must_authenticate(session) => self.refuse(run.out, session, &Error::NO_AUTH),
             Err(error) => self.refuse(run.out, session, &error),
         }
+        if self.is_replica() && self.repl.former_primary.ends_session(session, run.out, start) {
+            session.close_after_reply();
+        }
         if session.reply_mode != ReplyMode::On && !self.clients.blocking.blocks(session) {
             apply_reply_mode(session, run.out, start);
         }

@@ -70,6 +70,10 @@ impl Node {
     /// changes.
     pub(crate) fn after_replication(&mut self, now: Now, outs: &mut Outputs) {
         self.repl.mark_clean();
+        if self.repl.last_primary.is_forgotten() {
+            self.repl.expect_writers(now.mono);
+        }
+        self.repl.track_last_primary(outs);
         self.watch_restore(now, outs);
         self.repl.track_restore(now);
         self.repl.track_copies(now, outs);
@@ -220,6 +224,10 @@ impl Node {
         if self.repl.role.hold().is_some_and(|h| h.until <= now.mono) {
             self.resume_writes(outs);
         }
+        if self.repl.role.primary_mut().is_some_and(|primary| primary.pops.end_due_wait(now.mono)) {
+            outs.release_paused();
+        }
+        self.repl.last_primary.end_due_wait(now.mono);
         if self.repl.role.awaits_primary().is_some_and(|until| until <= now.mono) {
             self.stop_awaiting_primary(now, outs);
         }
@@ -248,6 +256,7 @@ impl Node {
             return;
         }
         self.repl.note_hello(&hello, session.id, now);
+        self.repl.last_primary.note_hello(hello.config_epoch);
         if session.is_sentinel() && self.repl.note_election(hello) && self.repl.role.awaits_take_over() {
             self.cancel_failover(None, now, outs);
         }

@@ -3,8 +3,10 @@
 //! The replication core (`tanist-replication`) decides; this module connects it to the log, the sessions and the shell.
 //! What a step means for other components is in `role` and `group`.
 //! - `role`: the three roles. A primary has `wait` (clients that wait for replicas), `failover` and `handover` (requests
-//!   for a switchover); a replica has `upstream` (the link to the primary) and `sync` (receiving its snapshot); a
-//!   restarted node has `search` (the search for a role, with the nodes that `peers` and `hello` have recorded).
+//!   for a switchover) and `pops` (the jobs that it waits for); a replica has `upstream` (the link to the primary) and `sync`
+//!   (receiving its snapshot); a restarted node has `search` (the search for a role, with the nodes that `peers` and `hello`
+//!   have recorded) or `last_primary` (whether its sentinels still have a record of that).
+//! - `former_primary`: the clients that take this replica for the primary.
 //! - `downstream`: sends snapshots and the log to replicas; `attach`: accepts them; `clones`: those that must not count;
 //!   `throttle`: writers that wait for them; `differences`: the keys for those whose logs have diverged.
 //! - `local_copy`: how far the data can be trusted; `stall`: entries that cannot be applied; `backoff`: pauses between
@@ -25,13 +27,16 @@ mod downstream;
 mod durability;
 mod failover;
 mod former_members;
+mod former_primary;
 mod handover;
 mod hello;
+mod last_primary;
 pub(crate) mod local_copy;
 pub(crate) mod located;
 mod membership;
 mod node_status;
 mod peers;
+mod pops;
 mod preconditions;
 mod report;
 mod restore;
@@ -55,6 +60,7 @@ pub(crate) use failover::{CatchUp, FailoverStep, TakeOver};
 pub(crate) use local_copy::{Author, Founding, LoadedFile, SavedLog};
 pub(crate) use membership::Membership;
 pub use node_status::{NodeStatus, QuorumStatus};
+pub(crate) use pops::takes_job;
 pub(crate) use role::{Hold, Primary, Recovering, Replica, Role};
 pub(crate) use search::{POSITION, is_question};
 pub(crate) use stall::Stalls;
@@ -91,6 +97,8 @@ pub(crate) struct Repl {
     pub(crate) state_file: state_file::StateFile,
     pub(crate) disk: disk::Disk,
     pub(crate) restore: restore::Restore,
+    pub(crate) last_primary: last_primary::LastPrimary,
+    pub(crate) former_primary: former_primary::FormerPrimary,
     pub(crate) shard: ShardRecord,
     pub(crate) settings: Settings,
     pub(crate) numbers: Numbers,
@@ -198,6 +206,8 @@ impl Repl {
             state_file: state_file::StateFile::default(),
             disk: disk::Disk::default(),
             restore: restore::Restore::default(),
+            last_primary: last_primary::LastPrimary::default(),
+            former_primary: former_primary::FormerPrimary::default(),
             shard: ShardRecord::Stored,
             unread_since: None,
             settings: Settings {
@@ -282,6 +292,7 @@ impl Repl {
             log.backlog_deadline(),
             self.role.deadline(),
             self.state_file.prepared_until,
+            self.last_primary.deadline(),
             self.claim_deadline(),
             self.copies_deadline(),
         ];

@@ -37,7 +37,7 @@ impl Repl {
     /// while it loads its files and is configured to be a replica.
     pub(crate) fn appears_as_primary(&self, log: &Log, config: &ServerConfig) -> bool {
         let will_follow = log.is_starting && config.replicaof.is_some();
-        !self.is_replica() && !will_follow || self.is_resuming()
+        !self.is_replica() && !will_follow || self.is_resuming() || self.last_primary.is_forgotten()
     }
 
     /// The host and port that a replica shows for its primary.

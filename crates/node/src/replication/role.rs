@@ -5,6 +5,7 @@
 use super::commit_points::CommitPoints;
 use super::failover::{CatchUp, TakeOver};
 use super::handover::Handover;
+use super::pops::Pops;
 use super::search::Search;
 use super::upstream::Upstream;
 use super::wait::Waiters;
@@ -49,6 +50,7 @@ pub(crate) struct Primary {
     pub(crate) hold: Option<Hold>,
     /// Writes are held for a `FAILOVER`.
     pub(crate) failover: Option<CatchUp>,
+    pub(crate) pops: Pops,
     pub(crate) handover: Handover,
     pub(crate) commit_points: CommitPoints,
     /// The addresses that it has last logged for its standbys.
@@ -155,6 +157,11 @@ impl Role {
         self.primary()?.hold.as_ref()
     }
 
+    /// Returns whether a planned change must still wait for the workers that have just taken a job. Further pops wait then.
+    pub(crate) fn await_workers(&mut self, now: Mono) -> bool {
+        self.primary_mut().is_some_and(|primary| primary.pops.await_workers(now))
+    }
+
     /// Returns whether the primary holds writes until a replica has caught up, for a sentinel or for `FAILOVER`.
     #[inline]
     pub(crate) fn holds_writes(&self) -> bool {
@@ -174,6 +181,7 @@ impl Role {
                 own.failover.as_ref().and_then(|failover| failover.until),
             ],
         };
-        deadlines.into_iter().flatten().min()
+        let pops = self.primary().and_then(|primary| primary.pops.deadline());
+        deadlines.into_iter().flatten().chain(pops).min()
     }
 }

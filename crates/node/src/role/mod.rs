@@ -55,6 +55,8 @@ impl Node {
         }
 
         self.end_attachments(outs);
+        self.repl.note_appearance(&self.log, &self.config, now.mono);
+        self.repl.last_primary.settle();
 
         // The old role ends. Its waiters stay only while the outcome of a `FAILOVER` is open.
         let mut waiters = Waiters::default();
@@ -229,6 +231,7 @@ impl Node {
             return false;
         }
         self.cancel_failover(Some(by), now, outs);
+        self.repl.last_primary.settle();
         if let Some(up) = self.repl.role.upstream_mut() {
             up.link.reconnect_now(now.mono);
         }

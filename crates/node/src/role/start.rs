@@ -66,6 +66,7 @@ impl Node {
             self.repair(repair, outs);
         }
         log_reason(start.why, level, outs);
+        self.repl.expect_writers(now.mono);
         self.take_first_role(start.role, now, outs);
         self.keep_replaced_snapshot(outs);
         self.repl.replicas.refresh_min_replicas(now);
@@ -141,6 +142,10 @@ impl Node {
                 self.saving.scheduled |= !self.config.appendonly;
             }
             Role::FollowStored(primary) => self.change_role(NewRole::Replica(primary), None, now, outs),
+            Role::FollowUnconfirmed(primary) => {
+                self.change_role(NewRole::Replica(primary), None, now, outs);
+                self.repl.last_primary.await_confirmation(now.mono);
+            }
             Role::FollowConfigured(primary) => self.follow_configured(primary, now, outs),
             Role::Observe(first) => self.observe_group(first, None, now, outs),
             Role::AwaitElection { logs_data, was_primary } => {

@@ -23,6 +23,7 @@ mod events;
 mod eviction;
 mod expiry;
 mod failover;
+mod forgotten_primary;
 mod full_sync;
 mod gate;
 mod geo;
@@ -67,6 +68,7 @@ mod traces;
 mod tracking;
 mod transactions;
 mod usage;
+mod workers;
 
 use crate::{Identity, Input, Next, Node, Output, Outputs, Peer, Seeds, SessionId, Stopwatch};
 use replication::Group;

@@ -22,6 +22,8 @@ pub enum Role {
     LeadMigratedShard,
     /// It follows this primary, and stays in its group.
     FollowStored(Address),
+    /// ID7: the same, but it appears as an idle primary while neither that node nor a sentinel with a record of it replies.
+    FollowUnconfirmed(Address),
     /// It follows this primary, as after `REPLICAOF`.
     FollowConfigured(Address),
     /// It is a standby, and searches for its primary from this address on.
@@ -49,6 +51,7 @@ reasons! {
         MigratedShard: "the files are those of a primary of Redis or Valkey, so this node continues as the primary of its shard",
         SharedShard: "the shard has or had other nodes, so this node waits for the map or an election to assign its role",
         StoredPrimary: "this node was a replica, so it follows its last primary",
+        ElectedPrimary: "this node was a replica, so it follows its last primary, which its configuration does not name",
         ConfiguredPrimary: "the configuration names a primary, so this node follows it",
         OutdatedConfiguration: "the primary in the configuration may have been replaced, so this node asks the other nodes first",
         NoDependents: "no other node relies on this one, so it starts as a primary",
@@ -72,6 +75,7 @@ const RULES: &[fn(&Facts) -> Option<Choice>] = &[
     leave_former_shard,
     lead_migrated_shard,
     await_election_in_shard,
+    follow_elected_primary,
     follow_stored_primary,
     doubt_configured_primary,
     follow_configured_primary,
@@ -162,6 +166,17 @@ fn await_election_in_shard(facts: &Facts) -> Option<Choice> {
     let logs_data = shared_shard(facts)?.is_primary && facts.standing.is_blank();
     let was_primary = facts.stored_shard == StoredShard::Same && facts.stored.role == DurableRole::Primary;
     Some((Role::AwaitElection { logs_data, was_primary }, Why::SharedShard))
+}
+
+/// ID7: after a switchover, all pods stop and get their first files again. If the first pod remained a replica without a link, it
+/// would never be ready, and the pod of its primary would not start. As a primary it would lack that pod's writes.
+#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+fn follow_elected_primary(facts: &Facts) -> Option<Choice> {
+    let (Role::FollowStored(primary), _) = follow_stored_primary(facts)? else { return None };
+    let stored = &facts.stored;
+    let was_elected = stored.has_group && stored.has_sentinels && stored.accepted > Epoch::ZERO;
+    let is_unnamed = facts.shard.is_none() && facts.config.primary.as_ref() != Some(&primary);
+    (was_elected && is_unnamed).then_some((Role::FollowUnconfirmed(primary), Why::ElectedPrimary))
 }
 
 /// An election does not rewrite configuration files. The address there may belong to another group by now.

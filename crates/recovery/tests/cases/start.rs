@@ -231,7 +231,7 @@ fn node_that_others_rely_on_leads_at_once_only_for_an_operator() {
             Role::LeadMigratedShard | Role::Observe(_) => false,
             Role::FollowConfigured(_) => !facts.stored.has_group,
             Role::FollowStored(_) => !is_in_shard || facts.stored_shard == StoredShard::Same,
-            Role::Search { .. } => !is_in_shard,
+            Role::Search { .. } | Role::FollowUnconfirmed(_) => !is_in_shard,
             Role::AwaitElection { .. } | Role::LeaveShard { .. } | Role::DeleteCopy => facts.shard.is_some(),
         };
         assert!(is_allowed, "{start:?} {facts:?}");

@@ -5,6 +5,7 @@
 //! and leave a group without a primary. No node may delete the last copy of a write then (W35), or change its group unless
 //! an operator moves it (W37).
 
+mod ordered;
 mod single;
 
 use crate::client::GROUP;
@@ -28,12 +29,13 @@ pub(crate) fn plan(plan: &mut Plan) {
     (plan.groups, plan.nodes, plan.sentinels, plan.clients) = (2, 6, 6, 4);
     (plan.work.confirming, plan.work.wait, plan.work.think) = (false, 0, ms(30));
     (plan.faults.every, plan.faults.at_once) = (ms(800), 4);
+    let needs_commits = Mistake::of(plan).needs_commits();
     let settings = &mut plan.settings;
-    let needs_commits = Mistake::of(plan.seed).needs_commits();
     settings.commits = needs_commits.unwrap_or_else(|| rng.chance(1, 2));
     (settings.majority, settings.resumes) = (settings.commits, !settings.commits);
     (settings.save, settings.fsync) = [("1 1", ""), ("", "everysec"), ("", "always")][rng.below(3) as usize];
-    if needs_commits == Some(true) {
+    // Members that all crash keep their votes only with this setting.
+    if needs_commits == Some(true) || settings.commits && plan.starts_in_order {
         (settings.save, settings.fsync) = ("", "always");
     }
     let mistakes = [Exchange, Wipe, Rollback, LoseState, Regenerate, Restore, AcceptLoss, ReplicaOf];
@@ -56,6 +58,9 @@ impl World {
         self.hosts.ids().collect::<Vec<_>>().into_iter().for_each(|id| self.start(id));
         self.run_for(ms(3_000))?;
         self.make_single_mistake()?;
+        if self.plan.starts_in_order {
+            return Ok(());
+        }
         let before = self.sealed_ids();
         self.run_with_faults()?;
         self.run_for(ms(10_000))?;

@@ -6,6 +6,7 @@ use crate::client::GROUP;
 use crate::clock::ms;
 use crate::disk::{STATE, StopKind};
 use crate::net::HostId;
+use crate::plan::Plan;
 use crate::sentinel::FILE;
 use crate::world::{Failure, NODE_PORT, World};
 use tanist_protocol::{Identity, LinkState, NodeRole, Seal};
@@ -13,7 +14,7 @@ use tanist_replication::{decode_state, encode_state};
 use tanist_types::GroupId;
 
 /// The sentinels of the first group.
-const SENTINELS: [HostId; 3] = [HostId::sentinel(0), HostId::sentinel(2), HostId::sentinel(4)];
+pub(super) const SENTINELS: [HostId; 3] = [HostId::sentinel(0), HostId::sentinel(2), HostId::sentinel(4)];
 
 /// The data nodes of a group, its primary first.
 type Nodes = [HostId; 3];
@@ -34,10 +35,12 @@ pub(super) enum Mistake {
     AbandonedRestore,
     /// An upgrade has left the two sides of a partition with different proposals of an id.
     TwoProposals,
+    /// Hosts start one after the other, with their initial configuration files.
+    OrderedStart,
 }
 
 impl Mistake {
-    pub(super) fn of(seed: u64) -> Mistake {
+    pub(super) fn of(plan: &Plan) -> Mistake {
         use Mistake::*;
         let all = [
             ExchangedPrimaries,
@@ -48,7 +51,7 @@ impl Mistake {
             AbandonedRestore,
             TwoProposals,
         ];
-        all[seed as usize % all.len()]
+        if plan.starts_in_order { OrderedStart } else { all[plan.seed as usize % all.len()] }
     }
 
     /// Returns whether the groups must have quorum commit, or must not.
@@ -56,7 +59,7 @@ impl Mistake {
         match self {
             Mistake::GivenUpMembers | Mistake::OldImage => Some(true),
             Mistake::RegeneratedFiles | Mistake::AbandonedRestore | Mistake::TwoProposals => Some(false),
-            Mistake::ExchangedPrimaries | Mistake::MisledSentinel => None,
+            Mistake::ExchangedPrimaries | Mistake::MisledSentinel | Mistake::OrderedStart => None,
         }
     }
 }
@@ -64,7 +67,7 @@ impl Mistake {
 impl World {
     /// Makes the mistake of this run, and checks the outcome.
     pub(super) fn make_single_mistake(&mut self) -> Result<(), Failure> {
-        let mistake = Mistake::of(self.plan.seed);
+        let mistake = Mistake::of(&self.plan);
         self.play(mistake).map_err(|Failure { what }| {
             let is_of_process = ["W19", "W30", "W35"].iter().any(|name| what.starts_with(name));
             Failure { what: if is_of_process { what } else { format!("W36: {mistake:?}: {what}") } }
@@ -88,6 +91,7 @@ impl World {
             Mistake::RegeneratedFiles => self.start_former_primary(ours)?,
             Mistake::AbandonedRestore => self.abandon_restore(ours)?,
             Mistake::TwoProposals => self.propose_two_ids(ours)?,
+            Mistake::OrderedStart => self.start_in_order()?,
         }
         self.await_group(&ours, Some("later")).map(drop)
     }
@@ -208,7 +212,7 @@ impl World {
     }
 
     /// Waits until these nodes have one sealed id, this key, and one primary that their sentinels name. Returns the primary.
-    fn await_group(&mut self, nodes: &[HostId], key: Option<&str>) -> Result<HostId, Failure> {
+    pub(super) fn await_group(&mut self, nodes: &[HostId], key: Option<&str>) -> Result<HostId, Failure> {
         let mut primary = nodes[0];
         self.wait_until(
             &format!("{nodes:?} are a group with the key {key:?}"),
@@ -238,7 +242,7 @@ impl World {
     }
 
     /// Writes a key, and waits until these nodes have stored it.
-    fn write_to(&mut self, nodes: &[HostId], key: &str) -> Result<(), Failure> {
+    pub(super) fn write_to(&mut self, nodes: &[HostId], key: &str) -> Result<(), Failure> {
         for _ in 0..10 {
             let primary = self.await_group(nodes, None)?;
             self.order_line(primary, &format!("SET {key} 1"));

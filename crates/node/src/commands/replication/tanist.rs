@@ -238,8 +238,10 @@ fn fence(ctx: &mut Ctx<'_>, request: &FenceRequest) -> Outcome {
 fn prepare(ctx: &mut Ctx<'_>, request: &PrepareRequest) -> Outcome {
     let done = ctx.node.repl.election.prepare(request).map_err(refused)?;
     ctx.node.repl.state_file.prepared_until = Some(ctx.now.mono + request.time.min(MAX_PAUSE));
-    // Reply at once, without waiting for the disk: the sentinel would consider this node down.
+    // Reply at once, without waiting for the disk or for workers: the sentinel would consider this node down.
+    let awaits_workers = ctx.node.repl.role.await_workers(ctx.now.mono);
     let reply = match done {
+        true if awaits_workers => Preparation::Pending,
         true => Preparation::Durable,
         false if ctx.node.repl.election.has_failed_to_prepare() => Preparation::Unsaved,
         false => Preparation::Pending,

@@ -309,6 +309,9 @@ impl Repl {
 
     fn awaited(&self, log: &Log) -> String {
         let peers = &self.election.durable().contacts.peers;
+        if let Some(up) = self.role.upstream().filter(|_| self.last_primary.is_forgotten()) {
+            return format!("its last primary {}", up.address);
+        }
         let Some(search) = self.role.search() else { return ASSIGNMENT.to_owned() };
         if let Some(from) = &search.restoring {
             return format!("newer data from its former replica {from}");
