@@ -1,15 +1,15 @@
 """A group or a cluster on three hosts, with quorum commit and the shipped timeouts, and its faults.
 
-crash        the primary is killed
-switchover   SENTINEL FAILOVER ... COORDINATED, or CLUSTER FAILOVER
-freeze       the primary gets SIGSTOP
-freeze-host  all processes on its host do
-lost         the packets of that host are dropped too
-cut          that host reaches the clients, but not the other hosts
-minority     the nodes on the other hosts are frozen for 4 s
-rolling      each node of a group gets SIGTERM and is started again, as in an upgrade
-disk         the primary of a group can write no file, and its next snapshot fails
-mixed        a random series of the first six faults in one group
+    crash        the primary is killed
+    switchover   SENTINEL FAILOVER ... COORDINATED, or CLUSTER FAILOVER
+    freeze       the primary gets SIGSTOP
+    freeze-host  all processes on its host do
+    lost         the packets of that host are dropped too
+    cut          that host reaches the clients, but not the other hosts
+    minority     the nodes on the other hosts are frozen for 4 s
+    rolling      each node of a group gets SIGTERM and is started again, as in an upgrade
+    disk         the primary of a group can write no file, and its next snapshot fails
+    mixed        a random series of the first six faults in one group
 """
 
 import resource
@@ -43,9 +43,7 @@ def accepts_write(host, port):
 
 def await_primary(nodes):
     """Waits until one of the nodes accepts a write. Returns that node."""
-    return wait(
-        "a primary that accepts writes", lambda: next((node for node in nodes if accepts_write(*node.address)), None), interval=0.05
-    )
+    return wait("a primary that accepts writes", lambda: next((node for node in nodes if accepts_write(*node.address)), None), interval=0.05)
 
 
 class Deployment:

@@ -74,10 +74,7 @@ def test_frozen_store_delays_only_the_backup(site, seaweedfs):
     await_now(site, "s3://bucket/a")
     store.process.send_signal(signal.SIGSTOP)
     fill(7000, 300, 100_000)
-    wait(
-        "an old point",
-        lambda: backup.metric("tanist_backup_newest_point_age_seconds") > 5 and backup.metric("tanist_backup_waiting_bytes") > 25e6,
-    )
+    wait("an old point", lambda: backup.metric("tanist_backup_newest_point_age_seconds") > 5 and backup.metric("tanist_backup_waiting_bytes") > 25e6)
     site.tanist("failover", "--dir", "group")
     [primary] = site.primaries("group")
     call(primary["port"], "SET", "last", 1)

@@ -3,7 +3,6 @@
 The compact encodings are limited to few elements, so that both encodings of a collection are tested. If the order is
 undefined, replies are sorted first; random picks are checked for plausibility.
 """
-
 import random
 
 from tests.lab.resp import Link, Stream
@@ -14,25 +13,8 @@ from .ties import settle
 
 KEYS = ["a", "b", "c", "str", "none"]
 MEMBERS = [str(n) for n in range(12)] + ["", "x", "y", "member", "-1", "007", "a" * 70, "\x00\xff", "9223372036854775807"]
-SCORES = [
-    "0",
-    "1",
-    "2",
-    "3",
-    "-1",
-    "1.5",
-    "0.1",
-    "1e3",
-    "1e300",
-    "-1e-7",
-    "inf",
-    "-inf",
-    "+inf",
-    "3.0",
-    "1e17",
-    "123456789.123",
-    "9007199254740993",
-]
+SCORES = ["0", "1", "2", "3", "-1", "1.5", "0.1", "1e3", "1e300", "-1e-7", "inf", "-inf", "+inf", "3.0", "1e17",
+          "123456789.123", "9007199254740993"]
 BAD_SCORES = ["nan", "abc", "", "1 ", " 1", "1e400", "(1"]
 NUMBERS = ["0", "1", "2", "3", "-1", "-2", "5", "100", "-100", "x", "9223372036854775807", "-9223372036854775808", "1.5", ""]
 
@@ -96,56 +78,25 @@ def sorted_sets(rng):
         words.append(rng.choice(["MIN", "MAX", "min", "FOO"]))
         return words + (["COUNT", rng.choice(["1", "3", "0", "x"])] if rng.random() < 0.5 else [])
 
-    return rng.choices(
-        *zip(
-            *[
-                (f, w)
-                for w, f in [
-                    (20, zadd),
-                    (4, lambda: ["ZINCRBY", key(), score(), member()]),
-                    (4, lambda: ["ZREM", key()] + some(lambda: [member()])),
-                    (2, lambda: ["ZCARD", key()]),
-                    (2, lambda: ["ZSCORE", key(), member()]),
-                    (2, lambda: ["ZMSCORE", key()] + some(lambda: [member()])),
-                    (4, lambda: [rng.choice(["ZRANK", "ZREVRANK"]), key(), member()] + rng.choice([[], ["WITHSCORE"], ["FOO"]])),
-                    (2, lambda: ["ZCOUNT", key(), bound(), bound()]),
-                    (2, lambda: ["ZLEXCOUNT", lexical(), lex(), lex()]),
-                    (8, zrange),
-                    (3, lambda: zrange("ZRANGESTORE", key())),
-                    (2, lambda: options(["ZREVRANGE", key(), number(), number()], limit=rng.random() < 0.1)),
-                    (2, lambda: options([rng.choice(["ZRANGEBYSCORE", "ZREVRANGEBYSCORE"]), key(), bound(), bound()])),
-                    (
-                        2,
-                        lambda: options(
-                            [rng.choice(["ZRANGEBYLEX", "ZREVRANGEBYLEX"]), lexical(), lex(), lex()], scores=rng.random() < 0.1
-                        ),
-                    ),
-                    (1, lambda: ["ZREMRANGEBYRANK", key(), number(), number()]),
-                    (1, lambda: ["ZREMRANGEBYSCORE", key(), bound(), bound()]),
-                    (1, lambda: ["ZREMRANGEBYLEX", lexical(), lex(), lex()]),
-                    (
-                        3,
-                        lambda: (
-                            [rng.choice(["ZPOPMIN", "ZPOPMAX"]), key()] + rng.choice([[], ["1"], ["3"], ["0"], ["-1"], ["x"], ["1", "2"]])
-                        ),
-                    ),
-                    (3, zmpop),
-                    (1.5, lambda: zmpop("BZMPOP", timeout())),
-                    (2, lambda: [rng.choice(["BZPOPMIN", "BZPOPMAX"]), key(), key(), timeout()]),
-                    (3, lambda: several(rng.choice(["ZUNION", "ZINTER", "ZDIFF"]))),
-                    (3, lambda: several(rng.choice(["ZUNIONSTORE", "ZINTERSTORE", "ZDIFFSTORE"]), key())),
-                    (
-                        2,
-                        lambda: (
-                            ["ZINTERCARD", "2", key(), key()] + rng.choice([[], ["LIMIT", "1"], ["LIMIT", "0"], ["LIMIT", "-1"], ["FOO"]])
-                        ),
-                    ),
-                    (2, lambda: ["ZRANDMEMBER", key()] + rng.choice([[], ["3"], ["-3"], ["3", "WITHSCORES"], ["0"], ["x"], ["3", "FOO"]])),
-                    (2, lambda: ["ZSCAN", key(), "0", "COUNT", "1000"] + rng.choice([[], ["MATCH", "*1*"], ["NOSCORES"], ["FOO"]])),
-                ]
-            ]
-        )
-    )[0]()
+    return rng.choices(*zip(*[(f, w) for w, f in [
+        (20, zadd), (4, lambda: ["ZINCRBY", key(), score(), member()]), (4, lambda: ["ZREM", key()] + some(lambda: [member()])),
+        (2, lambda: ["ZCARD", key()]), (2, lambda: ["ZSCORE", key(), member()]), (2, lambda: ["ZMSCORE", key()] + some(lambda: [member()])),
+        (4, lambda: [rng.choice(["ZRANK", "ZREVRANK"]), key(), member()] + rng.choice([[], ["WITHSCORE"], ["FOO"]])),
+        (2, lambda: ["ZCOUNT", key(), bound(), bound()]), (2, lambda: ["ZLEXCOUNT", lexical(), lex(), lex()]),
+        (8, zrange), (3, lambda: zrange("ZRANGESTORE", key())),
+        (2, lambda: options(["ZREVRANGE", key(), number(), number()], limit=rng.random() < 0.1)),
+        (2, lambda: options([rng.choice(["ZRANGEBYSCORE", "ZREVRANGEBYSCORE"]), key(), bound(), bound()])),
+        (2, lambda: options([rng.choice(["ZRANGEBYLEX", "ZREVRANGEBYLEX"]), lexical(), lex(), lex()], scores=rng.random() < 0.1)),
+        (1, lambda: ["ZREMRANGEBYRANK", key(), number(), number()]), (1, lambda: ["ZREMRANGEBYSCORE", key(), bound(), bound()]),
+        (1, lambda: ["ZREMRANGEBYLEX", lexical(), lex(), lex()]),
+        (3, lambda: [rng.choice(["ZPOPMIN", "ZPOPMAX"]), key()] + rng.choice([[], ["1"], ["3"], ["0"], ["-1"], ["x"], ["1", "2"]])),
+        (3, zmpop), (1.5, lambda: zmpop("BZMPOP", timeout())),
+        (2, lambda: [rng.choice(["BZPOPMIN", "BZPOPMAX"]), key(), key(), timeout()]), (3, lambda: several(rng.choice(["ZUNION", "ZINTER", "ZDIFF"]))),
+        (3, lambda: several(rng.choice(["ZUNIONSTORE", "ZINTERSTORE", "ZDIFFSTORE"]), key())),
+        (2, lambda: ["ZINTERCARD", "2", key(), key()] + rng.choice([[], ["LIMIT", "1"], ["LIMIT", "0"], ["LIMIT", "-1"], ["FOO"]])),
+        (2, lambda: ["ZRANDMEMBER", key()] + rng.choice([[], ["3"], ["-3"], ["3", "WITHSCORES"], ["0"], ["x"], ["3", "FOO"]])),
+        (2, lambda: ["ZSCAN", key(), "0", "COUNT", "1000"] + rng.choice([[], ["MATCH", "*1*"], ["NOSCORES"], ["FOO"]])),
+    ]]))[0]()
 
 
 def bitmaps(rng):
@@ -168,80 +119,39 @@ def bitmaps(rng):
             # If only some fields fail, Valkey still extends the string, without replicating it.
             words += ["SET", "u8", "0", "7"]
         for _ in range(rng.randint(0, 4)):
-            words += rng.choice(
-                [
-                    lambda: ["GET", kind(), field_offset()],
-                    lambda: ["SET", kind(), field_offset(), number()],
-                    lambda: ["INCRBY", kind(), field_offset(), number()],
-                    lambda words=words: ["OVERFLOW", rng.choice(["WRAP", "SAT", "x"] + (["FAIL"] if len(words) > 2 else []))],
-                ]
-            )()
+            words += rng.choice([
+                lambda: ["GET", kind(), field_offset()], lambda: ["SET", kind(), field_offset(), number()],
+                lambda: ["INCRBY", kind(), field_offset(), number()],
+                lambda words=words: ["OVERFLOW", rng.choice(["WRAP", "SAT", "x"] + (["FAIL"] if len(words) > 2 else []))],
+            ])()
         return words
 
-    return rng.choices(
-        *zip(
-            *[
-                (f, w)
-                for w, f in [
-                    (8, lambda: ["SETBIT", key(), offset(), rng.choice(["0", "1", "1", "2"])]),
-                    (4, lambda: ["GETBIT", key(), offset()]),
-                    (4, lambda: ["BITCOUNT", key()] + byte_range()),
-                    (6, lambda: ["BITPOS", key(), rng.choice(["0", "1", "2"])] + byte_range()),
-                    (4, lambda: ["BITOP", rng.choice(["AND", "OR", "XOR", "NOT", "x"]), key()] + [key() for _ in range(rng.randint(1, 3))]),
-                    (8, field),
-                    (2, lambda: ["BITFIELD_RO", key(), rng.choice(["GET", "SET"]), kind(), field_offset()]),
-                    (
-                        2,
-                        lambda: ["SET", key(), rng.choice(["", "12", "\xff\xff\xff\xff\xff\xff\xff\xff\xff\xf0", "\x00\x00\x00", "hello"])],
-                    ),
-                    (2, lambda: ["GET", key()]),
-                    (1, lambda: ["ZADD", "c", "1", "x"]),
-                    (1, lambda: ["DEL", key()]),
-                ]
-            ]
-        )
-    )[0]()
+    return rng.choices(*zip(*[(f, w) for w, f in [
+        (8, lambda: ["SETBIT", key(), offset(), rng.choice(["0", "1", "1", "2"])]), (4, lambda: ["GETBIT", key(), offset()]),
+        (4, lambda: ["BITCOUNT", key()] + byte_range()), (6, lambda: ["BITPOS", key(), rng.choice(["0", "1", "2"])] + byte_range()),
+        (4, lambda: ["BITOP", rng.choice(["AND", "OR", "XOR", "NOT", "x"]), key()] + [key() for _ in range(rng.randint(1, 3))]),
+        (8, field), (2, lambda: ["BITFIELD_RO", key(), rng.choice(["GET", "SET"]), kind(), field_offset()]),
+        (2, lambda: ["SET", key(), rng.choice(["", "12", "\xff\xff\xff\xff\xff\xff\xff\xff\xff\xf0", "\x00\x00\x00", "hello"])]),
+        (2, lambda: ["GET", key()]), (1, lambda: ["ZADD", "c", "1", "x"]), (1, lambda: ["DEL", key()]),
+    ]]))[0]()
 
 
 def counters(rng):
     key = lambda: rng.choice(KEYS)
     elements = lambda n: [str(rng.randint(0, 3000)) for _ in range(n)]
-    return rng.choices(
-        *zip(
-            *[
-                (f, w)
-                for w, f in [
-                    (10, lambda: ["PFADD", key()] + elements(rng.choice([0, 1, 3, 10]))),
-                    (1, lambda: ["PFADD", key()] + elements(300)),
-                    (5, lambda: ["PFCOUNT", key()]),
-                    (3, lambda: ["PFCOUNT", key(), key(), key()]),
-                    (2, lambda: ["PFMERGE", key()] + [key() for _ in range(rng.randint(0, 2))]),
-                    (5, lambda: ["GET", key()]),
-                    (1, lambda: ["PFDEBUG", rng.choice(["ENCODING", "DECODE", "FOO"]), key()]),
-                    (1, lambda: ["DEL", key()]),
-                    (1, lambda: ["ZADD", "c", "1", "x"]),
-                ]
-            ]
-        )
-    )[0]()
+    return rng.choices(*zip(*[(f, w) for w, f in [
+        (10, lambda: ["PFADD", key()] + elements(rng.choice([0, 1, 3, 10]))), (1, lambda: ["PFADD", key()] + elements(300)),
+        (5, lambda: ["PFCOUNT", key()]), (3, lambda: ["PFCOUNT", key(), key(), key()]),
+        (2, lambda: ["PFMERGE", key()] + [key() for _ in range(rng.randint(0, 2))]), (5, lambda: ["GET", key()]),
+        (1, lambda: ["PFDEBUG", rng.choice(["ENCODING", "DECODE", "FOO"]), key()]), (1, lambda: ["DEL", key()]),
+        (1, lambda: ["ZADD", "c", "1", "x"]),
+    ]]))[0]()
 
 
 # None begins with NUL: Valkey's SORT ALPHA compares up to the first NUL, like C, and equal elements have no
 # defined order.
-ELEMENTS = [str(n) for n in range(8)] + [
-    "",
-    "x",
-    "y",
-    "element",
-    "-1",
-    "007",
-    "a" * 70,
-    "b" * 1000,
-    "c" * 3000,
-    "d" * 9000,
-    "\xff\x00",
-    "9223372036854775807",
-]
+ELEMENTS = [str(n) for n in range(8)] + ["", "x", "y", "element", "-1", "007", "a" * 70, "b" * 1000, "c" * 3000, "d" * 9000,
+            "\xff\x00", "9223372036854775807"]
 
 
 # Valkey uses the lowest 32 bits of the index in LSET; Tanist returns an out of range error.
@@ -271,59 +181,22 @@ def lists(rng):
     def sort():
         words = [rng.choice(["SORT", "SORT", "SORT_RO"]), key()]
         while rng.random() < 0.5:
-            words += rng.choice(
-                [
-                    ["ASC"],
-                    ["DESC"],
-                    ["ALPHA"],
-                    ["ALPHA"],
-                    ["LIMIT", number(), number()],
-                    ["GET", "#"],
-                    ["GET", "s*"],
-                    ["BY", "nosort"],
-                    ["BY", "w*"],
-                    ["BY", "w*"],
-                    ["STORE", key()],
-                    ["FOO"],
-                ]
-            )
+            words += rng.choice([["ASC"], ["DESC"], ["ALPHA"], ["ALPHA"], ["LIMIT", number(), number()], ["GET", "#"], ["GET", "s*"],
+                                 ["BY", "nosort"], ["BY", "w*"], ["BY", "w*"], ["STORE", key()], ["FOO"]])
         return words
 
-    return rng.choices(
-        *zip(
-            *[
-                (f, w)
-                for w, f in [
-                    (16, lambda: [rng.choice(["LPUSH", "RPUSH"]), key()] + some(6)),
-                    (4, lambda: [rng.choice(["LPUSHX", "RPUSHX"]), key()] + some()),
-                    (
-                        8,
-                        lambda: (
-                            [rng.choice(["LPOP", "RPOP"]), key()]
-                            + rng.choice([[], [], ["1"], ["3"], ["50"], ["0"], ["-1"], ["x"], ["1", "2"]])
-                        ),
-                    ),
-                    (3, lambda: ["LLEN", key()]),
-                    (4, lambda: ["LINDEX", key(), number()]),
-                    (6, lambda: ["LRANGE", key(), number(), number()]),
-                    (8, lambda: ["LINSERT", key(), rng.choice(["BEFORE", "AFTER", "before", "AT"]), element(), element()]),
-                    (8, lambda: ["LSET", key(), rng.choice(NEAR), element()]),
-                    (4, lambda: ["LREM", key(), rng.choice(["0", "1", "-1", "2", "-3", "x"]), element()]),
-                    (3, lambda: ["LTRIM", key(), number(), number()]),
-                    (5, lpos),
-                    (4, lambda: ["LMOVE", key(), key(), end(), end()]),
-                    (2, lambda: ["RPOPLPUSH", key(), key()]),
-                    (3, lambda: mpop("LMPOP")),
-                    (2, lambda: [rng.choice(["BLPOP", "BRPOP"]), key(), key(), timeout()]),
-                    (2, lambda: mpop("BLMPOP", timeout())),
-                    (2, lambda: ["BLMOVE", key(), key(), end(), end(), timeout()]),
-                    (2, lambda: ["BRPOPLPUSH", key(), key(), timeout()]),
-                    (3, sort),
-                    (3, lambda: ["SET", "w" + rng.choice(ELEMENTS[:16]), rng.choice(["1", "2", "3", "10"])]),
-                ]
-            ]
-        )
-    )[0]()
+    return rng.choices(*zip(*[(f, w) for w, f in [
+        (16, lambda: [rng.choice(["LPUSH", "RPUSH"]), key()] + some(6)), (4, lambda: [rng.choice(["LPUSHX", "RPUSHX"]), key()] + some()),
+        (8, lambda: [rng.choice(["LPOP", "RPOP"]), key()] + rng.choice([[], [], ["1"], ["3"], ["50"], ["0"], ["-1"], ["x"], ["1", "2"]])),
+        (3, lambda: ["LLEN", key()]), (4, lambda: ["LINDEX", key(), number()]), (6, lambda: ["LRANGE", key(), number(), number()]),
+        (8, lambda: ["LINSERT", key(), rng.choice(["BEFORE", "AFTER", "before", "AT"]), element(), element()]),
+        (8, lambda: ["LSET", key(), rng.choice(NEAR), element()]), (4, lambda: ["LREM", key(), rng.choice(["0", "1", "-1", "2", "-3", "x"]), element()]),
+        (3, lambda: ["LTRIM", key(), number(), number()]), (5, lpos),
+        (4, lambda: ["LMOVE", key(), key(), end(), end()]), (2, lambda: ["RPOPLPUSH", key(), key()]), (3, lambda: mpop("LMPOP")),
+        (2, lambda: [rng.choice(["BLPOP", "BRPOP"]), key(), key(), timeout()]), (2, lambda: mpop("BLMPOP", timeout())),
+        (2, lambda: ["BLMOVE", key(), key(), end(), end(), timeout()]), (2, lambda: ["BRPOPLPUSH", key(), key(), timeout()]),
+        (3, sort), (3, lambda: ["SET", "w" + rng.choice(ELEMENTS[:16]), rng.choice(["1", "2", "3", "10"])]),
+    ]]))[0]()
 
 
 def streams(rng):
@@ -339,7 +212,7 @@ def streams(rng):
 
     def ascending_id():
         state["ms"] += rng.randint(0, 1)
-        return f"{state['ms']}-{rng.choice(['*', '*', '*', str(rng.randint(0, 9))])}"
+        return f'{state["ms"]}-{rng.choice(["*", "*", "*", str(rng.randint(0, 9))])}'
 
     def trim(words, sure=False):
         if sure or rng.random() < 0.3:
@@ -361,19 +234,12 @@ def streams(rng):
         return words + [w for name in names for w in (name, rng.choice(MEMBERS))]
 
     def existing():
-        return f"{max(0, state['ms'] - rng.randint(0, 20))}-{rng.choice([0, 0, 0, 1, 2])}"
+        return f'{max(0, state["ms"] - rng.randint(0, 20))}-{rng.choice([0, 0, 0, 1, 2])}'
 
     def xread():
         n = rng.randint(1, 3)
-        words = (
-            ["XREAD"]
-            + (["BLOCK", rng.choice(["1", "1", "-1", "x"])] if rng.random() < 0.03 else [])
-            + (["COUNT", rng.choice(["1", "3", number()])] if rng.random() < 0.5 else [])
-            + ["STREAMS"]
-        )
-        return (
-            words + [key() for _ in range(n)] + [rng.choice(["0", "$", "+", ">", existing(), existing(), identifier()]) for _ in range(n)]
-        )
+        words = ["XREAD"] + (["BLOCK", rng.choice(["1", "1", "-1", "x"])] if rng.random() < 0.03 else []) + (["COUNT", rng.choice(["1", "3", number()])] if rng.random() < 0.5 else []) + ["STREAMS"]
+        return words + [key() for _ in range(n)] + [rng.choice(["0", "$", "+", ">", existing(), existing(), identifier()]) for _ in range(n)]
 
     group = lambda: rng.choice(["g", "g", "h", "i", "none"] if rng.random() < 0.95 else ["", "7 7"])
     consumer = lambda: rng.choice(["c", "d", "e", "f"] if rng.random() < 0.97 else ["", "7"])
@@ -385,62 +251,30 @@ def streams(rng):
         made = ["MKSTREAM"] if rng.random() < 0.4 else []
         read = ["ENTRIESREAD", rng.choice(["0", "3", "100", "-1", number()])] if rng.random() < 0.3 else []
         where = lambda: rng.choice(["$", "0", existing(), identifier()])
-        return rng.choices(
-            *zip(
-                *[
-                    (f, w)
-                    for w, f in [
-                        (8, lambda: ["XGROUP", "CREATE", key(), group(), where(), *made, *read]),
-                        (4, lambda: ["XGROUP", "SETID", key(), group(), where(), *read]),
-                        (1, lambda: ["XGROUP", "DESTROY", key(), group()]),
-                        (3, lambda: ["XGROUP", "CREATECONSUMER", key(), group(), consumer()]),
-                        (2, lambda: ["XGROUP", "DELCONSUMER", key(), group(), consumer()]),
-                        (0.3, lambda: ["XGROUP", "HELP"]),
-                    ]
-                ]
-            )
-        )[0]()
+        return rng.choices(*zip(*[(f, w) for w, f in [
+            (8, lambda: ["XGROUP", "CREATE", key(), group(), where(), *made, *read]), (4, lambda: ["XGROUP", "SETID", key(), group(), where(), *read]),
+            (1, lambda: ["XGROUP", "DESTROY", key(), group()]), (3, lambda: ["XGROUP", "CREATECONSUMER", key(), group(), consumer()]),
+            (2, lambda: ["XGROUP", "DELCONSUMER", key(), group(), consumer()]), (0.3, lambda: ["XGROUP", "HELP"]),
+        ]]))[0]()
 
     def xreadgroup():
         n = 1 if rng.random() < 0.8 else 2
-        words = ["XREADGROUP", "GROUP", group(), consumer()] + (
-            ["COUNT", rng.choice(["1", "2", "5", number()])] if rng.random() < 0.6 else []
-        )
-        words += (["NOACK"] if rng.random() < 0.2 else []) + (
-            ["BLOCK", rng.choice(["1", "1", "1", "-1", "x"])] if rng.random() < 0.05 else []
-        )
-        return (
-            words
-            + ["STREAMS"]
-            + [key() for _ in range(n)]
-            + [rng.choice([">", ">", ">", "0", existing(), rng.choice(["$", "+", identifier()])]) for _ in range(n)]
-        )
+        words = ["XREADGROUP", "GROUP", group(), consumer()] + (["COUNT", rng.choice(["1", "2", "5", number()])] if rng.random() < 0.6 else [])
+        words += (["NOACK"] if rng.random() < 0.2 else []) + (["BLOCK", rng.choice(["1", "1", "1", "-1", "x"])] if rng.random() < 0.05 else [])
+        return words + ["STREAMS"] + [key() for _ in range(n)] + [rng.choice([">", ">", ">", "0", existing(), rng.choice(["$", "+", identifier()])]) for _ in range(n)]
 
     def xpending():
         words = ["XPENDING", key(), group()]
         if rng.random() < 0.6:
-            words += (["IDLE", idle()] if rng.random() < 0.3 else []) + [
-                rng.choice(["-", existing(), end()]),
-                rng.choice(["+", existing(), end()]),
-            ]
+            words += (["IDLE", idle()] if rng.random() < 0.3 else []) + [rng.choice(["-", existing(), end()]), rng.choice(["+", existing(), end()])]
             words += [rng.choice(["10", "2", number()])] + ([consumer()] if rng.random() < 0.4 else [])
         return words
 
     def xclaim():
         words = ["XCLAIM", key(), group(), consumer(), idle()] + some()
         while rng.random() < 0.5:
-            words += rng.choice(
-                [
-                    ["IDLE", rng.choice(["0", "10", "-1", number()])],
-                    ["TIME", rng.choice(["0", "1000", "-1", "9223372036854775807"])],
-                    ["RETRYCOUNT", rng.choice(["0", "5", number()])],
-                    ["FORCE"],
-                    ["FORCE"],
-                    ["JUSTID"],
-                    ["LASTID", existing()],
-                    ["FOO"],
-                ]
-            )
+            words += rng.choice([["IDLE", rng.choice(["0", "10", "-1", number()])], ["TIME", rng.choice(["0", "1000", "-1", "9223372036854775807"])],
+                                 ["RETRYCOUNT", rng.choice(["0", "5", number()])], ["FORCE"], ["FORCE"], ["JUSTID"], ["LASTID", existing()], ["FOO"]])
         return words
 
     def xautoclaim():
@@ -457,69 +291,22 @@ def streams(rng):
             words += ["MAXDELETEDID", rng.choice([existing(), identifier()])]
         return words
 
-    return rng.choices(
-        *zip(
-            *[
-                (f, w)
-                for w, f in [
-                    (25, xadd),
-                    (4, lambda: ["XLEN", key()]),
-                    (6, lambda: ["XDEL", key()] + [rng.choice([existing(), existing(), identifier()]) for _ in range(rng.randint(1, 4))]),
-                    (4, lambda: trim(["XTRIM", key()], rng.random() < 0.95)),
-                    (
-                        8,
-                        lambda: (
-                            [
-                                rng.choice(["XRANGE", "XREVRANGE"]),
-                                key(),
-                                *rng.choice([["-", "+"], ["+", "-"], [end(), end()], [existing(), "+"], ["(" + existing(), existing()]]),
-                            ]
-                            + rng.choice([[], ["COUNT", "2"], ["COUNT", number()], ["FOO"]])
-                        ),
-                    ),
-                    (8, xread),
-                    (1, xsetid),
-                    (4, lambda: ["XINFO", "STREAM", key()]),
-                    (8, xgroup),
-                    (14, xreadgroup),
-                    (5, lambda: ["XACK", key(), group()] + some()),
-                    (6, xpending),
-                    (5, xclaim),
-                    (5, xautoclaim),
-                    (3, lambda: ["XINFO", "GROUPS", key()]),
-                    (3, lambda: ["XINFO", "CONSUMERS", key(), group()]),
-                    (
-                        3,
-                        lambda: (
-                            ["XINFO", "STREAM", key(), rng.choice(["FULL", "full", "FOO"])]
-                            + rng.choice([[], ["COUNT", "3"], ["COUNT", "0"], ["COUNT", number()], ["x"]])
-                        ),
-                    ),
-                    (2, lambda: ["DEBUG", "DIGEST-VALUE", key()]),
-                ]
-            ]
-        )
-    )[0]()
+    return rng.choices(*zip(*[(f, w) for w, f in [
+        (25, xadd), (4, lambda: ["XLEN", key()]), (6, lambda: ["XDEL", key()] + [rng.choice([existing(), existing(), identifier()]) for _ in range(rng.randint(1, 4))]),
+        (4, lambda: trim(["XTRIM", key()], rng.random() < 0.95)),
+        (8, lambda: [rng.choice(["XRANGE", "XREVRANGE"]), key(), *rng.choice([["-", "+"], ["+", "-"], [end(), end()], [existing(), "+"], ["(" + existing(), existing()]])]
+            + rng.choice([[], ["COUNT", "2"], ["COUNT", number()], ["FOO"]])),
+        (8, xread), (1, xsetid), (4, lambda: ["XINFO", "STREAM", key()]),
+        (8, xgroup), (14, xreadgroup), (5, lambda: ["XACK", key(), group()] + some()), (6, xpending), (5, xclaim), (5, xautoclaim),
+        (3, lambda: ["XINFO", "GROUPS", key()]), (3, lambda: ["XINFO", "CONSUMERS", key(), group()]),
+        (3, lambda: ["XINFO", "STREAM", key(), rng.choice(["FULL", "full", "FOO"])] + rng.choice([[], ["COUNT", "3"], ["COUNT", "0"], ["COUNT", number()], ["x"]])),
+        (2, lambda: ["DEBUG", "DIGEST-VALUE", key()]),
+    ]]))[0]()
 
 
-PLACES = [
-    ("13.361389", "38.115556"),
-    ("15.087269", "37.502669"),
-    ("2.3522", "48.8566"),
-    ("-0.1278", "51.5074"),
-    ("0", "0"),
-    ("-180", "-85.05112878"),
-    ("180", "85.05112878"),
-    ("179.9999", "10"),
-    ("-179.9999", "10"),
-    ("13.5", "38"),
-    ("13.361", "38.115"),
-    ("0.0001", "-0.0001"),
-    ("100.5", "85"),
-    ("-73.9857", "40.7484"),
-    ("139.6917", "35.6895"),
-    ("14", "37.6"),
-]
+PLACES = [("13.361389", "38.115556"), ("15.087269", "37.502669"), ("2.3522", "48.8566"), ("-0.1278", "51.5074"), ("0", "0"),
+          ("-180", "-85.05112878"), ("180", "85.05112878"), ("179.9999", "10"), ("-179.9999", "10"), ("13.5", "38"), ("13.361", "38.115"),
+          ("0.0001", "-0.0001"), ("100.5", "85"), ("-73.9857", "40.7484"), ("139.6917", "35.6895"), ("14", "37.6")]
 
 
 def places(rng):
@@ -539,9 +326,7 @@ def places(rng):
         return [wrap(near[0], 180), wrap(near[1], 85.05112878)]
 
     unit = lambda: rng.choice(["m", "km", "ft", "mi", "KM"] if rng.random() < 0.98 else ["x", ""])
-    size = lambda: rng.choice(
-        ["0", "1", "100", "200.5", "1000", "5000", "20000", "1e7", "0.5"] if rng.random() < 0.98 else ["-1", "x", "nan"]
-    )
+    size = lambda: rng.choice(["0", "1", "100", "200.5", "1000", "5000", "20000", "1e7", "0.5"] if rng.random() < 0.98 else ["-1", "x", "nan"])
 
     def geoadd():
         words = ["GEOADD", key()]
@@ -553,81 +338,41 @@ def places(rng):
 
     def options(words, store=False):
         while rng.random() < 0.5:
-            words += rng.choice(
-                [
-                    ["WITHDIST"],
-                    ["WITHCOORD"],
-                    ["WITHHASH"],
-                    ["ASC"],
-                    ["DESC"],
-                    ["COUNT", rng.choice(["1", "3", "10", "0", "-1", "x"])],
-                    ["ASC", "COUNT", "3"],
-                    ["COUNT", "100", "ANY"],
-                    ["FOO"] if rng.random() < 0.1 else ["asc"],
-                    ["ANY"] if rng.random() < 0.1 else ["DESC"],
-                ]
-                + ([[rng.choice(["STORE", "STOREDIST"]), key()]] if store else [])
-            )
+            words += rng.choice([["WITHDIST"], ["WITHCOORD"], ["WITHHASH"], ["ASC"], ["DESC"], ["COUNT", rng.choice(["1", "3", "10", "0", "-1", "x"])],
+                                 ["ASC", "COUNT", "3"], ["COUNT", "100", "ANY"], ["FOO"] if rng.random() < 0.1 else ["asc"],
+                                 ["ANY"] if rng.random() < 0.1 else ["DESC"]] + ([[rng.choice(["STORE", "STOREDIST"]), key()]] if store else []))
         return words
 
     def search(*store):
         words = ["GEOSEARCHSTORE" if store else "GEOSEARCH", *store, key()]
-        parts = [
-            rng.choice([["FROMLONLAT", *place()], ["FROMMEMBER", member()]]),
-            rng.choice([["BYRADIUS", size(), unit()], ["BYBOX", size(), size(), unit()]]),
-        ]
+        parts = [rng.choice([["FROMLONLAT", *place()], ["FROMMEMBER", member()]]),
+                 rng.choice([["BYRADIUS", size(), unit()], ["BYBOX", size(), size(), unit()]])]
         if rng.random() < 0.03:
             parts = parts[:1] if rng.random() < 0.5 else parts + parts[:1]
         rng.shuffle(parts)
         words += [w for part in parts for w in part]
         return options(words) + (["STOREDIST"] if store and rng.random() < 0.4 or rng.random() < 0.02 else [])
 
-    return rng.choices(
-        *zip(
-            *[
-                (f, w)
-                for w, f in [
-                    (12, geoadd),
-                    (5, lambda: ["GEODIST", key(), member(), member()] + ([unit()] if rng.random() < 0.6 else [])),
-                    (4, lambda: ["GEOHASH", key()] + [member() for _ in range(rng.randint(0, 3))]),
-                    (4, lambda: ["GEOPOS", key()] + [member() for _ in range(rng.randint(0, 3))]),
-                    (12, search),
-                    (5, lambda: search(key())),
-                    (6, lambda: options([rng.choice(["GEORADIUS", "GEORADIUS_RO"]), key(), *place(), size(), unit()], True)),
-                    (
-                        6,
-                        lambda: options([rng.choice(["GEORADIUSBYMEMBER", "GEORADIUSBYMEMBER_RO"]), key(), member(), size(), unit()], True),
-                    ),
-                    (2, lambda: ["ZREM", key(), member()]),
-                    (2, lambda: ["ZRANGE", key(), "0", "-1", "WITHSCORES"]),
-                    (1, lambda: ["ZADD", key(), rng.choice(["1", "1.5", "-1", "1e17", "inf"]), member()]),
-                ]
-            ]
-        )
-    )[0]()
+    return rng.choices(*zip(*[(f, w) for w, f in [
+        (12, geoadd), (5, lambda: ["GEODIST", key(), member(), member()] + ([unit()] if rng.random() < 0.6 else [])),
+        (4, lambda: ["GEOHASH", key()] + [member() for _ in range(rng.randint(0, 3))]), (4, lambda: ["GEOPOS", key()] + [member() for _ in range(rng.randint(0, 3))]),
+        (12, search), (5, lambda: search(key())),
+        (6, lambda: options([rng.choice(["GEORADIUS", "GEORADIUS_RO"]), key(), *place(), size(), unit()], True)),
+        (6, lambda: options([rng.choice(["GEORADIUSBYMEMBER", "GEORADIUSBYMEMBER_RO"]), key(), member(), size(), unit()], True)),
+        (2, lambda: ["ZREM", key(), member()]), (2, lambda: ["ZRANGE", key(), "0", "-1", "WITHSCORES"]), (1, lambda: ["ZADD", key(), rng.choice(["1", "1.5", "-1", "1e17", "inf"]), member()]),
+    ]]))[0]()
 
 
 TYPES = {"bitmap": bitmaps, "geo": places, "hll": counters, "list": lists, "stream": streams, "zset": sorted_sets}
 SCANS = {"ZSCAN"}
 
-
 def general(rng):
     key = lambda: rng.choice(KEYS)
-    return rng.choice(
-        [
-            lambda: ["OBJECT", "ENCODING", key()],
-            lambda: ["TYPE", key()],
-            lambda: ["DEL", key()],
-            lambda: ["EXISTS", key()],
-            lambda: ["COPY", key(), key(), "REPLACE"],
-            lambda: ["RENAME", key(), key()],
-            lambda: ["GET", key()],
-            lambda: ["SET", "str", "x"],
-            lambda: ["EXPIRE", key(), "1000"],
-            lambda: ["PERSIST", key()],
-            lambda: ["STRLEN", key()],
-        ]
-    )()
+    return rng.choice([
+        lambda: ["OBJECT", "ENCODING", key()], lambda: ["TYPE", key()], lambda: ["DEL", key()], lambda: ["EXISTS", key()],
+        lambda: ["COPY", key(), key(), "REPLACE"], lambda: ["RENAME", key(), key()], lambda: ["GET", key()], lambda: ["SET", "str", "x"],
+        lambda: ["EXPIRE", key(), "1000"], lambda: ["PERSIST", key()], lambda: ["STRLEN", key()],
+    ])()
 
 
 def without_times(reply):
@@ -654,10 +399,8 @@ def without_sign_of_zero(reply):
 
 def without(reply, *places):
     """Removes these elements of each list in a list, if they are present."""
-    return [
-        [b"..." if i in places and part[:2] != b":-" else part for i, part in enumerate(row)] if isinstance(row, list) else row
-        for row in reply
-    ]
+    return [[b"..." if i in places and part[:2] != b":-" else part for i, part in enumerate(row)] if isinstance(row, list) else row
+            for row in reply]
 
 
 def payload(link, key):
@@ -667,18 +410,12 @@ def payload(link, key):
 
 def with_own_descriptions(reply):
     """Returns the reply to XGROUP HELP with Tanist's wording. The lines with the syntax stay."""
-    own = iter(
-        [
-            b"Add a consumer group to a stream. Options:",
-            b"  A missing key becomes an empty stream.",
-            b"  Set the number of entries read (internal use).",
-            b"Create a consumer in a group.",
-            b"Delete a consumer and its pending entries.",
-            b"Delete a consumer group.",
-            b"Set the last delivered id and the number of entries read.",
-            b"List the subcommands.",
-        ]
-    )
+    own = iter([
+        b"Add a consumer group to a stream. Options:", b"  A missing key becomes an empty stream.",
+        b"  Set the number of entries read (internal use).", b"Create a consumer in a group.",
+        b"Delete a consumer and its pending entries.", b"Delete a consumer group.",
+        b"Set the last delivered id and the number of entries read.", b"List the subcommands.",
+    ])
     return [b"+    " + next(own) if line.startswith(b"+ ") and b"*" not in line else line for line in reply]
 
 
@@ -695,7 +432,7 @@ def shape(words, reply):
     if name in SCANS and isinstance(reply, list) and len(reply) == 3:
         elements = reply[2][1:]
         step = 1 if any(w.upper() in ("NOSCORES", "NOVALUES") for w in words) else 2
-        return sorted(map(repr, (elements[i : i + step] for i in range(0, len(elements), step))))
+        return sorted(map(repr, (elements[i:i + step] for i in range(0, len(elements), step))))
     if reply == b"$6\r\nembstr\r\n":
         # Valkey 9 includes the length of the key.
         return b"$3\r\nraw\r\n"

@@ -3,7 +3,6 @@
 Numbers that depend on the clock may differ slightly; lists without a defined order are sorted first. KNOWN lists the known
 differences with reasons. A failure prints the shortest context of the first difference.
 """
-
 import random
 
 from tests.lab.resp import Link, Stream, content
@@ -13,45 +12,10 @@ from .picks import pick
 from .users import Users, without_obsolete_rules
 
 KEYS = ["a", "b", "c", "d", "key:5", "", "\x00bin\r\n", "long" * 30]
-NUMBERS = [
-    "0",
-    "1",
-    "-1",
-    "5",
-    "10",
-    "100",
-    "007",
-    "+3",
-    " 7",
-    "9223372036854775807",
-    "-9223372036854775808",
-    "9223372036854775808",
-    "1.5",
-    "-0.25",
-    "3.0e3",
-    "1e300",
-    "inf",
-    "nan",
-    "0x1p-3",
-    "abc",
-    "",
-]
-TEXTS = [
-    "",
-    "x",
-    "hello",
-    "hello world, this is a string of more than forty-four bytes",
-    "12",
-    "-7",
-    "0.1",
-    "10.50",
-    "9223372036854775807",
-    "\r\n\x00\xff",
-    "ohmytext",
-    "mynewtext",
-    "aaaa",
-    "abcabcabc",
-]
+NUMBERS = ["0", "1", "-1", "5", "10", "100", "007", "+3", " 7", "9223372036854775807", "-9223372036854775808",
+           "9223372036854775808", "1.5", "-0.25", "3.0e3", "1e300", "inf", "nan", "0x1p-3", "abc", ""]
+TEXTS = ["", "x", "hello", "hello world, this is a string of more than forty-four bytes", "12", "-7", "0.1", "10.50",
+         "9223372036854775807", "\r\n\x00\xff", "ohmytext", "mynewtext", "aaaa", "abcabcabc"]
 TIMES = ["100000", "200000", "300000", "0", "-5", "x", "9223372036854775807", "9223372036854775", "99999999999"]
 
 # No short times: the servers would not expire the key at the same time.
@@ -106,14 +70,10 @@ KNOWN = [
     (lambda w, o, t: w[0] == "OBJECT" and len(w) > 1 and w[1].upper() == "HELP", "the help texts differ"),
     (lambda w, o, t: w[0] == "DUMP", "Tanist writes the lowest RDB version that supports the value"),
     (lambda w, o, t: w[0] == "RANDOMKEY", "random"),
-    (
-        lambda w, o, t: w[:2] == ["OBJECT", "ENCODING"] and {o, t} == {b"$6\r\nembstr\r\n", b"$3\r\nraw\r\n"},
-        "Valkey 9 includes the key's length; in Tanist and Redis the limit is 44 bytes of value",
-    ),
-    (
-        lambda w, o, t: w[:2] == ["ACL", "DRYRUN"] and [x.lower() for x in w[3:4]] == ["pfmerge"] and len(w) == 5,
-        "Tanist also checks the permission to write for a PFMERGE without sources",
-    ),
+    (lambda w, o, t: w[:2] == ["OBJECT", "ENCODING"] and {o, t} == {b"$6\r\nembstr\r\n", b"$3\r\nraw\r\n"},
+     "Valkey 9 includes the key's length; in Tanist and Redis the limit is 44 bytes of value"),
+    (lambda w, o, t: w[:2] == ["ACL", "DRYRUN"] and [x.lower() for x in w[3:4]] == ["pfmerge"] and len(w) == 5,
+     "Tanist also checks the permission to write for a PFMERGE without sources"),
 ]
 
 
@@ -133,9 +93,8 @@ def command(rng):
     def set_():
         words = ["SET", key(), value()]
         while rng.random() < 0.5 and len(words) < 8:
-            words += rng.choice(
-                [["NX"], ["XX"], ["GET"], ["IFEQ", value()], lifetime(["KEEPTTL"]), ["FOO"]] if rng.random() < 0.9 else [[value()]]
-            )
+            words += rng.choice([["NX"], ["XX"], ["GET"], ["IFEQ", value()], lifetime(["KEEPTTL"]), ["FOO"]]
+                                if rng.random() < 0.9 else [[value()]])
         return words
 
     def msetex():
@@ -174,18 +133,13 @@ def command(rng):
     def sort():
         words = [rng.choice(["SORT", "SORT_RO"]), key()]
         while rng.random() < 0.5 and len(words) < 9:
-            words += rng.choice([["ALPHA"], ["DESC"], ["LIMIT", "0", rng.choice(["5", "x"])], ["STORE", key()], ["GET", "#"], ["LIMIT"]])
+            words += rng.choice([["ALPHA"], ["DESC"], ["LIMIT", "0", rng.choice(["5", "x"])], ["STORE", key()],
+                                 ["GET", "#"], ["LIMIT"]])
         return words
 
     def restore():
-        payload = rng.choice(
-            [
-                "\x00\x05hello\x0a\x00\x63\x72\xdf\x76\x65\x34\x20\x0a",
-                "\x00\x0a2147483648\x0a\x00\xe7\xb1\x29\xa3\x4c\x1d\x76\xee",
-                "junk",
-                "",
-            ]
-        )
+        payload = rng.choice(["\x00\x05hello\x0a\x00\x63\x72\xdf\x76\x65\x34\x20\x0a",
+                              "\x00\x0a2147483648\x0a\x00\xe7\xb1\x29\xa3\x4c\x1d\x76\xee", "junk", ""])
         words = ["RESTORE", key(), rng.choice(["0", "500000", "-1", "x", "99999999999999"]), payload]
         while rng.random() < 0.5 and len(words) < 9:
             words += rng.choice([["REPLACE"], ["ABSTTL"], ["IDLETIME", number()], ["FREQ", number()], ["FOO"]])
@@ -262,55 +216,29 @@ def command(rng):
         if rng.random() < 0.05:
             return ["HSET", hkey()] + flat([f"f{n}", "v"] for n in range(rng.choice([400, 600])))
         return [rng.choice(["HSET", "HSET", "HMSET"]), hkey()] + many(lambda: [member(), value()])
-
     choices = [
-        (12, sadd),
-        (5, lambda: ["SREM", skey()] + many(lambda: [member()])),
-        (8, combine),
-        (3, sintercard),
-        (3, lambda: ["SMOVE", skey(), skey(), member()]),
-        (3, lambda: [rng.choice(["SMEMBERS", "SCARD"]), skey()]),
-        (3, lambda: ["SMISMEMBER", skey()] + many(lambda: [member()])),
-        (3, lambda: ["SISMEMBER", skey(), member()]),
+        (12, sadd), (5, lambda: ["SREM", skey()] + many(lambda: [member()])), (8, combine), (3, sintercard),
+        (3, lambda: ["SMOVE", skey(), skey(), member()]), (3, lambda: [rng.choice(["SMEMBERS", "SCARD"]), skey()]),
+        (3, lambda: ["SMISMEMBER", skey()] + many(lambda: [member()])), (3, lambda: ["SISMEMBER", skey(), member()]),
         (5, lambda: [rng.choice(["SPOP", "SRANDMEMBER"]), skey()] + rng.choice([[], *PICKS])),
-        (4, element_scan),
-        (4, lambda: ["OBJECT", "ENCODING", rng.choice([skey(), hkey()])]),
-        (12, hset),
-        (3, lambda: ["HSETNX", hkey(), member(), value()]),
-        (3, lambda: ["HDEL", hkey()] + many(lambda: [member()])),
-        (3, lambda: ["HMGET", hkey()] + many(lambda: [member()])),
+        (4, element_scan), (4, lambda: ["OBJECT", "ENCODING", rng.choice([skey(), hkey()])]),
+        (12, hset), (3, lambda: ["HSETNX", hkey(), member(), value()]),
+        (3, lambda: ["HDEL", hkey()] + many(lambda: [member()])), (3, lambda: ["HMGET", hkey()] + many(lambda: [member()])),
         (4, lambda: [rng.choice(["HGET", "HEXISTS", "HSTRLEN"]), hkey(), member()]),
         (4, lambda: [rng.choice(["HGETALL", "HKEYS", "HVALS", "HLEN"]), hkey()]),
         (5, lambda: [rng.choice(["HINCRBY", "HINCRBYFLOAT"]), hkey(), member(), number()]),
         (4, lambda: ["HRANDFIELD", hkey()] + rng.choice([[], *[p + rng.choice([[], ["WITHVALUES"]]) for p in PICKS]])),
-        (8, hexpire),
-        (5, hsetex),
-        (5, hgetex),
-        (2, lambda: ["HGETDEL", hkey()] + fields()),
-        (2, lambda: ["HPERSIST", hkey()] + fields()),
-        (5, lambda: [rng.choice(sorted(FIELD_CLOCK)), hkey()] + fields()),
+        (8, hexpire), (5, hsetex), (5, hgetex), (2, lambda: ["HGETDEL", hkey()] + fields()),
+        (2, lambda: ["HPERSIST", hkey()] + fields()), (5, lambda: [rng.choice(sorted(FIELD_CLOCK)), hkey()] + fields()),
         (3, lambda: [rng.choice(["DEL", "UNLINK"]), rng.choice([skey(), hkey()])]),
         (2, lambda: ["DEBUG", "DIGEST-VALUE", rng.choice([skey(), hkey()])]),
-        (12, set_),
-        (3, msetex),
-        (4, getex),
-        (8, expire),
-        (3, lcs),
-        (3, copy),
-        (1, sort),
-        (3, restore),
-        (2, scan),
-        (6, lambda: ["GET", key()]),
-        (2, lambda: ["SETNX", key(), value()]),
+        (12, set_), (3, msetex), (4, getex), (8, expire), (3, lcs), (3, copy), (1, sort), (3, restore), (2, scan),
+        (6, lambda: ["GET", key()]), (2, lambda: ["SETNX", key(), value()]),
         (2, lambda: [rng.choice(["SETEX", "PSETEX"]), key(), time(), value()]),
-        (2, lambda: ["GETSET", key(), value()]),
-        (2, lambda: ["GETDEL", key()]),
-        (3, lambda: ["MGET"] + many(lambda: [key()])),
-        (3, lambda: ["MSET"] + many(lambda: [key(), value()])),
-        (1, lambda: ["MSET", key(), value(), key()]),
-        (2, lambda: ["MSETNX"] + many(lambda: [key(), value()])),
-        (2, lambda: ["DELIFEQ", key(), value()]),
-        (4, lambda: ["APPEND", key(), value()]),
+        (2, lambda: ["GETSET", key(), value()]), (2, lambda: ["GETDEL", key()]),
+        (3, lambda: ["MGET"] + many(lambda: [key()])), (3, lambda: ["MSET"] + many(lambda: [key(), value()])),
+        (1, lambda: ["MSET", key(), value(), key()]), (2, lambda: ["MSETNX"] + many(lambda: [key(), value()])),
+        (2, lambda: ["DELIFEQ", key(), value()]), (4, lambda: ["APPEND", key(), value()]),
         (2, lambda: ["STRLEN", key()]),
         (3, lambda: [rng.choice(["GETRANGE", "SUBSTR"]), key(), number(), number()]),
         (3, lambda: ["SETRANGE", key(), rng.choice(["0", "3", "20", "-1", "x", "536870912"]), value()]),
@@ -318,19 +246,13 @@ def command(rng):
         (4, lambda: [rng.choice(["INCRBY", "DECRBY"]), key(), number()]),
         (6, lambda: ["INCRBYFLOAT", key(), number()]),
         (3, lambda: [rng.choice(["DEL", "UNLINK"])] + many(lambda: [key()])),
-        (2, lambda: [rng.choice(["EXISTS", "TOUCH"])] + many(lambda: [key()])),
-        (1, lambda: ["TYPE", key()]),
-        (1, lambda: ["KEYS", rng.choice(["*", "[ab]", "k*", "\\a", "", "[^a]"])]),
-        (1, lambda: ["DBSIZE"]),
-        (2, lambda: ["RENAME", key(), key()]),
-        (2, lambda: ["RENAMENX", key(), key()]),
+        (2, lambda: [rng.choice(["EXISTS", "TOUCH"])] + many(lambda: [key()])), (1, lambda: ["TYPE", key()]),
+        (1, lambda: ["KEYS", rng.choice(["*", "[ab]", "k*", "\\a", "", "[^a]"])]), (1, lambda: ["DBSIZE"]),
+        (2, lambda: ["RENAME", key(), key()]), (2, lambda: ["RENAMENX", key(), key()]),
         (2, lambda: ["MOVE", key(), rng.choice(["0", "1", "2", "99", "x", "-1"])]),
-        (4, lambda: [rng.choice(sorted(CLOCK)), key()]),
-        (2, lambda: ["PERSIST", key()]),
+        (4, lambda: [rng.choice(sorted(CLOCK)), key()]), (2, lambda: ["PERSIST", key()]),
         (3, lambda: ["OBJECT", rng.choice(["ENCODING", "REFCOUNT", "FREQ", "HELP", "FOO"]), key()]),
-        (1, lambda: ["RANDOMKEY"]),
-        (1, lambda: ["DUMP", key()]),
-        (1, lambda: ["SELECT", rng.choice(["0", "0", "1"])]),
+        (1, lambda: ["RANDOMKEY"]), (1, lambda: ["DUMP", key()]), (1, lambda: ["SELECT", rng.choice(["0", "0", "1"])]),
         (1, lambda: ["SWAPDB", rng.choice(["0", "1", "x"]), rng.choice(["0", "2", "99", "-1"])]),
     ]
     words = rng.choices([f for _, f in choices], [w for w, _ in choices])[0]()
@@ -423,11 +345,6 @@ def fail(history, n, ours, theirs, matters=lambda words: False):
     keys = set(history[-1][1:]) & {*KEYS, *SET_KEYS, *HASH_KEYS}
     print(f"difference at command {n}:")
     for words in history[-400:]:
-        if (
-            matters(words)
-            or words is history[-1]
-            or words[0].upper() in ("SELECT", "SWAPDB", "FLUSHALL", "FLUSHDB")
-            or keys & set(words[1:])
-        ):
+        if matters(words) or words is history[-1] or words[0].upper() in ("SELECT", "SWAPDB", "FLUSHALL", "FLUSHDB") or keys & set(words[1:]):
             print("   ", words)
     raise AssertionError(f"ours:   {ours}\ntheirs: {theirs}")

@@ -22,7 +22,7 @@ def trimmed(words):
     if b"LIMIT" in words:
         # The limit has been applied: the length states how much was trimmed.
         at = words.index(b"LIMIT")
-        del words[at : at + 2]
+        del words[at:at + 2]
     return words
 
 
@@ -45,7 +45,7 @@ def canonical(entries):
             words = [w.upper() for w in e[3:]]
             if b"IFEQ" in words:
                 at = words.index(b"IFEQ")
-                words = words[:at] + words[at + 2 :]
+                words = words[:at] + words[at + 2:]
             e = e[:3] + lifetime(words)
         elif name == b"MSETEX":
             end = 2 + 2 * int(e[1])
@@ -63,7 +63,7 @@ def canonical(entries):
             e = [b"HSET", e[1]] + (e[4:] if len(e) > 6 else e[4:5])
         elif name == b"HSETEX":
             at = [w.upper() for w in e].index(b"FIELDS", 2)
-            e = e[:2] + lifetime([w.upper() for w in e[2:at]]) + [b"FIELDS"] + e[at + 1 :]
+            e = e[:2] + lifetime([w.upper() for w in e[2:at]]) + [b"FIELDS"] + e[at + 1:]
         elif name in (b"HSETNX", b"HINCRBY") or name == b"HSET" and len(e) == 4:
             # Either the original command or the resulting field.
             e = [b"HSET"] + e[1:3]
@@ -78,7 +78,7 @@ def canonical(entries):
             # Fields that do not exist may be included.
             e = [b"HDEL", e[1]]
         flat.append(e)
-    return [e for i, e in enumerate(flat) if not replaced(e, flat[i + 1 :])]
+    return [e for i, e in enumerate(flat) if not replaced(e, flat[i + 1:])]
 
 
 def replaced(entry, later):
@@ -125,7 +125,8 @@ def near(a, b):
 
 def agree(ours, theirs):
     """Returns whether two canonical lists of effects are equivalent."""
-    return len(ours) == len(theirs) and all(len(x) == len(y) and all(equal(x[0], p, q) for p, q in zip(x, y)) for x, y in zip(ours, theirs))
+    return len(ours) == len(theirs) and all(
+        len(x) == len(y) and all(equal(x[0], p, q) for p, q in zip(x, y)) for x, y in zip(ours, theirs))
 
 
 def equal(name, a, b):

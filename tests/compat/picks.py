@@ -36,8 +36,7 @@ def pick(words, links, drawer):
         return *replies, replies[1 - drawer] == b":%d" % count and len(set(drawn)) == len(drawn) == count and set(drawn) <= whole
     replies = [link.ask(*words) for link in links]
     return *replies, shape(replies[0]) == shape(replies[1]) and all(
-        holds(everything, reply, name, count, len(words) > 3) for reply in replies
-    )
+        holds(everything, reply, name, count, len(words) > 3) for reply in replies)
 
 
 def number(word):

@@ -3,15 +3,13 @@
 Most calls are valid by their argument tree; some have one error. Only calls that would stop the server or the
 test are left out or limited, each with its reason.
 """
-
 import string
 
 # Commands that are never sent.
 LEFT_OUT = {
     "script|debug": "starts a debugging session, or blocks all clients for one",
     "shutdown": "ends the server",
-    "replicaof": "makes the primary a replica",
-    "slaveof": "makes the primary a replica",
+    "replicaof": "makes the primary a replica", "slaveof": "makes the primary a replica",
     "failover": "makes the primary a replica",
     "tanist": "fences, promotes and demotes nodes; a fenced node accepts no writes",
     "sync": "makes the connection a replica's link, which has no replies to count",
@@ -19,239 +17,63 @@ LEFT_OUT = {
     "debug": "sent from a separate list: many subcommands stop or change the server on purpose",
     "config|set": "sent from a separate list: addresses, directories, passwords and client limits would lock out the test",
     "config|rewrite": "there is no file",
-    "acl|load": "there is no file",
-    "acl|save": "there is no file",
+    "acl|load": "there is no file", "acl|save": "there is no file",
     "module": "modules are not supported",
     "function|restore": "FLUSH would be the most frequent policy; FUNCTION LOAD makes the libraries",
 }
 
 # DEBUG subcommands that neither stop the server nor make replica and primary differ.
-DEBUG = [
-    ["DIGEST"],
-    ["DIGEST-VALUE", "KEY", "KEY"],
-    ["OBJECT", "KEY"],
-    ["OBJECT", "KEY", "FAST"],
-    ["SDSLEN", "KEY"],
-    ["HELP"],
-    ["ERROR", "ERR text"],
-    ["LOG", "a line"],
-    ["RELOAD"],
-    ["NONSENSE", "1"],
-] + [
-    ["PROTOCOL", kind]
-    for kind in ("string", "integer", "double", "null", "array", "set", "map", "attrib", "push", "verbatim", "true", "false", "bignum")
-]
+DEBUG = [["DIGEST"], ["DIGEST-VALUE", "KEY", "KEY"], ["OBJECT", "KEY"], ["OBJECT", "KEY", "FAST"], ["SDSLEN", "KEY"], ["HELP"],
+         ["ERROR", "ERR text"], ["LOG", "a line"], ["RELOAD"], ["NONSENSE", "1"]] + [
+    ["PROTOCOL", kind] for kind in ("string", "integer", "double", "null", "array", "set", "map", "attrib", "push", "verbatim",
+                                    "true", "false", "bignum")]
 
 # Directives that change how data is stored and reported, and nothing that the test needs. Without
 # hll-sparse-max-bytes: the bytes of a HyperLogLog are its value, and the replica has its own limit.
-SETTINGS = [
-    "hash-max-listpack-entries",
-    "hash-max-listpack-value",
-    "set-max-listpack-entries",
-    "set-max-listpack-value",
-    "set-max-intset-entries",
-    "zset-max-listpack-entries",
-    "zset-max-listpack-value",
-    "list-max-listpack-size",
-    "list-compress-depth",
-    "stream-node-max-entries",
-    "stream-node-max-bytes",
-    "notify-keyspace-events",
-    "slowlog-log-slower-than",
-    "slowlog-max-len",
-    "latency-monitor-threshold",
-    "tracking-table-max-keys",
-    "lazyfree-lazy-user-del",
-    "lazyfree-lazy-server-del",
-    "lazyfree-lazy-user-flush",
-    "maxmemory-policy",
-    "maxmemory-samples",
-    "lfu-log-factor",
-    "lfu-decay-time",
-    "hz",
-    "activedefrag",
-    "latency-tracking",
-    "commandlog-request-larger-than",
-    "commandlog-reply-larger-than",
-    "no-such-directive",
-]
-VALUES = [
-    "0",
-    "1",
-    "2",
-    "8",
-    "64",
-    "128",
-    "512",
-    "-1",
-    "-2",
-    "yes",
-    "no",
-    "KEA",
-    "",
-    "AKEtg",
-    "allkeys-lru",
-    "noeviction",
-    "volatile-ttl",
-    "x",
-]
+SETTINGS = ["hash-max-listpack-entries", "hash-max-listpack-value", "set-max-listpack-entries", "set-max-listpack-value",
+            "set-max-intset-entries", "zset-max-listpack-entries", "zset-max-listpack-value", "list-max-listpack-size",
+            "list-compress-depth", "stream-node-max-entries", "stream-node-max-bytes",
+            "notify-keyspace-events", "slowlog-log-slower-than", "slowlog-max-len", "latency-monitor-threshold",
+            "tracking-table-max-keys", "lazyfree-lazy-user-del", "lazyfree-lazy-server-del", "lazyfree-lazy-user-flush",
+            "maxmemory-policy", "maxmemory-samples", "lfu-log-factor", "lfu-decay-time", "hz", "activedefrag",
+            "latency-tracking", "commandlog-request-larger-than", "commandlog-reply-larger-than", "no-such-directive"]
+VALUES = ["0", "1", "2", "8", "64", "128", "512", "-1", "-2", "yes", "no", "KEA", "", "AKEtg", "allkeys-lru", "noeviction", "volatile-ttl", "x"]
 
 # No numbers between these: offsets and counts of that size are valid and use that much memory.
 SMALL = ["0", "1", "2", "3", "5", "7", "10", "63", "100", "1000"]
-NUMBERS = SMALL * 3 + [
-    "-1",
-    "-1",
-    "-2",
-    "-3",
-    "-100",
-    "65536",
-    "9223372036854775807",
-    "-9223372036854775808",
-    "9223372036854775808",
-    "-9223372036854775807",
-    "1.5",
-    "007",
-    "+1",
-    "x",
-    "",
-]
+NUMBERS = SMALL * 3 + ["-1", "-1", "-2", "-3", "-100", "65536", "9223372036854775807", "-9223372036854775808", "9223372036854775808",
+                       "-9223372036854775807", "1.5", "007", "+1", "x", ""]
 DOUBLES = SMALL + ["-1", "0.5", "1.5", "-0.25", "1e3", "1e300", "-1e-300", "inf", "-inf", "+inf", "(1", "(inf", "nan", "1e400", "x", ""]
-WORDS = [
-    "a",
-    "b",
-    "c",
-    "d",
-    "x",
-    "y",
-    "",
-    "1",
-    "2",
-    "10",
-    "-7",
-    "007",
-    "9223372036854775807",
-    "hello",
-    "a" * 63,
-    "a" * 65,
-    "w" * 300,
-    "\x00\xff\r\n",
-    "*",
-    "-",
-    "+",
-    "0-1",
-    "[a",
-    "(b",
-    "v" * 5000,
-]
+WORDS = ["a", "b", "c", "d", "x", "y", "", "1", "2", "10", "-7", "007", "9223372036854775807", "hello", "a" * 63, "a" * 65, "w" * 300,
+         "\x00\xff\r\n", "*", "-", "+", "0-1", "[a", "(b", "v" * 5000]
 STREAM_IDS = ["*", "0", "0-0", "1-1", "5-*", "$", "-", "+", ">", "7", "7-3", "(1-1", "18446744073709551615-18446744073709551615", "x"]
-RULES = [
-    "on",
-    "off",
-    "nopass",
-    ">secret",
-    "<secret",
-    "resetpass",
-    "~*",
-    "~k*",
-    "%R~a*",
-    "&*",
-    "&c",
-    "allkeys",
-    "+@all",
-    "-@dangerous",
-    "+get",
-    "-set",
-    "+config|get",
-    "(~x +get)",
-    "clearselectors",
-    "reset",
-    "+nonsense",
-    "db=0,1",
-    "(",
-]
-SCRIPTS = [
-    "return 1",
-    "return {1, 'two', {3}, false, 2.5}",
-    "return redis.call('GET', KEYS[1])",
-    "return redis.pcall(unpack(ARGV))",
-    "return redis.call('SET', KEYS[1], ARGV[1])",
-    "return cjson.encode({1, KEYS, ARGV})",
-    "return cmsgpack.unpack(cmsgpack.pack({a = ARGV}))",
-    "for i = 1, 200 do redis.call('RPUSH', KEYS[1], i) end return redis.call('LLEN', KEYS[1])",
-    "error('mine')",
-    "return redis.error_reply('no')",
-    "this is not Lua",
-    "return string.rep('x', 1000)",
-    "redis.setresp(3) return redis.call('HGETALL', KEYS[1])",
-    "#!lua flags=no-writes\nreturn redis.call('DEL', KEYS[1])",
-    "return struct.pack('>I2', 7)",
-    "return redis.sha1hex(ARGV[1])",
-    "return redis.call('INCR', KEYS[1]) + bit.band(7, 3)",
-]
-LIBRARY = (
-    "#!lua name={0}\nredis.register_function('{0}f', function(keys, args) return redis.call('SET', keys[1], args[1]) end)\n"
-    "redis.register_function{{function_name='{0}r', callback=function(keys, args) return #keys end, flags={{'no-writes'}}}}"
-)
-KINDS = {
-    "string": "s",
-    "bitmap": "s",
-    "hyperloglog": "p",
-    "list": "l",
-    "set": "t",
-    "hash": "h",
-    "sorted-set": "z",
-    "geo": "g",
-    "stream": "x",
-}
+RULES = ["on", "off", "nopass", ">secret", "<secret", "resetpass", "~*", "~k*", "%R~a*", "&*", "&c", "allkeys", "+@all", "-@dangerous", "+get",
+         "-set", "+config|get", "(~x +get)", "clearselectors", "reset", "+nonsense", "db=0,1", "("]
+SCRIPTS = ["return 1", "return {1, 'two', {3}, false, 2.5}", "return redis.call('GET', KEYS[1])", "return redis.pcall(unpack(ARGV))",
+           "return redis.call('SET', KEYS[1], ARGV[1])", "return cjson.encode({1, KEYS, ARGV})", "return cmsgpack.unpack(cmsgpack.pack({a = ARGV}))",
+           "for i = 1, 200 do redis.call('RPUSH', KEYS[1], i) end return redis.call('LLEN', KEYS[1])", "error('mine')", "return redis.error_reply('no')",
+           "this is not Lua", "return string.rep('x', 1000)", "redis.setresp(3) return redis.call('HGETALL', KEYS[1])", "#!lua flags=no-writes\nreturn redis.call('DEL', KEYS[1])",
+           "return struct.pack('>I2', 7)", "return redis.sha1hex(ARGV[1])", "return redis.call('INCR', KEYS[1]) + bit.band(7, 3)"]
+LIBRARY = "#!lua name={0}\nredis.register_function('{0}f', function(keys, args) return redis.call('SET', keys[1], args[1]) end)\n" \
+          "redis.register_function{{function_name='{0}r', callback=function(keys, args) return #keys end, flags={{'no-writes'}}}}"
+KINDS = {"string": "s", "bitmap": "s", "hyperloglog": "p", "list": "l", "set": "t", "hash": "h", "sorted-set": "z", "geo": "g", "stream": "x"}
 BINARY = [chr(n) for n in range(256)]
 
 # Words for arguments of these names.
 NAMED = {
-    "username": ["alice", "bob", "carol", "x y"],
-    "rule": RULES,
-    "script": SCRIPTS,
-    "library-name": ["one", "two", "three"],
-    "function": ["onef", "oner", "twof", "none"],
-    "password": ["secret", "x"],
-    "auth": ["secret"],
-    "channel": ["c", "d", "e"],
-    "shardchannel": ["c", "d"],
-    "consumer": ["c", "d", "e"],
-    "group": ["g", "h", "none"],
-    "id": STREAM_IDS,
-    "last-id": STREAM_IDS,
-    "lastid": STREAM_IDS,
-    "max-deleted-id": STREAM_IDS,
-    "threshold": SMALL + STREAM_IDS,
-    "min-idle-time": SMALL,
-    "start": NUMBERS + STREAM_IDS,
-    "end": NUMBERS + STREAM_IDS,
-    "stop": NUMBERS + WORDS,
-    "encoding": ["u1", "u8", "i5", "i64", "u63", "u64", "x"],
-    "member": WORDS,
-    "element": WORDS,
-    "host": ["127.0.0.1", "x"],
-    "longitude": ["13.361389", "-180", "0", "181", "x"],
-    "latitude": ["38.115556", "85", "0", "-90", "x"],
-    "cursor": ["0"] * 5 + ["1", "77", "-1", "x"],
-    "protover": ["2", "3", "3", "4", "x"],
-    "db": ["0", "0", "1", "2", "99", "x"],
-    "destination-db": ["0", "1", "2", "99"],
-    "index": SMALL + ["-1", "x"],
-    "index1": ["0", "1", "2", "99"],
-    "index2": ["0", "1", "2", "99"],
-    "bits": ["1", "256", "4096", "0", "5000"],
+    "username": ["alice", "bob", "carol", "x y"], "rule": RULES, "script": SCRIPTS, "library-name": ["one", "two", "three"],
+    "function": ["onef", "oner", "twof", "none"], "password": ["secret", "x"], "auth": ["secret"], "channel": ["c", "d", "e"], "shardchannel": ["c", "d"],
+    "consumer": ["c", "d", "e"], "group": ["g", "h", "none"], "id": STREAM_IDS, "last-id": STREAM_IDS, "lastid": STREAM_IDS,
+    "max-deleted-id": STREAM_IDS, "threshold": SMALL + STREAM_IDS, "min-idle-time": SMALL, "start": NUMBERS + STREAM_IDS, "end": NUMBERS + STREAM_IDS,
+    "stop": NUMBERS + WORDS, "encoding": ["u1", "u8", "i5", "i64", "u63", "u64", "x"], "member": WORDS, "element": WORDS, "host": ["127.0.0.1", "x"],
+    "longitude": ["13.361389", "-180", "0", "181", "x"], "latitude": ["38.115556", "85", "0", "-90", "x"], "cursor": ["0"] * 5 + ["1", "77", "-1", "x"],
+    "protover": ["2", "3", "3", "4", "x"], "db": ["0", "0", "1", "2", "99", "x"], "destination-db": ["0", "1", "2", "99"], "index": SMALL + ["-1", "x"],
+    "index1": ["0", "1", "2", "99"], "index2": ["0", "1", "2", "99"], "bits": ["1", "256", "4096", "0", "5000"],
     # Ids of possible connections. No server listens at this port for MIGRATE.
-    "client-id": SMALL,
-    "port": ["1"],
-    "pattern": ["*", "a*", "[a-c]", "?", "\\", "[", "k*"],
-    "by-pattern": ["nosort", "s*", "h*->a", "#"],
-    "get-pattern": ["#", "s*", "h*->a"],
-    "numreplicas": ["0", "1", "2"],
-    "numlocal": ["0", "1"],
-    "type": ["string", "list", "hash", "zset", "x"],
-    "section": ["all", "everything", "replication", "memory", "commandstats", "x"],
-    "parameter": ["*", "max*", "hash*", "x"],
+    "client-id": SMALL, "port": ["1"],
+    "pattern": ["*", "a*", "[a-c]", "?", "\\", "[", "k*"], "by-pattern": ["nosort", "s*", "h*->a", "#"], "get-pattern": ["#", "s*", "h*->a"],
+    "numreplicas": ["0", "1", "2"], "numlocal": ["0", "1"], "type": ["string", "list", "hash", "zset", "x"],
+    "section": ["all", "everything", "replication", "memory", "commandstats", "x"], "parameter": ["*", "max*", "hash*", "x"],
     "version": ["5", "6", "7", "100"],
 }
 # Rarely wait until another client acts, or forever. Other timeouts are shorter than a round.
@@ -272,22 +94,8 @@ class Calls:
                     self.commands[full] = {**sub, "group": doc["group"]}
         self.names = sorted(self.commands)
         # Send expensive calls, and those that delete the others' data, less often.
-        rare = {
-            "flushall": 0.03,
-            "flushdb": 0.05,
-            "save": 0.02,
-            "bgsave": 0.05,
-            "pfselftest": 0.01,
-            "quit": 0.2,
-            "monitor": 0.2,
-            "client|pause": 0.1,
-            "client|kill": 0.2,
-            "function|flush": 0.2,
-            "script|flush": 0.2,
-            "wait": 0.2,
-            "waitaof": 0.2,
-            "migrate": 0.1,
-        }
+        rare = {"flushall": 0.03, "flushdb": 0.05, "save": 0.02, "bgsave": 0.05, "pfselftest": 0.01, "quit": 0.2, "monitor": 0.2,
+                "client|pause": 0.1, "client|kill": 0.2, "function|flush": 0.2, "script|flush": 0.2, "wait": 0.2, "waitaof": 0.2, "migrate": 0.1}
         self.weights = [rare.get(name, 1.0) * (1.5 if self.commands[name]["group"] in KINDS else 1.0) for name in self.names]
 
     def batch(self, rng, payloads):
@@ -301,19 +109,12 @@ class Calls:
         dice = rng.random()
         if dice < 0.01:
             self.kind = rng.choice("slthzgxp")
-            return ["DEBUG"] + [
-                self.key(rng) if w == "KEY" else w
-                for w in (rng.choice(DEBUG) if rng.random() > 0.02 else ["RELOAD"])
-                if w != "RELOAD" or rng.random() < 0.05
-            ]
+            return ["DEBUG"] + [self.key(rng) if w == "KEY" else w for w in (rng.choice(DEBUG) if rng.random() > 0.02 else ["RELOAD"])
+                                if w != "RELOAD" or rng.random() < 0.05]
         if dice < 0.015:
             return ["CONFIG", "SET", rng.choice(SETTINGS), rng.choice(VALUES)]
         if dice < 0.03:
-            return (
-                ["REPLICAOF", "NO", "ONE"]
-                if rng.random() < 0.1
-                else ["FUNCTION", "LOAD", "REPLACE", LIBRARY.format(rng.choice(["one", "two", "three"]))]
-            )
+            return ["REPLICAOF", "NO", "ONE"] if rng.random() < 0.1 else ["FUNCTION", "LOAD", "REPLACE", LIBRARY.format(rng.choice(["one", "two", "three"]))]
         if dice < 0.05 and payloads:
             self.kind = rng.choice("slthzgxp")
             return ["RESTORE", self.key(rng), "0", damaged(rng, rng.choice(payloads))] + rng.choice([[], ["REPLACE"], ["REPLACE"]])
@@ -360,11 +161,7 @@ class Calls:
         if name == "timeout" or name == "milliseconds" and command in ("xread", "xreadgroup"):
             waits = WAITS if kind == "double" else ["1", "5", "20"]
             # Without a limit, the rest of the run would be paused.
-            return [
-                rng.choice(waits)
-                if rng.random() < 0.98 or command in ("client|pause", "wait", "waitaof", "migrate")
-                else rng.choice(["0", "-1", "x"])
-            ]
+            return [rng.choice(waits) if rng.random() < 0.98 or command in ("client|pause", "wait", "waitaof", "migrate") else rng.choice(["0", "-1", "x"])]
         if kind == "unix-time":
             return [rng.choice(["1", "2000000000", "4000000000000", "-1", "x"])]
         if name in TIMES and rng.random() < 0.95:
@@ -433,9 +230,9 @@ def damaged(rng, payload):
         elif change == 1:
             body[at] ^= 1 << rng.randrange(8)
         elif change == 2:
-            del body[at : at + rng.choice([1, 2, 8])]
+            del body[at:at + rng.choice([1, 2, 8])]
         else:
-            body[at:at] = body[at : at + rng.choice([1, 4, 16])]
+            body[at:at] = body[at:at + rng.choice([1, 4, 16])]
         if not body:
             return bytes(payload)
     body += payload[-10:-8]

@@ -4,7 +4,6 @@ A trace has lines starting with `> ` with a command: words separated by spaces, 
 The next line is the exact reply, escaped the same way. Lines with `#` and empty lines are kept; old replies are
 replaced.
 """
-
 import re
 import sys
 

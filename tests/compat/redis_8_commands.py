@@ -26,21 +26,10 @@ XREADGROUP GROUP G C COUNT 2 CLAIM 9999999 STREAMS X >|XREADGROUP GROUP G C CLAI
 XCLAIM X G C 9999999 ID ID|XCFGSET X IDMP-MAXSIZE N|XCFGSET X IDMP-DURATION 5000 IDMP-MAXSIZE 3
 """
 WORDS = {
-    "S": ["s0", "s1", "s2"],
-    "Z": ["z0", "z1"],
-    "E": ["e0"],
-    "H": ["h0", "h1"],
-    "X": ["x0", "x1"],
-    "K": ["s0", "s1", "z0", "k0", "k1"],
-    "G": ["g0", "g1"],
-    "C": ["c0", "c1"],
-    "V": ["a", "b", "hello", "7", "\xff\x0f"],
-    "N": ["0", "1", "2", "5", "-3", "9223372036854775807"],
-    "F": ["0.5", "-2.25", "3", "inf"],
-    "LATER": [str(LATER), str(LATER + 1)],
-    "BITS": ["DIFF", "DIFF1", "ANDOR", "ONE"],
-    "REFERENCES": ["KEEPREF", "DELREF", "ACKED"],
-    "MODE": ["SILENT", "FAIL", "FATAL"],
+    "S": ["s0", "s1", "s2"], "Z": ["z0", "z1"], "E": ["e0"], "H": ["h0", "h1"], "X": ["x0", "x1"], "K": ["s0", "s1", "z0", "k0", "k1"],
+    "G": ["g0", "g1"], "C": ["c0", "c1"], "V": ["a", "b", "hello", "7", "\xff\x0f"], "N": ["0", "1", "2", "5", "-3", "9223372036854775807"],
+    "F": ["0.5", "-2.25", "3", "inf"], "LATER": [str(LATER), str(LATER + 1)], "BITS": ["DIFF", "DIFF1", "ANDOR", "ONE"],
+    "REFERENCES": ["KEEPREF", "DELREF", "ACKED"], "MODE": ["SILENT", "FAIL", "FATAL"],
     "BOUNDS": ["", "LBOUND N", "UBOUND N", "LBOUND -3 UBOUND 5"],
     "COMPARISON": ["IFEQ V", "IFNE V", "IFDEQ 9555e8555c62dcfd", "IFDNE 9555E8555C62DCFD"],
 }

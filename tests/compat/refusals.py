@@ -32,12 +32,8 @@ def line(flags):
 
 def library():
     names = enumerate(FLAGS)
-    functions = [
-        f"redis.register_function{{function_name='{kind}{i}', flags={{{','.join(repr(f) for f in flags.split(',') if f)}}}, "
-        f"callback=function() {code} end}}\n"
-        for i, flags in names
-        for kind, code in (("w", WRITE), ("r", READ))
-    ]
+    functions = [f"redis.register_function{{function_name='{kind}{i}', flags={{{','.join(repr(f) for f in flags.split(',') if f)}}}, "
+                 f"callback=function() {code} end}}\n" for i, flags in names for kind, code in (("w", WRITE), ("r", READ))]
     return "#!lua name=lib\n" + "".join(functions)
 
 

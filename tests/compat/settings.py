@@ -18,52 +18,21 @@ from .users import without_obsolete_rules
 
 CONNECTIONS = 3
 # INFO fields that depend on settings.
-FIELDS = [
-    "maxclients",
-    "maxmemory",
-    "maxmemory_human",
-    "maxmemory_policy",
-    "hz",
-    "configured_hz",
-    "availability_zone",
-    "role",
-    "master_host",
-    "master_port",
-    "slave_read_only",
-    "slave_priority",
-    "replica_announced",
-    "min_slaves_good_slaves",
-    "connected_slaves",
-    "repl_backlog_size",
-    "evicted_keys",
-    "tracking_clients",
-    "tracking_total_keys",
-    "db0",
-    "db1",
-    "rejected_connections",
-    "unexpected_error_replies",
-    "acl_access_denied_auth",
-    "evicted_clients",
-]
+FIELDS = ["maxclients", "maxmemory", "maxmemory_human", "maxmemory_policy", "hz", "configured_hz", "availability_zone", "role", "master_host",
+          "master_port", "slave_read_only", "slave_priority", "replica_announced", "min_slaves_good_slaves", "connected_slaves",
+          "repl_backlog_size", "evicted_keys", "tracking_clients", "tracking_total_keys", "db0", "db1", "rejected_connections",
+          "unexpected_error_replies", "acl_access_denied_auth", "evicted_clients"]
 
 # Known differences: (test on words and replies, reason).
 KNOWN = [
-    (
-        lambda words, ours, theirs: repr(ours) == repr(theirs).replace("This Valkey command", "This command"),
-        "the error for a command that a script may not call does not name the server",
-    ),
-    (
-        lambda words, ours, theirs: repr(ours).replace("panic-on-replicas, salvage", "panic-on-replicas") == repr(theirs),
-        "propagation-error-behavior has one more value",
-    ),
-    (
-        lambda words, ours, theirs: repr(ours).replace("noeviction, volatile-lrm, allkeys-lrm", "noeviction") == repr(theirs),
-        "maxmemory-policy also has the values of Redis 8",
-    ),
-    (
-        lambda words, ours, theirs: repr(ours).replace("flush-before-load, flushdb", "flush-before-load") == repr(theirs),
-        "repl-diskless-load also has the value of Redis 8",
-    ),
+    (lambda words, ours, theirs: repr(ours) == repr(theirs).replace("This Valkey command", "This command"),
+     "the error for a command that a script may not call does not name the server"),
+    (lambda words, ours, theirs: repr(ours).replace("panic-on-replicas, salvage", "panic-on-replicas") == repr(theirs),
+     "propagation-error-behavior has one more value"),
+    (lambda words, ours, theirs: repr(ours).replace("noeviction, volatile-lrm, allkeys-lrm", "noeviction") == repr(theirs),
+     "maxmemory-policy also has the values of Redis 8"),
+    (lambda words, ours, theirs: repr(ours).replace("flush-before-load, flushdb", "flush-before-load") == repr(theirs),
+     "repl-diskless-load also has the value of Redis 8"),
 ]
 
 
@@ -135,17 +104,8 @@ class Play:
             values(links[0], n)
         for link in links:
             link.ask("CONFIG", "RESETSTAT")
-        self.steps = [
-            (30, self.set),
-            (8, self.get),
-            (10, self.pipeline),
-            (6, self.transaction),
-            (30, self.probe),
-            (3, self.everything),
-            (1.5, self.replica),
-            (1, self.restart),
-            (3, self.calm),
-        ]
+        self.steps = [(30, self.set), (8, self.get), (10, self.pipeline), (6, self.transaction), (30, self.probe), (3, self.everything),
+                      (1.5, self.replica), (1, self.restart), (3, self.calm)]
 
     # Running and comparing steps.
 
@@ -216,30 +176,8 @@ class Play:
 
     def get(self):
         r = self.rng
-        patterns = [
-            r.choice(
-                [
-                    "*",
-                    "max*",
-                    "MAX*",
-                    "*-lru",
-                    "slave*",
-                    "replica*",
-                    "*listpack*",
-                    "[a-c]*",
-                    "?z",
-                    "save",
-                    "hz",
-                    "",
-                    "nonsense",
-                    "lua*",
-                    "*" + r.choice(self.names)[2:],
-                    r.choice(self.names),
-                    r.choice(self.names),
-                ]
-            )
-            for _ in range(r.choice([1, 1, 2, 3]))
-        ]
+        patterns = [r.choice(["*", "max*", "MAX*", "*-lru", "slave*", "replica*", "*listpack*", "[a-c]*", "?z", "save", "hz", "", "nonsense", "lua*",
+                              "*" + r.choice(self.names)[2:], r.choice(self.names), r.choice(self.names)]) for _ in range(r.choice([1, 1, 2, 3]))]
         self.ask("CONFIG", "GET", *patterns, shape=self.shown)
 
     def shown(self, reply):
@@ -280,45 +218,17 @@ class Play:
         """Sends a command that settings may reject, or whose reply depends on them."""
         r = self.rng
         key = r.choice("abcde")
-        return r.choice(
-            [
-                ["SET", key, r.choice(["x", "5", "y" * 150])],
-                ["GET", key],
-                ["DEL", key],
-                ["INCR", key],
-                ["PING"],
-                ["DBSIZE"],
-                ["SET", key, "x", "EX", "1000"],
-                ["OBJECT", "ENCODING", key],
-                ["OBJECT", "FREQ", key],
-                ["EXISTS", key],
-                ["RPUSH", "l" + key, "x"],
-                ["SADD", "s" + key, str(r.randint(0, 9))],
-                ["HSET", "h" + key, str(r.randint(0, 9)), "v" * r.choice([1, 5, 70])],
-                ["ZADD", "z" + key, "1", "m" * r.choice([1, 5, 70])],
-                ["TYPE", key],
-                ["EVAL", "return redis.call('SET', KEYS[1], 'x')", "1", key],
-                ["EVAL", "return redis.call('GET', KEYS[1])", "1", key],
-                ["EVAL", "#!lua flags=no-writes\nreturn redis.call('GET', KEYS[1])", "1", key],
-                ["EVAL", "#!lua flags=allow-oom\nreturn redis.call('SET', KEYS[1], 'x')", "1", key],
-                ["EVAL", "#!lua flags=allow-stale\nreturn 1", "0"],
-                ["EVAL", "#!lua\nreturn redis.pcall('SET', KEYS[1], 'x')", "1", key],
-                ["EVAL", "return redis.pcall('CONFIG', 'SET', 'hz', '10')", "0"],
-                ["PFADD", "p" + key, "x", "y"],
-                ["APPEND", key, "x"],
-                ["CONFIG", "RESETSTAT"],
-                ["PUBLISH", "c", "x"],
-                ["EXPIRE", key, "1000"],
-                ["PERSIST", key],
-                ["SETRANGE", key, "1048576", "x"],
-                ["SELECT", r.choice("01")],
-                ["SWAPDB", "0", "1"],
-                ["SPUBLISH", "c", "x"],
-                ["XADD", "x" + key, "*", "f", "v"][:0] or ["XLEN", "x" + key],
-                ["BITCOUNT", key],
-                ["WAIT", "0", "1"],
-            ]
-        )
+        return r.choice([
+            ["SET", key, r.choice(["x", "5", "y" * 150])], ["GET", key], ["DEL", key], ["INCR", key], ["PING"], ["DBSIZE"], ["SET", key, "x", "EX", "1000"],
+            ["OBJECT", "ENCODING", key], ["OBJECT", "FREQ", key], ["EXISTS", key], ["RPUSH", "l" + key, "x"], ["SADD", "s" + key, str(r.randint(0, 9))],
+            ["HSET", "h" + key, str(r.randint(0, 9)), "v" * r.choice([1, 5, 70])], ["ZADD", "z" + key, "1", "m" * r.choice([1, 5, 70])], ["TYPE", key],
+            ["EVAL", "return redis.call('SET', KEYS[1], 'x')", "1", key], ["EVAL", "return redis.call('GET', KEYS[1])", "1", key],
+            ["EVAL", "#!lua flags=no-writes\nreturn redis.call('GET', KEYS[1])", "1", key], ["EVAL", "#!lua flags=allow-oom\nreturn redis.call('SET', KEYS[1], 'x')", "1", key],
+            ["EVAL", "#!lua flags=allow-stale\nreturn 1", "0"], ["EVAL", "#!lua\nreturn redis.pcall('SET', KEYS[1], 'x')", "1", key],
+            ["EVAL", "return redis.pcall('CONFIG', 'SET', 'hz', '10')", "0"], ["PFADD", "p" + key, "x", "y"], ["APPEND", key, "x"], ["CONFIG", "RESETSTAT"],
+            ["PUBLISH", "c", "x"], ["EXPIRE", key, "1000"], ["PERSIST", key], ["SETRANGE", key, "1048576", "x"], ["SELECT", r.choice("01")], ["SWAPDB", "0", "1"],
+            ["SPUBLISH", "c", "x"], ["XADD", "x" + key, "*", "f", "v"][:0] or ["XLEN", "x" + key], ["BITCOUNT", key], ["WAIT", "0", "1"],
+        ])
 
     def calm(self):
         """Restores a state in which commands work."""
@@ -362,21 +272,8 @@ class Play:
         self.everything()
 
     def probe(self):
-        self.rng.choice(
-            [
-                self.encodings,
-                self.logs,
-                self.events,
-                self.frequency,
-                self.users,
-                self.clients,
-                self.sizes,
-                self.memory,
-                self.tracking,
-                self.latency,
-                self.resized,
-            ]
-        )()
+        self.rng.choice([self.encodings, self.logs, self.events, self.frequency, self.users, self.clients, self.sizes, self.memory, self.tracking,
+                         self.latency, self.resized])()
 
     # Probes: the effects of settings.
 
@@ -394,28 +291,13 @@ class Play:
         numbers = [str(i) for i in range(n)]
         elements = [i.rjust(size, "e") for i in numbers]
         fill = {
-            "h": ["HSET", "h", *[w for e in elements for w in (e[: r.choice([3, size])], e)]],
-            "z": ["ZADD", "z", *[w for e in elements for w in ("1", e)]],
-            "s": ["SADD", "s", *r.choice([numbers, elements])],
-            "l": ["RPUSH", "l", *elements],
-            "p": ["PFADD", "p", *elements],
-        }
+            "h": ["HSET", "h", *[w for e in elements for w in (e[:r.choice([3, size])], e)]], "z": ["ZADD", "z", *[w for e in elements for w in ("1", e)]],
+            "s": ["SADD", "s", *r.choice([numbers, elements])], "l": ["RPUSH", "l", *elements], "p": ["PFADD", "p", *elements]}
         for key in "hzslp":
             commands += [["DEL", key], fill[key], ["OBJECT", "ENCODING", key]]
         commands += [["SETRANGE", "p", "0", "H"], ["GETRANGE", "p", "4", "4"], ["DEBUG", "RELOAD", "NOSAVE", "NOFLUSH"][:0] or ["PING"]]
-        commands += [
-            ["DEL", "x"],
-            *[["XADD", "x", f"{i}-1", "f", "v"] for i in range(1, min(n, 20) + 1)],
-            ["XTRIM", "x", "MAXLEN", "~", "3"],
-            ["XLEN", "x"],
-        ]
-        commands += [
-            ["DEL", "s2"],
-            ["SUNIONSTORE", "s2", "s"],
-            ["OBJECT", "ENCODING", "s2"],
-            ["ZUNIONSTORE", "z2", "2", "z", "s"],
-            ["OBJECT", "ENCODING", "z2"],
-        ]
+        commands += [["DEL", "x"], *[["XADD", "x", f"{i}-1", "f", "v"] for i in range(1, min(n, 20) + 1)], ["XTRIM", "x", "MAXLEN", "~", "3"], ["XLEN", "x"]]
+        commands += [["DEL", "s2"], ["SUNIONSTORE", "s2", "s"], ["OBJECT", "ENCODING", "s2"], ["ZUNIONSTORE", "z2", "2", "z", "s"], ["OBJECT", "ENCODING", "z2"]]
         self.batch(commands)
 
     def logs(self):
@@ -423,10 +305,7 @@ class Play:
         name = r.choice([n for n in self.names if n.startswith(("slowlog", "commandlog"))])
         kinds = ["slow", "large-request", "large-reply"]
         size = r.choice([1, 5, 60, 100, 500, 2000])
-        self.batch(
-            [["COMMANDLOG", "RESET", k] for k in kinds]
-            + [self.now(name, r.choice(self.values[name])), ["ECHO", "x" * size], ["SET", "log", "y" * size], ["GET", "log"], ["PING"]]
-        )
+        self.batch([["COMMANDLOG", "RESET", k] for k in kinds] + [self.now(name, r.choice(self.values[name])), ["ECHO", "x" * size], ["SET", "log", "y" * size], ["GET", "log"], ["PING"]])
         for kind in kinds:
             self.ask("COMMANDLOG", "LEN", kind)
             self.ask("COMMANDLOG", "GET", r.choice(["-1", "2", "0"]), kind, shape=lambda reply, kind=kind: entries(reply, kind))
@@ -436,79 +315,27 @@ class Play:
         for s in self.servers:
             s.heard()
         name = "notify-keyspace-events"
-        self.batch(
-            [
-                self.now(name, r.choice(self.values[name])),
-                ["DEL", "e"],
-                ["SET", "e", "1"],
-                ["INCR", "e"],
-                ["GET", "nothing"],
-                ["EXPIRE", "e", "100"],
-                ["RENAME", "e", "f"],
-                ["SET", "f", "x", "PX", "1"],
-                ["DEBUG", "SLEEP", "0.003"],
-                ["EXISTS", "f"],
-                ["LPUSH", "le", "x"],
-                ["LPOP", "le"],
-                ["HSET", "he", "a", "b"],
-                ["ZADD", "ze", "1", "x"],
-                ["SADD", "se", "x"],
-                ["DEL", "he", "ze", "se"],
-            ]
-        )
+        self.batch([self.now(name, r.choice(self.values[name])), ["DEL", "e"], ["SET", "e", "1"], ["INCR", "e"], ["GET", "nothing"], ["EXPIRE", "e", "100"], ["RENAME", "e", "f"],
+                    ["SET", "f", "x", "PX", "1"], ["DEBUG", "SLEEP", "0.003"], ["EXISTS", "f"], ["LPUSH", "le", "x"], ["LPOP", "le"], ["HSET", "he", "a", "b"], ["ZADD", "ze", "1", "x"],
+                    ["SADD", "se", "x"], ["DEL", "he", "ze", "se"]])
         self.heard()
 
     def frequency(self):
         r = self.rng
         name = "maxmemory-policy"
         # Access frequencies recorded under another policy are meaningless; do not compare them.
-        self.batch(
-            [
-                ["DEL", "q"],
-                self.now(name, r.choice(self.values[name])),
-                ["SET", "q", "x"],
-                ["OBJECT", "FREQ", "q"],
-                ["GET", "q"],
-                ["OBJECT", "FREQ", "q"],
-                ["OBJECT", "IDLETIME", "q"],
-                ["DEL", "q", "r"],
-                self.now(name, r.choice(self.values[name])),
-                ["SET", "q", "y"],
-                ["LPUSH", "r", "x"],
-                ["OBJECT", "FREQ", "r"],
-                ["OBJECT", "IDLETIME", "r"],
-                ["INFO", "nothing"],
-            ]
-        )
+        self.batch([["DEL", "q"], self.now(name, r.choice(self.values[name])), ["SET", "q", "x"], ["OBJECT", "FREQ", "q"], ["GET", "q"], ["OBJECT", "FREQ", "q"], ["OBJECT", "IDLETIME", "q"],
+                    ["DEL", "q", "r"], self.now(name, r.choice(self.values[name])), ["SET", "q", "y"], ["LPUSH", "r", "x"], ["OBJECT", "FREQ", "r"], ["OBJECT", "IDLETIME", "r"],
+                    ["INFO", "nothing"]])
 
     def users(self):
         r = self.rng
-        self.batch(
-            [
-                self.now("acl-pubsub-default", r.choice(self.values["acl-pubsub-default"])),
-                ["ACL", "DELUSER", "u"],
-                ["ACL", "SETUSER", "u", "on", ">p", "+@all", "~*"],
-                ["ACL", "GETUSER", "u"],
-                ["ACL", "DRYRUN", "u", "PUBLISH", "c", "x"],
-                self.now("requirepass", r.choice(self.values["requirepass"])),
-                ["ACL", "GETUSER", "default"],
-                ["PING"],
-                ["ACL", "LIST"],
-                self.now("acllog-max-len", r.choice(["0", "1", "2", "128"])),
-                ["AUTH", "nobody", "x"],
-                ["AUTH", "nobody2", "x"],
-                ["AUTH", "nobody3", "x"],
-            ]
-        )
-        self.ask(
-            "ACL",
-            "LOG",
-            shape=lambda reply: (
-                [reply[0], [[text(m) for m in e[1:] if isinstance(m, bytes) and m[:1] == b"$"][:6] for e in reply[1:]]]
-                if isinstance(reply, list)
-                else reply
-            ),
-        )
+        self.batch([self.now("acl-pubsub-default", r.choice(self.values["acl-pubsub-default"])), ["ACL", "DELUSER", "u"], ["ACL", "SETUSER", "u", "on", ">p", "+@all", "~*"],
+                    ["ACL", "GETUSER", "u"], ["ACL", "DRYRUN", "u", "PUBLISH", "c", "x"],
+                    self.now("requirepass", r.choice(self.values["requirepass"])), ["ACL", "GETUSER", "default"], ["PING"], ["ACL", "LIST"],
+                    self.now("acllog-max-len", r.choice(["0", "1", "2", "128"])), ["AUTH", "nobody", "x"], ["AUTH", "nobody2", "x"], ["AUTH", "nobody3", "x"]])
+        self.ask("ACL", "LOG", shape=lambda reply: [reply[0], [[text(m) for m in e[1:] if isinstance(m, bytes) and m[:1] == b"$"][:6] for e in reply[1:]]]
+                 if isinstance(reply, list) else reply)
         if r.random() < 0.5:
             self.batch([self.now("requirepass", ""), ["ACL", "LIST"]])
         # Use a new connection.
@@ -517,11 +344,7 @@ class Play:
             s.links[2].sock.close()
             s.links[2] = s.connect()
         self.history.append((2, "connect"))
-        self.batch(
-            [["PING"], ["GET", "a"], ["NOSUCH"], ["GET"], ["HELLO", "3"], ["HELLO", "2"]],
-            2,
-            shape=lambda reply: reply[:1] if isinstance(reply, list) else reply,
-        )
+        self.batch([["PING"], ["GET", "a"], ["NOSUCH"], ["GET"], ["HELLO", "3"], ["HELLO", "2"]], 2, shape=lambda reply: reply[:1] if isinstance(reply, list) else reply)
         for s in self.servers:
             s.renew()
             s.links[2].sock.close()
@@ -570,17 +393,8 @@ class Play:
         # A rejected client may find the connection closed before it has read the reason.
         refused = lambda reply: b"closed" if b"Protocol error" in reply else reply
         self.ask("SET", "long", "x" * length, link=1, shape=refused)
-        self.batch(
-            [
-                ["STRLEN", "long"],
-                ["APPEND", "long", "x"],
-                ["SETRANGE", "long", str(limit - 1), "xx"],
-                ["SETBIT", "bits", str(limit * 8), "1"],
-                self.now("proto-max-bulk-len", "512mb"),
-                ["APPEND", "long", "x"],
-                ["DEL", "long", "bits"],
-            ]
-        )
+        self.batch([["STRLEN", "long"], ["APPEND", "long", "x"], ["SETRANGE", "long", str(limit - 1), "xx"], ["SETBIT", "bits", str(limit * 8), "1"],
+                    self.now("proto-max-bulk-len", "512mb"), ["APPEND", "long", "x"], ["DEL", "long", "bits"]])
         limit = r.choice([1048576, 2097152])
         self.fresh(1)
         self.ask("CONFIG", "SET", "client-query-buffer-limit", str(limit))
@@ -602,38 +416,15 @@ class Play:
         # All keys are evicted before the command runs.
         self.ask("CONFIG", "SET", "maxmemory-eviction-tenacity", "100")
         policy = r.choice(self.values["maxmemory-policy"][:8])
-        self.batch(
-            some
-            + [
-                self.now("maxmemory-policy", policy, "maxmemory", r.choice(["1", "1", "100gb", "0"])),
-                ["SET", "m4", "x"],
-                ["GET", "m1"],
-                ["DEL", "m1"],
-                ["DBSIZE"],
-                ["LPUSH", "m5", "x"],
-                ["EVAL", "return redis.call('SET', KEYS[1], 'x')", "1", "m6"],
-                ["MULTI"],
-                ["SET", "m7", "x"],
-                ["EXEC"],
-            ]
-        )
+        self.batch(some + [self.now("maxmemory-policy", policy, "maxmemory", r.choice(["1", "1", "100gb", "0"])), ["SET", "m4", "x"], ["GET", "m1"], ["DEL", "m1"], ["DBSIZE"],
+                           ["LPUSH", "m5", "x"], ["EVAL", "return redis.call('SET', KEYS[1], 'x')", "1", "m6"], ["MULTI"], ["SET", "m7", "x"], ["EXEC"]])
         if r.random() < 0.7:
             self.batch([self.now("maxmemory", "0"), ["SET", "m8", "x"], ["DBSIZE"]])
 
     def tracking(self):
         r = self.rng
-        self.batch(
-            [
-                ["CLIENT", "TRACKING", "ON"],
-                ["HELLO", "2"],
-                self.now("tracking-table-max-keys", r.choice(["0", "1", "2", "100"])),
-                ["GET", "t1"],
-                ["GET", "t2"],
-                ["GET", "t3"],
-            ],
-            1,
-            shape=lambda reply: reply[:1] if isinstance(reply, list) else reply,
-        )
+        self.batch([["CLIENT", "TRACKING", "ON"], ["HELLO", "2"], self.now("tracking-table-max-keys", r.choice(["0", "1", "2", "100"])), ["GET", "t1"], ["GET", "t2"], ["GET", "t3"]],
+                   1, shape=lambda reply: reply[:1] if isinstance(reply, list) else reply)
         self.ask("PING", link=1)
         self.fields()
         self.batch([["CLIENT", "TRACKING", "OFF"], self.now("tracking-table-max-keys", "1000000")], 1)
@@ -647,55 +438,23 @@ class Play:
         self.ask("LATENCY", "RESET", shape=lambda reply: b"")
         self.batch([self.now(name, r.choice(["0", "5", "1000"])), ["DEBUG", "SLEEP", "0.01"]])
         self.ask("LATENCY", "LATEST", shape=lambda reply: [text(e[1]) for e in reply[1:] if e[1] == b"$7\r\ncommand\r\n"])
-        self.batch(
-            [
-                self.now(name, "0"),
-                ["CONFIG", "RESETSTAT"],
-                self.now("latency-tracking", r.choice(["yes", "no"])),
-                ["GET", "a"],
-                ["GET", "a"],
-            ]
-        )
+        self.batch([self.now(name, "0"), ["CONFIG", "RESETSTAT"], self.now("latency-tracking", r.choice(["yes", "no"])), ["GET", "a"], ["GET", "a"]])
         self.ask("LATENCY", "HISTOGRAM", "get", shape=lambda reply: len(reply))
         self.ask("INFO", "latencystats", shape=lambda reply: sorted(w.split(":")[0] for w in text(reply).split("\r\n") if "get" in w))
 
     def resized(self):
         """Checks limits that shrink below the current size."""
         r = self.rng
-        self.batch(
-            [
-                ["DEL", "h1", "s1", "z1"],
-                self.now(
-                    "hash-max-listpack-entries",
-                    "128",
-                    "set-max-intset-entries",
-                    "128",
-                    "zset-max-listpack-entries",
-                    "128",
-                    "hash-max-listpack-value",
-                    "64",
-                    "zset-max-listpack-value",
-                    "64",
-                ),
-                ["HSET", "h1", "a", "1", "b", "2", "c", "3"],
-                ["SADD", "s1", "1", "2", "3"],
-                ["ZADD", "z1", "1", "a", "2", "b", "3", "c"],
-                self.now("hash-max-listpack-entries", "2", "set-max-intset-entries", "2", "zset-max-listpack-entries", "2"),
-                *[["OBJECT", "ENCODING", k] for k in ("h1", "s1", "z1")],
-                *r.choice(
-                    [
-                        [["HSET", "h1", "a", "5"], ["SADD", "s1", "1"], ["ZADD", "z1", "5", "a"]],
-                        [["HDEL", "h1", "a"], ["SREM", "s1", "1"], ["ZREM", "z1", "a"]],
-                        [["HINCRBY", "h1", "a", "1"], ["SMOVE", "s1", "s2", "1"], ["ZINCRBY", "z1", "1", "a"]],
-                        [["HSETNX", "h1", "a", "1"], ["SADD", "s1", "4"], ["ZADD", "z1", "NX", "5", "a"]],
-                        [["COPY", "h1", "h2"], ["COPY", "s1", "s3"], ["COPY", "z1", "z3"]],
-                        [["HSET", "h1", "d", "1"], ["SINTERSTORE", "s1", "s1"], ["ZUNIONSTORE", "z1", "1", "z1"]],
-                    ]
-                ),
-                *[["OBJECT", "ENCODING", k] for k in ("h1", "s1", "z1", "h2", "s3", "z3")],
-                ["DEL", "h2", "s3", "z3", "s2"],
-            ]
-        )
+        self.batch([["DEL", "h1", "s1", "z1"], self.now("hash-max-listpack-entries", "128", "set-max-intset-entries", "128", "zset-max-listpack-entries", "128",
+                                                       "hash-max-listpack-value", "64", "zset-max-listpack-value", "64"),
+                    ["HSET", "h1", "a", "1", "b", "2", "c", "3"], ["SADD", "s1", "1", "2", "3"], ["ZADD", "z1", "1", "a", "2", "b", "3", "c"],
+                    self.now("hash-max-listpack-entries", "2", "set-max-intset-entries", "2", "zset-max-listpack-entries", "2"),
+                    *[["OBJECT", "ENCODING", k] for k in ("h1", "s1", "z1")],
+                    *r.choice([[["HSET", "h1", "a", "5"], ["SADD", "s1", "1"], ["ZADD", "z1", "5", "a"]], [["HDEL", "h1", "a"], ["SREM", "s1", "1"], ["ZREM", "z1", "a"]],
+                               [["HINCRBY", "h1", "a", "1"], ["SMOVE", "s1", "s2", "1"], ["ZINCRBY", "z1", "1", "a"]],
+                               [["HSETNX", "h1", "a", "1"], ["SADD", "s1", "4"], ["ZADD", "z1", "NX", "5", "a"]], [["COPY", "h1", "h2"], ["COPY", "s1", "s3"], ["COPY", "z1", "z3"]],
+                               [["HSET", "h1", "d", "1"], ["SINTERSTORE", "s1", "s1"], ["ZUNIONSTORE", "z1", "1", "z1"]]]),
+                    *[["OBJECT", "ENCODING", k] for k in ("h1", "s1", "z1", "h2", "s3", "z3")], ["DEL", "h2", "s3", "z3", "s2"]])
 
 
 def sorted_pairs(reply):

@@ -40,16 +40,13 @@ unit/cluster/packet
 """.split()
 
 # Redis itself has switched off the units 20 and 21.
-CLUSTER_UNITS = [
-    "cluster/tests/" + name
-    for name in """
+CLUSTER_UNITS = ["cluster/tests/" + name for name in """
 00-base 01-faildet 02-failover 03-failover-loop 04-resharding 05-slave-selection 06-slave-stop-cond 07-replica-migration
 08-update-msg 09-pubsub 10-manual-failover 11-manual-takeover 12-replica-migration-2 12.1-replica-migration-3
 13-no-failover-option 14-consistency-check 15-cluster-slots 16-transactions-on-replica 17-diskless-load-swapdb 18-info
 19-cluster-nodes-slots 22-replica-in-sync 23-multiple-slot-operations 24-links 25-pubsubshard-slot-migration
 26-pubsubshard 27-endpoints 28-cluster-shards 29-slot-migration-response
-""".split()
-]
+""".split()]
 # These units need the 20 nodes that runtest-cluster starts. The others get 10, which halves the load.
 LARGE_CLUSTERS = """
 05-slave-selection 07-replica-migration 12-replica-migration-2 12.1-replica-migration-3 15-cluster-slots 27-endpoints
@@ -125,11 +122,7 @@ class Result:
 
     def problems(self):
         failures = ["\n    ".join([line[:400] for line in details if line][:14]) for details in self.failed]
-        return (
-            failures
-            + ["the unit did not finish"] * (not self.ended)
-            + [f"the disabled test {name!r} does not exist" for name in self.unknown]
-        )
+        return failures + ["the unit did not finish"] * (not self.ended) + [f"the disabled test {name!r} does not exist" for name in self.unknown]
 
 
 def covers(name, test):
@@ -154,8 +147,7 @@ def download(home):
     (apt / "sources.list").write_text(sources)
     (apt / "apt.conf").write_text(
         f'Dir::State "{apt}/state";\nDir::State::status "/var/lib/dpkg/status";\nDir::Cache "{apt}/cache";\n'
-        f'Dir::Etc::sourcelist "{apt}/sources.list";\nDir::Etc::sourceparts "-";\nAPT::Sandbox::User "";\n'
-    )
+        f'Dir::Etc::sourcelist "{apt}/sources.list";\nDir::Etc::sourceparts "-";\nAPT::Sandbox::User "";\n')
     environment = {**os.environ, "APT_CONFIG": str(apt / "apt.conf")}
     subprocess.run(["apt-get", "update", "-q"], check=True, env=environment)
     subprocess.run(["apt-get", "source", "-q", "redis"], check=True, env=environment, cwd=home)

@@ -20,14 +20,8 @@ pytestmark = [
 ]
 LIBRARY = "#!lua name=lib\nredis.register_function('seven', function() return 7 end)"
 # The command that reads each type. A reply in which the order is free is sorted.
-READS = {
-    "string": ["GET"],
-    "list": ["LRANGE", 0, -1],
-    "set": ["SMEMBERS"],
-    "hash": ["HGETALL"],
-    "zset": ["ZRANGE", 0, -1, "WITHSCORES"],
-    "stream": ["XRANGE", "-", "+"],
-}
+READS = {"string": ["GET"], "list": ["LRANGE", 0, -1], "set": ["SMEMBERS"], "hash": ["HGETALL"],
+         "zset": ["ZRANGE", 0, -1, "WITHSCORES"], "stream": ["XRANGE", "-", "+"]}
 
 
 def fill(nodes, name):

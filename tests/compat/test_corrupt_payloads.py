@@ -31,119 +31,42 @@ READS = {
     "string": ["GET k", "STRLEN k", "GETRANGE k 0 -1", "BITCOUNT k", "PFCOUNT k", "LCS k k LEN"],
     "list": ["LLEN k", "LRANGE k 0 -1", "LINDEX k -1", "LINDEX k 3", "LPOS k x MAXLEN 0"],
     "set": ["SCARD k", "SMEMBERS k", "SISMEMBER k 5", "SRANDMEMBER k -20", "SSCAN k 0 COUNT 1000", "SINTER k k"],
-    "hash": ["HLEN k", "HGETALL k", "HGET k a", "HSTRLEN k a", "HRANDFIELD k -20 WITHVALUES", "HSCAN k 0 COUNT 1000", "HTTL k FIELDS 1 a"],
-    "zset": [
-        "ZCARD k",
-        "ZRANGE k 0 -1 WITHSCORES",
-        "ZRANGE k -inf +inf BYSCORE",
-        "ZLEXCOUNT k - +",
-        "ZRANK k a",
-        "ZSCAN k 0 COUNT 1000",
-        "ZRANDMEMBER k -20 WITHSCORES",
-        "ZUNION 2 k k",
-    ],
-    "stream": [
-        "XLEN k",
-        "XRANGE k - +",
-        "XREVRANGE k + -",
-        "XREAD STREAMS k 0",
-        "XINFO STREAM k FULL COUNT 0",
-        "XINFO GROUPS k",
-        "XINFO CONSUMERS k mygroup",
-        "XPENDING k mygroup - + 100",
-    ],
+    "hash": ["HLEN k", "HGETALL k", "HGET k a", "HSTRLEN k a", "HRANDFIELD k -20 WITHVALUES", "HSCAN k 0 COUNT 1000",
+        "HTTL k FIELDS 1 a"],
+    "zset": ["ZCARD k", "ZRANGE k 0 -1 WITHSCORES", "ZRANGE k -inf +inf BYSCORE", "ZLEXCOUNT k - +", "ZRANK k a",
+        "ZSCAN k 0 COUNT 1000", "ZRANDMEMBER k -20 WITHSCORES", "ZUNION 2 k k"],
+    "stream": ["XLEN k", "XRANGE k - +", "XREVRANGE k + -", "XREAD STREAMS k 0", "XINFO STREAM k FULL COUNT 0",
+        "XINFO GROUPS k", "XINFO CONSUMERS k mygroup", "XPENDING k mygroup - + 100"],
 }
 WRITES = {
-    "string": [
-        "APPEND k tail",
-        "SETRANGE k 3 mid",
-        "SETBIT k 70 1",
-        "INCR k",
-        "INCRBYFLOAT k 1",
-        "PFADD k x y",
-        "PFMERGE k k",
-        "BITFIELD k INCRBY u8 0 1",
-        "GETEX k PERSIST",
-    ],
-    "list": [
-        "LPUSH k 1 two",
-        "RPUSH k 3 four",
-        "LSET k 1 five",
-        "LINSERT k BEFORE two six",
-        "LREM k 0 7",
-        "LTRIM k 1 -2",
-        "RPOPLPUSH k k",
-        "LPOP k",
-        "RPOP k",
-        "SORT k ALPHA STORE k",
-    ],
-    "set": [
-        "SADD k 1 two 70000",
-        "SREM k 1",
-        "SMOVE k k2 two",
-        "SUNIONSTORE k2 k k",
-        "SINTERSTORE k2 k k",
-        "SPOP k 2",
-        "SADD k " + " ".join(map(str, range(600))),
-    ],
-    "hash": [
-        "HSET k a 1 b two",
-        "HINCRBY k c 5",
-        "HDEL k b",
-        "HEXPIRE k 100 FIELDS 1 a",
-        "HPERSIST k FIELDS 1 a",
-        "HSETEX k EX 100 FIELDS 1 d e",
-        "HSET k long " + "x" * 100,
-        "HGETDEL k FIELDS 1 a",
-    ],
-    "zset": [
-        "ZADD k 1 a 2.5 b -inf c",
-        "ZINCRBY k 5 a",
-        "ZREM k b",
-        "ZREMRANGEBYRANK k 0 0",
-        "ZREMRANGEBYSCORE k -inf 1",
-        "ZUNIONSTORE k2 2 k k WEIGHTS 1 2",
-        "ZPOPMIN k",
-        "ZPOPMAX k",
-        "ZADD k 3 " + "m" * 100,
-    ],
-    "stream": [
-        "XADD k * a b",
-        "XADD k * item 5 value 6",
-        "XTRIM k MAXLEN 3",
-        "XGROUP CREATE k g2 0",
-        "XREADGROUP GROUP mygroup Alice COUNT 5 STREAMS k >",
-        "XREADGROUP GROUP mygroup Bob STREAMS k 0",
-        "XAUTOCLAIM k mygroup Bob 0 0",
-        "XCLAIM k mygroup Bob 0 1-1 FORCE",
-        "XACK k mygroup 1-1",
-        "XSETID k 99999999999999-1",
-        "XGROUP DELCONSUMER k mygroup Alice",
-        "XDEL k 1-1",
-        "XGROUP DESTROY k mygroup",
-        "XTRIM k MINID ~ 5",
-    ],
+    "string": ["APPEND k tail", "SETRANGE k 3 mid", "SETBIT k 70 1", "INCR k", "INCRBYFLOAT k 1", "PFADD k x y",
+        "PFMERGE k k", "BITFIELD k INCRBY u8 0 1", "GETEX k PERSIST"],
+    "list": ["LPUSH k 1 two", "RPUSH k 3 four", "LSET k 1 five", "LINSERT k BEFORE two six", "LREM k 0 7",
+        "LTRIM k 1 -2", "RPOPLPUSH k k", "LPOP k", "RPOP k", "SORT k ALPHA STORE k"],
+    "set": ["SADD k 1 two 70000", "SREM k 1", "SMOVE k k2 two", "SUNIONSTORE k2 k k", "SINTERSTORE k2 k k",
+        "SPOP k 2", "SADD k " + " ".join(map(str, range(600)))],
+    "hash": ["HSET k a 1 b two", "HINCRBY k c 5", "HDEL k b", "HEXPIRE k 100 FIELDS 1 a", "HPERSIST k FIELDS 1 a",
+        "HSETEX k EX 100 FIELDS 1 d e", "HSET k long " + "x" * 100, "HGETDEL k FIELDS 1 a"],
+    "zset": ["ZADD k 1 a 2.5 b -inf c", "ZINCRBY k 5 a", "ZREM k b", "ZREMRANGEBYRANK k 0 0",
+        "ZREMRANGEBYSCORE k -inf 1", "ZUNIONSTORE k2 2 k k WEIGHTS 1 2", "ZPOPMIN k", "ZPOPMAX k",
+        "ZADD k 3 " + "m" * 100],
+    "stream": ["XADD k * a b", "XADD k * item 5 value 6", "XTRIM k MAXLEN 3", "XGROUP CREATE k g2 0",
+        "XREADGROUP GROUP mygroup Alice COUNT 5 STREAMS k >", "XREADGROUP GROUP mygroup Bob STREAMS k 0",
+        "XAUTOCLAIM k mygroup Bob 0 0", "XCLAIM k mygroup Bob 0 1-1 FORCE", "XACK k mygroup 1-1",
+        "XSETID k 99999999999999-1", "XGROUP DELCONSUMER k mygroup Alice", "XDEL k 1-1", "XGROUP DESTROY k mygroup",
+        "XTRIM k MINID ~ 5"],
 }
-ALWAYS = [
-    "TYPE k",
-    "OBJECT ENCODING k",
-    "DEBUG OBJECT k",
-    "MEMORY USAGE k SAMPLES 0",
-    "DEBUG DIGEST-VALUE k",
-    "COPY k k2 REPLACE",
-    "DUMP k2",
-]
+ALWAYS = ["TYPE k", "OBJECT ENCODING k", "DEBUG OBJECT k", "MEMORY USAGE k SAMPLES 0", "DEBUG DIGEST-VALUE k",
+          "COPY k k2 REPLACE", "DUMP k2"]
 
 
 def unescaped(word):
     """Returns the bytes of a Tcl word in double quotes."""
-
     def one(match):
         code = match.group(1)
         if code[0] == "x" and len(code) > 1:
             return chr(int(code[1:], 16))
         return chr(int(code, 8) & 255) if code[0] in "01234567" else ESCAPES.get(code, code)
-
     return re.sub(r"\\(x[0-9A-Fa-f]{1,2}|[0-7]{1,3}|.)", one, word, flags=re.S).encode("latin1")
 
 
@@ -214,23 +137,13 @@ def made(server, rng):
         values = [str(i) if i % 2 else f"_{i}" for i in range(size)]
         twice, times = [w for v in values for w in (v, v)], ["FIELDS", str(size)]
         scored = [w for v in values for w in (str(rng.random()), v)]
-        lines = [
-            ["SET", "str", "x" * size],
-            ["SET", "int", str(size)],
-            ["PFADD", "hll", *values],
-            ["RPUSH", "list", *values],
-            ["SADD", "set", *values],
-            ["SADD", "ints", *map(str, range(size))],
-            ["HSET", "hash", *twice],
-            ["ZADD", "zset", *scored],
-            ["HSETEX", "times", "EX", "1000", *times, *twice],
-        ]
-        lines += [["XADD", "stream", f"{i + 1}-1", "item", "1", *(["value", v] if i % 5 else [])] for i, v in enumerate(values)]
-        lines += [
-            ["XGROUP", "CREATE", "stream", "mygroup", "0"],
-            ["XDEL", "stream", "1-1"],
-            ["XREADGROUP", "GROUP", "mygroup", "Alice", "COUNT", "2", "STREAMS", "stream", ">"],
-        ]
+        lines = [["SET", "str", "x" * size], ["SET", "int", str(size)], ["PFADD", "hll", *values],
+                 ["RPUSH", "list", *values], ["SADD", "set", *values], ["SADD", "ints", *map(str, range(size))],
+                 ["HSET", "hash", *twice], ["ZADD", "zset", *scored], ["HSETEX", "times", "EX", "1000", *times, *twice]]
+        lines += [["XADD", "stream", f"{i + 1}-1", "item", "1", *(["value", v] if i % 5 else [])]
+                  for i, v in enumerate(values)]
+        lines += [["XGROUP", "CREATE", "stream", "mygroup", "0"], ["XDEL", "stream", "1-1"],
+                  ["XREADGROUP", "GROUP", "mygroup", "Alice", "COUNT", "2", "STREAMS", "stream", ">"]]
         for words in lines:
             server.ask(*words)
         names = ["str", "int", "hll", "list", "set", "ints", "hash", "zset", "times", "stream"]
@@ -248,7 +161,7 @@ def corrupted(rng, dump):
             one = data[place] ^ 1 << rng.randrange(8)
             data[place] = rng.choice([rng.randrange(256), 0, 0xFF, 0x80, 0x7F, one])
         elif what < 0.9:
-            del data[place : min(place + rng.randrange(1, 5), len(data) - 10)]
+            del data[place:min(place + rng.randrange(1, 5), len(data) - 10)]
         else:
             data[place:place] = rng.randbytes(rng.randrange(1, 5))
     return bytes(data)

@@ -73,13 +73,8 @@ def write(lab, primary, seed):
     for words in filter(is_safe, itertools.islice(commands(random.Random(seed)), lab.count)):
         link.ask(*words)
     for line in [
-        f"HSETEX hash FIELDS 2 a 1 b 2 EXAT {LATER}",
-        "HSET hash c 3",
-        "XADD log IDMP p 1 * f v",
-        "XADD log IDMPAUTO q * a b c d",
-        "XGROUP CREATE log g 0",
-        "XREADGROUP GROUP g c STREAMS log >",
-        "XADD ids IDMP p 1 MAXLEN 0 * f v",
+        f"HSETEX hash FIELDS 2 a 1 b 2 EXAT {LATER}", "HSET hash c 3", "XADD log IDMP p 1 * f v", "XADD log IDMPAUTO q * a b c d",
+        "XGROUP CREATE log g 0", "XREADGROUP GROUP g c STREAMS log >", "XADD ids IDMP p 1 MAXLEN 0 * f v",
     ]:
         assert not str(readable(link.call(*line.split()))).startswith("-"), line
     assert link.call("XNACK", "log", "g", "FAIL", "IDS", 1, link.call("XRANGE", "log", "-", "+")[1][0]) == b"1"
@@ -133,13 +128,7 @@ def test_redis_gets_whole_streams_if_its_version_is_stated(lab):
 def test_redis_reads_the_lengths_that_have_two_encodings(lab):
     limits = ["list-max-listpack-size -5", *(f"{kind}-max-listpack-value 20000" for kind in ("hash", "set", "zset"))]
     primary, text = lab.start(lab.tanist, "repl-redis-version 8.8", *limits), "v" * 16378
-    for line in [
-        f"XADD x 1 f {text} g {'w' * 2097146}",
-        f"RPUSH l a {text} {text}",
-        f"HSET h f {text}",
-        f"SADD s {text}",
-        f"ZADD z 1 {text}",
-    ]:
+    for line in [f"XADD x 1 f {text} g {'w' * 2097146}", f"RPUSH l a {text} {text}", f"HSET h f {text}", f"SADD s {text}", f"ZADD z 1 {text}"]:
         primary.call(*line.split())
     replica = lab.replica(lab.redis, primary, "sanitize-dump-payload yes", *limits)
     for line in ["XRANGE x - +", "LRANGE l 0 -1", "HGETALL h", "SMEMBERS s", "ZRANGE z 0 -1"]:
@@ -281,12 +270,7 @@ def test_replica_stores_its_copy_and_is_not_promoted_without_it(lab):
 def test_stock_configuration_starts(lab):
     stock = lab.redis[0].parent.parent / "etc/redis.conf"
     lines = [line for line in stock.read_text().splitlines() if not line.startswith(("port", "bind", "dir", "pidfile", "logfile"))]
-    extra = [
-        "loadmodule /lib/rejson.so",
-        "user app on nopass +@all -@json -@array",
-        "maxmemory-policy allkeys-lrm",
-        "repl-diskless-load flushdb",
-    ]
+    extra = ["loadmodule /lib/rejson.so", "user app on nopass +@all -@json -@array", "maxmemory-policy allkeys-lrm", "repl-diskless-load flushdb"]
     node, redis = lab.start(lab.tanist, *lines, *extra), lab.start(lab.redis)
     assert "JSON.* will be missing" in node.log()
     settings = redis.call("CONFIG", "GET", "*")
@@ -370,15 +354,7 @@ def test_group_is_replaced_and_restored_under_load(lab):
     replace_nodes(lab.redis, lambda _: None)
     for index, sentinel in enumerate(sentinels):
         lines = sentinel.config.read_text().splitlines()
-        kept = (
-            "port",
-            "bind",
-            "sentinel monitor",
-            "sentinel myid",
-            "sentinel down-after",
-            "sentinel config-epoch",
-            "sentinel current-epoch",
-        )
+        kept = ("port", "bind", "sentinel monitor", "sentinel myid", "sentinel down-after", "sentinel config-epoch", "sentinel current-epoch")
         sentinel.kill()
         sentinel.config.write_text("".join(f"{line}\n" for line in lines if line.startswith(kept)))
         replace_sentinel(index, sentinel_of_redis)

@@ -67,7 +67,7 @@ class Server:
         text = self.node.log()
         if "panicked" in text or "Sanitizer" in text:
             at = max(text.find("panicked"), text.find("Sanitizer"))
-            raise Trouble(f"the log has a panic: {text[max(0, at - 300) : at + 1500]}")
+            raise Trouble(f"the log has a panic: {text[max(0, at - 300):at + 1500]}")
 
 
 class Worker:
@@ -170,10 +170,7 @@ def same_data(primary, replica, workers):
             server.ask("SELECT", str(db))
         keys = sorted({k for server in (primary, replica) for k in server.ask("KEYS", "*")})
         for key in keys:
-            views = [
-                (s.ask("TYPE", key), s.ask("PTTL", key), s.ask("DEBUG", "DIGEST-VALUE", key), s.ask("DUMP", key))
-                for s in (primary, replica)
-            ]
+            views = [(s.ask("TYPE", key), s.ask("PTTL", key), s.ask("DEBUG", "DIGEST-VALUE", key), s.ask("DUMP", key)) for s in (primary, replica)]
             if views[0][2] != views[1][2]:
                 found.append((db, key, views))
     for server in (primary, replica):
@@ -182,31 +179,16 @@ def same_data(primary, replica, workers):
         raise Trouble(f"the digests differ ({one}, {two}), but no key does; link {replica.info('master_link_status')}")
     db, key, views = found[0]
     word = key.decode("latin1")
-    history = sorted(
-        (at, n, c)
-        for n, w in enumerate(workers)
-        for at, c in w.sent
-        if word in c or c[:2] == ["DEBUG", "RELOAD"] or c[0].upper() in ("SWAPDB", "FLUSHALL")
-    )
+    history = sorted((at, n, c) for n, w in enumerate(workers) for at, c in w.sent if word in c or c[:2] == ["DEBUG", "RELOAD"] or c[0].upper() in ("SWAPDB", "FLUSHALL"))
     lines = "\n".join(f"  {n} {c}"[:300] for _, n, c in history[-60:])
     raise Trouble(f"{[(d, k) for d, k, _ in found]} differ\nprimary {views[0]}\nreplica {views[1]}\n{lines}")
 
 
 def cleaned(server):
     """Deletes all data of the clients. Returns the memory in use once it no longer falls."""
-    for words in (
-        ["FLUSHALL", "SYNC"],
-        ["FUNCTION", "FLUSH"],
-        ["SCRIPT", "FLUSH"],
-        ["SLOWLOG", "RESET"],
-        ["LATENCY", "RESET"],
-        ["ACL", "LOG", "RESET"],
-        ["COMMANDLOG", "RESET", "large-request"],
-        ["COMMANDLOG", "RESET", "large-reply"],
-        ["CONFIG", "RESETSTAT"],
-        ["ACL", "DELUSER", "alice", "bob", "carol", "x y"],
-        ["MEMORY", "PURGE"],
-    ):
+    for words in (["FLUSHALL", "SYNC"], ["FUNCTION", "FLUSH"], ["SCRIPT", "FLUSH"], ["SLOWLOG", "RESET"], ["LATENCY", "RESET"], ["ACL", "LOG", "RESET"],
+                  ["COMMANDLOG", "RESET", "large-request"], ["COMMANDLOG", "RESET", "large-reply"], ["CONFIG", "RESETSTAT"],
+                  ["ACL", "DELUSER", "alice", "bob", "carol", "x y"], ["MEMORY", "PURGE"]):
         server.ask(*words)
     for user in server.ask("ACL", "USERS"):
         if user != b"default":
@@ -258,8 +240,5 @@ def test_random_calls(site, seed, options):
         first = first or used
         if used > first + SPARE:
             raise Trouble(f"{used} bytes in use without data after round {number + 1}, but {first} after the first")
-        print(
-            f"round {number + 1}: {sum(w.count for w in workers)} calls, {sum(w.lost for w in workers)} connections closed, "
-            f"{replies} replies and {pushes} pushes as expected, digests agree, {used} bytes in use when empty",
-            flush=True,
-        )
+        print(f"round {number + 1}: {sum(w.count for w in workers)} calls, {sum(w.lost for w in workers)} connections closed, "
+              f"{replies} replies and {pushes} pushes as expected, digests agree, {used} bytes in use when empty", flush=True)

@@ -2,7 +2,6 @@
 distance if COUNT omits some of them. Valkey sorts only as far as necessary, which determines the order of
 equal elements (docs/reference/compatibility.md).
 """
-
 from tests.lab.resp import content
 
 
@@ -39,11 +38,8 @@ def tied_sort(words):
     if upper[0] not in ("SORT", "SORT_RO") or "ALPHA" not in upper or "BY" not in upper[:-1] or "GET" in upper:
         return None
     pattern, stores = words[last(upper[:-1], "BY") + 1], "STORE" in upper[:-1]
-    return (
-        words[last(upper[:-1], "STORE") + 1] if stores else None,
-        "LRANGE",
-        lambda link, e: link.ask("GET", pattern.encode("latin1").replace(b"*", e, 1)),
-    )
+    return words[last(upper[:-1], "STORE") + 1] if stores else None, "LRANGE", lambda link, e: link.ask(
+        "GET", pattern.encode("latin1").replace(b"*", e, 1))
 
 
 def last(words, word):

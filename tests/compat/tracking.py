@@ -59,7 +59,7 @@ class Server:
             return message[:2] + [self.names.get(int(message[-1][1:]))] + message[3:]
         if "redirect" in words:
             at = words.index("redirect") + 2
-            return message[:at] + [self.names.get(int(message[at][1:]), message[at])] + message[at + 1 :]
+            return message[:at] + [self.names.get(int(message[at][1:]), message[at])] + message[at + 1:]
         return message
 
     def counts(self):
@@ -68,11 +68,8 @@ class Server:
 
 
 def is_notice(message):
-    return (
-        isinstance(message, list)
-        and any(word in message for word in (b"$10\r\ninvalidate\r\n", b"$20\r\n" + CHANNEL.encode() + b"\r\n"))
+    return isinstance(message, list) and any(word in message for word in (b"$10\r\ninvalidate\r\n", b"$20\r\n" + CHANNEL.encode() + b"\r\n")) \
         and b"$7\r\nmessage\r\n" in message + [b"$7\r\nmessage\r\n"] * (message[1] == b"$10\r\ninvalidate\r\n")
-    )
 
 
 def one_form(messages, ordered):
@@ -166,34 +163,10 @@ class Play:
     def tracking(self, i):
         r = self.rng
         if r.random() < 0.3:
-            return [
-                "CLIENT",
-                *r.choice(
-                    [
-                        ["CACHING", r.choice(["YES", "NO", "no", "x"])],
-                        ["TRACKINGINFO"],
-                        ["GETREDIR", "x"],
-                        ["CACHING"],
-                        ["TRACKING", "OFF"],
-                        ["TRACKING", "OFF", "BCAST", "OPTIN"],
-                        ["TRACKING", "x"],
-                        ["TRACKINGINFO"],
-                    ]
-                ),
-            ]
+            return ["CLIENT", *r.choice([["CACHING", r.choice(["YES", "NO", "no", "x"])], ["TRACKINGINFO"], ["GETREDIR", "x"], ["CACHING"],
+                                         ["TRACKING", "OFF"], ["TRACKING", "OFF", "BCAST", "OPTIN"], ["TRACKING", "x"], ["TRACKINGINFO"]])]
         words = ["CLIENT", "TRACKING", r.choice(["ON", "ON", "ON", "OFF"])]
-        modes = [
-            ["BCAST"],
-            ["BCAST"],
-            ["BCAST", "PREFIX"],
-            ["BCAST", "PREFIX"],
-            ["OPTIN"],
-            ["OPTOUT"],
-            [],
-            ["PREFIX"],
-            ["BCAST", "OPTIN"],
-            ["OPTIN", "OPTOUT"],
-        ]
+        modes = [["BCAST"], ["BCAST"], ["BCAST", "PREFIX"], ["BCAST", "PREFIX"], ["OPTIN"], ["OPTOUT"], [], ["PREFIX"], ["BCAST", "OPTIN"], ["OPTIN", "OPTOUT"]]
         if r.random() < 0.4:
             # After this, only the same session can change its mode.
             self.run(i, "CLIENT", "TRACKING", "OFF") if not self.in_multi[i] else None
@@ -210,30 +183,10 @@ class Play:
         return words
 
     def state(self):
-        return (
-            self.rng.choice(
-                [
-                    ["MULTI"],
-                    ["MULTI"],
-                    ["EXEC"],
-                    ["EXEC"],
-                    ["EXEC"],
-                    ["DISCARD"],
-                    ["WATCH", "a", "b"],
-                    ["HELLO", "2"],
-                    ["HELLO", "3"],
-                    ["RESET"],
-                    ["SUBSCRIBE", CHANNEL],
-                    ["SUBSCRIBE", CHANNEL],
-                    ["UNSUBSCRIBE", CHANNEL],
-                    ["SELECT", "1"],
-                    ["SELECT", "0"],
-                    ["PING"],
-                ]
-            )
-            if self.rng.random() < 0.95
-            else self.rng.choice([["FLUSHALL"], ["FLUSHDB"], ["FLUSHALL", "ASYNC"], ["SWAPDB", "0", "1"], ["FLUSHDB", "SYNC"]])
-        )
+        return self.rng.choice([["MULTI"], ["MULTI"], ["EXEC"], ["EXEC"], ["EXEC"], ["DISCARD"], ["WATCH", "a", "b"], ["HELLO", "2"], ["HELLO", "3"],
+                                ["RESET"], ["SUBSCRIBE", CHANNEL], ["SUBSCRIBE", CHANNEL], ["UNSUBSCRIBE", CHANNEL], ["SELECT", "1"], ["SELECT", "0"],
+                                ["PING"]]) if self.rng.random() < 0.95 else self.rng.choice([["FLUSHALL"], ["FLUSHDB"], ["FLUSHALL", "ASYNC"],
+                                                                                              ["SWAPDB", "0", "1"], ["FLUSHDB", "SYNC"]])
 
     def leave(self, i):
         """Closes a connection, with or without QUIT, and opens a new one."""
@@ -271,13 +224,7 @@ class Play:
         """Blocks a connection until another one adds the key; if that one cannot, the third one does."""
         r = self.rng
         key = r.choice(KEYS)
-        for who, words in (
-            (i, ["SELECT", "0"]),
-            (other, ["SELECT", "0"]),
-            (i, ["DEL", key]),
-            (i, [r.choice(["BLPOP", "BRPOP"]), key, "0"]),
-            (other, ["RPUSH", key, *"xy"[: r.randint(1, 2)]]),
-        ):
+        for who, words in ((i, ["SELECT", "0"]), (other, ["SELECT", "0"]), (i, ["DEL", key]), (i, [r.choice(["BLPOP", "BRPOP"]), key, "0"]), (other, ["RPUSH", key, *"xy"[:r.randint(1, 2)]])):
             self.run(who, *words)
         for words in (["DEL", key], ["RPUSH", key, "z"], ["DEL", key]):
             for s in self.servers:
@@ -290,111 +237,37 @@ def command(r):
     """Returns a command on keys of any type. XSETID, and an LTRIM without effect, cause invalidations in
     Tanist but not in Valkey."""
     k, v, n = (lambda: r.choice(KEYS)), (lambda: r.choice("xyz1")), (lambda: str(r.randint(0, 3)))
-    scripts = [
-        "return redis.call('GET', KEYS[1])",
-        "redis.call('SET', KEYS[1], 'x') return redis.call('GET', KEYS[2])",
-        "redis.call('GET', KEYS[1]) redis.call('DEL', KEYS[1], KEYS[2]) return 1",
-        "return redis.pcall('LPUSH', KEYS[1], 'x')",
-        "redis.call('MGET', KEYS[1], KEYS[2]) return redis.error_reply('ERR no')",
-        "return 1",
-    ]
-    return r.choice(
-        [
-            *[lambda: ["GET", k()]] * 6,
-            *[lambda: ["SET", k(), v()]] * 4,
-            *[lambda: ["MGET", k(), k(), k()]] * 3,
-            *[lambda: ["DEL", k(), k()]] * 2,
-            *[lambda: [r.choice(["EVAL", "EVAL_RO"]), r.choice(scripts), "2", k(), k()]] * 5,
-            lambda: ["MSET", k(), v(), k(), v()],
-            lambda: ["UNLINK", k()],
-            lambda: ["INCR", k()],
-            lambda: ["APPEND", k(), v()],
-            lambda: ["GETDEL", k()],
-            lambda: ["GETEX", k(), *r.choice([[], ["PERSIST"], ["EX", "1000"], ["PXAT", "1"]])],
-            lambda: ["SETRANGE", k(), n(), ""],
-            lambda: ["SET", k(), v(), *r.choice([["NX"], ["XX"], ["GET"], ["KEEPTTL"], ["PX", "100000"], ["PXAT", "1"]])],
-            lambda: ["STRLEN", k()],
-            lambda: ["EXISTS", k(), k()],
-            lambda: ["TYPE", k()],
-            lambda: ["EXPIRE", k(), r.choice(["1000", "-1", "0"])],
-            lambda: ["PERSIST", k()],
-            lambda: ["TOUCH", k()],
-            lambda: ["GETRANGE", k(), "0", "1"],
-            lambda: ["DBSIZE"],
-            lambda: ["RENAME", k(), k()],
-            lambda: ["RENAMENX", k(), k()],
-            lambda: ["COPY", k(), k(), *r.choice([[], ["REPLACE"], ["DB", "1"]])],
-            lambda: ["MOVE", k(), "1"],
-            lambda: ["LPUSH", k(), v()],
-            lambda: ["LRANGE", k(), "0", "-1"],
-            lambda: ["LPOP", k()],
-            lambda: ["LMOVE", k(), k(), "LEFT", "RIGHT"],
-            lambda: ["LREM", k(), "0", v()],
-            lambda: ["LSET", k(), "0", v()],
-            lambda: ["LLEN", k()],
-            lambda: ["LMPOP", "2", k(), k(), "LEFT"],
-            lambda: ["LPUSHX", k(), v()],
-            lambda: ["SADD", k(), v()],
-            lambda: ["SCARD", k()],
-            lambda: ["SREM", k(), v()],
-            lambda: ["SUNIONSTORE", k(), k(), k()],
-            lambda: ["SISMEMBER", k(), v()],
-            lambda: ["SMOVE", k(), k(), v()],
-            lambda: ["SINTERCARD", "2", k(), k()],
-            lambda: ["SINTERSTORE", k(), k(), k()],
-            lambda: ["HSET", k(), v(), v()],
-            lambda: ["HGET", k(), v()],
-            lambda: ["HDEL", k(), v()],
-            lambda: ["HLEN", k()],
-            lambda: ["HINCRBY", k(), v(), n()],
-            lambda: ["HEXPIRE", k(), r.choice(["1000", "0"]), "FIELDS", "1", v()],
-            lambda: ["HPERSIST", k(), "FIELDS", "1", v()],
-            lambda: ["HSETNX", k(), v(), v()],
-            lambda: ["ZADD", k(), n(), v()],
-            lambda: ["ZRANGE", k(), "0", "-1"],
-            lambda: ["ZREM", k(), v()],
-            lambda: ["ZPOPMIN", k()],
-            lambda: ["ZSCORE", k(), v()],
-            lambda: ["ZUNIONSTORE", k(), "2", k(), k()],
-            lambda: ["ZRANGESTORE", k(), k(), "0", n()],
-            lambda: ["ZADD", k(), "GT", "CH", n(), v()],
-            lambda: ["ZMPOP", "1", k(), "MIN"],
-            lambda: ["XADD", k(), r.choice(["1-1", "2-2", "3-3"]), "f", v()],
-            lambda: ["XLEN", k()],
-            lambda: ["XRANGE", k(), "-", "+"],
-            lambda: ["XDEL", k(), "1-1"],
-            lambda: ["XTRIM", k(), "MAXLEN", n()],
-            lambda: ["XREAD", "COUNT", "1", "STREAMS", k(), k(), "0", "0"],
-            lambda: ["XGROUP", "CREATE", k(), "g", "0"],
-            lambda: ["XREADGROUP", "GROUP", "g", "c", "STREAMS", k(), ">"],
-            lambda: ["XACK", k(), "g", "1-1"],
-            lambda: ["SETBIT", k(), n(), r.choice("01")],
-            lambda: ["GETBIT", k(), n()],
-            lambda: ["BITCOUNT", k()],
-            lambda: ["BITOP", "OR", k(), k(), k()],
-            lambda: ["BITFIELD", k(), *r.choice([["GET", "u4", "0"], ["SET", "u4", "0", n()]])],
-            lambda: ["BITFIELD_RO", k(), "GET", "u4", "0"],
-            lambda: ["PFADD", k(), v()],
-            lambda: ["PFCOUNT", k(), k()],
-            lambda: ["PFMERGE", k(), k()],
-            lambda: ["GEOADD", k(), n(), n(), v()],
-            lambda: ["GEOPOS", k(), v()],
-            lambda: ["GEOSEARCHSTORE", k(), k(), "FROMLONLAT", "1", "1", "BYRADIUS", "9", "km"],
-            lambda: ["SORT", k(), "ALPHA"],
-            lambda: ["SORT_RO", k(), "ALPHA"],
-            lambda: ["SORT", k(), "ALPHA", "STORE", k()],
-            lambda: ["LCS", k(), k()],
-            lambda: ["SCAN", "0", "COUNT", "0"],
-            lambda: ["NOSUCH", k()],
-            lambda: ["GET"],
-            lambda: ["DELIFEQ", k(), v()],
-            lambda: ["SET", k(), v(), "IFEQ", v()],
-            lambda: ["MSETEX", "1", k(), v(), "EX", "1000"],
-            lambda: ["PUBLISH", "x", "y"],
-            lambda: ["RESTORE", k(), "0", "x"],
-            lambda: ["RESTORE", k(), "0", "x", "REPLACE"],
-        ]
-    )()
+    scripts = ["return redis.call('GET', KEYS[1])", "redis.call('SET', KEYS[1], 'x') return redis.call('GET', KEYS[2])",
+               "redis.call('GET', KEYS[1]) redis.call('DEL', KEYS[1], KEYS[2]) return 1", "return redis.pcall('LPUSH', KEYS[1], 'x')",
+               "redis.call('MGET', KEYS[1], KEYS[2]) return redis.error_reply('ERR no')", "return 1"]
+    return r.choice([
+        *[lambda: ["GET", k()]] * 6, *[lambda: ["SET", k(), v()]] * 4, *[lambda: ["MGET", k(), k(), k()]] * 3, *[lambda: ["DEL", k(), k()]] * 2,
+        *[lambda: [r.choice(["EVAL", "EVAL_RO"]), r.choice(scripts), "2", k(), k()]] * 5,
+        lambda: ["MSET", k(), v(), k(), v()], lambda: ["UNLINK", k()], lambda: ["INCR", k()], lambda: ["APPEND", k(), v()],
+        lambda: ["GETDEL", k()], lambda: ["GETEX", k(), *r.choice([[], ["PERSIST"], ["EX", "1000"], ["PXAT", "1"]])], lambda: ["SETRANGE", k(), n(), ""],
+        lambda: ["SET", k(), v(), *r.choice([["NX"], ["XX"], ["GET"], ["KEEPTTL"], ["PX", "100000"], ["PXAT", "1"]])], lambda: ["STRLEN", k()],
+        lambda: ["EXISTS", k(), k()], lambda: ["TYPE", k()], lambda: ["EXPIRE", k(), r.choice(["1000", "-1", "0"])], lambda: ["PERSIST", k()],
+        lambda: ["TOUCH", k()], lambda: ["GETRANGE", k(), "0", "1"], lambda: ["DBSIZE"],
+        lambda: ["RENAME", k(), k()], lambda: ["RENAMENX", k(), k()], lambda: ["COPY", k(), k(), *r.choice([[], ["REPLACE"], ["DB", "1"]])], lambda: ["MOVE", k(), "1"],
+        lambda: ["LPUSH", k(), v()], lambda: ["LRANGE", k(), "0", "-1"], lambda: ["LPOP", k()], lambda: ["LMOVE", k(), k(), "LEFT", "RIGHT"], lambda: ["LREM", k(), "0", v()],
+        lambda: ["LSET", k(), "0", v()], lambda: ["LLEN", k()], lambda: ["LMPOP", "2", k(), k(), "LEFT"], lambda: ["LPUSHX", k(), v()],
+        lambda: ["SADD", k(), v()], lambda: ["SCARD", k()], lambda: ["SREM", k(), v()], lambda: ["SUNIONSTORE", k(), k(), k()], lambda: ["SISMEMBER", k(), v()],
+        lambda: ["SMOVE", k(), k(), v()], lambda: ["SINTERCARD", "2", k(), k()], lambda: ["SINTERSTORE", k(), k(), k()],
+        lambda: ["HSET", k(), v(), v()], lambda: ["HGET", k(), v()], lambda: ["HDEL", k(), v()], lambda: ["HLEN", k()], lambda: ["HINCRBY", k(), v(), n()],
+        lambda: ["HEXPIRE", k(), r.choice(["1000", "0"]), "FIELDS", "1", v()], lambda: ["HPERSIST", k(), "FIELDS", "1", v()], lambda: ["HSETNX", k(), v(), v()],
+        lambda: ["ZADD", k(), n(), v()], lambda: ["ZRANGE", k(), "0", "-1"], lambda: ["ZREM", k(), v()], lambda: ["ZPOPMIN", k()], lambda: ["ZSCORE", k(), v()],
+        lambda: ["ZUNIONSTORE", k(), "2", k(), k()], lambda: ["ZRANGESTORE", k(), k(), "0", n()], lambda: ["ZADD", k(), "GT", "CH", n(), v()], lambda: ["ZMPOP", "1", k(), "MIN"],
+        lambda: ["XADD", k(), r.choice(["1-1", "2-2", "3-3"]), "f", v()], lambda: ["XLEN", k()], lambda: ["XRANGE", k(), "-", "+"], lambda: ["XDEL", k(), "1-1"],
+        lambda: ["XTRIM", k(), "MAXLEN", n()], lambda: ["XREAD", "COUNT", "1", "STREAMS", k(), k(), "0", "0"], lambda: ["XGROUP", "CREATE", k(), "g", "0"],
+        lambda: ["XREADGROUP", "GROUP", "g", "c", "STREAMS", k(), ">"], lambda: ["XACK", k(), "g", "1-1"],
+        lambda: ["SETBIT", k(), n(), r.choice("01")], lambda: ["GETBIT", k(), n()], lambda: ["BITCOUNT", k()], lambda: ["BITOP", "OR", k(), k(), k()],
+        lambda: ["BITFIELD", k(), *r.choice([["GET", "u4", "0"], ["SET", "u4", "0", n()]])], lambda: ["BITFIELD_RO", k(), "GET", "u4", "0"],
+        lambda: ["PFADD", k(), v()], lambda: ["PFCOUNT", k(), k()], lambda: ["PFMERGE", k(), k()], lambda: ["GEOADD", k(), n(), n(), v()], lambda: ["GEOPOS", k(), v()],
+        lambda: ["GEOSEARCHSTORE", k(), k(), "FROMLONLAT", "1", "1", "BYRADIUS", "9", "km"], lambda: ["SORT", k(), "ALPHA"], lambda: ["SORT_RO", k(), "ALPHA"],
+        lambda: ["SORT", k(), "ALPHA", "STORE", k()], lambda: ["LCS", k(), k()], lambda: ["SCAN", "0", "COUNT", "0"], lambda: ["NOSUCH", k()], lambda: ["GET"],
+        lambda: ["DELIFEQ", k(), v()], lambda: ["SET", k(), v(), "IFEQ", v()], lambda: ["MSETEX", "1", k(), v(), "EX", "1000"], lambda: ["PUBLISH", "x", "y"],
+        lambda: ["RESTORE", k(), "0", "x"], lambda: ["RESTORE", k(), "0", "x", "REPLACE"],
+    ])()
 
 
 def small_table(ports, seed):
@@ -431,9 +304,7 @@ def small_table(ports, seed):
                     gone += 1
             count = int(info_fields(text(control.ask("INFO", "stats")))["tracking_total_keys"])
             if count != len(held) or count > most:
-                raise AssertionError(
-                    f"port {port}, step {n}: the server counts {count} of at most {most} keys, the client caches {len(held)}"
-                )
+                raise AssertionError(f"port {port}, step {n}: the server counts {count} of at most {most} keys, the client caches {len(held)}")
         told.append(gone)
         control.ask("CONFIG", "SET", "tracking-table-max-keys", "0")
     print(f"at most {most} keys of seed {seed}: cached and counted keys agree; {told[0]} and {told[1]} invalidations")

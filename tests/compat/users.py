@@ -1,5 +1,4 @@
 """Random commands for users and their permissions."""
-
 from tests.lab.resp import content, text
 
 
@@ -39,28 +38,19 @@ class Users:
         pattern = lambda: pick(self.PATTERNS)
         command = lambda: pick(self.commands)
         rules = [
-            lambda: pick("+-") + command(),
-            lambda: pick("+-") + command(),
-            lambda: pick("+-") + command(),
-            lambda: pick("+-") + "@" + pick(self.categories),
-            lambda: pick(["+@all", "-@all", "allcommands", "nocommands"]),
-            lambda: "+" + command() + "|" + pick(["x", "id", "1", ""]),
-            lambda: "-" + command() + "|x",
-            lambda: "~" + pattern(),
-            lambda: "%" + pick(["R", "W", "RW", "wr", "X", ""]) + "~" + pattern(),
-            lambda: "&" + pattern(),
-            lambda: pick(["allkeys", "resetkeys", "allchannels", "resetchannels", "~*", "&*"]),
+            lambda: pick("+-") + command(), lambda: pick("+-") + command(), lambda: pick("+-") + command(),
+            lambda: pick("+-") + "@" + pick(self.categories), lambda: pick(["+@all", "-@all", "allcommands", "nocommands"]),
+            lambda: "+" + command() + "|" + pick(["x", "id", "1", ""]), lambda: "-" + command() + "|x",
+            lambda: "~" + pattern(), lambda: "%" + pick(["R", "W", "RW", "wr", "X", ""]) + "~" + pattern(),
+            lambda: "&" + pattern(), lambda: pick(["allkeys", "resetkeys", "allchannels", "resetchannels", "~*", "&*"]),
             lambda: "db=" + pick(["0", "1", "0,1", "1,0", "15", "16", "x", "-1", "", "0,", "+1", "99999999999"]),
-            lambda: pick(["alldbs", "resetdbs", "ALLDBS", "DB=1"]),
-            lambda: pick(["+nonsense", "-@nonsense", "what", "", "+", "%"]),
+            lambda: pick(["alldbs", "resetdbs", "ALLDBS", "DB=1"]), lambda: pick(["+nonsense", "-@nonsense", "what", "", "+", "%"]),
         ]
         own = [
             lambda: pick(["on", "off", "nopass", "resetpass", "reset", "clearselectors", "sanitize-payload"]),
-            lambda: pick("><") + pick(["pw", "other"]),
-            lambda: pick("#!") + pick(["a" * 64, "A" * 64, "b" * 63, "b" * 64]),
+            lambda: pick("><") + pick(["pw", "other"]), lambda: pick("#!") + pick(["a" * 64, "A" * 64, "b" * 63, "b" * 64]),
             lambda: "(" + " ".join(self.rule(True) for _ in range(r.randint(0, 4))) + ")",
-            lambda: "(" + self.rule(True),
-            lambda: self.rule(True) + ")",
+            lambda: "(" + self.rule(True), lambda: self.rule(True) + ")",
         ]
         return pick(rules if in_selector or r.random() < 0.6 else own)()
 
@@ -72,15 +62,8 @@ class Users:
             return ["ACL", "SETUSER", name()] + [self.rule() for _ in range(r.choice([0, 1, 1, 1, 2, 3]))]
         if kind < 0.85:
             wanted = r.choice(self.dry_runs)
-            words = wanted.split("|") + [r.choice(["a", "b", "k1", "0", "1", "99", "x", "DB", "GET"]) for _ in range(r.randint(0, 4))]
+            words = wanted.split("|") + [r.choice(["a", "b", "k1", "0", "1", "99", "x", "DB", "GET"])
+                                         for _ in range(r.randint(0, 4))]
             return ["ACL", "DRYRUN", name()] + words
-        return r.choice(
-            [
-                ["ACL", "LIST"],
-                ["ACL", "USERS"],
-                ["ACL", "GETUSER", name()],
-                ["ACL", "DELUSER", name()],
-                ["SELECT", r.choice("01")],
-                ["ACL", "WHOAMI"],
-            ]
-        )
+        return r.choice([["ACL", "LIST"], ["ACL", "USERS"], ["ACL", "GETUSER", name()], ["ACL", "DELUSER", name()],
+                         ["SELECT", r.choice("01")], ["ACL", "WHOAMI"]])

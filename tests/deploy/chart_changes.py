@@ -198,9 +198,7 @@ class Changes:
         self.cluster.volumes(6)
         # Another version of the chart changes all pods.
         former = shutil.copytree(CHART, self.cluster.directory / "former")
-        (former / "values.yaml").write_text(
-            (CHART / "values.yaml").read_text().replace("  appendonly yes\n", "  appendonly yes\n  hz 20\n")
-        )
+        (former / "values.yaml").write_text((CHART / "values.yaml").read_text().replace("  appendonly yes\n", "  appendonly yes\n  hz 20\n"))
         self.helm("install", chart=former)
         self.settle()
         self.require_setting("hz", "20")
@@ -216,9 +214,7 @@ class Changes:
             return
 
         def has_all_keys():
-            return all(
-                b"-" not in reply and int(reply) >= len(application.acknowledged) for reply in self.ask_all(self.password(), "DBSIZE")
-            )
+            return all(b"-" not in reply and int(reply) >= len(application.acknowledged) for reply in self.ask_all(self.password(), "DBSIZE"))
 
         wait("all copies", has_all_keys, interval=1)
         follow(replace.replace("pod/tanist-2", "pod/tanist-2 pvc/data-tanist-1 pod/tanist-1"))

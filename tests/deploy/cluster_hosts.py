@@ -14,9 +14,7 @@ def cluster_hosts(group):
     hosts = group.all
 
     def require_shards(count):
-        assert [(len(shard["nodes"]), bool(shard["quorum"])) for shard in healthy(group.program, "--cluster", "10.0.0.2:6379")] == [
-            (2, True)
-        ] * count
+        assert [(len(shard["nodes"]), bool(shard["quorum"])) for shard in healthy(group.program, "--cluster", "10.0.0.2:6379")] == [(2, True)] * count
         values = group.run(hosts[1], f"for key in $(seq {KEYS}); do redis-cli -c GET $key; done")
         assert values.split() == [str(key + 1) for key in range(KEYS)], values
 

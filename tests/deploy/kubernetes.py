@@ -21,20 +21,8 @@ from .hosts import add_bridge, ip
 
 # conda-forge has these in kubernetes-server, kubernetes-node, kubernetes-client, kubernetes-helm, etcd and coredns.
 PROGRAMS = [
-    "etcd",
-    "kube-apiserver",
-    "kube-controller-manager",
-    "kube-scheduler",
-    "kubelet",
-    "kube-proxy",
-    "kubectl",
-    "helm",
-    "coredns",
-    "containerd",
-    "ctr",
-    "runc",
-    "nft",
-    "cc",
+    "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy", "kubectl", "helm",
+    "coredns", "containerd", "ctr", "runc", "nft", "cc",
 ]
 PLUGINS = pathlib.Path("/usr/lib/cni")
 ADDRESS = "10.0.0.254"
@@ -121,39 +109,23 @@ class Cluster:
 
         self.run("etcd", ("data-dir", directory / "etcd"), ("log-level", "warn"))
         self.run(
-            "kube-apiserver",
-            ("etcd-servers", "http://127.0.0.1:2379"),
-            ("cert-dir", directory / "certificates"),
-            ("bind-address", ADDRESS),
-            ("advertise-address", ADDRESS),
-            ("service-cluster-ip-range", SERVICES),
-            ("service-account-issuer", API),
-            ("service-account-key-file", key),
-            ("service-account-signing-key-file", key),
-            ("token-auth-file", tokens),
-            ("authorization-mode", "AlwaysAllow"),
+            "kube-apiserver", ("etcd-servers", "http://127.0.0.1:2379"), ("cert-dir", directory / "certificates"),
+            ("bind-address", ADDRESS), ("advertise-address", ADDRESS), ("service-cluster-ip-range", SERVICES),
+            ("service-account-issuer", API), ("service-account-key-file", key), ("service-account-signing-key-file", key),
+            ("token-auth-file", tokens), ("authorization-mode", "AlwaysAllow"),
             ("kubelet-preferred-address-types", "InternalIP"),
         )
         config = ("kubeconfig", self.kubeconfig)
         wait("the API server", lambda: self.kubectl("get", "--raw", "/readyz", check=False) == "ok")
         self.run(
-            "kube-controller-manager",
-            config,
-            ("service-account-private-key-file", key),
-            ("leader-elect", "false"),
-            ("cluster-cidr", PODS),
-            ("use-service-account-credentials", "false"),
+            "kube-controller-manager", config, ("service-account-private-key-file", key), ("leader-elect", "false"),
+            ("cluster-cidr", PODS), ("use-service-account-credentials", "false"),
         )
         self.run("kube-scheduler", config, ("leader-elect", "false"))
         self.name_server()
         self.node(config)
-        wait(
-            "the node",
-            lambda: (
-                "True"
-                in self.kubectl("get", "nodes", "-o", "jsonpath={.items[*].status.conditions[?(@.type=='Ready')].status}", check=False)
-            ),
-        )
+        wait("the node", lambda: "True" in self.kubectl(
+            "get", "nodes", "-o", "jsonpath={.items[*].status.conditions[?(@.type=='Ready')].status}", check=False))
 
     def name_server(self):
         # As in the configuration that kubeadm installs, a name may lead to the former address of a pod for 30 seconds.
@@ -166,20 +138,13 @@ class Cluster:
     def node(self, config):
         directory = self.directory
         network = {
-            "cniVersion": "0.3.1",
-            "name": "pods",
-            "plugins": [
-                {
-                    "type": "ptp",
-                    "ipam": {"type": "host-local", "subnet": PODS, "routes": [{"dst": "0.0.0.0/0"}]},
-                }
-            ],
+            "cniVersion": "0.3.1", "name": "pods", "plugins": [{
+                "type": "ptp", "ipam": {"type": "host-local", "subnet": PODS, "routes": [{"dst": "0.0.0.0/0"}]},
+            }],
         }
         self.write("cni/pods.conflist", network)
         socket = directory / "containerd.sock"
-        self.write(
-            "containerd.toml",
-            f"""
+        self.write("containerd.toml", f"""
 version = 2
 root = "{directory}/containerd"
 state = "{directory}/containerd-state"
@@ -193,43 +158,26 @@ bin_dir = "{PLUGINS}"
 conf_dir = "{directory}/cni"
 [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
 runtime_type = "io.containerd.runc.v2"
-""",
-        )
+""")
         self.run("containerd", ("config", directory / "containerd.toml"))
         os.environ["CONTAINERD_ADDRESS"] = str(socket)
         wait("containerd", socket.exists)
         kubelet = {
-            "apiVersion": "kubelet.config.k8s.io/v1beta1",
-            "kind": "KubeletConfiguration",
+            "apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration",
             "authentication": {"anonymous": {"enabled": True}, "webhook": {"enabled": False}},
             "authorization": {"mode": "AlwaysAllow"},
-            "cgroupDriver": "cgroupfs",
-            "cgroupRoot": f"/{self.group}",
-            "enforceNodeAllocatable": [],
-            "clusterDNS": [ADDRESS],
-            "clusterDomain": "cluster.local",
-            "resolvConf": "",
-            "containerRuntimeEndpoint": f"unix://{socket}",
-            "oomScoreAdj": 0,
-            "protectKernelDefaults": True,
-            "failSwapOn": False,
-            "evictionHard": {"memory.available": "1Mi"},
-            "imageGCHighThresholdPercent": 100,
+            "cgroupDriver": "cgroupfs", "cgroupRoot": f"/{self.group}", "enforceNodeAllocatable": [],
+            "clusterDNS": [ADDRESS], "clusterDomain": "cluster.local", "resolvConf": "",
+            "containerRuntimeEndpoint": f"unix://{socket}", "oomScoreAdj": 0, "protectKernelDefaults": True,
+            "failSwapOn": False, "evictionHard": {"memory.available": "1Mi"}, "imageGCHighThresholdPercent": 100,
         }
         self.run(
-            "kubelet",
-            config,
-            ("config", self.write("kubelet.json", kubelet)),
-            ("root-dir", directory / "kubelet"),
-            ("hostname-override", "node"),
-            ("node-ip", ADDRESS),
+            "kubelet", config, ("config", self.write("kubelet.json", kubelet)), ("root-dir", directory / "kubelet"),
+            ("hostname-override", "node"), ("node-ip", ADDRESS),
         )
         proxy = {
-            "apiVersion": "kubeproxy.config.k8s.io/v1alpha1",
-            "kind": "KubeProxyConfiguration",
-            "mode": "nftables",
-            "clusterCIDR": PODS,
-            "hostnameOverride": "node",
+            "apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration",
+            "mode": "nftables", "clusterCIDR": PODS, "hostnameOverride": "node",
             "clientConnection": {"kubeconfig": str(self.kubeconfig)},
             "conntrack": {"maxPerCore": 0, "min": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s"},
         }
@@ -248,13 +196,9 @@ runtime_type = "io.containerd.runc.v2"
             path = self.directory / "volumes" / name
             path.mkdir(parents=True)
             volume = {
-                "apiVersion": "v1",
-                "kind": "PersistentVolume",
-                "metadata": {"name": name},
+                "apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name},
                 "spec": {
-                    "capacity": {"storage": "8Gi"},
-                    "accessModes": ["ReadWriteOnce"],
-                    "local": {"path": str(path)},
+                    "capacity": {"storage": "8Gi"}, "accessModes": ["ReadWriteOnce"], "local": {"path": str(path)},
                     "storageClassName": storage_class,
                     "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [node]}]}},
                 },

@@ -53,9 +53,7 @@ class Monitor:
         path, members = self.site.directory / "rules.yml", self.site.members
         path.write_text(RULES if self.is_real_time else re.sub(r"for: \d+[sm]", "for: 2s", RULES))
         self.prometheus = Prometheus(self.site, {job: members}, 15 if self.is_real_time else 2, [path])
-        self.wait(
-            "the first scrape", lambda: len(self.query('{__name__=~"redis_up|tanist_backup_active|tanist_proxy_clients"}')) == len(members)
-        )
+        self.wait("the first scrape", lambda: len(self.query('{__name__=~"redis_up|tanist_backup_active|tanist_proxy_clients"}')) == len(members))
         self.wait("silence before the fault", lambda: not self.active() & self.alerts)
 
     def wait(self, what, condition):

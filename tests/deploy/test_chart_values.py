@@ -11,25 +11,16 @@ FIXED = {"auth": {"password": "secret"}}
 # Values, and the names among them that have no effect.
 UNUSED = [
     ({}, []),
-    (
-        {"quorumcommit": True, "master": {"persistence": {"size": "1Gi", "enabled": False}}},
-        ["master.persistence.enabled", "master.persistence.size", "quorumcommit"],
-    ),
+    ({"quorumcommit": True, "master": {"persistence": {"size": "1Gi", "enabled": False}}}, ["master.persistence.enabled", "master.persistence.size", "quorumcommit"]),
     ({"replica": {"podLabels": {"a": "b"}, "resources": {"limits": {"cpu": 1}}, "sidecars": [], "count": 0}}, ["replica.count"]),
     ({"cluster": {"shards": 4, "replicas": 1}, "tls": {"existingSecret": "own"}}, ["cluster.shards", "tls.existingSecret"]),
-    (
-        {"cluster": {"enabled": True}, "replica": {"replicaCount": 5}, "sentinel": {"masterSet": "m"}},
-        ["replica.replicaCount", "sentinel.masterSet"],
-    ),
+    ({"cluster": {"enabled": True}, "replica": {"replicaCount": 5}, "sentinel": {"masterSet": "m"}}, ["replica.replicaCount", "sentinel.masterSet"]),
     ({"metrics": {"serviceMonitor": {"enabled": True}}}, ["metrics.serviceMonitor.enabled"]),
     ({"backup": {"enabled": True, "keep": "7d"}}, ["backup.enabled", "backup.keep"]),
     ({"backup": True}, ["backup"]),
     ({"backup": {"archive": "s3://b", "keep": "7d", "persistence": {"size": "1Gi"}}}, ["backup.persistence.size"]),
     ({"networkPolicy": True}, ["networkPolicy"]),
-    (
-        {"replica": {"disableCommands": ["config", "KEYS"], "podAntiAffinityPreset": "Hard"}},
-        ["replica.podAntiAffinityPreset", "replica.disableCommands"],
-    ),
+    ({"replica": {"disableCommands": ["config", "KEYS"], "podAntiAffinityPreset": "Hard"}}, ["replica.podAntiAffinityPreset", "replica.disableCommands"]),
     ({"auth": {"existingSecret": "own"}, "pdb": {"minAvailable": 2, "maxUnavailable": 2}}, ["auth.password", "pdb.maxUnavailable"]),
 ]
 

@@ -38,6 +38,6 @@ def test_readme_meets_the_requirements(site, package, requirements, choices, joi
         host.run(login + form)
     assert "only for a new host" in hosts[0].run("exec 2>&1\n" + install, status=1)
     # The hosts have overlays for disks, which the doctor would report from there.
-    doctor = f'REDISCLI_AUTH={password} "$0" doctor --node 10.0.0.1 {requirements}'
+    doctor = f"REDISCLI_AUTH={password} \"$0\" doctor --node 10.0.0.1 {requirements}"
     script = f"for _ in $(seq 15); do {doctor} >/dev/null && exit; sleep 1; done; {doctor}"
     run("sh", "-c", script, program)

@@ -62,9 +62,7 @@ def test_debian_package(site, package):
     host.copy(package)
     host.run(f"dpkg --install {old.name}\n" + BACKUP)
     # Units that depend on the drop-in of the released package: a changed copy, and a copy under another name.
-    host.run(
-        CHECKS
-        + f"""
+    host.run(CHECKS + f"""
         cd /etc/systemd/system
         cp /{UNITS}/tanist-server.service .
         sed -e 's/--daemonize no/& --port 6381 --dbfilename own.rdb/' -e /RuntimeDirectory/d tanist-server.service >tanist-own.service
@@ -73,11 +71,8 @@ def test_debian_package(site, package):
         systemctl enable tanist-backup
         is "backup with the released units" "$(systemctl start tanist-backup || echo fails)" fails
         redis-cli SET kept 1
-    """
-    )
-    host.run(
-        CHECKS
-        + f"""
+    """)
+    host.run(CHECKS + f"""
         before=$(show tanist-server MainPID)
         dpkg --install {package.name}
         [ "$(show tanist-server MainPID)" != "$before" ]
@@ -95,12 +90,9 @@ def test_debian_package(site, package):
         is "user of the backup" "$(show tanist-backup User)" tanist
         is "the proxy" "$(systemctl is-active tanist-proxy)" inactive
         {BACKUP_WORKS}
-    """
-    )
+    """)
     [start_proxy] = Sections("start/install.md").blocks("The proxy", 1)
-    host.run(
-        CHECKS
-        + f"""
+    host.run(CHECKS + f"""
         redis-cli -p 26379 ACL SETUSER default resetpass '>se cret'
         echo 'TANIST_SENTINEL_PASSWORD="se cret"' >>/etc/default/tanist-proxy
         is "mode of the settings" "$(stat -c %a /etc/default/tanist-proxy)" 600
@@ -119,8 +111,7 @@ def test_debian_package(site, package):
         done
         is "own unit after the purge" "$(systemctl is-active tanist-own) $(systemctl is-enabled tanist-backup)" "active enabled"
         [ ! -L /etc/systemd/system/multi-user.target.wants/tanist-proxy.service ]
-    """
-    )
+    """)
 
 
 def test_release_archive(site, package, release_archive):
@@ -131,9 +122,7 @@ def test_release_archive(site, package, release_archive):
     host.run(Sections("start/install.md").blocks("Other Linux systems", 1)[0] + BACKUP)
     host.run(CHECKS + BACKUP_WORKS)
     [start_backup] = Sections("start/three-hosts.md").blocks("6. Back up", 1)
-    host.run(
-        CHECKS
-        + f"""
+    host.run(CHECKS + f"""
         rm /etc/systemd/system/tanist-backup.service
         systemctl daemon-reload
         {start_backup}
@@ -144,15 +133,11 @@ def test_release_archive(site, package, release_archive):
         redis-cli DEL backup
         tanist restore /var/backups/tanist --yes
         is "restored key" "$(redis-cli GET backup)" done
-    """
-    )
+    """)
     # This architecture needs /lib64, so the units get the name of a directory that is missing instead.
-    host.run(
-        CHECKS
-        + f"""
+    host.run(CHECKS + f"""
         sed -i s/lib64/lib99/g /{UNITS}/tanist-*.service /{UNITS}/tanist-*.d/*.conf
         systemctl daemon-reload
         systemctl restart tanist-server tanist-sentinel tanist-proxy
         for port in 6379 26379 6380; do replies $port; done
-    """
-    )
+    """)

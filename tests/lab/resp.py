@@ -37,7 +37,7 @@ class Link:
             if has_input:
                 self.fill()
             else:
-                data = data[self.sock.send(data) :]
+                data = data[self.sock.send(data):]
 
     def reply(self):
         """Returns the next reply as received: a line, all bytes of a string, or a list of a header and its elements.

@@ -3,6 +3,7 @@
 Only Tanist nodes set data aside, so in each scenario one of them has the keys.
 """
 
+
 from tests.lab.faults import crash, cut, heal, start
 from tests.lab.processes import wait
 from tests.lab.site import agree, replica_of

@@ -141,7 +141,8 @@ REPLACED_SNAPSHOT = f"""
 SERVER_EXAMPLE = "tanist-server --help | sed -n 's/^Options are .*: /tanist-server /p'"
 LEGACY = "openssl pkey -provider legacy -provider default"
 TLS_NODE = (
-    "tanist-server --daemonize yes --port 0 --tls-port 6379 --tls-ca-cert-file /etc/tanist/ca.crt --tls-cert-file {} --tls-key-file {}"
+    "tanist-server --daemonize yes --port 0 --tls-port 6379 --tls-ca-cert-file /etc/tanist/ca.crt "
+    "--tls-cert-file {} --tls-key-file {}"
 )
 
 CASES = [
@@ -431,7 +432,8 @@ CASES = [
     ),
     Remedy(
         # A new node at the address of a primary whose replica has stopped.
-        "node" + SENTINEL.format('"sentinel known-replica mymaster 10.0.0.2 6380"').replace("127.0.0.1", "10.0.0.1"),
+        "node"
+        + SENTINEL.format('"sentinel known-replica mymaster 10.0.0.2 6380"').replace("127.0.0.1", "10.0.0.1"),
         JOIN,
         ["SENTINEL RESET mymaster"],
         f"prints 'has the primary' {JOIN}",

@@ -84,9 +84,7 @@ def test_each_suggested_command_has_a_test():
 @in_sandbox
 def test_named_commands_and_options_exist(tanist, sandbox):
     texts = MANUAL + [pages.parse(name, (ROOT / name).read_text()) for name in OTHER_TEXTS]
-    spans = [
-        (f"{page.name}:{number}", span) for page in texts for number, line in page.prose.items() for span in re.findall(r"`([^`]+)`", line)
-    ]
+    spans = [(f"{page.name}:{number}", span) for page in texts for number, line in page.prose.items() for span in re.findall(r"`([^`]+)`", line)]
     skipped = [(block, block.text) for page in MANUAL for block in page.blocks if "skip" in block.notes]
     check_all(Names(find_programs(tanist), sandbox).check, [*spans, *skipped, *sources.suggestions()])
 

@@ -52,8 +52,6 @@ same(round(r.geodist("g", "Palermo", "Catania", "km")), 166)
 
 # Optimistic locking: another client writes during the first attempt.
 attempts = 0
-
-
 def transfer(pipe):
     global attempts
     attempts += 1
@@ -62,8 +60,6 @@ def transfer(pipe):
         r.set("a", 10)
     pipe.multi()
     pipe.set("a", balance + 1)
-
-
 r.transaction(transfer, "a")
 same((attempts, r.get("a")), (2, "11"))
 

@@ -14,13 +14,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 WITH_TLS = ["redis_py.py 2", "redis_py.py 3", "ioredis.js", "redis-rs 2", "redis-rs 3"]
 WITHOUT_TLS = ["celery_jobs.py", "node_redis.js 2", "node_redis.js 3", "bullmq.js"]
 CLUSTER = [f"{name} {protocol}" for name in ("redis_py_cluster.py", "node_cluster.js node-redis", "redis-rs:cluster") for protocol in "23"]
-FAILOVER = [
-    "redis_py_failover.py",
-    "node_failover.js ioredis",
-    "node_failover.js node-redis",
-    "redis-rs:failover blocking",
-    "redis-rs:failover async",
-]
+FAILOVER = ["redis_py_failover.py", "node_failover.js ioredis", "node_failover.js node-redis", "redis-rs:failover blocking", "redis-rs:failover async"]
 
 
 @functools.cache
