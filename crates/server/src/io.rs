@@ -202,6 +202,8 @@ impl IoThread {
             if connection.register().is_err() {
                 handle.close(false);
             }
+            // Its mail has overtaken the sockets of this thread, such as the link to the primary. They come first.
+            tokio::task::yield_now().await;
             let successor = (&mut connection).await;
             io.pass_on(session, connection, successor, handle);
         });

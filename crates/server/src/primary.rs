@@ -12,6 +12,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::net::IpAddr;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
@@ -36,9 +37,14 @@ pub(crate) enum LinkRequest {
     Close { attempt: u64 },
 }
 
-/// Requests not processed yet.
+/// What the task of the link shares with the other threads.
 #[derive(Debug, Default)]
-pub(crate) struct LinkQueue(Mutex<Queue>);
+pub(crate) struct LinkQueue {
+    /// Requests not processed yet.
+    queue: Mutex<Queue>,
+    /// Whether it has a socket, which may contain unread writes.
+    pub(crate) is_connected: AtomicBool,
+}
 
 #[derive(Debug, Default)]
 struct Queue {
@@ -77,7 +83,7 @@ impl LinkQueue {
     }
 
     fn lock(&self) -> MutexGuard<'_, Queue> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -147,6 +153,7 @@ impl Upstream {
     fn disconnect(&mut self) {
         self.state = State::Idle;
         *self.wire.lock() = Wire::default();
+        self.requests.is_connected.store(false, Ordering::Relaxed);
     }
 
     /// Closes a failed connection and reports it to the node, which decides what to do next.
@@ -167,6 +174,7 @@ impl Upstream {
                         let (peer, ends) = (peer(&stream), stream.addresses());
                         let buffer = vec![0; READ_SIZE].into_boxed_slice();
                         self.wire.lock().stream = Some(stream);
+                        self.requests.is_connected.store(true, Ordering::Relaxed);
                         self.state = State::Connected { attempt, buffer, held: false, has_notice: false };
                         self.shared.with_node(|node, now, outs| {
                             let bind = &node.config().bind;

@@ -147,6 +147,10 @@ impl SharedNode {
         &self.output_channels.disk
     }
 
+    pub(crate) fn has_link_to_primary(&self) -> bool {
+        self.output_channels.primary.is_connected.load(Ordering::Relaxed)
+    }
+
     /// Like [`SharedNode::with_node`], for a batch of commands: the caller writes the entries of several batches at once.
     pub(crate) fn run_batch<R>(&self, action: impl FnOnce(&mut Node, Now, &mut Outputs) -> R) -> R {
         let (mut inner, mut after_unlock) = (self.lock(), None);

@@ -7,6 +7,7 @@
 use super::Preparer;
 use crate::clients::session::{Session, SessionId};
 use crate::command::Subcommands;
+use crate::context::Ctx;
 use crate::node::Node;
 use tanist_protocol::{HELLO_CHANNEL, STATE_CHANNEL};
 use tanist_resp::Args;
@@ -18,6 +19,8 @@ pub enum SentinelUse {
     Login,
     /// To watch or direct the node.
     Order,
+    /// To end the link to the primary. It must not overtake the writes that have arrived there.
+    Detach,
 }
 
 impl Preparer {
@@ -31,7 +34,8 @@ impl Preparer {
         let is_channel = |name: &[u8]| name == HELLO_CHANNEL.as_bytes() || name == STATE_CHANNEL.as_bytes();
         let is_order = match self.table.get(index).full_name {
             "auth" | "hello" | "client|setname" | "tanist|login" => return Some(SentinelUse::Login),
-            "ping" | "info" | "role" | "multi" | "exec" | "slaveof" | "replicaof" | "failover" => true,
+            "tanist|fence" | "slaveof" | "replicaof" | "exec" => return Some(SentinelUse::Detach),
+            "ping" | "info" | "role" | "multi" | "failover" => true,
             "config|rewrite" | "client|kill" | "client|pause" | "client|unpause" | "script|kill" => true,
             "publish" => args.get(1).is_some_and(is_channel),
             "subscribe" => args.iter().skip(1).all(is_channel),
@@ -39,6 +43,15 @@ impl Preparer {
             name => name.starts_with("tanist|"),
         };
         is_order.then_some(SentinelUse::Order)
+    }
+}
+
+impl Ctx<'_> {
+    /// Requests the priority for a session that may have it: a new one, or one that has given it up for a [`SentinelUse::Detach`].
+    pub(crate) fn request_priority(&self) {
+        if self.node.directs_roles(self.session) {
+            self.watch.expect_orders();
+        }
     }
 }
 
@@ -54,7 +67,7 @@ impl Node {
     }
 
     /// Whether a session is that of a sentinel whose user may change the role of this node.
-    pub(crate) fn directs_roles(&self, session: &Session) -> bool {
+    fn directs_roles(&self, session: &Session) -> bool {
         const ORDERS: [&[&[u8]]; 2] = [&[b"TANIST", b"STATUS"], &[b"SLAVEOF", b"NO", b"ONE"]];
         let is_permitted = |words: &&[&[u8]]| {
             self.table.find(words[0]).is_some()

@@ -45,14 +45,12 @@ fn only_commands_that_sentinels_send_are_orders() {
     for line in ["auth x", "CLIENT SETNAME a", "TANIST LOGIN a b c"] {
         assert_eq!(use_of(line), Some(SentinelUse::Login), "{line}");
     }
-    for line in [
-        "PING",
-        "TANIST FOLLOW g 1 h 1 -",
-        "SLAVEOF h 1",
-        "CLIENT KILL TYPE normal",
-        "PUBLISH __sentinel__:hello x",
-    ] {
+    for line in ["PING", "TANIST FOLLOW g 1 h 1 -", "CLIENT KILL TYPE normal", "PUBLISH __sentinel__:hello x"]
+    {
         assert_eq!(use_of(line), Some(SentinelUse::Order), "{line}");
+    }
+    for line in ["TANIST FENCE g 1 a 0", "SLAVEOF NO ONE", "EXEC"] {
+        assert_eq!(use_of(line), Some(SentinelUse::Detach), "{line}");
     }
     for line in [
         "GET a",

@@ -3,6 +3,8 @@
 //! A connection moves to the thread for sentinels when the node has recognised it, and back with its first command that no
 //! sentinel sends. While the other threads are overloaded, that thread also accepts new connections. These may only log in
 //! there.
+//!
+//! The link of a replica waits among its clients. So does an order that ends this link, or it would discard unread writes.
 
 use super::{BufferUsage, Connection, Handle, Input, MAX_BATCH, MAX_STASHED, Successor};
 use crate::buffer::Buffer;
@@ -57,12 +59,13 @@ impl Connection {
         let preparer = &self.io.shared.preparer;
         let mut uses =
             (0..buffer.batch.len()).map(|at| preparer.sentinel_use(buffer.batch.args(at, buffer.waiting())));
+        let may_overtake = |it| it != SentinelUse::Detach || !self.io.shared.has_link_to_primary();
         let is_recognised = self.successor == Some(Successor::Sentinels);
         let stays = !is_recognised
             && buffer.of_last_command() <= MAX_STASHED
             && match &mut self.lane {
                 Lane::Clients => true,
-                Lane::Sentinels => uses.all(|it| it.is_some()),
+                Lane::Sentinels => uses.all(|it| it.is_some_and(may_overtake)),
                 Lane::Login(left) => uses.all(|it| {
                     let rest = left.checked_sub(1);
                     *left = rest.unwrap_or(0);

@@ -493,7 +493,7 @@ impl Connection {
 
     /// Runs a batch in the node.
     fn run_batch(&mut self, commands: Commands<'_>, from: usize, out: &mut Vec<u8>) -> Outcome {
-        let Connection { io, handle, session, stream, must_authenticate, successor, output, .. } = self;
+        let Connection { io, handle, session, stream, must_authenticate, successor, output, lane, .. } = self;
         let link = Link::new(&io.shared, stream);
         let mut begin = 0;
         let (outcome, inserts) = io.shared.run_batch(|node, now, outs| {
@@ -520,6 +520,7 @@ impl Connection {
             }
             // If the node holds the reply, the next heartbeat moves the connection.
             Some(Successor::Heartbeats) => *successor = (out.len() > begin).then_some(Successor::Heartbeats),
+            Some(Successor::Sentinels) if *lane == Lane::Sentinels => {}
             Some(other) => *successor = Some(other),
         }
         if !inserts.is_empty() {

@@ -46,6 +46,28 @@ fn orders_overtake_a_queue_of_clients_also_on_a_new_connection() {
 }
 
 #[test]
+fn promotion_does_not_overtake_the_writes_of_the_link_and_later_orders_overtake_again() {
+    let port = ports::free_block(1).unwrap().to_string();
+    let primary = Server::start("ahead-primary", &["--port", &port, "--repl-diskless-sync-delay", "0"]);
+    let replica = start("ahead-replica", "1");
+    let (mut writer, mut operator) = (client(&primary), client(&replica));
+    assert_eq!(operator.command(&format!("REPLICAOF 127.0.0.1 {port}")), "OK");
+    assert_eq!([writer.command("SET a 1"), writer.command("WAIT 1 0")], ["OK", "1"]);
+    let (mut leader, mut observer) = (sentinel(&replica), sentinel(&replica));
+    let mut clients: Vec<_> = (0..SLOW_COMMANDS).map(|_| client(&replica)).collect();
+    clients[..10].iter_mut().for_each(|client| client.send(b"DEBUG SLEEP 0.2\r\n"));
+    wait_until("the first slow command", || observer.command("INFO commandstats").contains("cmdstat_debug"));
+    assert_eq!([writer.command("SET a 2"), leader.command("SLAVEOF NO ONE")], ["OK"; 2]);
+    assert_eq!(operator.command("GET a"), "2");
+
+    assert_eq!(leader.command("PING"), "PONG");
+    clients[10..].iter_mut().for_each(|client| client.send(SLOW_WRITE.as_bytes()));
+    let before = writes(&mut observer);
+    wait_until("the first writes", || writes(&mut observer) >= before + 2);
+    assert!(writes(&mut leader) < SLOW_COMMANDS / 2);
+}
+
+#[test]
 fn orders_overtake_the_rest_of_a_pipeline() {
     let server = start("overtake-pipeline", "1");
     server.connect().command("DEBUG POPULATE 200000");

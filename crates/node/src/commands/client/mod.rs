@@ -83,9 +83,7 @@ fn getname(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
 fn setname(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     check_name(args.at(2))?;
     ctx.session.name = args.at(2).into();
-    if ctx.node.directs_roles(ctx.session) {
-        ctx.watch.expect_orders();
-    }
+    ctx.request_priority();
     ctx.reply().ok();
     Ok(())
 }
