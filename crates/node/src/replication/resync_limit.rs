@@ -24,12 +24,25 @@ pub(crate) struct ResyncLimit {
     reserve: Option<Reserve>,
     /// The bytes by which the log may grow; `None` for no limit.
     pub(crate) room: Option<u64>,
+    cancellations: Cancellations,
+}
+
+/// Each cancelled resync doubles the reserve of the next, since one large value would otherwise cancel them all.
+#[derive(Debug, Default)]
+struct Cancellations {
+    /// Since the last resync that was not cancelled.
+    count: u32,
+    /// The count when the running resyncs began.
+    before: u32,
 }
 
 impl ResyncLimit {
     /// Records that a full resync begins.
     pub(super) fn begin(&mut self) {
-        self.reserve.get_or_insert_default();
+        if self.reserve.is_none() {
+            self.reserve = Some(Reserve::default());
+            self.cancellations.before = self.cancellations.count;
+        }
     }
 
     /// Whether [`Downstream::limit_resyncs`] must be called.
@@ -55,14 +68,18 @@ impl Downstream {
             let key_size = data.used_memory() as u64 / producer.total.max(1);
             (data.snapshot_memory() as u64, key_size * producer.total.saturating_sub(producer.emitted))
         });
-        let verdict = reserve(config).zip(self.resync_limit.reserve.as_mut()).map(|(reserve, state)| {
+        let ResyncLimit { reserve: state, cancellations, .. } = &mut self.resync_limit;
+        let verdict = reserve(config).zip(state.as_mut()).map(|(reserve, state)| {
             let (free, backlog) = (config.maxmemory.saturating_sub(counted), log.backlog.size().0);
-            let snapshot = old_values + self.links.held();
+            // The buffer exceeds a quarter of the reserve only by one large value, which it must hold in any case.
+            let snapshot = old_values + self.links.held().min(reserve / 4);
+            let reserve = reserve.saturating_mul(2_u64.saturating_pow(cancellations.count));
             state.check(&resyncs, ResyncMemory { reserve, free, backlog, snapshot, unproduced }, now)
         });
         let room = match verdict {
             Some(ResyncVerdict::Room(room)) => room,
             Some(ResyncVerdict::Cancel(link)) => {
+                self.resync_limit.cancellations.count += 1;
                 self.drop_replica(link, Fault::Memory, outs);
                 None
             }
@@ -71,6 +88,9 @@ impl Downstream {
         if std::mem::replace(&mut self.resync_limit.room, room).or(room).is_some() {
             self.links.check_lag();
         }
-        self.resync_limit.reserve.take_if(|_| resyncs.is_empty());
+        let ResyncLimit { reserve, cancellations, .. } = &mut self.resync_limit;
+        if reserve.take_if(|_| resyncs.is_empty()).is_some() && cancellations.count == cancellations.before {
+            *cancellations = Cancellations::default();
+        }
     }
 }

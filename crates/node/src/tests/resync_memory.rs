@@ -74,3 +74,49 @@ fn resync_for_which_no_writer_waits_is_cancelled_at_the_reserve() {
         assert!(result.is_cancelled && result.peak < LIMIT + RESERVE + (1 << 20), "{options}: {result:?}");
     }
 }
+
+/// Returns a full primary with a value of `RESERVE` bytes and half as many more.
+fn primary_with_large_value() -> World {
+    let mut w = super::replica_links::primary(&[]);
+    assert_eq!(w.ask("CONFIG SET repl-backlog-size 64kb"), "OK");
+    w.ask(&format!("SETRANGE large {} x", RESERVE * 3 / 2));
+    assert_eq!(w.ask("CONFIG SET maxmemory 13mb"), "OK");
+    w
+}
+
+/// Runs a resync whose replica reads quickly, with a `change` soon after its start. Returns whether it is cancelled.
+fn is_cancelled(w: &mut World, change: impl Fn(&mut World)) -> bool {
+    let link = w.connect();
+    w.raw(link, &encode(&["REPLCONF capa eof capa psync2", "PSYNC ? -1"]));
+    for round in 0..200 {
+        for output in w.outs.drain().collect::<Vec<_>>() {
+            if let Output::Persist { id, .. } = output {
+                w.step(Input::Persisted { id, result: Ok(()) });
+            }
+        }
+        if round == 5 {
+            change(w);
+        }
+        w.step(Input::Drained(link));
+        w.advance_ms(10);
+    }
+    let is_closed = w.node.repl.replicas.links.resyncs(w.node.log.end()).next().is_none();
+    w.step(Input::Closed(link));
+    w.advance_ms(100);
+    is_closed
+}
+
+#[test]
+fn value_beyond_the_reserve_does_not_cancel_a_resync() {
+    assert!(!is_cancelled(&mut primary_with_large_value(), |_| {}));
+}
+
+#[test]
+fn resync_after_a_cancelled_one_gets_twice_the_reserve_and_the_next_one_does_not() {
+    let mut w = primary_with_large_value();
+    let writer = w.connect();
+    let write = |w: &mut World| {
+        w.send(writer, &[b"PUBLISH", b"news", &vec![b'x'; RESERVE as usize * 3 / 2]]);
+    };
+    assert_eq!([(); 3].map(|()| is_cancelled(&mut w, write)), [true, false, true]);
+}
