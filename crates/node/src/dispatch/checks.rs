@@ -91,7 +91,7 @@ impl Node {
     /// Whether a command stops all writes, and must first leave workers the time to record their jobs.
     #[cold]
     fn waits_for_workers(&mut self, session: &Session, command: &Command, now: Now) -> bool {
-        matches!(command.full_name, "tanist|pause" | "failover" | "shutdown")
+        matches!(command.full_name, "tanist|pause" | "client|pause" | "failover" | "shutdown")
             && session.multi.is_none()
             && !self.scripting.is_suspended()
             && self.repl.role.await_workers(now.mono)

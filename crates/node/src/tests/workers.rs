@@ -29,7 +29,7 @@ fn is_resumed(w: &mut World, id: SessionId) -> bool {
 
 #[test]
 fn commands_that_stop_writes_wait_until_the_last_job_can_be_recorded() {
-    for command in [PAUSE, "FAILOVER", "SHUTDOWN"] {
+    for command in [PAUSE, "CLIENT PAUSE 5000 WRITE", "FAILOVER", "SHUTDOWN"] {
         let (mut c, [operator, recorder, taker]) = with_taken_job();
         let w = &mut c.members[0].world;
         assert!(w.replies(operator, command).is_empty(), "{command}");
@@ -39,7 +39,7 @@ fn commands_that_stop_writes_wait_until_the_last_job_can_be_recorded() {
         assert!(is_resumed(w, operator), "{command}");
         assert!(w.replies(taker, "BRPOP jobs 1").is_empty(), "{command}: a pop has overtaken it");
         w.replies(operator, command);
-        assert!(w.node.is_log_frozen() || w.node.is_replica(), "{command}");
+        assert!(w.node.is_log_frozen() || w.node.is_replica() || w.node.clients.pause.is_some(), "{command}");
     }
 }
 
