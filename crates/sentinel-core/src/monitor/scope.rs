@@ -34,7 +34,7 @@ impl Group {
 
 impl Sentinel {
     /// Returns the address under which a promotion of this node would be announced, if it is in doubt: a loopback address, or
-    /// a name of this host.
+    /// any other one of this host, since every host can have the same name or the same address on a bridge.
     fn doubtful_address(&self, g: &Group, n: &DataNode) -> Option<Addr> {
         if n.scope == Scope::Confirmed
             || n.ix == g.primary
@@ -44,7 +44,7 @@ impl Sentinel {
             return None;
         }
         let addr = Addr::new(&n.addr.shown(self.globals.announce_hostnames), n.addr.port());
-        (addr.is_loopback() || addr.is_name() && !n.cmd.is_remote).then_some(addr)
+        (addr.is_loopback() || !n.cmd.is_remote).then_some(addr)
     }
 
     /// Asks the sentinels on other hosts about a doubtful address, after an `INFO` of its node. Prefers another address of a

@@ -197,7 +197,10 @@ impl World {
         match self.reach.get(&addr).copied().unwrap_or(Reach::Blackhole) {
             Reach::Up | Reach::Hangs => {
                 self.links.insert(link, addr);
-                self.queue.push_back(Input::LinkUp { link, remote: ip, local: [127, 0, 0, 1].into() });
+                // This host also has the usual address of Docker's bridge.
+                let local =
+                    if ip == std::net::IpAddr::from([172, 17, 0, 1]) { ip } else { [127, 0, 0, 1].into() };
+                self.queue.push_back(Input::LinkUp { link, remote: ip, local });
             }
             Reach::Refused => self.queue.push_back(Input::LinkDown { link, why: LinkLoss::Refused }),
             Reach::Blackhole => {}
