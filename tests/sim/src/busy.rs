@@ -88,7 +88,7 @@ impl World {
         // Like any reply, it waits while the node writes its append-only file.
         let mut reply = None;
         for _ in 0..100 {
-            reply = self.observe(primary, &[b"INFO", b"replication"]);
+            reply = self.observe(primary, &[b"INFO", b"default"]);
             if reply.is_some() {
                 break;
             }
