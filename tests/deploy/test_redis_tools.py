@@ -129,24 +129,24 @@ def test_clients_of_haproxy_leave_the_former_primary(site, fault):
 
 
 @pytest.mark.site(lines=("appendonly yes",), has_hosts=True)
-@pytest.mark.parametrize(("last_primary", "quorum_commit"), [(1, False), (2, False), (2, True)])
-def test_pods_with_new_files_start_in_order_and_keep_all_writes(site, last_primary, quorum_commit):
+@pytest.mark.parametrize("last_primary", [1, 2])
+def test_pods_with_new_files_start_in_order_and_keep_all_writes(site, last_primary):
     def is_ready(node):
         role, info = node.call("ROLE"), info_fields(node.call("INFO"))
         is_linked = info.get("master_link_status") == "up"
         return node.call("PING") == "PONG" and (role[0] == info["role"] == "master" or is_linked)
 
-    nodes, sentinels = site.group(quorum_commit=quorum_commit)
+    nodes, sentinels = site.group(quorum_commit=True)
     primary = nodes[last_primary]
     switch_over(nodes, sentinels, primary)
-    for member in [*sentinels, *(nodes[:1] if quorum_commit else set(nodes) - {primary})]:
+    for member in [*sentinels, nodes[0]]:
         member.stop()
     primary.order("SET last write")
     for node in sorted(nodes, key=lambda node: node is not primary):
         node.stop()
 
     for node, sentinel in zip(nodes, sentinels):
-        node.configure(*["quorum-commit yes"] * quorum_commit)
+        node.configure("quorum-commit yes")
         sentinel.configure()
         node.start()
         sentinel.start()

@@ -1,8 +1,8 @@
-//! A restarted replica whose last primary may be recorded only in its own state file (rule ID7).
+//! A restarted member of quorum commit whose last primary may be recorded only in its own state file (rule ID7).
 //!
 //! Some charts write new configuration files at each start, and start a pod only when the one before it is a primary or has a
 //! link. The new sentinels monitor the first pod, and the last primary is a later one. So the replica appears as an idle primary,
-//! which lets the next pod start. It still connects to its last primary, and reports that to the sentinels.
+//! which lets the next pod start. It still connects to its last primary, and the sentinels find the other members in its log.
 
 use super::Repl;
 use crate::output::{LogLevel, Outputs};

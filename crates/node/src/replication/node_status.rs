@@ -7,7 +7,6 @@ use crate::commit::Commit;
 use crate::log::Log;
 use tanist_config::ServerConfig;
 use tanist_protocol::{Identity, LinkState, NodeRole, Readiness, Standing, SyncRefusal};
-use tanist_recovery::start::standing::without_last_primary;
 use tanist_replication::{Address, Lineage, LogEnd, Members, Promise, Role};
 use tanist_types::{Epoch, LogPos, Mono, NodeId, ReplId, RunId};
 
@@ -93,11 +92,7 @@ impl Repl {
             ex_primary: self.election.ex_primary(),
             members: log.members().map_or(0, |members| members.nodes().len()),
             is_member: log.members().is_some_and(|members| members.contains(durable.node)),
-            standing: if self.last_primary.is_forgotten() {
-                without_last_primary(self.standing(), log.has_members())
-            } else {
-                self.standing()
-            },
+            standing: self.standing(),
             identity: durable.log.identity.as_ref(),
             sync_refusal: self.sync_refusal(),
             is_starting: log.is_starting,
@@ -176,8 +171,6 @@ impl Repl {
                 .peers
                 .present_replicas()
                 .filter(|_| self.is_resuming())
-                // Sentinels of earlier versions monitor only these.
-                .chain(s.primary.filter(|_| self.last_primary.is_forgotten()))
                 .cloned()
                 .collect(),
             is_volatile: !config.has_persistence(),

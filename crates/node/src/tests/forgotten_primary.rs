@@ -9,8 +9,10 @@ fn hello(c: &mut Group, i: usize, config_epoch: u64) {
 }
 
 /// Returns a group in which sentinels have replaced node 0 by node 1.
-fn switched() -> Group {
+fn switched(quorum_commit: &str) -> Group {
     let mut c = Group::replicated(2);
+    assert_eq!(c.run(0, &format!("CONFIG SET quorum-commit {quorum_commit}")), "OK");
+    c.advance_ms(1000);
     c.run(0, "SET a 1");
     hello(&mut c, 0, 0);
     for i in [0, 1] {
@@ -23,8 +25,8 @@ fn switched() -> Group {
 }
 
 /// Stops both nodes of that group, and starts node 0.
-fn started_first() -> Group {
-    let mut c = switched();
+fn started_first(quorum_commit: &str) -> Group {
+    let mut c = switched(quorum_commit);
     assert_eq!(c.run(0, "SAVE"), "OK");
     c.stop(0);
     c.stop(1);
@@ -40,7 +42,7 @@ fn is_closed_after(c: &mut Group, id: SessionId, line: &str) -> bool {
 
 #[test]
 fn client_that_reaches_a_former_primary_is_closed_after_its_first_write() {
-    let mut c = switched();
+    let mut c = switched("no");
     let [early, scripted] = [(); 2].map(|()| c.members[0].world.connect());
     c.advance_times(121, 1000);
     let late = c.members[0].world.connect();
@@ -67,7 +69,7 @@ fn former_primary_without_sentinels_keeps_such_a_client() {
 fn replica_is_idle_while_neither_its_primary_nor_a_sentinel_with_a_record_replies() {
     let waits: [fn(&mut Group); 2] = [|c| hello(c, 0, 0), |c| c.advance_ms(3000)];
     for wait in waits {
-        let mut c = started_first();
+        let mut c = started_first("yes");
         assert!(c.run(0, "ROLE").starts_with("[slave "));
         wait(&mut c);
         assert!(c.run(0, "ROLE").starts_with("[master "));
@@ -88,9 +90,17 @@ fn replica_is_idle_while_neither_its_primary_nor_a_sentinel_with_a_record_replie
 
 #[test]
 fn idle_replica_continues_when_its_primary_returns() {
-    let mut c = started_first();
+    let mut c = started_first("yes");
     c.advance_ms(3000);
     c.members[1].down = false;
     c.advance_times(3, 1000);
+    assert_eq!([c.field(0, "role"), c.run(0, "GET a")], ["replica", "1"]);
+}
+
+#[test]
+fn replica_without_quorum_commit_stays_one_because_a_later_pod_may_have_more() {
+    let mut c = started_first("no");
+    hello(&mut c, 0, 0);
+    c.advance_ms(3000);
     assert_eq!([c.field(0, "role"), c.run(0, "GET a")], ["replica", "1"]);
 }

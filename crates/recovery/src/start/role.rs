@@ -170,11 +170,14 @@ fn await_election_in_shard(facts: &Facts) -> Option<Choice> {
 
 /// ID7: after a switchover, all pods stop and get their first files again. If the first pod remained a replica without a link, it
 /// would never be ready, and the pod of its primary would not start. As a primary it would lack that pod's writes.
+///
+/// Only the members of quorum commit show whose replies an election needs. Without them, the new sentinels would promote the first
+/// pod before one with later writes has started.
 #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 fn follow_elected_primary(facts: &Facts) -> Option<Choice> {
     let (Role::FollowStored(primary), _) = follow_stored_primary(facts)? else { return None };
     let stored = &facts.stored;
-    let was_elected = stored.has_group && stored.has_sentinels && stored.accepted > Epoch::ZERO;
+    let was_elected = facts.has_members() && stored.has_sentinels && stored.accepted > Epoch::ZERO;
     let is_unnamed = facts.shard.is_none() && facts.config.primary.as_ref() != Some(&primary);
     (was_elected && is_unnamed).then_some((Role::FollowUnconfirmed(primary), Why::ElectedPrimary))
 }

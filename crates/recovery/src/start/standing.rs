@@ -52,13 +52,3 @@ pub fn has_log_of_group(standing: Standing) -> bool {
 pub fn has_outdated_files(standing: Standing) -> bool {
     standing.is_behind()
 }
-
-/// ID7: returns the standing of a replica whose last primary is missing, while no sentinel has a record of that node.
-///
-/// The replica is stopped, and its primary writes for another hour. Then all start one after the other, with new sentinels. These
-/// would promote the replica before the primary has started. With quorum commit, an election needs a majority of the members.
-#[must_use]
-#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-pub fn without_last_primary(standing: Standing, has_members: bool) -> Standing {
-    if has_members { standing } else { standing.and(Standing::Behind) }
-}

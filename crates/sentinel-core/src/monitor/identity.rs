@@ -1,6 +1,6 @@
 //! The identity of a group as this sentinel stores it: how it is sealed, adopted, updated and dropped.
 //!
-//! Rules (`docs/internals/invariants.md`): ID2, ID4, ID6, ID7.
+//! Rules (`docs/internals/invariants.md`): ID2, ID4, ID6.
 
 use super::Foreign;
 use crate::group::{DataNode, Group, NodeIx, Role};
@@ -114,12 +114,7 @@ impl Sentinel {
     }
 
     /// Handles the identity in the status of a node: passes the seal on to it, and adopts that of the primary.
-    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn identity_reported(&mut self, g: &mut Group, ix: NodeIx, status: &NodeStatus) {
-        // ID7: without a record of an election, only an idle node can name the primary that it has followed.
-        if status.role == NodeRole::Idle && g.config_epoch.0 == 0 {
-            self.discover_all(g, status.primary.as_slice());
-        }
         let Some(reported) = status.identity else { return };
         match g.identity.sealed() {
             None if ix == g.primary && reported.is_sealed() => {

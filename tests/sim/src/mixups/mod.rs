@@ -34,8 +34,7 @@ pub(crate) fn plan(plan: &mut Plan) {
     settings.commits = needs_commits.unwrap_or_else(|| rng.chance(1, 2));
     (settings.majority, settings.resumes) = (settings.commits, !settings.commits);
     (settings.save, settings.fsync) = [("1 1", ""), ("", "everysec"), ("", "always")][rng.below(3) as usize];
-    // Members that all crash keep their votes only with this setting.
-    if needs_commits == Some(true) || settings.commits && plan.starts_in_order {
+    if needs_commits == Some(true) {
         (settings.save, settings.fsync) = ("", "always");
     }
     let mistakes = [Exchange, Wipe, Rollback, LoseState, Regenerate, Restore, AcceptLoss, ReplicaOf];

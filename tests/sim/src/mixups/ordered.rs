@@ -12,7 +12,7 @@ use tanist_protocol::{LinkState, NodeRole};
 const NODES: [HostId; 3] = [HostId::node(0), HostId::node(2), HostId::node(4)];
 
 impl World {
-    /// Moves the primary away from the first node, and stops all. The key `later` is on as few nodes as a write needs.
+    /// Moves the primary away from the first node, and stops all. The first node lacks the key `later`.
     pub(super) fn start_in_order(&mut self) -> Result<(), Failure> {
         let [first, mut primary, mut other] = NODES;
         if self.fault_rng.chance(1, 2) {
@@ -23,10 +23,7 @@ impl World {
         self.switch_over_to(if is_outdated { other } else { primary }, &NODES)?;
         self.end(first, StopKind::Process);
         self.switch_over_to(primary, &[primary, other])?;
-        let writers = if self.plan.settings.commits { vec![primary, other] } else { vec![primary] };
-        if !writers.contains(&other) {
-            self.end(other, StopKind::Process);
-        }
+        let writers = [primary, other];
         self.write_to(&writers, "later")?;
         self.end_all(&SENTINELS, StopKind::Wipe);
         self.end_all(&writers, StopKind::Process);

@@ -59,7 +59,8 @@ impl Mistake {
         match self {
             Mistake::GivenUpMembers | Mistake::OldImage => Some(true),
             Mistake::RegeneratedFiles | Mistake::AbandonedRestore | Mistake::TwoProposals => Some(false),
-            Mistake::ExchangedPrimaries | Mistake::MisledSentinel | Mistake::OrderedStart => None,
+            Mistake::ExchangedPrimaries | Mistake::MisledSentinel => None,
+            Mistake::OrderedStart => Some(true),
         }
     }
 }
