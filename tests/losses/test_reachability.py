@@ -58,6 +58,15 @@ def test_status_names_the_directive_of_a_member_that_is_not_at_its_address(site)
     await_status(site, sentinels[0], f"{nodes[2].host}:7 is connected to its primary", "`replica-announce-port`")
 
 
+def test_replica_with_a_wrong_address_is_not_removed_as_gone(site):
+    nodes, sentinels = site.group()
+    nodes[2].order("CONFIG SET replica-announce-port 7")
+    await_status(site, sentinels[0], f"{nodes[2].host}:7 is connected to its primary")
+    refusal = site.tanist("leave", "--sentinel", sentinels[0], f"{nodes[2].host}:7", status=2)
+    assert "`replica-announce-ip`" in refusal
+    assert nodes[2].info()["master_link_status"] == "up"
+
+
 def test_status_with_one_sentinel_fails_while_writes_are_refused(site):
     (primary, _), [sentinel] = site.group(size=2, sentinels=1)
     wait("agreement", lambda: "all members agree" in site.tanist("status", "--sentinel", sentinel, status=None))

@@ -3,6 +3,7 @@
 //! The order matters. The members stop first, or they would be added again. Then the primary stops counting the node, and
 //! only then the sentinels, which would otherwise find it again in the primary's list of members.
 
+mod absence;
 mod local;
 mod record;
 mod removal;
@@ -302,14 +303,7 @@ impl Leave {
                 group.access.suggest("status")
             );
         }
-        for address in &departure.addresses {
-            if connect(&address.to_string(), None).is_ok_and(|mut client| client.call(&["PING"]).is_ok()) {
-                bail!(
-                    "{address} still runs, and would be added again. Run `{}` on that host, or stop it first",
-                    group.access.suggest_local("leave")
-                );
-            }
-        }
+        absence::require(group, info, &Vec::from_iter(&departure.addresses))?;
         if info.members.is_empty() {
             require_no_rival(remaining.len(), &silent, removed.len())?;
         }
