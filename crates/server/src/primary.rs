@@ -177,7 +177,8 @@ impl Upstream {
                         self.requests.is_connected.store(true, Ordering::Relaxed);
                         self.state = State::Connected { attempt, buffer, held: false, has_notice: false };
                         self.shared.with_node(|node, now, outs| {
-                            let bind = &node.config().bind;
+                            let ServerConfig { bind, bind_source_addr, .. } = node.config();
+                            let ends = ends.filter(|_| bind_source_addr.is_empty());
                             let bound = ends.and_then(|(_, local)| own_address::instead_of(local.ip(), bind));
                             node.step(now, Input::PrimaryConnected { attempt, peer, bound }, outs);
                         });

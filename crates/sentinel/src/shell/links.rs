@@ -107,7 +107,7 @@ async fn run(
         }
     };
     let Some((_, local)) = stream.addresses() else { return LinkLoss::Reset };
-    let local = own_address::instead_of(local.ip(), bind).unwrap_or(local.ip());
+    let local = connector.source.or_else(|| own_address::instead_of(local.ip(), bind)).unwrap_or(local.ip());
     if inputs.send(Input::LinkUp { link: id, remote: ip, local }).is_err() {
         return LinkLoss::Closed;
     }
