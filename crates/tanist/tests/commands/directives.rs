@@ -130,12 +130,15 @@ fn threads_run_on_their_cpus_and_the_score_is_set() {
         let threads: Vec<_> = fs::read_dir(format!("/proc/{pid}/task")).unwrap().flatten().collect();
         assert!(threads.len() > 1);
         for thread in threads {
-            let Ok(status) = fs::read_to_string(thread.path().join("status")) else { continue };
-            let runs_commands = thread.file_name() == *pid || status.starts_with("Name:\tsentinels");
-            let expected = if runs_commands { &last } else { &first };
-            // The thread that loads the data is started by the main thread.
-            let is_pinned = status.contains(&format!("Cpus_allowed_list:\t{expected}\n"));
-            assert!(is_pinned || status.starts_with("Name:\tload"), "{status}");
+            // Until a new thread first runs, it has the name and the CPUs of its creator.
+            wait_until("a thread on its CPUs", || {
+                let Ok(status) = fs::read_to_string(thread.path().join("status")) else { return true };
+                let runs_commands = thread.file_name() == *pid || status.starts_with("Name:\tsentinels");
+                let expected = if runs_commands { &last } else { &first };
+                // The thread that loads the data is started by the main thread.
+                status.contains(&format!("Cpus_allowed_list:\t{expected}\n"))
+                    || status.starts_with("Name:\tload")
+            });
         }
         wait_until("the score is set", || proc(&server, "oom_score_adj") == "1000");
     }
