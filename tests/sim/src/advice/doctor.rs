@@ -113,8 +113,10 @@ impl World {
         for node in &mut deployment.nodes {
             node.has_own_disk = true;
             node.member.host = self.place_of(host_at(&node.member.name)).address();
-            // The observer has compared the simulated clock with the real one, and sought the process on the real host.
-            node.state.iter_mut().for_each(|state| (state.clock_offset, state.host) = (None, None));
+            // The observer has used the real clock for the offset and the rate, and sought the process on the real host.
+            if let Some(state) = &mut node.state {
+                (state.clock_offset, state.log_rate, state.host) = (None, Default::default(), None);
+            }
         }
         for sentinel in &mut deployment.sentinels {
             sentinel.member.host = self.place_of(host_at(&sentinel.member.name)).address();
