@@ -58,8 +58,6 @@ def group_names(site):
     with running(site, "group", [*PORTS, *SENTINEL_PORTS], *settings) as directory:
         names = list(json_paths(site.report("status", "--dir", directory, "--wait", TIMEOUT), "json status"))
         node, sentinel = Link(PORTS[0]), Link(SENTINEL_PORTS[0])
-        # A new group hides some fields. No released configuration has this directive, and earlier releases refuse it.
-        call(node, "CONFIG", "SET", "compatible-info", "auto")
         for kind, link in [("node", node), ("sentinel", sentinel)]:
             fields = info_fields(call(link, "INFO", "everything"))
             names += [f"{kind} info {field}" for field in fields if not VARYING_FIELDS.match(field)]

@@ -134,9 +134,13 @@ fn compatible_info_follows_the_name_of_the_program_unless_it_is_set() {
 #[test]
 fn our_programs_get_the_fields_that_compatible_info_omits() {
     let mut w = World::configured(&[("compatible-info", "yes")]);
-    for first in
-        ["INFO default", "CLIENT SETNAME sentinel-0123abcd-cmd", "TANIST STATUS", "REPLCONF tanist-position"]
-    {
+    for first in [
+        "INFO default",
+        "INFO everything",
+        "CLIENT SETNAME sentinel-0123abcd-cmd",
+        "TANIST STATUS",
+        "REPLCONF tanist-position",
+    ] {
         let c = w.connect();
         assert!(!w.run(c, "INFO all").contains("tanist_role"));
         w.run(c, first);

@@ -123,7 +123,7 @@ fn info(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if requested.iter().any(|name| matches!(name.as_str(), "keysizes" | "all" | "everything")) {
         ctx.node.stats.key_sizes.request(&ctx.node.data, ctx.now.mono);
     }
-    ctx.session.reads_all_info |= requested.iter().any(|name| name == "default");
+    ctx.session.reads_all_info |= requested.iter().any(|name| name == "default" || name == "everything");
     let from = Source { node: ctx.node, now: ctx.now, session: Some(ctx.session) };
     let text = view::restrict(sections(&from, &requested), ctx.node, ctx.session);
     ctx.reply().verbatim(*b"txt", text.as_bytes());

@@ -2,7 +2,7 @@
 //!
 //! Scripts search the text for words: `grep role`, `grep -c state=online`. Some of our fields contain such words, so only our own
 //! programs get them. Those of all releases are recognised by what they send: sentinels name their connections, and the tools
-//! begin with `INFO default`.
+//! begin with `INFO default`. `INFO everything` does what it says too; exporters send `INFO all`.
 
 use crate::clients::session::Session;
 use crate::node::Node;
