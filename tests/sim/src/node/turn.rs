@@ -3,6 +3,7 @@
 use super::{FixedStopwatch, NodeProcess, Served};
 use crate::host::{Action, Ctx, ProcessEvent};
 use crate::net::ConnId;
+use tanist_config::choice::AppendFsync;
 use tanist_node::{BatchResult, Next, Node, Output, Outputs, StepEnd};
 use tanist_types::Now;
 
@@ -27,7 +28,10 @@ impl Served {
             outs,
             &watch,
         );
-        if syncs_always && from == 0 && result.done > 0 && batch.args(0, buf).at(0) == b"SET" {
+        // An operator may have changed the settings of the plan.
+        let config = node.config();
+        let is_strict = config.appendfsync == AppendFsync::Always && !config.no_appendfsync_on_rewrite;
+        if syncs_always && is_strict && from == 0 && result.done > 0 && batch.args(0, buf).at(0) == b"SET" {
             // In a transaction it is only queued, and the next `+OK` may be that of `MULTI`.
             let end = node.quorum_status().end;
             self.unanswered = (batch.len() == 1 && end > before).then_some(end);
