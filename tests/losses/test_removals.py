@@ -61,11 +61,11 @@ def test_sentinel_that_missed_a_removal_leaves_a_new_server_at_that_address_alon
     (a, b, c, d), sentinels, early = site.group(size=4)
     crash(sentinels[2], d)
     assert "warning" not in site.tanist("leave", "--sentinel", sentinels[0], d)
-    stranger = site.node(host=d.host)
-    theirs = write(stranger, "theirs")
+    unrelated = site.node(host=d.host)
+    theirs = write(unrelated, "theirs")
     sentinels[2].start()
     wait("the sentinel to forget the node", lambda: known_replica(d) not in sentinels[2].config.read_text())
-    untouched([stranger], theirs)
+    untouched([unrelated], theirs)
     prevented([a, b, c], sentinels, early)
 
 

@@ -1,7 +1,7 @@
 //! RM3: sends a removed node the removals of its group, however late it can be reached.
 //!
 //! A primary that was only cut off never contacts the group, and its own sentinels may be gone. So each sentinel keeps trying every
-//! excluded address, until a member has it again. The address may belong to a stranger by then: the sentinel logs in only after
+//! excluded address, until a member has it again. Another server may have that address by then, so the sentinel logs in only after
 //! `TANIST PROBE` has shown the id of the group, and the node decides whether the removals mean it.
 
 use crate::group::Group;
