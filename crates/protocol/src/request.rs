@@ -19,6 +19,8 @@ pub enum Request {
     Policy(String, PickPolicy),
     /// `SEAL <group-id>`: all nodes of the group have this id.
     Seal(GroupId),
+    /// `IDLE`: a sentinel without a record of the group keeps a restarted node idle until the election (ID8).
+    Idle,
     /// `LOCATE <host> <ip>`: the sentinel reaches the primary with this name at this address.
     Locate(String, IpAddr),
     /// `FORGET <node>`: removes a member of quorum commit.
@@ -136,6 +138,7 @@ impl Request {
         let mut words = match self {
             Request::Status => tanist!["STATUS"],
             Request::Heartbeat => tanist!["HEARTBEAT"],
+            Request::Idle => tanist!["IDLE"],
             Request::Probe(run) => tanist!["PROBE", id_or_dash(*run)],
             Request::Policy(group, policy) => tanist!["POLICY", group, policy.word()],
             Request::Forget(node) => tanist!["FORGET", node],
@@ -188,6 +191,7 @@ impl Request {
         Ok(match (&name.to_ascii_uppercase()[..], args) {
             (b"STATUS", []) => Request::Status,
             (b"HEARTBEAT", []) => Request::Heartbeat,
+            (b"IDLE", []) => Request::Idle,
             (b"PROBE", [id]) => Request::Probe(RunId::parse(id).ok()),
             (b"POLICY", [g, word]) => {
                 let policy = PickPolicy::parse(&String::from_utf8_lossy(word).to_ascii_lowercase());

@@ -1,6 +1,6 @@
 //! A node's state in its group: the reply to `TANIST STATUS` and `TANIST FENCE`, a map of strings.
 
-use crate::{Address, Identity, Promise, Readiness, Removals, Standing, SyncRefusal};
+use crate::{Address, Identity, Partner, Promise, Readiness, Removals, Standing, SyncRefusal};
 use std::time::Duration;
 use tanist_resp::{Reply, Value};
 use tanist_types::{BootCount, Epoch, Incarnation, LogEnd, LogPos, NodeId, ReplId, RunId, WitnessId};
@@ -96,6 +96,8 @@ pub struct NodeStatus {
     pub identity: Option<Identity>,
     /// Its replicas before it restarted, while it has no role.
     pub former_replicas: Vec<Address>,
+    /// ID8: its partners before it restarted, until it has a primary or is one. Empty with quorum commit.
+    pub partners: Vec<Partner>,
     /// It has no persistence.
     pub is_volatile: bool,
     /// The condition of its disk; `None` for older versions.
@@ -193,6 +195,7 @@ impl NodeStatus {
             ),
             ("lapsed", flag(true).filter(|_| self.standing == Standing::RestoreExpired)),
             ("former-replicas", list(&self.former_replicas).filter(|all| !all.is_empty())),
+            ("partners", list(&self.partners).filter(|all| !all.is_empty())),
             ("accepts-passive", flag(true).filter(|_| self.accepts_passive)),
             ("volatile", flag(true).filter(|_| self.is_volatile)),
             ("removals", text(&self.removals).filter(|all| !all.is_empty())),
@@ -256,6 +259,7 @@ impl NodeStatus {
                 .filter_map(|at| at.rsplit_once(':'))
                 .filter_map(|(host, port)| Address::from_fields(host, port))
                 .collect(),
+            partners: list("partners").filter_map(Partner::parse).collect(),
             is_volatile: flag("volatile"),
 
             disk: text("disk").map(|word| DiskCondition::parse(word).unwrap_or(DiskCondition::StateFailed)),

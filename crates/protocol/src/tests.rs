@@ -92,6 +92,7 @@ fn released_status_is_parsed_and_new_fields_follow_its_fields() {
         sync_refusal: Some(SyncRefusal::Foreign),
         identity: None,
         former_replicas: Vec::new(),
+        partners: Vec::new(),
         is_volatile: false,
         removals: Removals::default(),
         disk: None,
@@ -379,6 +380,7 @@ proptest! {
             sync_refusal: has_foreign_primary.then_some(if voting { SyncRefusal::Foreign } else { SyncRefusal::Conflict }),
             identity: commits.then(|| Identity::new(id('e'), Seal::Sealed)),
             former_replicas: vec![Address { host: "::1".into(), port: 7 }; usize::from(voting) * 2],
+            partners: vec![Partner { id: id('c'), address: Address { host: "::1".into(), port: 7 } }; usize::from(voting) * 2],
             is_volatile: is_isolated,
             removals: Removals::parse(if voting { "2/left/3/address=::1:7" } else { "" }),
             standing: if is_restored { Standing::Restored } else { Standing::with_defects(is_newcomer, has_outdated_files) },
@@ -404,6 +406,7 @@ proptest! {
             Request::Probe(flag.then_some(run)),
             Request::Forget(node),
             Request::Seal(id('e')),
+            Request::Idle,
             Request::Removals(RemovalsRequest {
                 group: id('e'),
                 removals: Removals::parse("1/excluded/1/address=a:1"),

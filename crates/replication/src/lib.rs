@@ -23,6 +23,7 @@ mod members;
 mod observer;
 mod own_snapshots;
 mod pace;
+mod partners;
 mod peers;
 mod persistent;
 mod primary_link;
@@ -51,6 +52,7 @@ pub use lineage::{BadLineage, Lineage, LogEnd, MAX_SEGMENTS, Relation, Segment};
 pub use members::{BadMembers, Member, Members, MembersEntry, Reached};
 pub use observer::{HeldSlots, Observer, Timestamp};
 pub use own_snapshots::OwnSnapshots;
+pub use partners::Partners;
 pub use peers::{KnownSentinel, Peers};
 pub use persistent::{
     Contacts, FileRecord, LogRecord, PersistId, PersistentState, ProcessRecord, RemovalRecord, RestoreRecord,

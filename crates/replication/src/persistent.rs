@@ -4,6 +4,7 @@ use crate::election::{Restoration, UnloggedChanges};
 use crate::lineage::{Lineage, LogEnd};
 use crate::members::Members;
 use crate::own_snapshots::OwnSnapshots;
+use crate::partners::Partners;
 use crate::peers::Peers;
 use crate::roster::Roster;
 use crate::standby::StandbyRecord;
@@ -103,6 +104,8 @@ pub struct FileRecord {
 pub struct Contacts {
     /// The sentinels and replicas from which a node finds out its role after a restart.
     pub peers: Peers,
+    /// ID8: the nodes that sentinels without a record wait for.
+    pub partners: Partners,
     /// B4: the last known processes of the members.
     pub roster: Roster,
     /// R8: the node whose log it has received from the address of its primary, if a Tanist sentinel monitors it.

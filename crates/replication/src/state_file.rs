@@ -20,7 +20,7 @@ use crc_fast::{CrcAlgorithm, checksum};
 use std::fmt::Write;
 use std::str::FromStr;
 use tanist_protocol::CommitPoint;
-use tanist_protocol::{Identity, Removals};
+use tanist_protocol::{Identity, Partner, Removals};
 use tanist_types::{BootCount, Epoch, LogPos};
 
 const HEADER: &str = "tanist-state 2";
@@ -155,6 +155,9 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
     for replica in state.contacts.peers.departed() {
         let _ = writeln!(text, "departed {}", encode_address(replica));
     }
+    for Partner { id, address } in state.contacts.partners.all() {
+        let _ = writeln!(text, "partner {id} {}", encode_address(address));
+    }
     if let Some(StandbyRecord { nodes, is_promoted }) = &state.contacts.standby {
         let name = if *is_promoted { "promoted-standby" } else { "standby" };
         let _ = writeln!(text, "{name} {}", encode_list(nodes, encode_address));
@@ -274,6 +277,9 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
                     .peers
                     .set_departed(&parse_with(("departed", value), parse_address)?, true)
             }
+            Some(("partner", value)) => {
+                durable.contacts.partners.push(parse_with(("partner", value), parse_partner)?)
+            }
             Some(("port", port)) => durable.process.ports.push(parse(("port", port))?),
             Some(("restore", id)) => durable.restore.last = Some(Restoration::Began(parse(("restore", id))?)),
             Some(("restore-offered", value)) => {
@@ -321,6 +327,11 @@ pub(crate) fn encode_address(address: &Address) -> String {
 pub(crate) fn parse_address(word: &str) -> Option<Address> {
     let (host, port) = word.split_once(',')?;
     Some(Address { host: unescape(host)?, port: port.parse().ok()? })
+}
+
+fn parse_partner(value: &str) -> Option<Partner> {
+    let (id, address) = value.split_once(' ')?;
+    Some(Partner { id: id.parse().ok()?, address: parse_address(address)? })
 }
 
 /// Encodes `id,group,host,port`.
@@ -466,6 +477,10 @@ mod tests {
         durable.restore.former_members = Some(crate::Members::founded_by(member, None));
         durable.contacts.peers.set_departed(&address("a,b"), true);
         durable.contacts.followed = Some(tanist_types::NodeId::random(&mut rng));
+        for (id, host) in [(1, "a, b"), (2, "::1")] {
+            let id = tanist_types::NodeId::from_bytes([id; 20]);
+            durable.contacts.partners.push(Partner { id, address: address(host) });
+        }
         durable.files.closed = true;
         durable.vote.lease = 900;
         durable.files.synced = Some(LogEnd { epoch: Epoch(8), pos: LogPos(600) });

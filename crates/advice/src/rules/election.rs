@@ -1,6 +1,6 @@
 //! Finds a group that has no working primary, and no node that its sentinels may elect.
 
-use tanist_recovery::{Obstacle, trust};
+use tanist_recovery::{Obstacle, missing_partners, trust};
 
 use super::quoted;
 use crate::case::Case;
@@ -13,7 +13,14 @@ pub(super) fn deadlock(case: &Case<'_>) -> Option<(String, String)> {
     let Some((obstacle, mut fix)) = obstacle.and_then(|why| Some((why, why.remedy_for(Some(&name))?))) else {
         return missing_id(case, &name);
     };
-    let evidence = format!("no node may be elected: {obstacle}");
+    let mut evidence = format!("no node may be elected: {obstacle}");
+    if obstacle == Obstacle::MissingPartners {
+        let replies = Vec::from_iter(nodes.iter().filter_map(|node| node.status()));
+        let missing = missing_partners(&replies, &replies).into_iter();
+        let names =
+            Vec::from_iter(missing.map(|it| format!("node {:.8} at {}", it.id.to_string(), it.address)));
+        evidence = format!("{evidence} ({})", names.join(", "));
+    }
     let with_other_data = case.running().filter(|(_, state)| {
         state
             .status

@@ -73,7 +73,7 @@ impl Node {
         if self.repl.last_primary.is_forgotten() {
             self.repl.expect_writers(now.mono);
         }
-        self.repl.track_last_primary(outs);
+        self.repl.track_last_primary(&self.log, outs);
         self.watch_restore(now, outs);
         self.repl.track_restore(now);
         self.repl.track_copies(now, outs);
@@ -255,7 +255,7 @@ impl Node {
         if self.repl.is_standby() || !self.may_assign_roles(session) {
             return;
         }
-        self.repl.note_hello(&hello, session.id, now);
+        self.repl.note_hello(&hello, session.id, &self.log, now);
         self.repl.last_primary.note_hello(hello.config_epoch);
         if session.is_sentinel() && self.repl.note_election(hello) && self.repl.role.awaits_take_over() {
             self.cancel_failover(None, now, outs);

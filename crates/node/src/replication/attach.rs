@@ -30,6 +30,7 @@ impl Repl {
         if self.replicas.links.get(link).is_some_and(|l| l.info.keeps_data()) {
             self.election.note_replicas();
             self.note_replica_address(link, now);
+            self.track_partners(log, now.mono);
             self.replicas.links.hold(link);
             self.hold_until_saved();
         }

@@ -22,7 +22,8 @@ pub(super) struct UnfencedPromotion {
 
 impl Repl {
     /// Records the sentinel of a hello message, and what it says about the primary. `session` is its session.
-    pub(crate) fn note_hello(&mut self, hello: &Hello, session: SessionId, now: Now) {
+    pub(crate) fn note_hello(&mut self, hello: &Hello, session: SessionId, log: &Log, now: Now) {
+        self.track_partners(log, now.mono);
         self.note_named_primary(hello.run_id, hello.primary.clone(), session, now.mono);
         let (address, group) = (hello.addr.clone(), hello.group.clone());
         self.note_sentinel(KnownSentinel { id: hello.run_id, address, group }, now);

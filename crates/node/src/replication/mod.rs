@@ -5,7 +5,8 @@
 //! - `role`: the three roles. A primary has `wait` (clients that wait for replicas), `failover` and `handover` (requests
 //!   for a switchover) and `pops` (the jobs that it waits for); a replica has `upstream` (the link to the primary) and `sync`
 //!   (receiving its snapshot); a restarted node has `search` (the search for a role, with the nodes that `peers` and `hello`
-//!   have recorded) or `last_primary` (whether its sentinels still have a record of that).
+//!   have recorded) or `last_primary` (whether its sentinels still have a record of that). `partners` lists the nodes that
+//!   sentinels without such a record wait for.
 //! - `former_primary`: the clients that take this replica for the primary.
 //! - `downstream`: sends snapshots and the log to replicas; `attach`: accepts them; `clones`: those that must not count;
 //!   `throttle`: writers that wait for them; `differences`: the keys for those whose logs have diverged.
@@ -35,6 +36,7 @@ pub(crate) mod local_copy;
 pub(crate) mod located;
 mod membership;
 mod node_status;
+mod partners;
 mod peers;
 mod pops;
 mod preconditions;

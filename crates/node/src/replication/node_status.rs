@@ -173,6 +173,7 @@ impl Repl {
                 .filter(|_| self.is_resuming())
                 .cloned()
                 .collect(),
+            partners: self.reported_partners(log),
             is_volatile: !config.has_persistence(),
 
             disk: Some(self.disk.condition()),

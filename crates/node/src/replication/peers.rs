@@ -26,6 +26,7 @@ pub(crate) struct LastSeen {
     pub(super) promotion: Option<super::hello::UnfencedPromotion>,
     sentinels: BTreeMap<RunId, Mono>,
     replicas: BTreeMap<(String, u16), Mono>,
+    pub(super) partners: super::partners::LastLinks,
     /// The replicas that have disconnected since the last change of the data, and [`Log::changes`] and the end of the log
     /// at that time.
     leaving: Vec<(Address, u64, LogPos)>,
@@ -63,6 +64,7 @@ impl Repl {
         let present = known.iter().filter(|s| silence(&s.id) < SENTINEL_PRESENT).count();
         if present * 2 > known.len() {
             self.election.retain_peers(|s| silence(&s.id) < SENTINEL_SILENCE, |_| true);
+            self.forget_absent_partners(now.mono);
         }
     }
 
@@ -100,6 +102,7 @@ impl Repl {
         self.replicas.close_at(is_gone, outs);
         let stays = |at: &Address| !is_gone(&at.host, at.port);
         self.election.retain_peers(|sentinel| stays(&sentinel.address), stays);
+        self.election.retain_partners(|partner| stays(&partner.address));
     }
 
     /// Records that a replica has disconnected.

@@ -1,4 +1,4 @@
-//! Replicas that others take for the primary: balancers after a change of roles, and sentinels without a record (ID7).
+//! Replicas that others take for the primary: balancers after a change of roles, and sentinels without a record (ID7, ID8).
 
 use super::replication::{leader, promote_line};
 use super::*;
@@ -98,9 +98,52 @@ fn idle_replica_continues_when_its_primary_returns() {
 }
 
 #[test]
-fn replica_without_quorum_commit_stays_one_because_a_later_pod_may_have_more() {
+fn replica_without_quorum_commit_is_idle_only_while_a_sentinel_requests_it() {
     let mut c = started_first("no");
     hello(&mut c, 0, 0);
     c.advance_ms(3000);
     assert_eq!([c.field(0, "role"), c.run(0, "GET a")], ["replica", "1"]);
+    let ends: [fn(&mut Group); 2] = [|c| c.advance_times(31, 1000), |c| hello(c, 0, 4)];
+    for end in ends {
+        assert_eq!([c.run(0, "TANIST IDLE"), c.field(0, "role")], ["OK", "idle"]);
+        assert!(c.run(0, "ROLE").starts_with("[master "));
+        end(&mut c);
+        assert_eq!([c.field(0, "role"), c.run(0, "GET a")], ["replica", "1"]);
+    }
+}
+
+#[test]
+fn replica_that_has_had_a_primary_is_not_kept_idle() {
+    let mut c = switched("no");
+    c.stop(1);
+    c.advance_ms(1000);
+    assert_eq!([c.run(0, "TANIST IDLE"), c.field(0, "role")], ["OK", "replica"]);
+}
+
+#[test]
+fn partner_is_removed_on_request_or_after_an_hour_without_a_link() {
+    let partners =
+        |c: &Group, i: usize| c.members[i].world.node.repl.election.durable().contacts.partners.all().len();
+    let mut c = switched("no");
+    for i in [0, 1] {
+        c.members[i].world.node.repl.note_tanist_sentinel();
+        hello(&mut c, i, 4);
+    }
+    c.stop(1);
+    c.advance_ms(3_700_000);
+    hello(&mut c, 0, 4);
+    assert_eq!(partners(&c, 0), 1, "a replica without a link keeps its primary");
+    assert_eq!(c.run(0, "TANIST FORGET 10.0.0.1 7001"), "OK");
+    assert_eq!(partners(&c, 0), 0);
+
+    let mut c = switched("no");
+    c.members[1].world.node.repl.note_tanist_sentinel();
+    hello(&mut c, 1, 4);
+    c.members[0].frozen = true;
+    c.stop(0);
+    for left in [1, 0] {
+        c.advance_ms(2_000_000);
+        hello(&mut c, 1, 4);
+        assert_eq!(partners(&c, 1), left);
+    }
 }

@@ -59,6 +59,8 @@ pub struct Policy {
     pub identity: Option<Identity>,
     /// The group is a shard of a cluster.
     pub is_shard: bool,
+    /// The leader has a record of an election, or has seen the group work.
+    pub has_record: bool,
     pub elapsed: Elapsed,
 }
 
@@ -133,12 +135,12 @@ impl<'a> Reply<'a> {
 }
 
 impl Policy {
-    /// Returns the policy of a leader that has no record of the group, and whose timeouts have all ended.
+    /// Returns the policy of a leader that has stored no identity, and whose timeouts have all ended.
     #[must_use]
     pub fn new(guarantee: Guarantee, cause: Cause) -> Policy {
         let elapsed =
             Elapsed { replies: true, candidate: true, more_data: true, starts: true, former_replicas: true };
-        Policy { guarantee, cause, identity: None, is_shard: false, elapsed }
+        Policy { guarantee, cause, identity: None, is_shard: false, has_record: true, elapsed }
     }
 
     /// Returns whether the primary is running, so that the failover must lose nothing.

@@ -6,6 +6,7 @@
 //! | `majority` | Do the replies prove that a node has all that a majority has acknowledged? |
 //! | `order` | Which of the permitted nodes comes first? |
 //! | `last_resort` | Is a node promoted although none is permitted? |
+//! | `partners` | Could a node that this sentinel has no record of be the last primary? |
 //! | `waits` | Could a reply that is still missing change the result? |
 
 mod candidates;
@@ -13,11 +14,13 @@ mod facts;
 mod last_resort;
 mod majority;
 mod order;
+mod partners;
 mod reasons;
 mod waits;
 
 use candidates::{Candidate, Election};
 pub use facts::{Cause, Elapsed, Guarantee, Health, Node, Policy, Replies, Reply, Witnesses};
+pub use partners::{missing_partners, shows_election};
 pub use reasons::{Awaited, Merit, Obstacle};
 
 /// The result of [`choose`].
@@ -72,6 +75,7 @@ fn successor<'a>(e: &Election<'a>) -> Result<(Pick<'a>, bool), Obstacle> {
     let pick = permitted.or_else(|obstacle| last_resort::most_data(e, obstacle))?;
     let better = order::more_data_without_state(e, pick).unwrap_or(pick);
     // No promotion bypasses the checks from here on.
+    partners::all_have_replied(e, better.node)?;
     last_resort::former_replicas_have_replied(e, better.node)?;
     Ok((better, last_resort::gives_up_writes(e, pick)))
 }

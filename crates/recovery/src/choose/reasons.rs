@@ -63,6 +63,8 @@ reasons! {
             => "Start the nodes with which it has continued. If they are gone for good, send `SENTINEL FAILOVER <group> ACCEPT-LOSS` to a sentinel. That returns to the earlier data.",
         FormerReplicas: "this sentinel has no record of the group, and the former replicas of the restarted primary do not reply"
             => "Start them, or wait for one minute.",
+        MissingPartners: "the sentinels have no record of the last election, and a node that may have later writes does not reply"
+            => "Start the missing nodes. If they are gone for good, send `SENTINEL FAILOVER <group> ACCEPT-LOSS` to a sentinel. That gives up the writes that only they have.",
         NoTarget: "no replica is connected, has a working disk and may be the target of a switchover",
         PriorityZero: "the replicas that reply have `replica-priority 0`, which is binding in a group with Redis or Valkey"
             => "Start the primary, or raise the priority of a replica with `CONFIG SET`.",

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 use tanist_protocol::{
-    DiskCondition, Identity, LinkState, NodeRole, NodeStatus, Promise, Readiness, Seal, Standing,
-    WitnessRecord,
+    Address, DiskCondition, Identity, LinkState, NodeRole, NodeStatus, Partner, Promise, Readiness,
+    RemovalState, Removals, Removed, Seal, Standing, WitnessRecord,
 };
 use tanist_recovery::guesses::{ClassicGroup, ClassicNode, FailedPrimary, History, has_missed_end_of_quorum};
 use tanist_recovery::{
@@ -54,10 +54,10 @@ impl<'a> Words<'a> {
 }
 
 const GROUP_WORDS: &str = "best-effort majority quorum-commit suspected shard members generation witnesses more-witnesses \
-    before";
+    before no-record";
 const NODE_WORDS: &str = "primary target fork passive pending missing unsaved log ids accepted floor led priority members \
     no-members dropped isolated failed-disk restarted loading resync lacking blank behind damaged restored expired \
-    saw-other-run generation other-group";
+    saw-other-run generation other-group partners removed volatile";
 
 fn id<K>(name: &str) -> Id<K> {
     Id::from_bytes([name.as_bytes()[0]; 20])
@@ -91,6 +91,11 @@ fn status(node: &Words<'_>, group: &Words<'_>) -> NodeStatus {
         ("expired", Standing::RestoreExpired),
     ];
     let other_run = |name| Incarnation { node: id(name), boot: BootCount(1), run: id("?"), epoch: end.epoch };
+    let partner = |name: &str| Partner { id: id(name), address: Address { host: name.to_owned(), port: 1 } };
+    let mut removals = Removals::default();
+    if let Some(name) = node.get("removed") {
+        removals.remove(Removed::Node(id(name)), RemovalState::Excluded);
+    }
     NodeStatus {
         node_id: id(node.0[0]),
         run_id: id(node.0[0]),
@@ -124,8 +129,9 @@ fn status(node: &Words<'_>, group: &Words<'_>) -> NodeStatus {
             .number("generation")
             .map(|it| identity(if node.has("other-group") { "h" } else { "g" }, it)),
         former_replicas: Vec::new(),
-        is_volatile: false,
-        removals: Default::default(),
+        partners: node.get("partners").map_or(Vec::new(), |names| names.split(',').map(partner).collect()),
+        is_volatile: node.has("volatile"),
+        removals,
         disk: node.has("failed-disk").then_some(DiskCondition::StateFailed),
         is_misconf: false,
         standing: standings.iter().find(|(word, _)| node.has(word)).map_or(Standing::Regular, |(_, it)| *it),
@@ -140,6 +146,7 @@ fn policy(group: &Words<'_>) -> Policy {
         _ => Guarantee::QuorumCommit,
     };
     let mut policy = Policy::new(guarantee, group.cause());
+    policy.has_record = !group.has("no-record");
     policy.is_shard = group.has("shard");
     policy.identity = group.number("generation").map(|epoch| identity("g", epoch));
     let has_elapsed = |name| group.get("before").is_none_or(|all| all.split(',').all(|it| it != name));

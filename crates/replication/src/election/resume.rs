@@ -4,6 +4,7 @@ use super::{Address, DurableRole, ElectionState, PersistId, Role};
 use crate::members::Members;
 use crate::own_snapshots::OwnSnapshots;
 use crate::peers::{KnownSentinel, Peers};
+use tanist_protocol::Partner;
 use tanist_types::Epoch;
 
 impl ElectionState {
@@ -94,6 +95,20 @@ impl ElectionState {
         if self.is_primary() {
             self.change_peers(|peers| peers.set_departed(replica, true));
         }
+    }
+
+    /// ID8: records the nodes with which this one has a link.
+    pub fn note_partners(&mut self, linked: &[Partner]) {
+        let partners = self.durable().contacts.partners.with(linked);
+        if partners != self.durable().contacts.partners {
+            self.replicas_since = self.store.update(|state| state.contacts.partners = partners);
+        }
+    }
+
+    /// Removes the stored partners for which `stays` returns false.
+    pub fn retain_partners(&mut self, stays: impl Fn(&Partner) -> bool) {
+        let partners = self.durable().contacts.partners.filtered(stays);
+        self.store.set(|state| &mut state.contacts.partners, partners);
     }
 
     /// Removes the stored sentinels and replicas for which the functions return false.

@@ -104,7 +104,8 @@ impl Sentinel {
             PickPolicy::Majority if g.commits_by_quorum() => Guarantee::QuorumCommit,
             PickPolicy::Majority => Guarantee::Majority,
         };
-        Policy { guarantee, cause, identity: g.identity.sealed(), is_shard: self.embedded.is_some(), elapsed }
+        let (identity, is_shard) = (g.identity.sealed(), self.embedded.is_some());
+        Policy { guarantee, cause, identity, is_shard, has_record: g.has_record(), elapsed }
     }
 
     /// Makes a node the target, logs why, and sends it the promotion.

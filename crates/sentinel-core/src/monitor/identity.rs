@@ -41,9 +41,15 @@ impl Group {
 
     /// ID6: returns whether an election waits for the former replicas of a primary for which no record vouches.
     pub(crate) fn awaits_former_replicas(&self, now: Mono) -> bool {
+        let responding =
+            || self.nodes.values().filter(|n| n.may_respond() && n.status_of_run().is_some()).count();
+        // Without other evidence, any missing replica may have won the first election.
+        let needed = || match self.has_record() || self.has_missed_election() {
+            true => self.fence_quorum(),
+            false => self.nodes.len(),
+        };
         self.outage.found_idle_at.is_some_and(|at| now.since(at) < timing::FORMER_REPLICAS_TIMEOUT)
-            && self.nodes.values().filter(|n| n.may_respond() && n.status_of_run().is_some()).count()
-                < self.fence_quorum()
+            && responding() < needed()
     }
 
     /// Returns whether the data with the sealed id is gone, or continues without an id.

@@ -7,6 +7,7 @@ mod foreign;
 mod forks;
 mod heartbeat;
 mod identity;
+mod partners;
 mod patience;
 pub(crate) mod places;
 mod real_primary;
@@ -357,6 +358,7 @@ impl Sentinel {
         record_place(g, ix);
         self.check_replaced_primary(g);
         self.check_forks(g, ix);
+        self.collect_partners(g, ix);
         if role == NodeRole::Primary {
             self.report_as_witness(g, ix, false);
         }

@@ -91,6 +91,10 @@ impl Sentinel {
         {
             return;
         }
+        // ID8: that replica is about to become idle. Sentinels that start later stay with it, and all must name the same node.
+        if g.has_missed_election() && g.primary().status_of_run().is_some_and(|s| !s.partners.is_empty()) {
+            return;
+        }
         let Some((chain, end)) = chain(g) else { return };
         let established = is_established(g);
         let vote_requested = g.ballot.was_asked(now, timing::REPAIR_DELAY);

@@ -27,6 +27,7 @@ pub(crate) fn plan(plan: &mut Plan) {
     };
     let mut rng = Rng::from_seed(plan.seed ^ 0x31c5);
     (plan.groups, plan.nodes, plan.sentinels, plan.clients) = (2, 6, 6, 4);
+    plan.nodes += usize::from(plan.starts_in_order);
     (plan.work.confirming, plan.work.wait, plan.work.think) = (false, 0, ms(30));
     (plan.faults.every, plan.faults.at_once) = (ms(800), 4);
     let needs_commits = Mistake::of(plan).needs_commits();
@@ -34,7 +35,8 @@ pub(crate) fn plan(plan: &mut Plan) {
     settings.commits = needs_commits.unwrap_or_else(|| rng.chance(1, 2));
     (settings.majority, settings.resumes) = (settings.commits, !settings.commits);
     (settings.save, settings.fsync) = [("1 1", ""), ("", "everysec"), ("", "always")][rng.below(3) as usize];
-    if needs_commits == Some(true) {
+    // Members that all crash keep their votes only with this setting.
+    if needs_commits == Some(true) || settings.commits && plan.starts_in_order {
         (settings.save, settings.fsync) = ("", "always");
     }
     let mistakes = [Exchange, Wipe, Rollback, LoseState, Regenerate, Restore, AcceptLoss, ReplicaOf];
@@ -46,6 +48,7 @@ impl World {
     /// Runs the phases of the stage.
     pub(crate) fn run_mixups(&mut self) -> Result<(), Failure> {
         self.allow_any_loss();
+        self.kept_down.extend(self.plan.starts_in_order.then_some(ordered::SPARE));
         self.nodes().for_each(|id| self.start(id));
         self.run_for(ms(50))?;
         if self.plan.settings.commits {

@@ -1,4 +1,4 @@
-//! ID7: the stage `ordered-starts`, in which the first group stops and starts like a stateful set of Kubernetes.
+//! ID7, ID8: the stage `ordered-starts`, in which the first group stops and starts like a stateful set of Kubernetes.
 
 use super::single::SENTINELS;
 use crate::client::GROUP;
@@ -11,31 +11,81 @@ use tanist_protocol::{LinkState, NodeRole};
 /// The data nodes in the order of their starts. The initial files name the first one as the primary.
 const NODES: [HostId; 3] = [HostId::node(0), HostId::node(2), HostId::node(4)];
 
-impl World {
-    /// Moves the primary away from the first node, and stops all. The first node lacks the key `later`.
-    pub(super) fn start_in_order(&mut self) -> Result<(), Failure> {
-        let [first, mut primary, mut other] = NODES;
-        if self.fault_rng.chance(1, 2) {
-            (primary, other) = (other, primary);
-        }
-        // The first node may miss a second switchover, and then names a node that has become a replica.
-        let is_outdated = self.fault_rng.chance(1, 2);
-        self.switch_over_to(if is_outdated { other } else { primary }, &NODES)?;
-        self.end(first, StopKind::Process);
-        self.switch_over_to(primary, &[primary, other])?;
-        let writers = [primary, other];
-        self.write_to(&writers, "later")?;
-        self.end_all(&SENTINELS, StopKind::Wipe);
-        self.end_all(&writers, StopKind::Process);
+/// A host without a process, to which the last primary can move.
+pub(super) const SPARE: HostId = HostId::node(6);
 
-        for (node, sentinel) in NODES.into_iter().zip(SENTINELS) {
-            let (mut pod, pause) = ([node, sentinel], self.fault_rng.between(ms(0), ms(10_000)));
+/// How the primary has moved away from the first node. With quorum commit, the other node stops last.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum History {
+    /// All nodes have seen the switchover.
+    Switchover,
+    /// The first node has missed a second one, and names a node that has become a replica.
+    SecondSwitchover,
+    /// The first node names a primary that has failed since, and the other one has no record of its successor either.
+    LateFailover,
+    /// The other node has missed the switchover, and names the first one.
+    MissedSwitchover,
+    /// The first node has failed as the primary of the initial files.
+    FirstFailover,
+}
+
+impl World {
+    /// Moves the primary away from the first node, stops all, and starts them in order. Returns their hosts.
+    pub(super) fn start_in_order(&mut self) -> Result<[HostId; 3], Failure> {
+        let primary = self.write_without_first_node()?;
+        self.end_all(&SENTINELS, StopKind::Wipe);
+        self.end_all(&NODES, StopKind::Process);
+        let mut nodes = NODES;
+        if !self.plan.settings.commits && self.fault_rng.chance(1, 3) {
+            self.exchange_addresses(primary, SPARE);
+            self.kept_down.retain(|id| *id != SPARE);
+            self.kept_down.extend([primary]);
+            nodes = NODES.map(|id| if id == primary { SPARE } else { id });
+        }
+        for (node, sentinel) in nodes.into_iter().zip(SENTINELS) {
+            let (mut pod, mut pause) = ([node, sentinel], self.fault_rng.between(ms(0), ms(10_000)));
+            // The last pod hangs for longer than any timeout.
+            if node == nodes[1] && self.fault_rng.chance(1, 3) {
+                pause += ms(70_000);
+            }
             pod.rotate_left(self.fault_rng.below(2) as usize);
             self.start_all(&pod)?;
             self.wait_until(&format!("{node} is ready"), ms(30_000), |w| w.is_ready(node))?;
             self.run_for(pause)?;
         }
-        Ok(())
+        Ok(nodes)
+    }
+
+    /// Writes the key `later` to as few nodes as a write needs. Returns their primary.
+    fn write_without_first_node(&mut self) -> Result<HostId, Failure> {
+        use History::*;
+        let [first, mut primary, mut other] = NODES;
+        if self.fault_rng.chance(1, 2) {
+            (primary, other) = (other, primary);
+        }
+        let commits = self.plan.settings.commits;
+        let histories = [Switchover, SecondSwitchover, LateFailover, MissedSwitchover, FirstFailover];
+        let history = histories[self.fault_rng.below(if commits { 2 } else { 5 }) as usize];
+        self.trace.line(self.now, format_args!("OPERATOR moves the primary to {primary}: {history:?}"));
+        match history {
+            Switchover => self.switch_over_to(primary, &NODES)?,
+            SecondSwitchover | LateFailover => self.switch_over_to(other, &NODES)?,
+            MissedSwitchover => {
+                self.end(other, StopKind::Process);
+                self.switch_over_to(primary, &[first, primary])?;
+            }
+            FirstFailover => {}
+        }
+        self.end(first, StopKind::Process);
+        if matches!(history, SecondSwitchover | FirstFailover) {
+            self.switch_over_to(primary, &[primary, other])?;
+        }
+        let writers = if commits { vec![primary, other] } else { vec![primary] };
+        if !commits {
+            self.end(other, StopKind::Process);
+        }
+        self.write_to(&writers, "later")?;
+        Ok(primary)
     }
 
     fn switch_over_to(&mut self, target: HostId, nodes: &[HostId]) -> Result<(), Failure> {

@@ -59,8 +59,7 @@ impl Mistake {
         match self {
             Mistake::GivenUpMembers | Mistake::OldImage => Some(true),
             Mistake::RegeneratedFiles | Mistake::AbandonedRestore | Mistake::TwoProposals => Some(false),
-            Mistake::ExchangedPrimaries | Mistake::MisledSentinel => None,
-            Mistake::OrderedStart => Some(true),
+            Mistake::ExchangedPrimaries | Mistake::MisledSentinel | Mistake::OrderedStart => None,
         }
     }
 }
@@ -92,7 +91,7 @@ impl World {
             Mistake::RegeneratedFiles => self.start_former_primary(ours)?,
             Mistake::AbandonedRestore => self.abandon_restore(ours)?,
             Mistake::TwoProposals => self.propose_two_ids(ours)?,
-            Mistake::OrderedStart => self.start_in_order()?,
+            Mistake::OrderedStart => ours = self.start_in_order()?,
         }
         self.await_group(&ours, Some("later")).map(drop)
     }

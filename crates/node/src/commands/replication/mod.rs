@@ -101,6 +101,9 @@ pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("tanist|locate", 4, Family::Server, tanist::from_sentinel, &[TANIST])
         .since("7.2.0")
         .about("Names the address of the primary, in case its host name does not lead there.", "O(1)"),
+    TableEntry::new("tanist|idle", 2, Family::Server, tanist::from_sentinel, &[TANIST])
+        .since("7.2.0")
+        .about("Keeps a restarted node idle while the sentinels wait for the other nodes.", "O(1)"),
     TableEntry::new("tanist|seal", 3, Family::Server, tanist::from_sentinel, &[TANIST])
         .since("7.2.0")
         .about("Binds this node to the group id that all nodes of its group have.", "O(1)"),
@@ -277,6 +280,7 @@ fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             if info.preconditions.group_of.len() > 1 && !has_log_of_group(ctx.node.repl.election.standing()) {
                 ctx.node.repl.copy.founding = Founding::Sought;
             }
+            ctx.node.repl.note_connecting_partner(link);
             // The replica must tell this log from that of an earlier version, which accepts any reply here.
             let is_node = args.get(1).is_some_and(|option| option == b"tanist-pos");
             ctx.reply().simple(if is_node { tanist_replication::FEATURES } else { "OK" });

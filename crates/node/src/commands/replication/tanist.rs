@@ -34,7 +34,7 @@ pub(super) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
             ("RESTORE FROM <host> <port>", "Copy the restored primary at this address, as a new node."),
             ("ATTACH, CONFIRM, WATCH", "Only proxies send these."),
             (
-                "FENCE, FOLLOW, HEARTBEAT, LOCATE, LOGIN, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, REMOVALS, RESUME, SEAL, WITNESS",
+                "FENCE, FOLLOW, HEARTBEAT, IDLE, LOCATE, LOGIN, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, REMOVALS, RESUME, SEAL, WITNESS",
                 "Only sentinels send these.",
             ),
         ],
@@ -151,6 +151,10 @@ pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         }
         Request::Seal(group) if ctx.node.repl.election.seal(group) => ctx.reply().ok(),
         Request::Seal(_) => return Err(Error::fixed("ERR this node has another group id")),
+        Request::Idle => {
+            ctx.node.repl.stay_idle(&ctx.node.log, ctx.now.mono);
+            ctx.reply().ok();
+        }
         Request::Locate(host, ip) => {
             ctx.node.repl.locate_primary(Located { host, ip, at: ctx.now.mono }, ctx.now, ctx.outs);
             ctx.reply().ok();

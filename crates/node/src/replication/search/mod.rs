@@ -124,6 +124,10 @@ impl Repl {
         {
             verdict = Verdict::Wait(Awaited::Assignment);
         }
+        // ID8: a node that has not started yet may have replaced this one.
+        if self.last_primary.is_kept_idle() && matches!(verdict, Verdict::Resume(_)) {
+            verdict = Verdict::Wait(Awaited::Assignment);
+        }
         // A copy has broken off after the node had deleted its own data for it.
         if self.copy.erased.is_some() && matches!(verdict, Verdict::Resume(_)) {
             verdict = Verdict::Wait(Awaited::Replicas);
