@@ -1,7 +1,8 @@
 """An address leads to another server than the group expects."""
 
 from tests.lab.faults import crash, cut, heal, start
-from tests.lab.processes import wait
+from tests.lab.namespaces import require_isolation
+from tests.lab.processes import run, wait
 from tests.lab.site import PORT, agree, replica_of
 
 from .checks import happens, has, named, offer, prevented, recoverable, untouched, write
@@ -206,3 +207,21 @@ def test_former_primary_restarts_twice_with_an_old_replicaof_line(site):
     assert not happens(lambda: has(former, theirs))
     heal()
     prevented(others, sentinels, early, later)
+
+
+def test_status_explains_why_sentinels_with_different_addresses_of_the_primary_elect_no_node(site):
+    require_isolation()
+    run("ip", "address", "add", "10.9.0.1/32", "dev", "lo")
+    (a, b, c), (local, other, gone), early = site.group(primary=site.node("bind 10.9.0.1 127.0.0.1", host="10.9.0.1"))
+
+    def monitor(old, new):
+        local.stop()
+        local.config.write_text(local.config.read_text().replace(f"monitor mymaster {old}", f"monitor mymaster {new}"))
+        local.start()
+
+    monitor(a.host, "127.0.0.1")
+    crash(gone, a)
+    advice = f"write {a.host} into the line `sentinel monitor mymaster`"
+    wait("the advice", lambda: advice in site.tanist("status", "--sentinel", other, status=None))
+    monitor("127.0.0.1", a.host)
+    prevented([b, c], [local, other], early)

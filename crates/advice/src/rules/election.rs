@@ -5,13 +5,14 @@ use tanist_recovery::{Obstacle, missing_partners, trust};
 use super::quoted;
 use crate::case::Case;
 use crate::choice::Group;
+use crate::deployment::is_loopback;
 
 /// Returns why a group waits for an operator, and what ends that wait.
 pub(super) fn deadlock(case: &Case<'_>) -> Option<(String, String)> {
     let (nodes, name) = (case.monitored()?, quoted(&case.deployment.name));
     let obstacle = Group { case, nodes, primary: nodes[0] }.deadlock();
     let Some((obstacle, mut fix)) = obstacle.and_then(|why| Some((why, why.remedy_for(Some(&name))?))) else {
-        return missing_id(case, &name);
+        return missing_id(case, &name).or_else(|| split_address(case, &name));
     };
     let mut evidence = format!("no node may be elected: {obstacle}");
     if obstacle == Obstacle::MissingPartners {
@@ -60,6 +61,30 @@ fn missing_id(case: &Case<'_>, group: &str) -> Option<(String, String)> {
         format!(
             "Start a node that has the former data. If that is gone, or you want the data at the primary's address instead, \
              send `SENTINEL RESET {group}` to each sentinel."
+        ),
+    ))
+}
+
+/// Checks that enough sentinels have the same address for a primary that they take for down. Their reports and votes name that
+/// address, and a loopback address means another node on each host.
+fn split_address(case: &Case<'_>, group: &str) -> Option<(String, String)> {
+    let nodes = case.monitored()?;
+    let (local, others): (Vec<_>, Vec<_>) =
+        case.running_sentinels().partition(|(_, state)| is_loopback(&state.group.primary.address.host));
+    let ((sentinel, own), (_, other)) = (local.first()?, others.first()?);
+    let needed = other.group.quorum.max(tanist_topology::majority(other.group.sentinels()));
+    if (Group { case, nodes, primary: nodes[0] }).works() || local.len().max(others.len()) >= needed {
+        return None;
+    }
+    let (name, own, usual) =
+        (&sentinel.member.name, &own.group.primary.address, &other.group.primary.address);
+    Some((
+        format!(
+            "no node is elected: the sentinel {name} monitors the primary as {own} and others as {usual}, so they cannot agree"
+        ),
+        format!(
+            "Stop that sentinel, write {} into the line `sentinel monitor {group}` of its file, and start it again.",
+            usual.host
         ),
     ))
 }
