@@ -347,30 +347,28 @@ impl Client {
 /// Time limit of [`connect`] for the connection and for each reply.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Splits `HOST:PORT`. An IPv6 address may be in brackets.
-fn split(address: &str) -> Result<(&str, u16)> {
+/// Returns the host of `HOST:PORT` and its addresses. An IPv6 address may be in brackets.
+fn lookup(address: &str) -> Result<(&str, Vec<SocketAddr>)> {
+    let invalid = || format!("'{address}' is no address HOST:PORT");
     let parts = address
         .rsplit_once(':')
         .and_then(|(host, port)| Some((host.trim_matches(['[', ']']), port.parse().ok()?)));
-    parts.with_context(|| format!("'{address}' is no address HOST:PORT"))
+    let (host, port) = parts.with_context(invalid)?;
+    Ok((host, blocking::lookup(host, port).with_context(invalid)?))
 }
 
 /// Returns the address of `HOST:PORT` that has worked last, or else its first one.
 pub fn resolve(address: &str) -> Result<SocketAddr> {
-    let (host, port) = split(address)?;
-    let found =
-        blocking::lookup(host, port).with_context(|| format!("'{address}' is no address HOST:PORT"))?[0];
-    tls::note_host_name(found.ip(), host);
-    Ok(found)
+    let (host, found) = lookup(address)?;
+    tls::note_host_name(found[0].ip(), host);
+    Ok(found[0])
 }
 
 /// Connects to a member and authenticates.
 pub fn connect(address: &str, password: Option<&str>) -> Result<Client> {
-    // A name without an address has an error of its own.
-    resolve(address)?;
-    let (host, port) = split(address)?;
-    Endpoint::new(host, port)
-        .login_within(MEMBER_TIMEOUT, password)
+    let (host, found) = lookup(address)?;
+    blocking::to_host_at(host, found, MEMBER_TIMEOUT)
+        .and_then(|stream| Client::over(stream, MEMBER_TIMEOUT)?.authenticated(password))
         .with_context(|| format!("cannot connect to {address}"))
 }
 

@@ -10,9 +10,10 @@ use crate::KernelTimer;
 use names::NAMES;
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr};
+use std::pin::Pin;
+use std::task::Poll;
 use std::time::{Duration, Instant};
 use tokio::net::{TcpSocket, TcpStream};
-use tokio::task::JoinSet;
 
 /// Time between the starts of two attempts. A sentinel waits only 200 ms if `down-after-milliseconds` is that short.
 const STAGGER: Duration = Duration::from_millis(100);
@@ -78,17 +79,17 @@ async fn race(
     mut timeout: Option<Duration>,
 ) -> io::Result<TcpStream> {
     let (timer, start) = (KernelTimer::new()?, Instant::now());
-    let (mut waiting, mut running) = (addresses.iter().copied(), JoinSet::new());
+    let (mut waiting, mut running) = (addresses.iter().copied(), Vec::new());
     let mut failures = Vec::new();
     loop {
         if let Some(address) = waiting.next() {
-            running.spawn(async move { (address, attempt(address, source).await) });
+            running.push(Box::pin(async move { (address, attempt(address, source).await) }));
         }
         let has_more = waiting.len() > 0;
         let wait = if has_more { Some(STAGGER) } else { timeout };
         tokio::select! {
             biased;
-            ended = running.join_next() => match ended.transpose()? {
+            ended = next_result(&mut running) => match ended {
                 Some((_, Ok(stream))) => return Ok(stream),
                 Some((address, Err(error))) => {
                     // A silent address must not hide for long that the server has stopped.
@@ -111,6 +112,20 @@ async fn race(
     };
     let error = addresses.iter().map(error_of).min_by_key(rank).map(|(_, error)| error);
     Err(error.unwrap_or_else(|| ErrorKind::AddrNotAvailable.into()))
+}
+
+/// Removes the first future that ends, and returns its result; `None` if there is none.
+async fn next_result<F: Future>(running: &mut Vec<Pin<Box<F>>>) -> Option<F::Output> {
+    std::future::poll_fn(|context| {
+        for at in 0..running.len() {
+            if let Poll::Ready(result) = running[at].as_mut().poll(context) {
+                running.remove(at);
+                return Poll::Ready(Some(result));
+            }
+        }
+        if running.is_empty() { Poll::Ready(None) } else { Poll::Pending }
+    })
+    .await
 }
 
 async fn attempt(address: SocketAddr, source: Option<IpAddr>) -> io::Result<TcpStream> {
@@ -141,7 +156,7 @@ mod tests {
     }
 
     /// Returns an address that drops connection attempts, because the queue of its listener is full.
-    fn silent(ip: &str) -> (impl Sized + use<>, SocketAddr) {
+    pub(super) fn silent(ip: &str) -> (impl Sized + use<>, SocketAddr) {
         let (socket, address) = bound(ip);
         socket.listen(0).unwrap();
         let queued = std::net::TcpStream::connect(address).unwrap();
