@@ -2,6 +2,7 @@
 
 use crate::BadRequest;
 use std::fmt;
+use std::net::IpAddr;
 
 /// A host and a port.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -37,6 +38,12 @@ impl Address {
     pub fn from_fields(host: &str, port: &str) -> Option<Address> {
         Some(Address { host: host.to_owned(), port: port.parse().ok()? })
     }
+}
+
+/// Returns whether connections to this address stay on the host, on whichever one they begin. Those to 0.0.0.0 and `::` do.
+#[must_use]
+pub fn stays_on_host(ip: IpAddr) -> bool {
+    ip.to_canonical().is_loopback() || ip.is_unspecified()
 }
 
 impl fmt::Display for Address {

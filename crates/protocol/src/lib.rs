@@ -47,7 +47,7 @@ mod tests;
 mod vote;
 mod witness;
 
-pub use address::Address;
+pub use address::{Address, stays_on_host};
 pub use commit_point::CommitPoint;
 pub use hello::{HELLO_CHANNEL, Hello};
 pub use identity::{Generation, GroupMatch, Identity, Seal, SyncRefusal};

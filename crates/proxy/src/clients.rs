@@ -15,7 +15,7 @@ use tokio::net::{TcpStream, UnixStream};
 use tokio::time::timeout;
 
 use crate::counts::Share;
-use crate::dialer::{Dialer, is_loopback};
+use crate::dialer::Dialer;
 use crate::reasons::TOO_MANY;
 use crate::{Shared, plain, session};
 
@@ -27,7 +27,7 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(crate) async fn serve_tcp(client: TcpStream, shared: Arc<Shared>) -> io::Result<()> {
     let _counted = admit(&client, &shared)?;
-    let is_remote = !is_loopback(client.peer_addr()?.ip());
+    let is_remote = !tanist_protocol::stays_on_host(client.peer_addr()?.ip());
     let entry = is_remote.then_some(client.local_addr()?.ip().to_canonical());
     let client = accept(client, &shared).await?;
     if let Stream::Tcp(socket) = &client

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::IpAddr;
 
-use tanist_protocol::Address;
+use tanist_protocol::{Address, stays_on_host};
 use tanist_runtime::connect;
 use tanist_runtime::stream::{Connector, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -20,8 +20,8 @@ impl Dialer {
         let (connector, host, port) = (&self.connector, node.host.as_str(), node.port);
         let Some(entry) = self.entry else { return connector.connect(host, port).await };
         let all = connect::lookup(host, port).await?;
-        let local: Vec<IpAddr> = all.iter().map(|at| at.ip()).filter(|ip| is_loopback(*ip)).collect();
-        if !is_loopback(entry) && local.iter().any(|ip| ip.is_ipv4() == entry.is_ipv4()) {
+        let local: Vec<IpAddr> = all.iter().map(|at| at.ip()).filter(|ip| stays_on_host(*ip)).collect();
+        if !stays_on_host(entry) && local.iter().any(|ip| ip.is_ipv4() == entry.is_ipv4()) {
             Connector { source: Some(entry), ..connector.clone() }.connect_at(host, all).await
         } else if local.is_empty()
             || requires_password(connector.connect_at(host, all.clone()).await?).await?
@@ -32,10 +32,6 @@ impl Dialer {
             Err(io::Error::new(io::ErrorKind::PermissionDenied, cause))
         }
     }
-}
-
-pub(crate) fn is_loopback(ip: IpAddr) -> bool {
-    ip.to_canonical().is_loopback() || ip.is_unspecified()
 }
 
 async fn requires_password(mut node: Stream) -> io::Result<bool> {

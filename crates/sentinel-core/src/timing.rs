@@ -131,7 +131,9 @@ pub(crate) const HELLO_FRESH: Duration = ms(5_000);
 /// A sentinel that has been silent for this long is removed if another one has its address. Longer than any
 /// election.
 pub(crate) const FORMER_ID_TIMEOUT: Duration = ms(5_000);
-/// A hello that arrives within this time after another sentinel was found at its address may be the last one of a stopped process.
+/// All sentinels have found a replica within this time. Those of Redis read the list of the primary every ten seconds.
+pub(crate) const DISCOVERY_TIMEOUT: Duration = ms(12_000);
+/// The last hello of a stopped sentinel can arrive this long after its successor has started.
 pub(crate) const LATE_HELLO: Duration = ms(1_000);
 /// Delay between sentinels that detect the same failure: the first in rank starts an election at once, each
 /// further one this much later. Long enough for the first to save its vote and get those of the others.

@@ -4,7 +4,7 @@ use crate::client::Client;
 use crate::clock::Clock;
 use crate::disk::Disk;
 use crate::names::Lookup;
-use crate::net::{ConnId, DOMAIN, HostId, LOOPBACK, Net, Side};
+use crate::net::{ConnId, DOMAIN, HostId, Net, Side};
 use crate::node::NodeProcess;
 use crate::plan::DiskPlan;
 use crate::proxied::ProxyProcess;
@@ -104,16 +104,16 @@ pub(crate) struct Ctx<'a> {
 impl Ctx<'_> {
     /// Starts to connect. Unknown addresses never respond.
     pub(crate) fn dial(&mut self, address: &str, port: u16) -> ConnId {
-        self.net.connect(self.world, self.me, self.host_at(address), port, self.queue)
+        self.dial_host(address, port).0
     }
 
-    /// Returns the host to which an address leads from here.
-    pub(crate) fn host_at(&self, address: &str) -> HostId {
-        match self.lookup(address) {
-            Lookup::Succeeds if address == LOOPBACK => self.me,
-            Lookup::Succeeds => HostId::at(address),
+    /// Starts to connect. Also returns the host to which the address leads.
+    pub(crate) fn dial_host(&mut self, address: &str, port: u16) -> (ConnId, HostId) {
+        let to = match self.lookup(address) {
+            Lookup::Succeeds => self.net.route(self.me, address),
             Lookup::Fails | Lookup::Hangs => HostId::NOWHERE,
-        }
+        };
+        (self.net.connect(self.world, self.me, to, port, self.queue), to)
     }
 
     pub(crate) fn lookup(&self, address: &str) -> Lookup {

@@ -9,7 +9,7 @@ use crate::names::Lookup;
 use crate::plan::{NetPlan, Plan};
 use crate::queue::Queue;
 use crate::world::Event;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use tanist_types::{Mono, Rng};
 
@@ -18,6 +18,9 @@ pub(crate) const DOMAIN: &str = ".test";
 
 /// The address at which each host reaches itself.
 pub(crate) const LOOPBACK: &str = "127.0.0.1";
+
+/// A name that each host resolves to [`LOOPBACK`]. A route leads from there to the node that shares a host with a sentinel.
+pub(crate) const LOCAL_NAME: &str = "local.test";
 
 /// A simulated host. Data nodes, sentinels and clients have ten ids each.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -218,6 +221,8 @@ pub(crate) struct Net {
     /// Factor for all delays.
     pub(crate) slowness: u32,
     pub(crate) lookup: Lookup,
+    /// Addresses that are not those of one host: for each host that dials one, the hosts that a connection can reach.
+    pub(crate) routes: BTreeMap<&'static str, BTreeMap<HostId, Vec<HostId>>>,
     rng: Rng,
 }
 
@@ -232,7 +237,17 @@ impl Net {
             off,
             slowness: 1,
             lookup: Lookup::Succeeds,
+            routes: BTreeMap::new(),
             rng,
+        }
+    }
+
+    /// Returns the host that the next connection from a host to an address reaches.
+    pub(crate) fn route(&mut self, from: HostId, address: &str) -> HostId {
+        match self.routes.get(address).and_then(|routes| routes.get(&from)) {
+            Some(hosts) => hosts[self.rng.below(hosts.len() as u64) as usize],
+            None if address == LOOPBACK => from,
+            None => HostId::at(address),
         }
     }
 

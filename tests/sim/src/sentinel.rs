@@ -4,7 +4,7 @@
 use crate::disk::Disk;
 use crate::host::{Action, Ctx, Loss, ProcessEvent};
 use crate::names::Lookup;
-use crate::net::{ConnId, HostId, Side};
+use crate::net::{ConnId, HostId, LOCAL_NAME, Side};
 use crate::plan::Plan;
 use crate::trace::Text;
 use crate::world::{SENTINEL_PORT, sentinel_conf};
@@ -33,6 +33,7 @@ struct Link {
     /// The id of the connection in the events for this end.
     key: ConnId,
     to: HostId,
+    remote: IpAddr,
     decoder: Decoder,
 }
 
@@ -154,10 +155,11 @@ impl SentinelProcess {
                 self.lookups.push(Input::Resolved { host, ip });
             }
             Output::Connect { link, host, port } => {
-                let (conn, to) = (ctx.dial(&host, port), ctx.host_at(&host));
+                let (conn, to) = ctx.dial_host(&host, port);
+                let remote = if host == LOCAL_NAME { ip(&host) } else { ip(&to.address()) };
                 let key = if to == ctx.me { conn.mirrored() } else { conn };
                 self.conns.insert(key, End::Link(link));
-                self.links.insert(link, Link { conn, key, to, decoder: Decoder::new() });
+                self.links.insert(link, Link { conn, key, to, remote, decoder: Decoder::new() });
             }
             Output::Disconnect { link } => {
                 if let Some(l) = self.links.remove(&link) {
@@ -217,7 +219,7 @@ impl SentinelProcess {
     fn connected(&mut self, conn: ConnId, ctx: &mut Ctx<'_>) {
         let Some(&End::Link(link)) = self.conns.get(&conn) else { return };
         let Some(l) = self.links.get(&link) else { return };
-        let (remote, local) = (ip(&l.to.address()), ip(&ctx.me.address()));
+        let (remote, local) = (l.remote, ip(&ctx.me.address()));
         self.step(Input::LinkUp { link, remote, local }, ctx);
     }
 
@@ -341,5 +343,8 @@ fn vote(value: &Value) -> Option<(u64, RunId)> {
 }
 
 fn ip(host: &str) -> IpAddr {
+    if host == LOCAL_NAME {
+        return Ipv4Addr::LOCALHOST.into();
+    }
     HostId::at(host).address().parse().unwrap_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED))
 }

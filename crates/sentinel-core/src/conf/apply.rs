@@ -1,7 +1,7 @@
 //! Converts the lines of the file to settings and state. Settings that concern all groups come first, then
 //! the groups, then their settings: the order of the lines does not matter.
 
-use super::file::{DETOURS, EXCLUSIONS, File, IDENTITY, KNOWN_LOG, Line, REMOVALS, WITNESS, canonical};
+use super::file::{EXCLUSIONS, File, IDENTITY, KNOWN_LOG, Line, REMOVALS, WITNESS, canonical};
 use super::{BadConfig, GroupSettings, Loaded, LoadedGroup, server_directives, users};
 use crate::links::Addr;
 use crate::timing::Timing;
@@ -57,7 +57,6 @@ fn apply_note(loaded: &mut Loaded, line: &Line) {
     let Some(g) = loaded.group_indexes.get(group).map(|at| &mut loaded.groups[*at]) else { return };
     let is_own = |id: &String| loaded.globals.id.is_some_and(|own| id.parse() == Ok(own));
     match values {
-        [ids] if name == DETOURS => g.detours = ids.split(',').filter_map(|id| id.parse().ok()).collect(),
         [ids] if name == KNOWN_LOG => g.history = ids.parse().unwrap_or_default(),
         [text, more @ ..] if name == IDENTITY => {
             g.identity = Identity::parse(text).filter(Identity::is_sealed);

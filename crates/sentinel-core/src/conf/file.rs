@@ -102,8 +102,8 @@ pub(crate) const REMOVALS: &str = "removals";
 /// Name of the note with the excluded sentinels among them. Earlier versions read and write only this one.
 pub(crate) const EXCLUSIONS: &str = "excluded";
 
-/// Name of the note with the ids of the sentinels whose addresses lead to others.
-pub(crate) const DETOURS: &str = "detours";
+/// Name of a note of earlier versions, which a rewrite drops.
+const DETOURS: &str = "detours";
 
 /// Name of the note with the record of a witness.
 pub(crate) const WITNESS: &str = "witness";

@@ -18,7 +18,6 @@ pub(crate) use users::{FileUsers, UserSource};
 use crate::group::{Group, GroupIx};
 use crate::links::Addr;
 use crate::monitor::KnownIdentity;
-use crate::peers::Detour;
 use crate::timing::Timing;
 use crate::{Level, Sentinel, Subject};
 use std::fmt;
@@ -82,8 +81,6 @@ pub(crate) struct LoadedGroup {
     pub(crate) witness: Option<WitnessRecord>,
     pub(crate) replicas: Vec<Addr>,
     pub(crate) peers: Vec<(RunId, Addr)>,
-    /// The peers with a [`Detour::Lasting`].
-    pub(crate) detours: Vec<RunId>,
 }
 
 impl LoadedGroup {
@@ -106,7 +103,6 @@ impl LoadedGroup {
             witness: None,
             replicas,
             peers,
-            detours: Vec::new(),
         }
     }
 }
@@ -246,9 +242,6 @@ impl Sentinel {
             if run_id != self.me {
                 g.add_peer(run_id, addr, now);
             }
-        }
-        for p in g.peers.values_mut().filter(|p| loaded.detours.contains(&p.run_id)) {
-            p.detour = Detour::Lasting;
         }
         let more = format!("quorum {}", g.settings.quorum);
         self.event(&g, Level::Warning, "+monitor", Subject::Group, &more);

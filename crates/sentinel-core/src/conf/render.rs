@@ -1,6 +1,6 @@
 //! Renders settings and state as statements of the file, in Redis' order and spelling.
 
-use super::file::{DETOURS, EXCLUSIONS, IDENTITY, KNOWN_LOG, NOTE, REMOVALS, WITNESS, WantedStatement};
+use super::file::{EXCLUSIONS, IDENTITY, KNOWN_LOG, NOTE, REMOVALS, WITNESS, WantedStatement};
 use super::{Globals, STALE_VIEW};
 use crate::Sentinel;
 use crate::group::Group;
@@ -118,11 +118,6 @@ impl Sentinel {
             if let Some(last) = out.0.last_mut() {
                 last.identity = vec!["known-sentinel".to_owned(), name.to_owned(), id];
             }
-        }
-        let detours = g.peers.values().filter(|p| !p.may_be_replaced()).map(|p| p.run_id.to_string());
-        let detours = detours.collect::<Vec<_>>().join(",");
-        if !detours.is_empty() {
-            out.add_line(NOTE.trim_end(), true, 2, &[DETOURS, name, &detours]);
         }
         for (from, to) in &s.renames {
             out.add(true, 3, &["rename-command", name, from, to]);

@@ -23,9 +23,9 @@ impl DataNode {
         self.addr.same(addr) || self.aliases.iter().any(|a| a.addr.same(addr))
     }
 
-    /// Swaps its address for an alias that is an IP address and no loopback address. Returns whether it has one.
-    pub(crate) fn move_to_alias(&mut self) -> bool {
-        let alias = self.aliases.iter_mut().find(|alias| !alias.addr.is_loopback() && !alias.addr.is_name());
+    /// Swaps its address for this alias, unless that is a loopback address. Returns whether it has done so.
+    pub(crate) fn move_to_alias(&mut self, addr: &Addr) -> bool {
+        let alias = self.aliases.iter_mut().find(|alias| alias.addr.same(addr) && !addr.is_loopback());
         alias.map(|alias| std::mem::swap(&mut alias.addr, &mut self.addr)).is_some()
     }
 

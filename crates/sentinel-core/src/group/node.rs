@@ -94,7 +94,7 @@ impl DataNode {
         DataNode {
             ix,
             addr,
-            scope: Scope::Usual,
+            scope: Scope::default(),
             aliases: Vec::new(),
             run_id: None,
             run_since: now,

@@ -20,6 +20,8 @@ pub(crate) struct Peer {
     pub(crate) responder: Responder,
     pub(crate) detour: Detour,
     pub(crate) detector: Detector,
+    /// `None` if it was known before the start.
+    pub(crate) first_hello: Option<Mono>,
     pub(crate) last_hello: Mono,
     /// Configuration epoch in its last hello.
     pub(crate) config_epoch: ConfigEpoch,
@@ -44,6 +46,7 @@ impl Peer {
             responder: Responder::Unknown,
             detour: Detour::None,
             detector: Detector::new(now),
+            first_hello: None,
             last_hello: now,
             config_epoch: ConfigEpoch(0),
             down_reported_at: None,

@@ -4,7 +4,7 @@
 //! same IP address. The shell reports the IP address of a host name when it connects.
 
 use std::net::IpAddr;
-use tanist_protocol::Address;
+use tanist_protocol::{Address, stays_on_host};
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Addr {
@@ -47,7 +47,7 @@ impl Addr {
 
     /// Returns whether the host, as it is spelled, means the own host everywhere.
     pub(crate) fn is_loopback(&self) -> bool {
-        self.host.eq_ignore_ascii_case("localhost") || self.host.parse().is_ok_and(is_loopback)
+        self.host.eq_ignore_ascii_case("localhost") || self.host.parse().is_ok_and(stays_on_host)
     }
 
     /// Stores the IP address that a host name resolved to. Has no effect on an IP address.
@@ -87,11 +87,6 @@ impl Addr {
         self.port == other.port
             && (self.host.eq_ignore_ascii_case(&other.host) || (self.ip.is_some() && self.ip == other.ip))
     }
-}
-
-/// Returns whether connections to this address stay on the host. Those to 0.0.0.0 and `::` do.
-pub(super) fn is_loopback(ip: IpAddr) -> bool {
-    ip.to_canonical().is_loopback() || ip.is_unspecified()
 }
 
 #[cfg(test)]

@@ -27,6 +27,8 @@ pub(crate) enum Awaiting {
     Id,
     /// The replicas that another sentinel knows.
     Replicas,
+    /// The same list, only for the run ids at its addresses.
+    Addresses,
     /// A request that tests whether another sentinel permits requests for votes.
     MayVote,
     Status,

@@ -6,7 +6,6 @@ mod hosts;
 mod link;
 
 pub(crate) use addr::Addr;
-use addr::is_loopback;
 pub(crate) use hosts::Hosts;
 pub(crate) use link::{Access, Awaiting, Link};
 
@@ -159,7 +158,7 @@ impl Sentinel {
         self.with_group(group, |s, g| {
             let Some(link) = link_of_mut(g, role) else { return };
             link.opened(now);
-            link.is_remote = remote.is_some_and(|ip| ip != local && !is_loopback(ip));
+            link.is_remote = remote.is_some_and(|ip| ip != local && !tanist_protocol::stays_on_host(ip));
             match role {
                 LinkRole::Command(ix) => {
                     let Some(n) = g.nodes.get_mut(&ix) else { return };
@@ -192,7 +191,7 @@ impl Sentinel {
                     let Some(p) = g.peers.get_mut(&ix) else { return };
                     remote.inspect(|ip| p.addr.resolved(*ip));
                     // The bus of a cluster has checked the id.
-                    p.responder = if s.embedded.is_some() { Responder::Expected } else { Responder::Unknown };
+                    p.connected(if s.embedded.is_some() { Responder::Expected } else { Responder::Unknown });
                     s.send_handshake(g, role, "cmd");
                     s.ping_peer(g, ix);
                     if g.primary().detector.down() {

@@ -104,6 +104,7 @@ impl Sentinel {
             | Awaiting::IsDown
             | Awaiting::Id
             | Awaiting::Replicas
+            | Awaiting::Addresses
             | Awaiting::Probe
             | Awaiting::Notice
             | Awaiting::MayVote => {}

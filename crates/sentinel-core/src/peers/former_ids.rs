@@ -1,23 +1,44 @@
 //! Removes former ids of sentinels. A sentinel that has lost its configuration file, or cannot write it,
 //! generates a new id at each start. The former id never votes again, so it must not count for the majority.
 //!
-//! A new id at a known address is no proof: two running sentinels may announce the same address (that of a
-//! NAT or a service). A running sentinel sends a hello every two seconds, so an id is removed only after a
-//! silence longer than any election. Until then both ids count, so that no majority shrinks while an old vote
-//! may still be valid. An id that was seen running beside the other one is never removed: it may only be cut off (S-AD2).
+//! An address is no proof: running sentinels may announce the same one (that of a NAT or a balancer), and a silent one may
+//! only be cut off. So only an id that has appeared after the last hello of another one is its successor, and none is at an
+//! address of two ids that have run at the same time (S-AD2). The former id is removed after a silence longer than any
+//! election. Until then both ids count, so that no majority shrinks while an old vote may still be valid.
 
 use super::Detour;
 use crate::group::{Group, Peer, PeerIx};
 use crate::links::Addr;
 use crate::{Level, Sentinel, Subject, timing};
-use tanist_types::RunId;
+use tanist_types::{Mono, RunId};
+
+impl Peer {
+    /// Returns whether it was known before another id appeared, and has been silent since.
+    fn precedes(&self, appeared: Option<Mono>) -> bool {
+        appeared.is_some_and(|at| self.first_hello <= appeared && self.last_hello < at + timing::LATE_HELLO)
+    }
+}
+
+impl Group {
+    /// S-AD2: returns the ids at `addr` that can be former ones of the sentinel `id`, which has appeared at this time.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    fn predecessors(&self, id: Option<RunId>, appeared: Option<Mono>, addr: &Addr) -> Vec<&Peer> {
+        let has_addr = |p: &&Peer| p.lost_addr.as_ref().unwrap_or(&p.addr).same(addr);
+        let mut all: Vec<&Peer> = self.peers.values().filter(has_addr).collect();
+        let overlap =
+            |a: &Peer, b: &Peer| a.ix != b.ix && !a.precedes(b.first_hello) && !b.precedes(a.first_hello);
+        let is_shared = all.iter().any(|a| all.iter().any(|b| overlap(a, b)));
+        let is_former = |p: &Peer| !is_shared && p.precedes(appeared);
+        all.retain(|p| Some(p.run_id) != id && is_former(p));
+        all
+    }
+}
 
 impl Sentinel {
-    /// Invalidates `addr` for the sentinels that have it: a new one has announced it, and connections reach
-    /// that one.
+    /// Invalidates `addr` for the predecessors of a new sentinel that has announced it: connections reach that one.
     pub(crate) fn take_over_address(&mut self, g: &mut Group, addr: &Addr) {
-        let taken = g.peers.values().filter(|p| p.addr.same(addr) && p.may_be_replaced());
-        let taken: Vec<PeerIx> = taken.map(|p| p.ix).collect();
+        let taken = g.predecessors(None, Some(self.now.mono), addr).into_iter();
+        let taken: Vec<PeerIx> = taken.filter(|p| p.lost_addr.is_none()).map(|p| p.ix).collect();
         for ix in taken {
             self.event(g, Level::Notice, "+sentinel-invalid-addr", Subject::Peer(ix), "");
             if let Some(p) = g.peers.get_mut(&ix) {
@@ -28,17 +49,19 @@ impl Sentinel {
         }
     }
 
-    /// Removes silent ids with the address `addr`, which the sentinel `id` has just announced, once a connection has found
+    /// Removes the silent predecessors of the sentinel `id`, which has just announced `addr`, once a connection has found
     /// another sentinel there. `id` may be this sentinel.
     pub(crate) fn forget_former_ids(&mut self, g: &mut Group, id: RunId, addr: &Addr) {
         let now = self.now.mono;
-        let has_addr = |p: &Peer| p.addr.same(addr) || p.lost_addr.as_ref().is_some_and(|a| a.same(addr));
+        let appeared = match g.peer_by_id(&id) {
+            Some(ix) => g.peers[&ix].first_hello,
+            None => self.globals.id.is_none().then_some(self.started.mono),
+        };
         let silent = |p: &Peer| now.since(p.last_hello) >= timing::FORMER_ID_TIMEOUT;
         // The sender may announce an address that it does not have, as with a copied file.
         let is_there = g.peers.values().any(|p| p.run_id == id && p.link.is_up() && p.is_identified());
-        let is_replaced = |p: &Peer| p.may_be_replaced() && (is_there || p.detour != Detour::None);
-        let former =
-            g.peers.values().filter(|p| p.run_id != id && has_addr(p) && silent(p) && is_replaced(p));
+        let former = g.predecessors(Some(id), appeared, addr).into_iter();
+        let former = former.filter(|p| silent(p) && (is_there || p.detour != Detour::None));
         let former: Vec<PeerIx> = former.map(|p| p.ix).collect();
         if former.is_empty() || self.in_tilt() {
             return;

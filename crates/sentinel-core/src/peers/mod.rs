@@ -59,9 +59,9 @@ impl Sentinel {
             Awaiting::Fence(epoch) => self.witness_fenced(g, ix, epoch, value),
             Awaiting::Replicas => {
                 g.hear_of_quorum_commit(value);
-                self.compare_addresses(g, ix, value);
                 self.replicas_listed(g, value);
             }
+            Awaiting::Addresses => self.compare_addresses(g, ix, value),
             Awaiting::MayVote => self.check_vote_access(g, ix, value),
             Awaiting::Published => {
                 self.hello_answered(g, ix, value);
@@ -191,6 +191,7 @@ impl Sentinel {
         }
         self.take_over_address(g, &hello.addr);
         let ix = g.add_peer(hello.run_id, hello.addr.clone(), self.now.mono)?;
+        g.peers.entry(ix).and_modify(|p| p.first_hello = Some(self.now.mono));
         self.event(g, Level::Notice, "+sentinel", Subject::Peer(ix), "");
         self.disk.mark();
         g.hello_at = self.now.mono;

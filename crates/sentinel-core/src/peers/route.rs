@@ -1,4 +1,4 @@
-//! Checks that the address of another sentinel leads to that sentinel (rules S-AD1 and S-AD2).
+//! Checks that the address of another sentinel leads to that sentinel (rule S-AD1).
 //!
 //! Votes and reports do not name their sender. An address such as 127.0.0.1, or one from a copied file, leads to this sentinel
 //! or to a third one, whose vote would count twice. So each connection begins with `SENTINEL MYID`, and is closed if the reply
@@ -39,10 +39,11 @@ impl Peer {
         self.responder != Responder::Unknown
     }
 
-    /// S-AD2: returns whether another id at its address can be its successor.
-    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    pub(crate) fn may_be_replaced(&self) -> bool {
-        self.detour != Detour::Lasting
+    /// Begins a connection. The vote of a sentinel without an id ends here: another entry may reach that process next.
+    pub(crate) fn connected(&mut self, responder: Responder) {
+        if matches!(std::mem::replace(&mut self.responder, responder), Responder::Nameless(_)) {
+            (self.vote, self.down_reported_at) = (Vote::default(), None);
+        }
     }
 }
 
@@ -61,10 +62,7 @@ impl Sentinel {
         let Some(p) = g.peers.get_mut(&ix) else { return };
         match reply.as_bytes().and_then(|id| RunId::parse(id).ok()) {
             Some(id) if id == p.run_id => {
-                p.responder = Responder::Expected;
-                if std::mem::replace(&mut p.detour, Detour::None) == Detour::Lasting {
-                    self.disk.mark();
-                }
+                (p.responder, p.detour) = (Responder::Expected, Detour::None);
             }
             Some(_) => self.reached_another(g, ix),
             // A later login on this connection may succeed.
@@ -115,7 +113,6 @@ impl Sentinel {
         let Some(p) = g.peers.get_mut(&ix) else { return };
         if matches!(p.detour, Detour::Since(at) if self.now.mono.since(at) >= timing::LATE_HELLO) {
             p.detour = Detour::Lasting;
-            self.disk.mark();
             let line = format!(
                 "{} announces an address that leads to another sentinel, so it cannot vote here. Set its 'sentinel \
                  announce-ip' and 'sentinel announce-port' to an address at which all hosts reach it",

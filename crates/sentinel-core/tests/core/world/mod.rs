@@ -197,9 +197,7 @@ impl World {
         match self.reach.get(&addr).copied().unwrap_or(Reach::Blackhole) {
             Reach::Up | Reach::Hangs => {
                 self.links.insert(link, addr);
-                // This host also has the usual address of Docker's bridge.
-                let local =
-                    if ip == std::net::IpAddr::from([172, 17, 0, 1]) { ip } else { [127, 0, 0, 1].into() };
+                let local = [127, 0, 0, 1].into();
                 self.queue.push_back(Input::LinkUp { link, remote: ip, local });
             }
             Reach::Refused => self.queue.push_back(Input::LinkDown { link, why: LinkLoss::Refused }),
@@ -289,9 +287,10 @@ impl World {
             }
             "SENTINEL" if words[1] == "REPLICAS" => {
                 let Peer { quorum_commit_at: at, replica_run: run, .. } = &self.peers[addr];
+                let flags = if run.is_empty() { "s_down,slave,disconnected" } else { "slave" };
                 let entry = |(ip, port): (&str, &str)| {
                     Value::Array(
-                        ["ip", ip, "port", port, "runid", run, "flags", "slave", "quorum-commit-at", at]
+                        ["ip", ip, "port", port, "runid", run, "flags", flags, "quorum-commit-at", at]
                             .map(|word| Value::Bulk(word.into()))
                             .into(),
                     )
