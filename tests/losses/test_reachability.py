@@ -58,6 +58,31 @@ def test_status_names_the_directive_of_a_member_that_is_not_at_its_address(site)
     await_status(site, sentinels[0], f"{nodes[2].host}:7 is connected to its primary", "`replica-announce-port`")
 
 
+def test_status_names_the_directive_of_a_replica_whose_address_leads_to_another_node(site):
+    nodes, sentinels = site.group()
+    nodes[2].order(f"CONFIG SET replica-announce-ip ::ffff:{nodes[1].host}")
+    await_status(site, sentinels[0], "unreachable at its announced address", "`replica-announce-ip`")
+
+
+def test_status_names_the_directive_of_a_replica_whose_address_works_only_on_the_hosts_of_the_sentinels(site):
+    nodes, sentinels = site.group()
+    firewall(f"ip saddr 127.0.0.1 ip daddr {nodes[2].host} tcp flags syn reject with tcp reset")
+    await_status(site, sentinels[0], f"{nodes[2]} is connected to its primary", "`replica-announce-ip`")
+
+
+def test_status_names_the_directive_of_a_sentinel_whose_address_leads_to_another_one(site):
+    _, sentinels = site.group()
+    sentinels[2].order(f"SENTINEL CONFIG SET announce-ip ::ffff:{sentinels[1].host}")
+    await_status(site, sentinels[0], "a running sentinel announces", "`sentinel announce-ip`")
+
+
+def test_status_names_the_directive_of_a_cluster_node_that_is_not_at_its_address(site):
+    nodes = site.cluster(shards=1, replicas=2)
+    next(node for node in nodes if not node.is_primary()).order("CONFIG SET cluster-announce-port 7")
+    texts = "unreachable at its announced address", "Set its `cluster-announce-ip`"
+    wait(f"a status with {texts}", lambda: all(text in site.tanist("status", "--node", nodes[0], status=None) for text in texts))
+
+
 def test_replica_with_a_wrong_address_is_not_removed_as_gone(site):
     nodes, sentinels = site.group()
     nodes[2].order("CONFIG SET replica-announce-port 7")

@@ -61,6 +61,7 @@ pub(super) fn assemble(all: &mut Deployment, visits: Visits, aliases: &Aliases, 
             }
         }
     }
+    all.aliases.clone_from(&aliases.0);
     link_replicas(&mut all.nodes, aliases);
     match map {
         Some(map) => place_in_shards(all, map, aliases),

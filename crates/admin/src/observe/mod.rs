@@ -139,7 +139,7 @@ impl Observer {
             }
         }
         let mut all = Deployment {
-            name: self.name.unwrap_or_default(),
+            name: self.name.clone().unwrap_or_default(),
             is_cluster: map.is_some(),
             is_running: true,
             ..Deployment::default()
@@ -153,10 +153,18 @@ impl Observer {
                 _ => all.foreign_sentinels.push((address, group)),
             }
         }
+        let further = match depth == Depth::Health && map.is_none() {
+            true => self.visit_announced(net, &visits),
+            false => Visits::new(),
+        };
+        let unlisted: BTreeSet<String> = further.keys().cloned().collect();
+        visits.extend(further);
         let entry = first_reply(start, &visits)?;
         let of_entry: BTreeSet<String> = visits[entry].listed().map(|(address, _)| address).collect();
         let rank = |address: &String| {
-            usize::from(!of_entry.contains(address)) + usize::from(!listed.contains(address))
+            usize::from(!of_entry.contains(address))
+                + usize::from(!listed.contains(address))
+                + usize::from(unlisted.contains(address))
         };
         let aliases = Aliases::remove(&mut visits, rank);
         all.entry = Some((entry.clone(), aliases.main(entry)));
@@ -165,6 +173,19 @@ impl Observer {
         side_by_side(&mut nodes, |node| node.finish(&users, depth, net.sample_time()));
         assemble(&mut all, visits, &aliases, map);
         Ok(all)
+    }
+
+    /// Tries the addresses that replicas announce and that no sentinel lists. Returns those that lead to a visited node.
+    fn visit_announced(&self, net: &dyn Network, visits: &Visits) -> Visits {
+        let nodes = visits.values().filter_map(|visit| match visit {
+            Visit::Node(node) => Some(node.state.replicas()),
+            _ => None,
+        });
+        let mut addresses: Vec<String> = nodes.flatten().filter(|at| !visits.contains_key(at)).collect();
+        let found = side_by_side(&mut addresses, |at| self.visit(net, Kind::Node, at, Depth::State));
+        let known: BTreeSet<&str> = visits.values().filter_map(Visit::process_id).collect();
+        let is_known = |visit: &Visit| visit.process_id().is_some_and(|id| known.contains(id));
+        addresses.into_iter().zip(found).filter(|(_, visit)| is_known(visit)).collect()
     }
 
     fn visit(&self, net: &dyn Network, kind: Kind, address: &str, depth: Depth) -> Visit {

@@ -161,6 +161,8 @@ pub struct Deployment {
     pub other_groups: BTreeSet<String>,
     /// The member that was asked first: its address as it was given, and its name.
     pub entry: Option<(String, String)>,
+    /// The name of the member that has replied at each address other than its name.
+    pub aliases: BTreeMap<String, String>,
     /// What the nodes of a running cluster report about each other.
     pub survey: Option<Arc<Survey>>,
     /// What the commands in its fixes need to reach it.

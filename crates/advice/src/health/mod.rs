@@ -7,15 +7,18 @@ mod agreement;
 mod tests;
 
 use serde::Serialize;
-use tanist_observation::{Absence, Cause, Listed};
+use tanist_observation::Cause;
 
 use crate::case::Case;
 use crate::rules::{Effect, Finding, Rule};
-use crate::{Capacity, Deployment, Requirements};
+use crate::{Capacity, Deployment, Requirements, Survey};
 pub use agreement::group_status;
 
-/// A node of a cluster that announces a wrong address looks like one that is down.
-const WRONG_ADDRESS: &str = "If it runs, check its `cluster-announce-ip` and `cluster-announce-port`";
+const UNREACHED: &str = "is unreachable at its announced address, although it runs";
+const SET_ADDRESS: &str =
+    "Set its `cluster-announce-ip` and `cluster-announce-port` to an address at which all hosts reach it";
+/// A node of a cluster that announces a wrong address can look like one that is down or frozen.
+const CHECK_ADDRESS: &str = "If it runs, check its `cluster-announce-ip` and `cluster-announce-port`";
 
 /// Why the members are not in a steady state with one primary for all keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,17 +51,27 @@ impl Disagreement {
     #[must_use]
     pub fn of(deployment: &Deployment) -> Option<Disagreement> {
         match &deployment.survey {
-            Some(survey) => survey.disagreement().map(|text| {
-                let is_unreached = |node: &Listed| {
-                    let is_absent = |why: &Absence| matches!(why.cause, Cause::Refused | Cause::Silent);
-                    text.starts_with(&format!("{} ", node.address))
-                        && survey.failure(&node.id).is_some_and(is_absent)
-                };
-                let remedy = survey.map.nodes().iter().any(is_unreached).then(|| WRONG_ADDRESS.to_owned());
-                Disagreement { text, remedy }
-            }),
+            Some(survey) => survey.disagreement().map(|text| Disagreement::of_cluster(survey, text)),
             None => agreement::judge(deployment).1,
         }
+    }
+
+    /// Adds the remedy to a sentence about a node that is not at its address.
+    fn of_cluster(survey: &Survey, text: String) -> Disagreement {
+        let node = survey.map.nodes().iter().find(|node| text.starts_with(&format!("{} ", node.address)));
+        let Some((node, why)) = node.and_then(|node| Some((node, survey.failure(&node.id)?))) else {
+            return Disagreement::new(text);
+        };
+        let (text, remedy) = match (why.cause, survey.runs_unreached(node)) {
+            // The usual advice would remove a node that runs.
+            (Cause::Replaced, true) => {
+                (format!("{} {UNREACHED}: another node replies there", node.address), SET_ADDRESS)
+            }
+            (Cause::Refused, true) => (format!("{text}. It {UNREACHED}"), SET_ADDRESS),
+            (Cause::Refused | Cause::Silent, _) => (text, CHECK_ADDRESS),
+            _ => return Disagreement::new(text),
+        };
+        Disagreement { text, remedy: Some(remedy.to_owned()) }
     }
 }
 

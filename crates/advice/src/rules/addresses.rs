@@ -22,9 +22,13 @@ impl Deployment {
             .filter_map(|node| node.state.as_ref())
             .flat_map(|state| state.acknowledging_replicas());
         let is_linked = replicas.any(|name| name == member.name);
+        // The sentinels may all reach some node there, as at an address that each host has on a bridge.
+        let is_refused = member.has_failed_by(Cause::Refused);
         !member.is_up()
             && !member.has_failed_by(Cause::Denied)
-            && entries.any(|listed| listed.unreached_at.is_some() || is_linked && listed.is_unusable)
+            && entries.any(|listed| {
+                listed.unreached_at.is_some() || is_linked && (listed.is_unusable || is_refused)
+            })
     }
 }
 
@@ -78,6 +82,22 @@ fn unknown_replicas(shard: &[&Node], found: &mut Found) {
     }
 }
 
+/// Reports the replicas whose addresses lead to their primary or to another replica, like one that each host has on a bridge.
+fn misrouted_replicas(case: &Case<'_>, found: &mut Found) {
+    for (node, state) in case.running().filter(|_| !case.deployment.is_cluster) {
+        let mut addresses: Vec<String> = state.acknowledging_replicas().collect();
+        addresses.sort_by_key(|address| case.deployment.aliases.contains_key(address));
+        let mut reached = BTreeSet::from([&node.member.name]);
+        let main = |address| case.deployment.aliases.get(address).unwrap_or(address);
+        for address in addresses.iter().filter(|address| !reached.insert(main(address))) {
+            let evidence = format!(
+                "it has a replica that is unreachable at its announced address {address}, which leads to another node"
+            );
+            found.at(node, Critical, evidence, Fix::Remedy).causes(Effect::Defect);
+        }
+    }
+}
+
 /// Reports nodes on different hosts that announce one address and port, as with a copied file.
 fn same_announcements(case: &Case<'_>, found: &mut Found) {
     let mut hosts = BTreeMap::new();
@@ -96,6 +116,7 @@ fn same_announcements(case: &Case<'_>, found: &mut Found) {
 
 pub(super) fn unreachable(case: &Case<'_>, found: &mut Found) {
     unreached_sentinels(case, found);
+    misrouted_replicas(case, found);
     same_announcements(case, found);
     if case.deployment.connected_sentinels > 0 && case.deployment.sentinels.is_empty() {
         let evidence =

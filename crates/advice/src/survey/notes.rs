@@ -158,6 +158,23 @@ impl Survey {
         }
     }
 
+    /// Whether a node has not replied at its address, although it has sent the map or has a replication link. One that has just
+    /// frozen looks the same.
+    pub(crate) fn runs_unreached(&self, node: &Listed) -> bool {
+        let is_linked = |node: &&Listed| self.reading(node).is_some_and(|own| own.info.is_linked());
+        let has_further_replica = |primary: &Listed| {
+            let listed = self.reading(primary).into_iter().flat_map(|own| own.info.real_replicas());
+            let acknowledging = listed.filter(|replica| replica.lag_seconds <= Some(1)).count();
+            let absent = self.map.replicas(primary).filter(|other| !self.replies(other)).count();
+            acknowledging >= absent + self.map.replicas(primary).filter(is_linked).count()
+        };
+        let primary = node.primary.as_deref().and_then(|id| self.map.node(id));
+        !self.replies(node)
+            && (node.is_own
+                || self.map.replicas(node).any(|replica| is_linked(&replica))
+                || primary.is_some_and(has_further_replica))
+    }
+
     /// Returns what a change of the cluster must wait for. A new cluster has no slots yet.
     pub fn unrest(&self) -> Option<String> {
         match self.map.has_owners() {

@@ -166,6 +166,21 @@ fn cluster_is_not_healthy_while_a_primary_awaits_a_witness() {
 }
 
 #[test]
+fn primary_with_a_linked_replica_is_unreachable_at_its_announced_address() {
+    let other = Map::parse(&MAP.replace("h2:1@2 ", "h2:1@2 myself,"), "");
+    for leads_to_another in [false, true] {
+        let all = cluster(MAP, |id, reading| match id {
+            "a" if leads_to_another => Ok(Reading { map: other.clone(), ..reading }),
+            "a" => refused(),
+            _ => Ok(reading),
+        });
+        let text = &health(&all).missing[0];
+        assert!(text.starts_with("h1:1 ") && text.contains("unreachable at its announced address"), "{text}");
+        assert!(text.contains("Set its `cluster-announce-ip`") && !text.contains("FORGET"), "{text}");
+    }
+}
+
+#[test]
 fn node_that_differs_is_named() {
     assert_eq!(missing(MAP, Ok), [""; 0]);
     assert_eq!(
