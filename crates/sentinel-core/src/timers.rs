@@ -43,12 +43,20 @@ enum Due {
 }
 
 /// All that the timers of a group depend on, besides that group.
-#[derive(PartialEq, Eq, Debug, Default)]
+#[derive(Debug, Default)]
 pub(crate) struct Basis {
     timing: Timing,
     in_tilt: bool,
     holds_replies: bool,
     pub(crate) groups: u32,
+}
+
+impl Basis {
+    /// Returns whether both result in the same timers. Of the number of groups, it only matters whether they are many.
+    fn has_same_timers(&self, other: &Basis) -> bool {
+        let rest = |basis: &Basis| (basis.in_tilt, basis.holds_replies, basis.groups >= timing::MANY_GROUPS);
+        self.timing == other.timing && rest(self) == rest(other)
+    }
 }
 
 impl Sentinel {
@@ -102,10 +110,10 @@ impl Sentinel {
             holds_replies: self.disk.holds_replies(),
             groups: self.groups.len() as u32,
         };
-        if basis != self.timer_basis {
-            self.timer_basis = basis;
+        if !basis.has_same_timers(&self.timer_basis) {
             self.groups.mark_all();
         }
+        self.timer_basis = basis;
     }
 
     fn earliest_of(&self, g: &Group) -> Option<Mono> {
@@ -296,4 +304,16 @@ impl Sentinel {
 
 fn keep_earlier(first: &mut Option<Mono>, at: Mono) {
     *first = Some(first.map_or(at, |first| first.min(at)));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn another_group_changes_the_timers_of_the_others_only_when_they_become_many() {
+        let with = |groups| Basis { groups, ..Basis::default() };
+        let changes = (1..1_000).filter(|count| !with(*count).has_same_timers(&with(count - 1)));
+        assert_eq!(changes.collect::<Vec<_>>(), [timing::MANY_GROUPS]);
+    }
 }

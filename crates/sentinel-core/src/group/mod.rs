@@ -8,6 +8,7 @@ mod aliases;
 mod info;
 mod node;
 mod peer;
+mod primaries;
 mod shared;
 mod table;
 

@@ -3,6 +3,7 @@
 //! A request for a vote contains the address of the primary, not the name of the group. Therefore these
 //! groups also share their votes: the latest one counts for all. Only one of them runs a failover at a time.
 
+use super::primaries::Tag;
 use super::{DataNode, Group, GroupIx, NodeIx};
 use crate::Sentinel;
 use crate::failover::Abort;
@@ -19,7 +20,7 @@ impl Sentinel {
     /// Returns the other groups that have the same primary as `g`.
     fn groups_with_same_primary(&self, g: &Group) -> impl Iterator<Item = &Group> {
         let other = |h: &&Group| h.id != g.id && is_same_node(h.primary(), g.primary());
-        self.groups.values().map(Box::as_ref).filter(other)
+        self.groups.candidates(Tag::of_node(g.primary())).filter(other)
     }
 
     /// Returns the ids of the other groups that have the same primary as `g`.
@@ -41,7 +42,7 @@ impl Sentinel {
     /// Returns the groups whose primary is at `addr`; the one with the latest vote comes first.
     pub(crate) fn groups_at(&self, addr: &Addr) -> Vec<GroupIx> {
         let mut found: Vec<&Group> =
-            self.groups.values().map(Box::as_ref).filter(|g| g.primary().is_at(addr)).collect();
+            self.groups.candidates(Tag::of_addr(addr)).filter(|g| g.primary().is_at(addr)).collect();
         found.sort_by_key(|g| std::cmp::Reverse(g.ballot.vote.epoch));
         found.iter().map(|g| g.id).collect()
     }
