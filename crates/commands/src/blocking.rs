@@ -30,8 +30,17 @@ impl WaitedType {
     }
 }
 
+/// What blocked clients compete for. If one of them finds nothing at a key, so would all others with the same value.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Rivals {
+    /// The consumer group.
+    pub group: Box<[u8]>,
+    /// The time in milliseconds after which they claim pending entries.
+    pub min_idle: Option<u64>,
+}
+
 /// Conditions of a wait.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Wait {
     /// Type of value that one of the keys must have.
     pub value_type: WaitedType,
@@ -42,6 +51,8 @@ pub struct Wait {
     pub retry_at: Option<Mono>,
     /// Also run the command again if one of the keys was deleted or has another type.
     pub wake_on_delete: bool,
+    /// Only the first of the clients with this value runs its command again when a key changes.
+    pub rivals: Option<Rivals>,
 }
 
 impl Ctx<'_> {

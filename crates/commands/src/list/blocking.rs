@@ -146,6 +146,6 @@ fn wait<'k>(
     ctx.block(
         args,
         keys,
-        Wait { value_type: WaitedType::List, until, retry_at: None, wake_on_delete: false },
+        Wait { value_type: WaitedType::List, until, retry_at: None, wake_on_delete: false, rivals: None },
     );
 }

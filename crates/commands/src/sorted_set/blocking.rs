@@ -84,6 +84,12 @@ fn wait(ctx: &mut Ctx<'_>, args: Args<'_, '_>, keys: Range<usize>, until: Option
     ctx.block(
         args,
         keys,
-        Wait { value_type: WaitedType::SortedSet, until, retry_at: None, wake_on_delete: false },
+        Wait {
+            value_type: WaitedType::SortedSet,
+            until,
+            retry_at: None,
+            wake_on_delete: false,
+            rivals: None,
+        },
     );
 }

@@ -1,7 +1,7 @@
 //! Arguments of `XREAD` and `XREADGROUP`.
 
 use super::id::parse_strict;
-use crate::blocking::{self, Wait, WaitedType};
+use crate::blocking::{self, Rivals, Wait, WaitedType};
 use crate::prelude::*;
 use std::ops::Range;
 use tanist_keyspace::collections::{Stream, StreamId};
@@ -96,8 +96,14 @@ impl Request {
                 *word = text.as_bytes();
             }
         }
-        let wait =
-            Wait { value_type: WaitedType::Stream, until, retry_at, wake_on_delete: self.group.is_some() };
+        let rivals = self.group.map(|at| Rivals { group: args.at(at).into(), min_idle: self.min_idle });
+        let wait = Wait {
+            value_type: WaitedType::Stream,
+            until,
+            retry_at,
+            wake_on_delete: self.group.is_some(),
+            rivals,
+        };
         ctx.block(Args::from_slices(&words), self.keys.clone().map(|at| args.at(at)), wait);
     }
 }

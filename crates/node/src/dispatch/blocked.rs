@@ -18,6 +18,8 @@ enum Retry {
     Done,
     /// It could not run yet because writes are held.
     Deferred,
+    /// Its session is running.
+    Absent,
 }
 
 impl Node {
@@ -46,7 +48,11 @@ impl Node {
         let mut deferred = false;
         let mut found = self.waited_type_at(&turn, now);
         while let Some(id) = self.clients.blocking.next_client(&mut turn, found) {
-            deferred |= self.retry_command(id, now, watch, outs) == Retry::Deferred;
+            let retry = self.retry_command(id, now, watch, outs);
+            deferred |= retry == Retry::Deferred;
+            if retry != Retry::Done {
+                turn.skip();
+            }
             found = self.waited_type_at(&turn, now);
         }
         if deferred {
@@ -80,7 +86,7 @@ impl Node {
 
     /// Runs the command of a blocked session again, from the beginning.
     fn retry_command(&mut self, id: SessionId, now: Now, watch: &dyn Stopwatch, outs: &mut Outputs) -> Retry {
-        let Some((mut session, args)) = self.clients.begin_retry(id) else { return Retry::Done };
+        let Some((mut session, args)) = self.clients.begin_retry(id) else { return Retry::Absent };
         let waiting = session.waiting.take();
         let mut out = Vec::new();
         let mut run = Run::new(now, &mut out, outs, watch);

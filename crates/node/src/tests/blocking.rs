@@ -399,3 +399,35 @@ fn blocked_reader_claims_an_entry_once_it_is_idle_or_released() {
     w.run(b, "XNACK s g FAIL IDS 1 1-1");
     assert!(matches!(&w.sent()[..], [(_, reply)] if reply.contains("1-1")));
 }
+
+#[test]
+fn new_entry_runs_two_commands_of_each_group_however_many_consumers_wait() {
+    for claim in ["", "CLAIM 5000 "] {
+        let (mut w, writer) = World::new().with_client();
+        w.run_all(writer, &["XGROUP CREATE s g0 $ MKSTREAM", "XGROUP CREATE s g1 $"]);
+        let readers: Vec<SessionId> = (0..100).map(|_| w.connect()).collect();
+        for (at, id) in readers.iter().enumerate() {
+            w.wait(*id, &format!("XREADGROUP GROUP g{} c{at} BLOCK 0 {claim}STREAMS s >", at % 2));
+        }
+        for served in readers.chunks(2).take(3) {
+            w.run_all(writer, &["CONFIG RESETSTAT", "XADD s * f v"]);
+            assert_eq!(Vec::from_iter(w.sent().into_iter().map(|(id, _)| id)), served);
+            // Each command reads the stream twice.
+            assert_eq!(w.info(writer, "keyspace_hits"), "8");
+        }
+        w.run(writer, "XGROUP DESTROY s g1");
+        let refused = w.sent();
+        assert!(refused.len() == 47 && refused.iter().all(|(_, reply)| reply.starts_with("-NOGROUP")));
+    }
+}
+
+#[test]
+fn claiming_reader_behind_a_rival_still_gets_the_idle_entries_of_its_other_stream() {
+    let (mut w, [a, b, c]) = World::new().with_clients();
+    w.run_all(c, &["XGROUP CREATE s g $ MKSTREAM", "XGROUP CREATE t g $ MKSTREAM", "XADD t 1-1 f v"]);
+    w.run(c, "XREADGROUP GROUP g first STREAMS t >");
+    w.wait(a, "XREADGROUP GROUP g a BLOCK 0 CLAIM 1000 STREAMS s >");
+    w.wait(b, "XREADGROUP GROUP g b BLOCK 0 CLAIM 1000 STREAMS s t > >");
+    w.advance_ms(1000);
+    assert_eq!(w.sent(), [(b, "[[t [[1-1 [f v] :1000 :1]]]]".into())]);
+}

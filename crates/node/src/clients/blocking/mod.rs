@@ -16,6 +16,9 @@
 //! ...) as a separate entry, and may fail. If it calls `Ctx::block` again, it keeps its original arguments,
 //! queue positions and timeout; otherwise its reply is sent. Its changes may make other keys ready.
 //!
+//! A stream still exists when a consumer group has read all of it. So of the clients of one group (`Rivals`), only the first
+//! runs its command again, and the next one when that has been served.
+//!
 //! A key of another type wakes no client, a deleted key only those that asked for it (`wake_on_delete`, for
 //! `XREADGROUP`). While a pause or switchover holds writes, clients that would write stay blocked. When a
 //! primary is demoted, their connections are closed without a reply, except that clients which follow
@@ -30,7 +33,7 @@ mod queues;
 mod serve;
 
 pub(crate) use serve::Turn;
-pub(crate) use tanist_commands::blocking::{Wait, WaitedType};
+pub(crate) use tanist_commands::blocking::{Rivals, Wait, WaitedType};
 
 use crate::clients::session::{Session, SessionId, Waiting};
 use hashbrown::HashMap;
@@ -151,14 +154,20 @@ impl Blocking {
         earlier.into_iter().for_each(|at| _ = self.retries.remove(&(at, id)));
         self.retries.extend(wait.retry_at.map(|at| (at, id)));
         if let Some(waiter) = self.waiters.get(&id) {
+            waiter
+                .queues
+                .iter()
+                .take(1)
+                .for_each(|queue| self.queues.set_due(*queue, (waiter.place, id), false));
             return waiter.wait.until;
         }
-        let join = |key| self.queues.join(db, key, (place, id), wait.wake_on_delete);
+        let until = wait.until;
+        let join = |key| self.queues.join(db, key, (place, id), wait.wake_on_delete, wait.rivals.as_ref());
         let queues = keys.into_iter().filter_map(join).collect();
-        self.deadlines.extend(wait.until.map(|at| (at, id)));
+        self.deadlines.extend(until.map(|at| (at, id)));
         self.waiters
             .insert(id, Waiter { wait, args: Some(OwnedArgs::new(&args)), place, queues, cost: None });
-        wait.until
+        until
     }
 
     /// Adds to the duration of a blocked command. The arguments of the first call are kept: they are those

@@ -2,9 +2,10 @@
 //!
 //! Queues are stored in a slab, and waiters refer to them by index, so that each key is stored once.
 
+use super::Rivals;
 use crate::clients::session::SessionId;
 use hashbrown::{DefaultHashBuilder, HashTable};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::BuildHasher;
 use std::ops::Bound::{Excluded, Unbounded};
 use tanist_protocol::session::Place;
@@ -63,16 +64,76 @@ pub(super) struct QueueId(u32);
 /// A session in a queue. A resumed one brings its place from an earlier primary, so it need not be the last.
 pub(super) type Entry = (Place, SessionId);
 
+/// What a queue stores about a session.
 #[derive(Debug)]
+struct Member {
+    /// It also waits for the deletion of the key.
+    wake_on_delete: bool,
+    rivals: Option<Rivals>,
+    /// Its command must run again, although that of an earlier rival may find nothing.
+    is_due: bool,
+}
+
+#[derive(Debug, Default)]
 struct Queue {
     db: DbIndex,
     key: Box<[u8]>,
-    /// Whether each also waits for the deletion of the key.
-    entries: BTreeMap<Entry, bool>,
-    /// Number of those that do.
+    /// The sessions whose commands run again when the key is ready.
+    front: BTreeMap<Entry, Member>,
+    /// The others: they have an earlier rival, and are not due.
+    back: BTreeMap<Entry, Member>,
+    /// The sessions of both that have rivals. No set is empty.
+    lines: BTreeMap<Rivals, BTreeSet<Entry>>,
+    /// Number of sessions that also wait for the deletion of the key.
     wants_delete: usize,
     /// Whether the queue is in the list of ready keys.
     ready: bool,
+}
+
+impl Queue {
+    fn first_of(&self, rivals: Option<&Rivals>) -> Option<Entry> {
+        self.lines.get(rivals?)?.first().copied()
+    }
+
+    fn take(&mut self, entry: Entry) -> Option<Member> {
+        self.front.remove(&entry).or_else(|| self.back.remove(&entry))
+    }
+
+    /// Stores a session in the part to which it belongs now.
+    fn put(&mut self, entry: Entry, member: Member) {
+        let is_first = self.first_of(member.rivals.as_ref()).is_none_or(|first| first == entry);
+        let part = if is_first || member.is_due { &mut self.front } else { &mut self.back };
+        part.insert(entry, member);
+    }
+
+    /// Moves a session that has become the first of its line, or no longer is.
+    fn reassign(&mut self, entry: Option<Entry>) {
+        if let Some(entry) = entry
+            && let Some(member) = self.take(entry)
+        {
+            self.put(entry, member);
+        }
+    }
+
+    fn add(&mut self, entry: Entry, member: Member) {
+        let former_first = self.first_of(member.rivals.as_ref());
+        if let Some(rivals) = &member.rivals {
+            self.lines.entry(rivals.clone()).or_default().insert(entry);
+        }
+        self.put(entry, member);
+        self.reassign(former_first.filter(|first| entry < *first));
+    }
+
+    fn remove(&mut self, entry: Entry) -> Option<Member> {
+        let member = self.take(entry)?;
+        if let Some(rivals) = &member.rivals
+            && self.lines.get_mut(rivals).is_some_and(|line| line.remove(&entry) && line.is_empty())
+        {
+            self.lines.remove(rivals);
+        }
+        self.reassign(self.first_of(member.rivals.as_ref()));
+        Some(member)
+    }
 }
 
 #[derive(Debug, Default)]
@@ -112,13 +173,15 @@ impl Queues {
         key: &[u8],
         entry: Entry,
         wake_on_delete: bool,
+        rivals: Option<&Rivals>,
     ) -> Option<QueueId> {
-        let new = || Queue { db, key: key.into(), entries: BTreeMap::new(), wants_delete: 0, ready: false };
+        let new = || Queue { db, key: key.into(), ..Queue::default() };
         let id = self.find(db, key).unwrap_or_else(|| self.add(new()));
         let queue = self.queues.get_mut(id.0)?;
-        if queue.entries.insert(entry, wake_on_delete).is_some() {
+        if queue.front.contains_key(&entry) || queue.back.contains_key(&entry) {
             return None;
         }
+        queue.add(entry, Member { wake_on_delete, rivals: rivals.cloned(), is_due: false });
         self.wake_on_delete += usize::from(wake_on_delete && queue.wants_delete == 0);
         queue.wants_delete += usize::from(wake_on_delete);
         Some(id)
@@ -137,10 +200,10 @@ impl Queues {
     /// Removes an entry, and its queue if it was the last one.
     pub(super) fn leave(&mut self, id: QueueId, entry: Entry) {
         let Some(queue) = self.queues.get_mut(id.0) else { return };
-        let Some(wake_on_delete) = queue.entries.remove(&entry) else { return };
+        let Some(Member { wake_on_delete, .. }) = queue.remove(entry) else { return };
         queue.wants_delete -= usize::from(wake_on_delete);
         self.wake_on_delete -= usize::from(wake_on_delete && queue.wants_delete == 0);
-        if queue.entries.is_empty() {
+        if queue.front.is_empty() {
             self.remove(id);
         }
     }
@@ -153,10 +216,20 @@ impl Queues {
         }
     }
 
-    /// Returns the entry of a queue that follows `last`, or its first one.
-    pub(super) fn next(&self, id: QueueId, last: Option<Entry>) -> Option<Entry> {
-        let mut later = self.queues.get(id.0)?.entries.range((last.map_or(Unbounded, Excluded), Unbounded));
-        later.next().map(|(entry, _)| *entry)
+    /// Returns the entry of a queue that follows `last`, or its first one. It skips those with an earlier rival unless `all`.
+    pub(super) fn next(&self, id: QueueId, last: Option<Entry>, all: bool) -> Option<Entry> {
+        let (queue, later) = (self.queues.get(id.0)?, (last.map_or(Unbounded, Excluded), Unbounded));
+        let parts = [&queue.front].into_iter().chain(all.then_some(&queue.back));
+        parts.filter_map(|part| part.range(later).next()).map(|(entry, _)| *entry).min()
+    }
+
+    /// Sets whether the command of a session must run again regardless of its rivals.
+    pub(super) fn set_due(&mut self, id: QueueId, entry: Entry, is_due: bool) {
+        if let Some(queue) = self.queues.get_mut(id.0)
+            && let Some(member) = queue.take(entry)
+        {
+            queue.put(entry, Member { is_due, ..member });
+        }
     }
 
     /// Returns the key of a queue.
@@ -189,12 +262,36 @@ mod tests {
     use tanist_types::Rng;
 
     fn waiting(queues: &Queues, db: DbIndex, key: &[u8]) -> Vec<u64> {
-        let next = |last| queues.next(queues.find(db, key)?, last);
+        let next = |last| queues.next(queues.find(db, key)?, last, true);
         std::iter::successors(next(None), |last| next(Some(*last))).map(|(_, session)| session.0).collect()
     }
 
     fn entry(session: u64) -> Entry {
         (Place { number: session, ..Place::default() }, SessionId(session))
+    }
+
+    fn group(name: u8) -> Rivals {
+        Rivals { group: [name].into(), min_idle: None }
+    }
+
+    #[test]
+    fn only_the_first_rival_and_the_due_ones_are_woken() {
+        let mut queues = Queues::default();
+        // The last one is resumed with its earlier place.
+        let joined = [(2, Some(0)), (3, Some(0)), (4, Some(1)), (5, None), (6, None), (1, Some(0))].map(
+            |(session, name)| queues.join(DbIndex(0), b"k", entry(session), false, name.map(group).as_ref()),
+        );
+        let id = joined[0].unwrap();
+        let woken = |queues: &Queues| -> Vec<u64> {
+            let next = |last| queues.next(id, last, false);
+            std::iter::successors(next(None), |last| next(Some(*last))).map(|entry| entry.1.0).collect()
+        };
+        assert_eq!(woken(&queues), [1, 4, 5, 6]);
+        queues.set_due(id, entry(3), true);
+        queues.leave(id, entry(1));
+        assert_eq!(woken(&queues), [2, 3, 4, 5, 6]);
+        [2, 3].into_iter().for_each(|session| queues.set_due(id, entry(session), false));
+        assert_eq!(woken(&queues), [2, 4, 5, 6]);
     }
 
     #[test]
@@ -206,9 +303,12 @@ mod tests {
             if rng.below(2) == 0 || entries.is_empty() {
                 let key = (rng.below(2) as u16, rng.below(5) as u8);
                 let wake_on_delete = rng.below(3) == 0;
-                let joined = queues.join(DbIndex(key.0), &[key.1], entry(session), wake_on_delete);
+                let rivals = wake_on_delete.then(|| group(rng.below(2) as u8));
+                let mut join =
+                    || queues.join(DbIndex(key.0), &[key.1], entry(session), wake_on_delete, rivals.as_ref());
+                let joined = join();
                 entries.push((joined.expect("a new session"), key, session, wake_on_delete));
-                assert_eq!(queues.join(DbIndex(key.0), &[key.1], entry(session), wake_on_delete), None);
+                assert_eq!(join(), None);
                 model.entry(key).or_default().push(session);
             } else {
                 let (queue, key, session, _) = entries.swap_remove(rng.below(entries.len() as u64) as usize);

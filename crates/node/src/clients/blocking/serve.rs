@@ -13,6 +13,15 @@ use tanist_types::{DbIndex, Mono};
 pub(crate) struct Turn {
     queue: QueueId,
     last: Option<Entry>,
+    /// A client could not run its command, so it has shown nothing about its rivals.
+    has_skipped: bool,
+}
+
+impl Turn {
+    /// Records that the last client could not run its command.
+    pub(crate) fn skip(&mut self) {
+        self.has_skipped = true;
+    }
 }
 
 impl Blocking {
@@ -26,7 +35,7 @@ impl Blocking {
     pub(crate) fn next_ready(&mut self) -> Option<Turn> {
         let queue = self.ready.pop_front()?;
         self.queues.set_ready(queue, false);
-        Some(Turn { queue, last: None })
+        Some(Turn { queue, last: None, has_skipped: false })
     }
 
     /// Returns the key.
@@ -36,12 +45,12 @@ impl Blocking {
 
     /// Returns the next client that waits for a value of type `found`, which is that of the key now.
     pub(crate) fn next_client(&self, turn: &mut Turn, found: Option<WaitedType>) -> Option<SessionId> {
-        while let Some(entry @ (_, id)) = self.queues.next(turn.queue, turn.last) {
+        while let Some(entry @ (_, id)) = self.queues.next(turn.queue, turn.last, turn.has_skipped) {
             if found.is_none() && !self.queues.has_wake_on_delete(turn.queue) {
                 return None;
             }
             turn.last = Some(entry);
-            let wait = self.waiters.get(&id).map(|waiter| waiter.wait);
+            let wait = self.waiters.get(&id).map(|waiter| &waiter.wait);
             if wait.is_some_and(|wait| found == Some(wait.value_type) || wait.wake_on_delete) {
                 return Some(id);
             }
@@ -58,7 +67,10 @@ impl Blocking {
     pub(crate) fn signal_retries(&mut self, now: Mono) {
         while let Some((_, id)) = self.retries.first().filter(|(at, _)| *at <= now).copied() {
             self.retries.pop_first();
-            if let Some(&queue) = self.waiters.get(&id).and_then(|waiter| waiter.queues.first()) {
+            if let Some(waiter) = self.waiters.get(&id)
+                && let Some(&queue) = waiter.queues.first()
+            {
+                self.queues.set_due(queue, (waiter.place, id), true);
                 self.make_ready(queue);
             }
         }
