@@ -59,6 +59,12 @@ pub enum UsersBasis {
 }
 
 impl UserChange {
+    /// Returns the name of the user.
+    #[must_use]
+    pub fn name(&self) -> &[u8] {
+        &self.name
+    }
+
     /// Creates or replaces a user.
     #[must_use]
     pub fn define(user: &User) -> UserChange {

@@ -102,9 +102,13 @@ impl Node {
         let users = &self.clients.users;
         let user =
             names.iter().find_map(|name| users.get(name.as_bytes()).filter(|user| user.enabled)).cloned();
-        match (user, self.clients.sessions.get_mut(id)) {
-            (Some(user), Some(session)) => session.set_user(user, true),
-            _ => self.stats.denied.certificate += 1,
+        if let Some(user) = user
+            && let Some(mut session) = self.clients.sessions.take(id)
+        {
+            session.set_user(user, true);
+            self.clients.sessions.put_back(session);
+        } else {
+            self.stats.denied.certificate += 1;
         }
     }
 

@@ -3,9 +3,12 @@
 //! The sums of the idle sessions are stored, so that thousands of them do not slow down monitoring. A session leaves these
 //! sums whenever it is borrowed for a change, and returns in [`Sessions::settle`].
 
+use super::acl::User;
 use super::session::{DISCARDED, Session, SessionId, SessionKind, Waiting};
+use super::session_index::SessionIndex;
 use hashbrown::HashMap;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 use tanist_protocol::session::ClientId;
 use tanist_types::{LogPos, Mono};
@@ -57,6 +60,8 @@ struct Slot {
     session: Option<Box<Session>>,
     /// Whether it is in the sums of the idle sessions.
     is_settled: bool,
+    /// Its user when it was last put back, under whose name it is listed.
+    user: Arc<User>,
 }
 
 fn is_active(session: &Session, now: Mono) -> bool {
@@ -74,6 +79,7 @@ pub(crate) struct Sessions {
     /// Ids in order of connection, so that lists are deterministic.
     order: BTreeMap<SessionId, ClientId>,
     by_client_id: HashMap<ClientId, SessionId>,
+    by_user: SessionIndex,
     next: u64,
 }
 
@@ -96,7 +102,9 @@ impl Sessions {
     pub(crate) fn insert(&mut self, session: Session) {
         self.order.insert(session.id, session.client_id);
         self.unsettled.insert(session.id);
-        self.slots.insert(session.id, Slot { session: Some(Box::new(session)), is_settled: false });
+        self.by_user.add(session.user.name.clone(), session.id);
+        let user = session.user.clone();
+        self.slots.insert(session.id, Slot { session: Some(Box::new(session)), is_settled: false, user });
     }
 
     /// Gives the running session the id that it has on all nodes.
@@ -112,7 +120,7 @@ impl Sessions {
         (self.order.get(&id) == Some(&client_id)).then_some(id)
     }
 
-    /// Takes a session out while its batch runs.
+    /// Takes a session out while its batch runs, or its user changes.
     pub(crate) fn take(&mut self, id: SessionId) -> Option<Box<Session>> {
         self.unsettle(id)?.take()
     }
@@ -125,8 +133,18 @@ impl Sessions {
     /// Puts a session back after its batch.
     pub(crate) fn put_back(&mut self, session: Box<Session>) {
         if let Some(slot) = self.slots.get_mut(&session.id) {
+            if !Arc::ptr_eq(&slot.user, &session.user) {
+                let former = std::mem::replace(&mut slot.user, session.user.clone());
+                self.by_user.remove(&former.name, session.id);
+                self.by_user.add(session.user.name.clone(), session.id);
+            }
             slot.session = Some(session);
         }
+    }
+
+    /// Returns the sessions of a user, in order of connection.
+    pub(crate) fn of_user(&self, name: &[u8]) -> impl Iterator<Item = SessionId> + use<'_> {
+        self.by_user.of(name).iter().copied()
     }
 
     pub(crate) fn remove(&mut self, id: SessionId) -> Option<Box<Session>> {
@@ -136,13 +154,16 @@ impl Sessions {
         }
         self.unsettle(id);
         self.unsettled.remove(&id);
-        self.slots.remove(&id)?.session
+        let slot = self.slots.remove(&id)?;
+        self.by_user.remove(&slot.user.name, id);
+        slot.session
     }
 
     pub(crate) fn get(&self, id: SessionId) -> Option<&Session> {
         self.slots.get(&id)?.session.as_deref()
     }
 
+    /// Returns a session for any change but one of its user.
     pub(crate) fn get_mut(&mut self, id: SessionId) -> Option<&mut Session> {
         self.unsettle(id)?.as_deref_mut()
     }
@@ -151,6 +172,7 @@ impl Sessions {
     #[inline]
     fn unsettle(&mut self, id: SessionId) -> Option<&mut Option<Box<Session>>> {
         let slot = self.slots.get_mut(&id)?;
+        debug_assert!(slot.session.as_ref().is_none_or(|session| Arc::ptr_eq(&session.user, &slot.user)));
         if std::mem::take(&mut slot.is_settled) {
             slot.session.iter().for_each(|session| self.settled.apply(session, |sum, share| sum - share));
             self.unsettled.insert(id);
@@ -161,7 +183,7 @@ impl Sessions {
     /// Adds the sessions that have become idle to the stored sums.
     pub(crate) fn settle(&mut self, now: Mono) {
         self.unsettled.retain(|id| {
-            let Some(Slot { session: Some(session), is_settled }) = self.slots.get_mut(id) else {
+            let Some(Slot { session: Some(session), is_settled, .. }) = self.slots.get_mut(id) else {
                 return true;
             };
             *is_settled = !is_active(session, now);
@@ -174,6 +196,12 @@ impl Sessions {
 
     fn unsettled<'a>(&'a self, running: Option<&'a Session>) -> impl Iterator<Item = &'a Session> {
         self.unsettled.iter().filter_map(|id| self.get(*id)).chain(running)
+    }
+
+    /// Returns the number of sessions that were borrowed for a change since they were last idle.
+    #[cfg(test)]
+    pub(crate) fn count_unsettled(&self) -> usize {
+        self.unsettled.len()
     }
 
     /// Returns the sums over all sessions, including the `running` one.

@@ -88,7 +88,7 @@ fn set(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         return Ok(());
     }
     ctx.node.apply_change(checked, ctx.now, ctx.outs);
-    ctx.adopt_users();
+    ctx.adopt_own_user();
     ctx.reply().ok();
     Ok(())
 }
@@ -141,7 +141,7 @@ impl Node {
         if config.requirepass != self.config.requirepass {
             let default = (**self.clients.users.default()).clone();
             self.clients.users.put(default.with_password(&lossless::bytes(&config.requirepass)));
-            self.adopt_users(outs);
+            self.adopt_users([crate::clients::acl::DEFAULT], outs);
         }
         let ends_quorum = self.config.quorum_commit && !config.quorum_commit;
         let must_announce = self.repl.must_announce_again(&self.config, &config);

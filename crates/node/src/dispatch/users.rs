@@ -6,7 +6,7 @@
 use crate::clients::acl::{
     DEFAULT, ReplicatedUsers, UserChange, Users, UsersBasis, UsersEntry, surroundings,
 };
-use crate::clients::session::{Session, SessionId};
+use crate::clients::session::Session;
 use crate::command::Command;
 use crate::error::Error;
 use crate::location::Location;
@@ -55,14 +55,14 @@ impl Node {
     }
 
     /// Applies changes on a primary, and adds them to the entry that is being built. The first entry has all users. The
-    /// caller updates the sessions.
+    /// caller updates the running session.
     pub(crate) fn log_users(&mut self, mut changes: Vec<UserChange>, db: DbIndex, outs: &mut Outputs) {
         if self.clients.replicated_users.is_none() {
             outs.log(LogLevel::Notice, "Users are replicated from now on");
             changes.splice(..0, UserChange::between(&Users::new(""), &self.clients.users));
         }
         self.log.add_effect(db, &[b"PING", &UsersEntry::Changes(changes.clone()).encode()]);
-        self.change_users(changes, outs);
+        self.change_users_and_sessions(changes, outs);
     }
 
     /// Turns the directive on if the log replicates users. It may have been turned off on this node alone, which must not
@@ -104,13 +104,13 @@ impl Node {
         match entry {
             UsersEntry::Changes(changes) => {
                 self.config.replicate_users |= !is_start && self.clients.replicated_users.is_none();
-                self.change_users(changes, outs);
+                return self.change_users_and_sessions(changes, outs);
             }
             // As after any start without the directive, the node has the users of its configuration.
             UsersEntry::End if is_start => self.revert_users(),
             UsersEntry::End => self.end_replicated_users(outs),
         }
-        self.adopt_users(outs);
+        self.adopt_all_users(outs);
     }
 
     /// Returns the replicated users for a snapshot; `None` if users are not replicated.
@@ -127,7 +127,7 @@ impl Node {
         }
         self.revert_users();
         self.change_users(changes, outs);
-        self.adopt_users(outs);
+        self.adopt_all_users(outs);
         true
     }
 
@@ -148,7 +148,7 @@ impl Node {
                 UsersEntry::End => self.revert_users(),
             }
         }
-        self.adopt_users(outs);
+        self.adopt_all_users(outs);
         if self.config.replicate_users {
             self.clients.replicated_users.get_or_insert_default();
         }
@@ -162,10 +162,7 @@ impl Node {
             );
             outs.log(LogLevel::Warning, text);
             // While the files were loaded, a client could log in with a password that has been removed.
-            let sessions = self.clients.sessions.others().filter(|session| session.user.name == name);
-            let mut ids: Vec<SessionId> = sessions.map(|session| session.id).collect();
-            ids.sort_unstable();
-            for session in ids {
+            for session in self.clients.sessions.of_user(&name).collect::<Vec<_>>() {
                 self.disconnect(session, outs);
             }
         }
@@ -178,6 +175,12 @@ impl Node {
             self.change_users(replicated.changes(), outs);
             self.clients.replicated_users.get_or_insert_default().basis = replicated.basis;
         }
+    }
+
+    fn change_users_and_sessions(&mut self, changes: Vec<UserChange>, outs: &mut Outputs) {
+        let names: Vec<Vec<u8>> = changes.iter().map(|change| change.name().to_vec()).collect();
+        self.change_users(changes, outs);
+        self.adopt_users(names, outs);
     }
 
     fn change_users(&mut self, changes: Vec<UserChange>, outs: &mut Outputs) {

@@ -556,3 +556,23 @@ fn command_forbidden_in_scripts_is_not_an_acl_denial() {
     assert!(show(&replies[1]).starts_with("-ERR ACL failure in script"));
     assert_eq!(w.node.stats.denied.channel, 1, "only PUBLISH is denied by the ACL");
 }
+
+#[test]
+fn change_of_a_user_or_a_setting_visits_no_client_of_another_user() {
+    for replicated in ["no", "yes"] {
+        let (mut w, admin, t) = world("+@all ~*");
+        w.run(admin, &format!("CONFIG SET replicate-users {replicated}"));
+        let others: Vec<SessionId> = (0..50).map(|_| w.connect()).collect();
+        assert_eq!([w.run(others[0], "AUTH t x"), w.run(others[0], "RESET")], ["OK", "RESET"]);
+        w.advance_times(30, 100);
+        w.node.clients.sessions.settle(w.now.mono);
+        for (line, visited) in [("CONFIG SET hz 10", 1), ("ACL SETUSER new on", 1), ("ACL SETUSER t -get", 2)]
+        {
+            assert_eq!(w.run(admin, line), "OK");
+            assert_eq!(w.node.clients.sessions.count_unsettled(), visited, "{line}");
+        }
+        assert!(w.run(t, "GET k").starts_with("-NOPERM"));
+        w.run(admin, "ACL DELUSER t");
+        assert_eq!(closed(&mut w), [t]);
+    }
+}

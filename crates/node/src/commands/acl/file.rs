@@ -154,7 +154,7 @@ impl Node {
             }
         };
         self.clients.release(session, reply.as_bytes(), outs);
-        self.adopt_users(outs);
+        self.adopt_all_users(outs);
     }
 
     /// Puts the users of `ACL LOAD` into effect. On a primary with `replicate-users`, they become those of the group.

@@ -86,8 +86,9 @@ fn setuser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         ctx.log_users(vec![change]);
     } else {
         ctx.node.clients.users.put(user);
+        ctx.node.adopt_users([name], ctx.outs);
     }
-    ctx.adopt_users();
+    ctx.adopt_own_user();
     ctx.reply().ok();
     Ok(())
 }
@@ -104,9 +105,10 @@ fn deluser(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         // Also the users that this node lacks: the files of others may define them.
         ctx.log_users(names.into_iter().map(UserChange::delete).collect());
     } else {
-        names.into_iter().for_each(|name| _ = ctx.node.clients.users.remove(name));
+        names.iter().for_each(|name| _ = ctx.node.clients.users.remove(name));
+        ctx.node.adopt_users(names, ctx.outs);
     }
-    ctx.adopt_users();
+    ctx.adopt_own_user();
     ctx.reply().int(removed as i64);
     Ok(())
 }
@@ -123,10 +125,8 @@ impl Ctx<'_> {
         }
     }
 
-    /// Applies changed users to all sessions, including the running one. Closes a session whose user was
-    /// deleted or may no longer read a channel that it is subscribed to.
-    pub(crate) fn adopt_users(&mut self) {
-        self.node.adopt_users(self.outs);
+    /// [`Node::adopt_users`] for the running session.
+    pub(crate) fn adopt_own_user(&mut self) {
         if !adopt(self.session, self.node.clients.users.get(&self.session.user.name)) {
             let default = self.node.clients.users.default().clone();
             self.session.set_user(default, false);
@@ -136,21 +136,38 @@ impl Ctx<'_> {
 }
 
 impl Node {
-    /// [`Ctx::adopt_users`] for all sessions except the running one.
-    pub(crate) fn adopt_users(&mut self, outs: &mut Outputs) {
-        self.cluster.iter_mut().for_each(|cluster| cluster.has_outdated_passwords = true);
-        // The sentinels of a shard have a user that operators cannot change.
-        let is_client =
-            |id: &SessionId| self.cluster.as_ref().is_none_or(|cluster| !cluster.logins.contains_key(id));
-        let ids: Vec<SessionId> = self.clients.sessions.ids().filter(is_client).collect();
+    /// Applies these changed users to their sessions, except the running one. Closes a session whose user was
+    /// deleted or may no longer read a channel that it is subscribed to.
+    pub(crate) fn adopt_users(
+        &mut self,
+        names: impl IntoIterator<Item = impl AsRef<[u8]>>,
+        outs: &mut Outputs,
+    ) {
+        let ids = names.into_iter().flat_map(|name| self.clients.sessions.of_user(name.as_ref())).collect();
+        self.adopt_users_of(ids, outs);
+    }
+
+    /// The same when any user may have changed.
+    pub(crate) fn adopt_all_users(&mut self, outs: &mut Outputs) {
+        self.adopt_users_of(self.clients.sessions.ids().collect(), outs);
+    }
+
+    fn adopt_users_of(&mut self, mut ids: BTreeSet<SessionId>, outs: &mut Outputs) {
+        if let Some(cluster) = &mut self.cluster {
+            cluster.has_outdated_passwords = true;
+            // The sentinels of a shard have a user that operators cannot change.
+            ids.retain(|id| !cluster.logins.contains_key(id));
+        }
         ids.into_iter().for_each(|id| self.adopt_user(id, outs));
     }
 
     /// The same for one session. A suspended script or transaction keeps its permissions until it has ended.
     pub(crate) fn adopt_user(&mut self, id: SessionId, outs: &mut Outputs) {
-        let session =
-            self.clients.sessions.get_mut(id).filter(|session| session.waiting != Some(Waiting::Suspended));
-        if session.is_some_and(|session| !adopt(session, self.clients.users.get(&session.user.name))) {
+        let Some(mut session) = self.clients.sessions.take(id) else { return };
+        let user = self.clients.users.get(&session.user.name);
+        let stays = session.waiting == Some(Waiting::Suspended) || adopt(&mut session, user);
+        self.clients.sessions.put_back(session);
+        if !stays {
             self.disconnect(id, outs);
         }
     }
