@@ -1,8 +1,10 @@
 //! Sets of keys, by which a part of the data is copied to another keyspace. A key stands for that name in all databases.
 
+use crate::db::Db;
 use crate::keyspace::Keyspace;
-use std::collections::BTreeMap;
+use std::cell::OnceCell;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use tanist_collections::KeyHash;
 
 /// Keys in one allocation, each after its length in four bytes, little-endian.
@@ -28,6 +30,31 @@ impl KeyList {
     pub fn iter(&self) -> impl Iterator<Item = &[u8]> {
         let mut rest = &self.0[..];
         std::iter::from_fn(move || take_key(&mut rest))
+    }
+
+    /// Prepares the search for these keys in several databases.
+    #[must_use]
+    pub fn search(&self) -> KeySearch<'_> {
+        KeySearch { keys: self.iter().collect(), sorted: OnceCell::new() }
+    }
+}
+
+/// Finds the keys of a list in a database, in a time that depends only on the smaller of the two.
+#[derive(Debug)]
+pub struct KeySearch<'k> {
+    keys: Vec<&'k [u8]>,
+    sorted: OnceCell<BTreeSet<&'k [u8]>>,
+}
+
+impl<'k> KeySearch<'k> {
+    /// Returns listed keys, among them all that the database has. They may repeat.
+    #[must_use]
+    pub fn candidates(&self, db: &Db) -> Vec<&'k [u8]> {
+        if db.len() >= self.keys.len() {
+            return self.keys.clone();
+        }
+        let listed = || self.sorted.get_or_init(|| self.keys.iter().copied().collect());
+        db.keys().iter().filter_map(|key| listed().get(&**key).copied()).collect()
     }
 }
 
@@ -80,8 +107,9 @@ impl Keyspace {
     /// [`Keyspace::replace`].
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub fn replace_keys(&mut self, keys: &KeyList, other: Keyspace) {
+        let search = keys.search();
         for db in self.filled_databases() {
-            for key in keys.iter() {
+            for key in search.candidates(self.db(db)) {
                 let h = self.hash(key);
                 self.db_mut(db).remove(key, h);
             }
@@ -97,7 +125,6 @@ mod tests {
     use super::*;
     use proptest::collection::vec;
     use proptest::prelude::*;
-    use std::collections::BTreeSet;
 
     proptest! {
         #[test]

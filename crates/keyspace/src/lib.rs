@@ -39,7 +39,7 @@ pub use db::{Cursor, Db, ExpireProgress};
 pub use defragment::DefragPass;
 pub use entry::{Entry, OwnedEntry};
 pub use index::{KeyHasher, KeyOrder};
-pub use key_set::{KeyList, KeySet};
+pub use key_set::{KeyList, KeySearch, KeySet};
 pub use keyspace::{Garbage, Keyspace};
 pub use masks::Masks;
 pub use object::{Object, Typed};

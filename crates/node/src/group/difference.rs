@@ -92,18 +92,21 @@ impl Node {
         }
         let (mut out, mut encoder) = (Vec::new(), CommandEncoder::default());
         encode_command(&mut out, &[b"MULTI"]);
+        let search = keys.search();
         for db in
             BTreeSet::from_iter([&self.data, &loaded.data].into_iter().flat_map(Keyspace::filled_databases))
         {
-            for key in keys.iter() {
+            let (old, new) = (self.data.db(db), loaded.data.db(db));
+            for key in search.candidates(old) {
                 let hash = self.data.hash(key);
-                match loaded.data.db(db).find(key, hash) {
-                    Some(entry) => encoder.put_replacing(db, entry, &mut out),
-                    None if self.data.db(db).find(key, hash).is_some() => {
-                        encoder.put_removal(db, key, &mut out)
-                    }
-                    None => {}
+                if old.find(key, hash).is_some() && new.find(key, hash).is_none() {
+                    encoder.put_removal(db, key, &mut out);
                 }
+            }
+            for entry in
+                search.candidates(new).into_iter().filter_map(|key| new.find(key, self.data.hash(key)))
+            {
+                encoder.put_replacing(db, entry, &mut out);
             }
         }
         encode_command(&mut out, &[b"PING", super::notes::RESET]);

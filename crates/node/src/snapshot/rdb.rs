@@ -37,8 +37,9 @@ pub(crate) fn whole_difference(
 ) -> Vec<u8> {
     let mut encoder = RdbEncoder::begin(format, info, Vec::new());
     encoder.list_difference(keys);
-    let distinct: BTreeSet<&[u8]> = keys.iter().collect();
+    let search = keys.search();
     for db in data.filled_databases() {
+        let distinct = BTreeSet::from_iter(search.candidates(data.db(db)));
         for entry in distinct.iter().filter_map(|key| data.db(db).find(key, data.hash(key))) {
             encoder.put(db, SnapshotPart::Entry(entry), data.access_time());
         }

@@ -157,3 +157,22 @@ fn only_a_large_difference_waits_for_a_save_of_the_primary() {
         assert!(c.members[1].dump.is_some());
     }
 }
+
+#[test]
+fn small_databases_cost_no_lookup_for_each_key_of_a_difference() {
+    let fill: Vec<String> =
+        (1..16).flat_map(|db| [format!("SELECT {db}"), format!("MSET k{db} 1 k0 1 other 1")]).collect();
+    let mut c = diverged(&Vec::from_iter(fill.iter().map(String::as_str)), &["SELECT 3", "SET k999 1"]);
+    let many: String = (0..1_000).map(|i| format!(" k{i} 2")).collect();
+    send(&mut c, 1, &["SELECT 5", "DEL k5", "SELECT 0", &format!("MSET{many}")]);
+    assert_eq!(rejoin(&mut c), DIFFERENCE);
+
+    let (data, mut keys) = (&c.members[0].world.node.data, tanist_keyspace::KeySet::default());
+    (0..1_000)
+        .map(|i| format!("k{i}"))
+        .for_each(|key| _ = keys.insert(key.as_bytes(), data.hash(key.as_bytes())));
+    let search = keys.list().search();
+    let lookups: usize =
+        data.filled_databases().into_iter().map(|db| search.candidates(data.db(db)).len()).sum();
+    assert_eq!(lookups, 1_000 + 2 * 15 - 1);
+}
