@@ -3,8 +3,11 @@
 use super::*;
 use crate::Lineage;
 use crate::backlog::BacklogConfig;
+use crate::replica_info::{Dialect, SnapshotNeeds};
+use crate::transfer::Spill;
 use crate::wire::parse_psync_reply;
 use tanist_resp::Args;
+use tanist_types::Rng;
 use tanist_types::{ByteLen, Epoch, ReplId};
 
 const EXPIRING: SnapshotNeeds = SnapshotNeeds { expiring_fields: true, stream_extras: false, of_redis: None };

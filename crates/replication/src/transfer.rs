@@ -11,7 +11,7 @@ use tanist_types::LogPos;
 /// Bytes ahead of the fastest link at which the producer pauses.
 pub(crate) const MAX_BUFFERED: u64 = 256 << 10;
 /// Maximum number of bytes kept for links that are slower than the fastest one. Beyond it the fastest one waits.
-pub(crate) const MAX_BEHIND: u64 = 64 << 20;
+const MAX_BEHIND: u64 = 64 << 20;
 /// Number of bytes read back at a time.
 const READ_SIZE: usize = 128 << 10;
 
@@ -62,7 +62,14 @@ enum Stage {
 }
 
 impl Transfer {
-    pub(crate) fn new(mark: [u8; 40], needs_length: bool, max_buffered: u64, max_behind: u64) -> Transfer {
+    /// Begins a transfer. Its buffer gets at most a quarter of the `reserve` for full resyncs, which is in bytes.
+    pub(crate) fn new(
+        mark: [u8; 40],
+        needs_length: bool,
+        max_buffered: u64,
+        reserve: Option<u64>,
+    ) -> Transfer {
+        let max_behind = reserve.map_or(MAX_BEHIND, |reserve| MAX_BEHIND.min(reserve / 4));
         let stage = if needs_length { Stage::Collected } else { Stage::Streamed };
         Transfer { blocks: Blocks::new(LogPos::ZERO), mark, complete: false, stage, max_buffered, max_behind }
     }
@@ -87,6 +94,12 @@ impl Transfer {
     /// Bytes in memory.
     pub(crate) fn held(&self) -> u64 {
         self.blocks.len()
+    }
+
+    /// The part of those that counts for the reserve. The buffer exceeds its limit only by one large value, which it must
+    /// hold in any case.
+    pub(crate) fn held_of_reserve(&self) -> u64 {
+        self.held().min(self.max_behind)
     }
 
     pub(crate) fn read(&self, pos: LogPos, max: usize, out: &mut Vec<u8>) -> Option<LogPos> {

@@ -71,8 +71,7 @@ impl Downstream {
         let ResyncLimit { reserve: state, cancellations, .. } = &mut self.resync_limit;
         let verdict = reserve(config).zip(state.as_mut()).map(|(reserve, state)| {
             let (free, backlog) = (config.maxmemory.saturating_sub(counted), log.backlog.size().0);
-            // The buffer exceeds a quarter of the reserve only by one large value, which it must hold in any case.
-            let snapshot = old_values + self.links.held().min(reserve / 4);
+            let snapshot = old_values + self.links.held_of_reserve();
             let reserve = reserve.saturating_mul(2_u64.saturating_pow(cancellations.count));
             state.check(&resyncs, ResyncMemory { reserve, free, backlog, snapshot, unproduced }, now)
         });
