@@ -47,7 +47,7 @@ impl Preparer {
 }
 
 impl Ctx<'_> {
-    /// Requests the priority for a session that may have it: a new one, or one that has given it up for a [`SentinelUse::Detach`].
+    /// Requests the priority for a session that may have it.
     pub(crate) fn request_priority(&self) {
         if self.node.directs_roles(self.session) {
             self.watch.expect_orders();

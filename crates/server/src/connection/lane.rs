@@ -5,6 +5,7 @@
 //! there.
 //!
 //! The link of a replica waits among its clients. So does an order that ends this link, or it would discard unread writes.
+//! The connection then takes a detour, and returns when the order has run.
 
 use super::{BufferUsage, Connection, Handle, Input, MAX_BATCH, MAX_STASHED, Successor};
 use crate::buffer::Buffer;
@@ -26,6 +27,9 @@ pub(super) enum Lane {
     Login(u8),
     /// Those of a sentinel.
     Sentinels,
+    /// All, on a thread for clients. Unless it sends a command that no sentinel sends, it returns to the thread for
+    /// sentinels after the first batch at whose end its session has the priority.
+    Detour,
 }
 
 impl Lane {
@@ -50,6 +54,7 @@ pub(crate) struct Moving {
     input: Input,
     output: Outbox,
     reported: BufferUsage,
+    is_on_detour: bool,
 }
 
 impl Connection {
@@ -59,19 +64,26 @@ impl Connection {
         let preparer = &self.io.shared.preparer;
         let mut uses =
             (0..buffer.batch.len()).map(|at| preparer.sentinel_use(buffer.batch.args(at, buffer.waiting())));
+        let has_only_orders = uses.clone().all(|it| it.is_some());
         let may_overtake = |it| it != SentinelUse::Detach || !self.io.shared.has_link_to_primary();
         let is_recognised = self.successor == Some(Successor::Sentinels);
+        let is_small = buffer.of_last_command() <= MAX_STASHED;
         let stays = !is_recognised
-            && buffer.of_last_command() <= MAX_STASHED
             && match &mut self.lane {
-                Lane::Clients => true,
-                Lane::Sentinels => uses.all(|it| it.is_some_and(may_overtake)),
-                Lane::Login(left) => uses.all(|it| {
-                    let rest = left.checked_sub(1);
-                    *left = rest.unwrap_or(0);
-                    rest.is_some() && it == Some(SentinelUse::Login)
-                }),
+                Lane::Clients | Lane::Detour => true,
+                Lane::Sentinels => is_small && uses.all(|it| it.is_some_and(may_overtake)),
+                Lane::Login(left) => {
+                    is_small
+                        && uses.all(|it| {
+                            let rest = left.checked_sub(1);
+                            *left = rest.unwrap_or(0);
+                            rest.is_some() && it == Some(SentinelUse::Login)
+                        })
+                }
             };
+        if self.lane == Lane::Detour && !has_only_orders {
+            self.lane = Lane::Clients;
+        }
         if !stays {
             self.successor = Some(if is_recognised { Successor::Sentinels } else { Successor::Clients });
             self.has_more = true;
@@ -87,15 +99,27 @@ impl Connection {
 
     /// Returns all that another thread needs. The caller has delivered the connection's mail.
     pub(crate) fn pack(self) -> Moving {
+        let is_on_detour = matches!(self.lane, Lane::Sentinels | Lane::Detour);
         let Connection { session, handle, stream, must_authenticate, input, output, reported, .. } = self;
-        Moving { session, handle: handle.take(), stream, must_authenticate, input, output, reported }
+        Moving {
+            session,
+            handle: handle.take(),
+            stream,
+            must_authenticate,
+            input,
+            output,
+            reported,
+            is_on_detour,
+        }
     }
 
     /// Continues a connection on this thread. Returns it with its handle.
     pub(crate) fn unpack(io: Rc<IoThread>, moving: Moving) -> (Connection, Rc<Handle>) {
-        let Moving { session, handle, stream, must_authenticate, input, output, reported } = moving;
+        let Moving { session, handle, stream, must_authenticate, input, output, reported, is_on_detour } =
+            moving;
+        let among_clients = if is_on_detour { Lane::Detour } else { Lane::Clients };
         let (handle, lane) =
-            (Rc::new(handle), if io.serves_sentinels() { Lane::Sentinels } else { Lane::Clients });
+            (Rc::new(handle), if io.serves_sentinels() { Lane::Sentinels } else { among_clients });
         let connection = Connection {
             io,
             handle: handle.clone(),

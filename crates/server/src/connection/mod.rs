@@ -509,6 +509,9 @@ impl Connection {
             if *must_authenticate {
                 *must_authenticate = !node.is_authenticated(*session);
             }
+            if *lane == Lane::Detour && node.has_priority(*session) {
+                tanist_node::Stopwatch::expect_orders(&link);
+            }
             ran
         });
         match link.successor() {

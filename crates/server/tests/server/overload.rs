@@ -68,6 +68,26 @@ fn promotion_does_not_overtake_the_writes_of_the_link_and_later_orders_overtake_
 }
 
 #[test]
+fn orders_overtake_again_after_any_transaction_of_a_sentinel_on_a_replica() {
+    let port = ports::free_block(1).unwrap().to_string();
+    let primary = Server::start("detour-primary", &["--port", &port, "--repl-diskless-sync-delay", "0"]);
+    let replica = start("detour-replica", "1");
+    let (mut writer, mut operator) = (client(&primary), client(&replica));
+    assert_eq!(operator.command("CONFIG SET replica-read-only no"), "OK");
+    assert_eq!(operator.command(&format!("REPLICAOF 127.0.0.1 {port}")), "OK");
+    assert_eq!([writer.command("SET a 1"), writer.command("WAIT 1 0")], ["OK", "1"]);
+    let (mut leader, mut observer) = (sentinel(&replica), sentinel(&replica));
+    let replies = ["MULTI", "PING", "EXEC", "PING"].map(|line| leader.command(line));
+    assert_eq!(replies, ["OK", "QUEUED", "PONG", "PONG"]);
+
+    let mut clients: Vec<_> = (0..SLOW_COMMANDS).map(|_| client(&replica)).collect();
+    let before = writes(&mut observer);
+    clients.iter_mut().for_each(|client| client.send(SLOW_WRITE.as_bytes()));
+    wait_until("the first writes", || writes(&mut observer) >= before + 2);
+    assert!(writes(&mut leader) < SLOW_COMMANDS / 2);
+}
+
+#[test]
 fn orders_overtake_the_rest_of_a_pipeline() {
     let server = start("overtake-pipeline", "1");
     server.connect().command("DEBUG POPULATE 200000");

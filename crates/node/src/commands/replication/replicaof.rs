@@ -17,7 +17,6 @@ pub(super) const RESTORED: Error =
 /// `REPLICAOF host port`, `REPLICAOF NO ONE`. Ends a failover.
 #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 pub(super) fn replicaof(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    ctx.request_priority();
     if ctx.node.repl.is_standby() {
         return of_standby(ctx, args);
     }
