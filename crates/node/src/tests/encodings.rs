@@ -65,3 +65,15 @@ fn change_of_encoding_alone_does_not_abort_exec() {
     assert_eq!(w.run(c, "TTL k"), ":100");
     assert_eq!(w.run(c, "OBJECT ENCODING k"), "raw");
 }
+
+#[test]
+fn increment_of_minus_zero_stores_zero_in_every_encoding_and_copy() {
+    for entries in [128, 0] {
+        let mut c = Group::replicated(2);
+        c.run(0, &format!("CONFIG SET zset-max-listpack-entries {entries}"));
+        let replies = ["ZINCRBY z -0 m", "ZINCRBY z -0 m", "ZADD z INCR -0 n"].map(|line| c.run(0, line));
+        assert_eq!(replies, ["-0", "0", "-0"]);
+        assert_eq!([0, 1].map(|node| c.run(node, "ZMSCORE z m n")), ["[0 0]"; 2]);
+        assert_eq!(c.members[0].world.node.digest(), c.members[1].world.node.digest());
+    }
+}

@@ -120,3 +120,23 @@ fn resync_after_a_cancelled_one_gets_twice_the_reserve_and_the_next_one_does_not
     };
     assert_eq!([(); 3].map(|()| is_cancelled(&mut w, write)), [true, false, true]);
 }
+
+#[test]
+fn online_replicas_that_stall_together_hold_no_more_than_their_hard_limit() {
+    let hard = LIMIT / 6;
+    let mut w = super::replica_links::primary(&["replica", &hard.to_string(), "0", "0"]);
+    let limits = format!("maxmemory {LIMIT} maxmemory-policy allkeys-random repl-backlog-size 64kb");
+    assert_eq!(w.ask(&format!("CONFIG SET {limits}")), "OK");
+    let (writer, mut peak) = (w.connect(), 0);
+    let fill =
+        |w: &mut World, key: u64| w.send(writer, &[b"SET", key.to_string().as_bytes(), &[b'x'; VALUE]]);
+    let keys = LIMIT / VALUE as u64;
+    (0..keys).for_each(|key| _ = fill(&mut w, key));
+    let _links = [w.replica(), w.replica()];
+    for key in keys..2 * keys {
+        fill(&mut w, key);
+        peak = peak.max(w.node.memory_users().parts(None).used());
+    }
+    assert_eq!(w.info(writer, "client_output_buffer_limit_disconnections"), "2");
+    assert!((LIMIT + hard / 2..LIMIT + hard + (1 << 20)).contains(&peak), "{peak}");
+}
