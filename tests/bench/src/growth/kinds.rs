@@ -23,6 +23,8 @@ pub(super) struct Kind {
     pub(super) options: &'static [&'static str],
     /// Whether the node has a replica all the time.
     pub(super) needs_group: bool,
+    /// Commands before the first item.
+    pub(super) prepare: Steps,
     pub(super) add: Steps,
     pub(super) apply: Steps,
     pub(super) remove: Steps,
@@ -33,8 +35,20 @@ pub(super) struct Kind {
 }
 
 const fn kind(name: &'static str, holder: Holder, add: Steps, apply: Steps, remove: Steps) -> Kind {
-    let (reports, lists): (Steps, Steps) = (&[], &[]);
-    Kind { name, holder, few: 10_000, options: &[], needs_group: false, add, apply, remove, reports, lists }
+    let (prepare, reports, lists): (Steps, Steps, Steps) = (&[], &[], &[]);
+    Kind {
+        name,
+        holder,
+        few: 10_000,
+        options: &[],
+        needs_group: false,
+        prepare,
+        add,
+        apply,
+        remove,
+        reports,
+        lists,
+    }
 }
 
 const fn data(name: &'static str, add: Steps, apply: Steps, remove: Steps) -> Kind {
@@ -60,6 +74,10 @@ impl Kind {
 
     const fn in_group(self) -> Kind {
         Kind { needs_group: true, ..self }
+    }
+
+    const fn after(self, prepare: Steps) -> Kind {
+        Kind { prepare, ..self }
     }
 
     const fn reports(self, reports: Steps) -> Kind {
@@ -145,6 +163,10 @@ pub(super) const ALL: &[Kind] = &[
     clients("served-waiters", "blocked_clients", &["BLPOP k 999"], &["RPUSH k @"]),
     clients("leaving-waiters", "blocked_clients", &["BLPOP k 0"], &[]),
     clients("stream-readers", "blocked_clients", &["XREAD BLOCK 0 STREAMS k@ 0"], &["XADD k@ 1 f v"]),
+    clients("group-readers", "blocked_clients", &["XREADGROUP GROUP g c@ BLOCK 0 STREAMS k >"], &["XADD k @ f v"])
+        .after(&[GROUP]),
+    clients("clients-of-users", "connected_clients", &["ACL SETUSER u@ on nopass allcommands; AUTH u@ p"],
+        &["ACL SETUSER u@ -get; CONFIG SET hz 10"]),
     clients("replica-waiters", "blocked_clients", &["WAIT 2 999999"], &["SET k@ v; WAIT 1 0"]).in_group(),
     clients("tracking-clients", "tracking_clients", &["CLIENT TRACKING on BCAST PREFIX k@:"], &["SET k@: v"]),
     clients("sessions", "tanist_proxied_clients", &["TANIST ATTACH {token}", "SET k@ v", "SUBSCRIBE c@"], &["PUBLISH c@ m"])

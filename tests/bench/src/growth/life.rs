@@ -26,6 +26,8 @@ const NODE_REPORTS: &[&str] = &[
 /// How often a report is requested, and a list of all items.
 const REPORTS: usize = 300;
 const LISTS: usize = 5;
+/// Number of steps that are sent to a node at a time.
+const BATCH: usize = 100;
 /// Fewer connections than the backlog of a listener has.
 const MAX_UNACCEPTED: usize = 100;
 /// After this time, a node has noticed that its clients are idle.
@@ -64,7 +66,9 @@ pub(super) fn measure(
     count: usize,
 ) -> Result<Vec<Cost>> {
     let silent = TcpListener::bind("127.0.0.1:0")?;
-    let items = Items { count, silent_port: silent.local_addr()?.port() };
+    // A sentinel writes all groups to its file before the replies to each batch.
+    let batch = if kind.holder == Holder::Sentinel { count.max(BATCH) } else { BATCH };
+    let items = Items { count, silent_port: silent.local_addr()?.port(), batch };
     let options = [OPTIONS, kind.options].concat();
     let start_replica = |primary: &Server| -> Result<Server> {
         let replica = setting.start(contender, 1, &options)?;
@@ -79,6 +83,7 @@ pub(super) fn measure(
     let _replica = kind.needs_group.then(|| start_replica(&server)).transpose()?;
     let mut life = Life { kind, items, server, costs: Vec::new() };
     let (mut client, mut others) = (life.server.connect()?, Vec::new());
+    items.send(&mut client, kind.prepare)?;
     life.phase("add", Job::PerItem, |server| match kind.holder {
         Holder::Clients(field) => connect_all(server, kind, items, field).map(|all| others = all),
         _ => items.send(&mut client, kind.add),

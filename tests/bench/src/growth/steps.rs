@@ -14,14 +14,13 @@ use tanist_client::Client;
 
 pub(super) type Steps = &'static [&'static str];
 
-/// Number of steps that are sent before their replies are read.
-const BATCH: usize = 100;
-
 /// The values of the signs that are the same for all items.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Items {
     pub(super) count: usize,
     pub(super) silent_port: u16,
+    /// Number of steps that are sent before their replies are read.
+    pub(super) batch: usize,
 }
 
 impl Items {
@@ -54,8 +53,8 @@ impl Items {
 
     /// Sends a step for the first items.
     pub(super) fn repeat(self, client: &mut Client, step: &str, times: usize) -> Result<()> {
-        for first in (1..=times).step_by(BATCH) {
-            let items = first..=times.min(first + BATCH - 1);
+        for first in (1..=times).step_by(self.batch) {
+            let items = first..=times.min(first + self.batch - 1);
             let commands = items.map(|item| self.queue(client, step, item)).sum();
             client.complete(commands).with_context(|| step.to_owned())?;
         }
