@@ -35,8 +35,6 @@ EXCLUDED_FILES = ["test_credentials.py", "test_search.py", "test_vsets.py"]
 EXCLUDED_PREFIXES = [
     # Tanist has no arrays, whose commands start with AR.
     "tests/test_commands.py::TestRedisCommands::test_ar",
-    # It also disconnects the replicas, so the next command sometimes gets NOQUORUM.
-    "tests/test_commands.py::TestRedisCommands::test_client_kill_filter_by_maxage",
     # These tests use no server, and need the package cryptography.
     "tests/test_ssl.py::TestOCSPCertificateBinding",
 ]
@@ -45,7 +43,8 @@ OTHER_MODE_MARKERS = {"group": "onlycluster", "cluster": "onlynoncluster or repl
 # The suite has these ports in its code.
 PORTS = {"group": range(6379, 6382), "cluster": range(16379, 16385)}
 SENTINEL_PORTS = range(26379, 26382)
-DIRECTIVES = (*Site.lines, "enable-debug-command yes", "reported-redis-version 8.8.0")
+# Some tests of CLIENT KILL also disconnect the replicas. As in a new group, the next command waits for their return.
+DIRECTIVES = (*Site.lines, "enable-debug-command yes", "reported-redis-version 8.8.0", "quorum-commit-wait 2000")
 
 
 @functools.cache
