@@ -8,6 +8,7 @@ mod history;
 mod member_lists;
 pub(crate) mod node;
 mod replication_ids;
+mod versions;
 
 pub use classic::{ClassicGroup, ClassicNode, FailedPrimary};
 pub(crate) use epochs::was_left_by_redis;
@@ -16,3 +17,4 @@ pub use history::History;
 pub use member_lists::has_missed_end_of_quorum;
 pub(crate) use member_lists::is_superseded_by;
 pub(crate) use replication_ids::exceeds_by_ids;
+pub use versions::ignores_removals;

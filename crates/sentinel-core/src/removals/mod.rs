@@ -19,6 +19,7 @@ use crate::group::{DataNode, Group, NodeIx, PeerIx};
 use crate::links::{Addr, Awaiting};
 use crate::{Level, Sentinel, Subject};
 use tanist_protocol::{Address, NodeRole, RemovalState, Removals, RemovalsRequest, Removed, Request};
+use tanist_recovery::guesses;
 use tanist_types::{GroupId, RunId};
 
 /// Parses the ids of sentinels, separated by commas.
@@ -110,12 +111,6 @@ impl Group {
         n.ix == self.primary || listed.any(|at| n.is_at(at))
     }
 
-    /// Returns whether the primary runs Redis, Valkey or a version before 0.3.0.
-    fn primary_ignores_removals(&self) -> bool {
-        let version = self.primary().info.tanist_version.as_ref();
-        version.is_none_or(|version| version.starts_with("0.1.") || version.starts_with("0.2."))
-    }
-
     /// Returns whether a subject is a member that works, as after another `tanist join`.
     fn has_member(&self, subject: &Removed) -> bool {
         // The last `INFO` of the primary may be older than the removal.
@@ -128,7 +123,7 @@ impl Group {
             Removed::Sentinel(id) => self.peer_by_id(id).is_some(),
             // Such a primary lets a removed node return with its id. A later primary must not refuse it then.
             Removed::Node(id) => {
-                self.primary_ignores_removals()
+                guesses::ignores_removals(self.primary().info.tanist_version.as_deref())
                     && self.nodes.values().any(|n| n.node_id() == Some(*id) && works(n))
             }
             Removed::Address(..) => self.node_named(subject).is_some_and(works),
