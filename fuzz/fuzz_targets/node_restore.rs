@@ -74,7 +74,7 @@ fuzz_target!(|data: &[u8]| {
     let mut rng = Rng::from_seed(1);
     let identity = Identity { run_id: RunId::random(&mut rng), node_id: NodeId::random(&mut rng), pid: 1 };
     let config = ServerConfig { save: Vec::new(), ..ServerConfig::default() };
-    let mut node = Node::new(config, identity, Seeds { hash: [1, 2], rng: 3 }, NOW);
+    let mut node = Node::new(config, identity, Seeds { hash: [1, 2], secret: 4, rng: 3 }, NOW);
     let peer = Peer { local: true, ..Peer::default() };
     let session = node.connect(NOW, peer).expect("local clients may connect");
     let mut world = World { node, session };

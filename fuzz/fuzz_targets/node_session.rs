@@ -43,7 +43,7 @@ impl Shell {
             proto_max_bulk_len: 1 << 20,
             ..ServerConfig::default()
         };
-        let node = Node::new(config, identity, Seeds { hash: [1, 2], rng: 3 }, now);
+        let node = Node::new(config, identity, Seeds { hash: [1, 2], secret: 4, rng: 3 }, now);
         let mut shell = Shell { node, now, outs: Outputs::new(), received: BTreeMap::new() };
         let (replica, id, run) = (shell.connect(), NodeId::random(&mut rng), RunId::random(&mut rng));
         let user = "ACL SETUSER guest on >guest ~guest:* &guest:* +set +get +blpop +subscribe +unsubscribe +publish +multi +exec";

@@ -26,11 +26,13 @@ def keys_of(label):
     return [f"{{{label}}}:{number}" for number in range(20)]
 
 
-def accepts(host, keys):
+def accepts(host, keys, password=""):
     """Returns whether the node at this address acknowledges a write of the keys."""
     try:
         link = Link(PORT, timeout=5, host=host)
         with link.sock:
+            if password:
+                link.ask("AUTH", password)
             return link.call("MSET", *(word for key in keys for word in (key, key))) == b"OK"
     except (OSError, EOFError):
         return False
@@ -50,7 +52,7 @@ def has(node, keys):
 def write(node, label, replicas=()):
     """Writes keys as soon as the node accepts them, and waits until the replicas have stored them. Returns the keys."""
     keys = keys_of(label)
-    wait(f"{node} to accept the keys {label}", lambda: accepts(node.host, keys))
+    wait(f"{node} to accept the keys {label}", lambda: accepts(node.host, keys, node.password))
     wait(f"the replication of the keys {label}", lambda: all(has(one, keys) and is_stored(one, keys) for one in replicas))
     return keys
 

@@ -1,10 +1,12 @@
 """An operator removes hosts, and they return with their files, or another server gets their address."""
 
+import pytest
+
 from tests.lab.faults import crash, cut, heal, start
 from tests.lab.processes import wait
-from tests.lab.site import PORT, agree
+from tests.lab.site import PASSWORD, PORT, agree
 
-from .checks import accept_loss, has, offer, prevented, recoverable, untouched, write
+from .checks import accept_loss, accepts, has, offer, prevented, recoverable, untouched, write
 from .scenario import MARKS, known_replica
 
 pytestmark = MARKS
@@ -55,6 +57,47 @@ def test_removed_members_outlast_their_sentinels_and_a_restart_of_the_group(site
     start(nodes[2], sentinels[2])
     heal()
     _stay_out_until_joined(nodes, sentinels[2], *keys)
+
+
+@pytest.mark.site(password=PASSWORD)
+@pytest.mark.parametrize("quorum_commit", [False, True])
+def test_removed_hosts_stop_after_a_change_of_the_password_and_do_not_get_it(site, quorum_commit):
+    (a, b, c), (*removed, last), early, _, third = _remove_hosts_that_are_cut_off(site, quorum_commit)
+    crash(*removed)
+    last.order("SENTINEL", "SET", site.name, "auth-pass", "changed")
+    c.order("CONFIG", "SET", "requirepass", "changed", "masterauth", "changed")
+    c.password = "changed"
+    crash(last)
+    last.start()
+    heal()
+    wait("the removed nodes to stop", lambda: has_stopped(a) and has_stopped(b))
+    assert not accepts(a.host, ["fourth"], PASSWORD), "the removed primary still accepts writes"
+    assert [node.info()["acl_access_denied_auth"] for node in (a, b)] == ["0", "0"], "they have received another password"
+    prevented([c], [last], early, third)
+
+
+def test_status_shows_a_removed_node_that_refuses_until_its_advice_is_followed(site):
+    (a, b, c), (*removed, last), early, _, third = _remove_hosts_that_are_cut_off(site, quorum_commit=False)
+    crash(b, *removed)
+    forget = f"SENTINEL FORGET {site.name} {a.host} {PORT}"
+
+    def is_shown():
+        return f"{a}, and refuses to stop serving" in site.tanist("status", "--sentinel", last, status=None)
+
+    # The other side has removed this one in turn.
+    crash(last)
+    heal()
+    a.order("TANIST", "REMOVALS", a.info()["tanist_group_id"], f"1/excluded/1/address={c}", "-")
+    last.start()
+    wait("the report", is_shown)
+    assert f"`{forget}`" in site.tanist("status", "--sentinel", last, status=None)
+    crash(a)
+    wait("the end of the report", lambda: not is_shown())
+    a.start()
+    wait("the report", is_shown)
+    last.order(forget)
+    wait("the end of the report", lambda: not is_shown())
+    prevented([c], [last], early, third)
 
 
 def test_sentinel_that_missed_a_removal_leaves_a_new_server_at_that_address_alone(site):

@@ -41,6 +41,8 @@ use tanist_types::{Mono, Now, Rng};
 pub struct Seeds {
     /// Seeds the hash of keys, so that clients cannot construct collisions.
     pub hash: [u64; 2],
+    /// Becomes the secret of a node that has none yet. It must not come from the other seeds.
+    pub secret: u128,
     /// Seeds everything else.
     pub rng: u64,
 }
@@ -154,6 +156,7 @@ impl Node {
             next_cron: now.mono + CRON,
             config,
         };
+        node.repl.election.offer_secret(seeds.secret);
         node.configure_collections();
         node.stats.track_times(node.config.latency_tracking);
         node.data.record_created(node.clients.notifies(b'n'));

@@ -45,6 +45,8 @@ record! {
         missing_id: String = "missing-group-id",
         /// has the ids of the sentinels of removed hosts, separated by commas.
         excluded: String = "excluded",
+        /// has the removed addresses whose nodes refuse to stop serving, separated by commas.
+        refused_removals: String = "refused-removals",
         silent_after_milliseconds: u64 = "silent-after-milliseconds",
     }
     flags {}

@@ -53,7 +53,7 @@ pub use hello::{HELLO_CHANNEL, Hello};
 pub use identity::{Generation, GroupMatch, Identity, Seal, SyncRefusal};
 pub use partner::Partner;
 pub use push::{STATE_CHANNEL, StateChange, StatePush};
-pub use removals::{MAX_REMOVALS, RemovalState, Removals, RemovalsRequest, Removed, Suspect};
+pub use removals::{MAX_REMOVALS, RemovalKey, RemovalState, Removals, RemovalsRequest, Removed, Suspect};
 pub use reply::{Preparation, Promise, Refusal};
 pub use request::{
     BadRequest, FenceRequest, FollowRequest, PickPolicy, PrepareRequest, PromoteRequest, Request,

@@ -1,6 +1,6 @@
 //! The subcommands of `TANIST`, which sentinels, tools and restarted nodes send to a node.
 
-use crate::{Address, Identity, Removals, RemovalsRequest, Removed, WitnessRecord};
+use crate::{Address, Identity, RemovalKey, Removals, RemovalsRequest, Removed, WitnessRecord};
 use std::net::IpAddr;
 use std::time::Duration;
 use tanist_types::{Epoch, GroupId, Id, LogEnd, LogPos, NodeId, RunId};
@@ -29,6 +29,9 @@ pub enum Request {
     ForgetPeer(Address),
     /// Passes on the removals of the group: a primary logs them, and a node that they name stops serving.
     Removals(RemovalsRequest),
+    /// `DISMISS <key> <senders>`: the node that has issued this key was removed, and stops serving. It needs no login. The senders
+    /// are those of a [`RemovalsRequest`].
+    Dismiss(RemovalKey, Vec<Removed>),
     /// `RESTORE [FROM <host> <port>]`: replaces the data of the group, or copies the node that has done so.
     Restore(Option<Address>),
     /// Requests a promise; the reply is a [`NodeStatus`](crate::NodeStatus).
@@ -143,10 +146,8 @@ impl Request {
             Request::Policy(group, policy) => tanist!["POLICY", group, policy.word()],
             Request::Forget(node) => tanist!["FORGET", node],
             Request::ForgetPeer(at) => tanist!["FORGET", at.host, at.port],
-            Request::Removals(r) => {
-                let senders = Vec::from_iter(r.senders.iter().map(Removed::to_string));
-                tanist!["REMOVALS", r.group, r.removals, senders.join(",")]
-            }
+            Request::Removals(r) => tanist!["REMOVALS", r.group, r.removals, join_subjects(&r.senders)],
+            Request::Dismiss(key, senders) => tanist!["DISMISS", key, join_subjects(senders)],
             Request::Restore(None) => tanist!["RESTORE"],
             Request::Restore(Some(from)) => tanist!["RESTORE", "FROM", from.host, from.port],
             Request::Seal(id) => tanist!["SEAL", id],
@@ -202,13 +203,17 @@ impl Request {
             (b"REMOVALS", [id, list, senders, at @ ..]) => Request::Removals(RemovalsRequest {
                 group: GroupId::parse(id).map_err(|_| BadRequest::Invalid("group id"))?,
                 removals: Removals::parse(&String::from_utf8_lossy(list)),
-                senders: String::from_utf8_lossy(senders).split(',').filter_map(Removed::parse).collect(),
+                senders: subjects(senders),
                 reached_at: match at {
                     [] => None,
                     [host, port] => Some(Address::from_arguments(host, port)?),
                     _ => return Err(BadRequest::Syntax),
                 },
             }),
+            (b"DISMISS", [key, senders]) => {
+                let key = std::str::from_utf8(key).ok().and_then(RemovalKey::parse);
+                Request::Dismiss(key.ok_or(BadRequest::Invalid("key"))?, subjects(senders))
+            }
             (b"RESTORE", []) => Request::Restore(None),
             (b"RESTORE", [from, host, port]) if from.eq_ignore_ascii_case(b"from") => {
                 Request::Restore(Some(Address::from_arguments(host, port)?))
@@ -261,6 +266,14 @@ impl Request {
 
 fn id_or_dash<K>(id: Option<Id<K>>) -> String {
     id.map_or("-".to_owned(), |id| id.to_string())
+}
+
+fn join_subjects(subjects: &[Removed]) -> String {
+    Vec::from_iter(subjects.iter().map(Removed::to_string)).join(",")
+}
+
+fn subjects(text: &[u8]) -> Vec<Removed> {
+    String::from_utf8_lossy(text).split(',').filter_map(Removed::parse).collect()
 }
 
 /// Parses an optional last word. Returns whether it is present.

@@ -1,6 +1,6 @@
 //! A node's state in its group: the reply to `TANIST STATUS` and `TANIST FENCE`, a map of strings.
 
-use crate::{Address, Identity, Partner, Promise, Readiness, Removals, Standing, SyncRefusal};
+use crate::{Address, Identity, Partner, Promise, Readiness, RemovalKey, Removals, Standing, SyncRefusal};
 use std::time::Duration;
 use tanist_resp::{Reply, Value};
 use tanist_types::{BootCount, Epoch, Incarnation, LogEnd, LogPos, NodeId, ReplId, RunId, WitnessId};
@@ -106,6 +106,8 @@ pub struct NodeStatus {
     pub is_misconf: bool,
     /// The members that its group has removed.
     pub removals: Removals,
+    /// Only a client that may remove the node gets this.
+    pub removal_key: Option<RemovalKey>,
     pub standing: Standing,
     pub readiness: Readiness,
 }
@@ -199,6 +201,7 @@ impl NodeStatus {
             ("accepts-passive", flag(true).filter(|_| self.accepts_passive)),
             ("volatile", flag(true).filter(|_| self.is_volatile)),
             ("removals", text(&self.removals).filter(|all| !all.is_empty())),
+            ("removal-key", self.removal_key.and_then(text)),
         ];
         let present = || fields.iter().filter_map(|(name, value)| Some([*name, value.as_deref()?]));
         reply.map(present().count());
@@ -265,6 +268,7 @@ impl NodeStatus {
             disk: text("disk").map(|word| DiskCondition::parse(word).unwrap_or(DiskCondition::StateFailed)),
             is_misconf: flag("misconf"),
             removals: Removals::parse(text("removals").unwrap_or_default()),
+            removal_key: text("removal-key").and_then(RemovalKey::parse),
             standing: match flag("restored") {
                 true => Standing::Restored,
                 false if flag("lapsed") => Standing::RestoreExpired,

@@ -49,6 +49,8 @@ pub struct ProcessRecord {
     /// The last ports on which the process has listened. The next one may be started with any of them, and must find
     /// this state although the file is named after another.
     pub ports: Vec<u16>,
+    /// RM6: the node derives its removal keys from this, and never sends it.
+    pub secret: Option<u128>,
 }
 
 /// What binds a node in elections.

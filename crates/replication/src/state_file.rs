@@ -105,6 +105,9 @@ pub fn encode_state(state: &PersistentState) -> Vec<u8> {
     if let Some(created) = state.process.created {
         let _ = writeln!(text, "created {created}");
     }
+    if let Some(secret) = state.process.secret {
+        let _ = writeln!(text, "secret {secret}");
+    }
     match state.restore.last {
         Some(Restoration::Requested(source)) => {
             text.push_str("restore requested\n");
@@ -247,6 +250,7 @@ pub fn decode_state(bytes: &[u8]) -> Result<PersistentState, StateFileError> {
                 durable.contacts.roster = parse_with(("roster", value), Roster::parse)?
             }
             Some(("created", value)) => durable.process.created = Some(parse(("created", value))?),
+            Some(("secret", value)) => durable.process.secret = Some(parse(("secret", value))?),
             Some(("restore", "requested")) => durable.restore.last = Some(Restoration::Requested(None)),
             Some(("restore-snapshot", sum)) => {
                 let sum = Some(parse(("restore-snapshot", sum))?).filter(|sum| *sum != 0);
@@ -463,6 +467,7 @@ mod tests {
         let removals = Removals::parse("1/excluded/1/address=::1:6379");
         durable.contacts.removals =
             RemovalRecord::Others(tanist_types::GroupId::from_bytes([1; 20]), removals);
+        durable.process.secret = Some(u128::MAX);
         durable.vote.majority = true;
         durable.log.standing = Standing::Damaged;
         let identity = Identity::new(tanist_types::GroupId::random(&mut rng), tanist_protocol::Seal::Sealed);

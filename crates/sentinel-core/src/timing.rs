@@ -157,6 +157,8 @@ pub(crate) const ADOPTION_TIMEOUT: Duration = ms(2_000);
 pub(crate) const NOTICE_PERIOD: Duration = ms(1_000);
 /// Maximum time that the node at a removed address may take for its replies.
 pub(crate) const NOTICE_TIMEOUT: Duration = ms(10_000);
+/// A refusal of a removed node is reported for this long, so that the report ends when the node is gone.
+pub(crate) const NOTICE_REFUSAL_TTL: Duration = ms(5_000);
 /// Maximum time for which an excluded sentinel stays to demote the primary of the removed hosts. After a partition, that takes
 /// new connections, a hello, and up to [`REPAIR_DELAY`].
 pub(crate) const LEAVE_TIMEOUT: Duration = ms(30_000);

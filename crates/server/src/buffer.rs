@@ -282,7 +282,7 @@ mod tests {
         let mut rng = Rng::from_seed(1);
         let identity =
             Identity { run_id: RunId::random(&mut rng), node_id: NodeId::random(&mut rng), pid: 1 };
-        let (seeds, now) = (Seeds { hash: [1, 2], rng: 3 }, Now { mono: Mono::ZERO, wall_us: 0 });
+        let (seeds, now) = (Seeds { hash: [1, 2], secret: 4, rng: 3 }, Now { mono: Mono::ZERO, wall_us: 0 });
         Node::new(tanist_config::ServerConfig::default(), identity, seeds, now).preparer()
     });
 

@@ -98,5 +98,5 @@ fn node(config: ServerConfig) -> Node {
         node_id: NodeId::random(&mut rng),
         pid: std::process::id(),
     };
-    Node::new(config, identity, Seeds { hash: [0, 0], rng: 0 }, Clock::start().now())
+    Node::new(config, identity, Seeds { hash: [0, 0], secret: 0, rng: 0 }, Clock::start().now())
 }

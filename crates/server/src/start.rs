@@ -184,7 +184,13 @@ fn serve(
         node_id: NodeId::random(&mut rng),
         pid: std::process::id(),
     };
-    let seeds = Seeds { hash: hash_seed(&config, &mut rng), rng: rng.next_u64() };
+    let mut secret = [0; 16];
+    seed::fill(&mut secret).map_err(|e| e.to_string())?;
+    let seeds = Seeds {
+        hash: hash_seed(&config, &mut rng),
+        secret: u128::from_le_bytes(secret),
+        rng: rng.next_u64(),
+    };
     if let Err(why) = tune_allocator(config.jemalloc_bg_thread) {
         tracing::warn!("Can't configure jemalloc, using its defaults: {why}");
     }

@@ -19,6 +19,8 @@ use tanist_types::Rng;
 enum Case {
     /// The primary and a replica were only cut off, and return long after their sentinels have stopped.
     CutOffPrimary,
+    /// They return after the group has changed its password.
+    NewPassword,
     /// A replica returns where no sentinel reaches it. Later a new node gets its address.
     ReturningReplica,
     /// A sentinel is down during the removal.
@@ -32,7 +34,8 @@ enum Case {
 impl Case {
     fn of(seed: u64) -> Case {
         use Case::*;
-        [CutOffPrimary, ReturningReplica, AbsentSentinel, LostEntry, Mutual][seed as usize % 5]
+        let first = if seed.is_multiple_of(10) { NewPassword } else { CutOffPrimary };
+        [first, ReturningReplica, AbsentSentinel, LostEntry, Mutual][seed as usize % 5]
     }
 }
 
@@ -44,7 +47,11 @@ fn hosts(numbers: &[usize]) -> Vec<HostId> {
 /// Draws the guarantee and the persistence.
 pub(crate) fn plan(plan: &mut Plan) {
     let mut rng = Rng::from_seed(plan.seed ^ 0x7e30);
-    let size = if matches!(Case::of(plan.seed), Case::CutOffPrimary | Case::Mutual) { 3 } else { 4 };
+    let size = if matches!(Case::of(plan.seed), Case::CutOffPrimary | Case::NewPassword | Case::Mutual) {
+        3
+    } else {
+        4
+    };
     (plan.tests_removals, plan.nodes, plan.sentinels) = (true, size, size);
     (plan.work.confirming, plan.work.wait, plan.work.think) = (false, 0, ms(50));
     (plan.disk.fsync, plan.disk.jitter, plan.disk.slow_ppm) = (ms(1), ms(5), 0);
@@ -66,6 +73,7 @@ impl World {
         let case = Case::of(self.plan.seed);
         let result = match case {
             Case::CutOffPrimary => self.remove_cut_off_primary(),
+            Case::NewPassword => self.remove_and_change_password(),
             Case::ReturningReplica => self.remove_replica(),
             Case::AbsentSentinel => self.remove_without_a_sentinel(),
             Case::LostEntry => self.lose_removal(),
@@ -107,6 +115,23 @@ impl World {
         self.part(&hosts(&[0, 1]), &hosts(&[2]), false);
         self.order_line(a, &format!("TANIST RESTORE FROM {} {NODE_PORT}", c.address()));
         self.stays_member(a, "later")
+    }
+
+    fn remove_and_change_password(&mut self) -> Result<(), Failure> {
+        let ([a, b, c], sentinels) = ([0, 1, 2].map(HostId::node), [0, 1, 2].map(HostId::sentinel));
+        self.give_up_first_hosts()?;
+        self.end_all(&sentinels[..2], StopKind::Process);
+        for id in [b, sentinels[2]] {
+            self.restart_by_chance(id)?;
+        }
+        for (node, password) in [(a, "former"), (b, "former"), (c, "later")] {
+            self.order_line(node, &format!("CONFIG SET masterauth {password} requirepass {password}"));
+        }
+        self.order_line(sentinels[2], &format!("SENTINEL SET {GROUP} auth-pass later"));
+        self.run_for(ms(1_000))?;
+        self.part(&hosts(&[0, 1]), &hosts(&[2]), false);
+        self.wait_until("the removed nodes stop", ms(30_000), |w| w.has_stopped(a) && w.has_stopped(b))?;
+        self.keep_true("the group keeps its primary", |w| w.leads(c))
     }
 
     fn remove_replica(&mut self) -> Result<(), Failure> {

@@ -42,6 +42,11 @@ pub(super) const RULES: &[Rule] = &[
         "Start it, or remove it.",
         "operate/maintenance.md#remove-a-host",
     ]).seen_in(Source::Members),
+    Rule::new("removed-node-serves", removed_node, [
+        "A removed node that refuses to stop can acknowledge writes that the group never gets.",
+        "Stop the node and the sentinel of that host.",
+        "reference/membership.md#hosts-that-are-gone",
+    ]).seen_in(Source::Members),
     Rule::new("foreign-sentinel", foreign, [
         "A sentinel that knows the nodes under another name holds elections of its own, and can replace the primary by an outdated replica.",
         "Find out which name the clients use. Stop the sentinels of the other one, or have them forget it with `SENTINEL REMOVE`.",
@@ -245,6 +250,23 @@ fn departed(case: &Case<'_>, found: &mut Found) {
                 )
                 .causes(Effect::Risk);
         }
+    }
+}
+
+fn removed_node(case: &Case<'_>, found: &mut Found) {
+    let lists = case.running_sentinels().filter_map(|(_, state)| state.group.refused_removals.as_deref());
+    let addresses: BTreeSet<&str> = lists.flat_map(|list| list.split(',')).collect();
+    for address in addresses.into_iter().filter_map(|address| Endpoint::parse(address, 0).ok()) {
+        let evidence = format!(
+            "a node with the id of this group runs at the removed address {address}, and refuses to stop serving"
+        );
+        let fix = format!(
+            "Check whether clients write to it, because the group does not get those writes. Then stop it and the sentinel of its host, and keep its files. If you have put another server at that address, send a sentinel of this group `SENTINEL FORGET {} {} {}` instead.",
+            quoted(&case.deployment.name),
+            quoted(&address.host),
+            address.port
+        );
+        found.add(Critical, evidence, fix).causes(Effect::Defect);
     }
 }
 

@@ -1,6 +1,6 @@
 //! The removals of the group: a primary logs them and keeps removed replicas out, and a removed node stops serving.
 //!
-//! Rules (`docs/internals/invariants.md`): RM1 to RM4.
+//! Rules (`docs/internals/invariants.md`): RM1 to RM4, RM6.
 
 use crate::clients::session::{Session, SessionId};
 use crate::node::Node;
@@ -9,6 +9,17 @@ use crate::role::NewRole;
 use tanist_protocol::{Removals, RemovalsRequest, Removed, Suspect, SyncRefusal, is_connection_of};
 use tanist_replication::{LinkId, PsyncReply, ReplicaLink};
 use tanist_types::{GroupId, Now};
+
+const CONFLICT: &str = "CONFLICT the group of this node has removed the sender";
+
+/// Returns the host of the primary among the senders of a request.
+fn primary_among(senders: &[Removed]) -> String {
+    let primary = senders.iter().find_map(|sender| match sender {
+        Removed::Address(host, _) => Some(host.clone()),
+        _ => None,
+    });
+    primary.unwrap_or_else(|| "localhost".into())
+}
 
 impl Node {
     /// Returns the id of the group whose data this node has.
@@ -32,22 +43,34 @@ impl Node {
         let all = known.merged(&request.removals);
         // RM4: if both sides obeyed, no primary would be left. Only an operator can choose whose writes stay in use.
         if request.senders.iter().any(|sender| all.excludes(sender)) {
-            return Err("CONFLICT the group of this node has removed the sender");
+            return Err(CONFLICT);
         }
         let reached_at =
             request.reached_at.as_ref().filter(|_| self.repl.election.sealed_identity().is_some());
         let address = reached_at.map(|at| (at.host.as_str(), at.port));
         if all.excludes_node(Suspect { node: self.identity.node_id, address, removals: &known }) {
-            let primary = request.senders.iter().find_map(|sender| match sender {
-                Removed::Address(host, _) => Some(host.clone()),
-                _ => None,
-            });
-            self.leave_as_removed(primary.unwrap_or_else(|| "localhost".into()), Some(by), now, outs);
+            self.leave_as_removed(primary_among(&request.senders), Some(by), now, outs);
         } else if self.is_replica() {
             return Err("ERR this node is not the primary");
         } else if all != known {
             return self.log_removals(request.group, &all, &known, outs);
         }
+        Ok(())
+    }
+
+    /// RM6: stops this node, whose removal key has arrived on the session `by`. Returns the error for the reply.
+    pub(crate) fn dismiss(
+        &mut self,
+        senders: &[Removed],
+        by: SessionId,
+        now: Now,
+        outs: &mut Outputs,
+    ) -> Result<(), &'static str> {
+        let known = self.repl.election.removals();
+        if senders.iter().any(|sender| known.excludes(sender)) {
+            return Err(CONFLICT);
+        }
+        self.leave_as_removed(primary_among(senders), Some(by), now, outs);
         Ok(())
     }
 

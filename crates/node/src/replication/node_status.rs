@@ -179,6 +179,7 @@ impl Repl {
             disk: Some(self.disk.condition()),
             is_misconf: self.disk.writes.are_refused(),
             removals: self.election.removals(),
+            removal_key: None,
             standing: s.standing,
             readiness: Readiness::new(s.is_starting || self.loads_received_file(), lacks_data),
         }

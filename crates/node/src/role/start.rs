@@ -16,7 +16,8 @@ const PROMOTED_STANDBY: &str = "This node was promoted from a standby, so it ign
 
 impl Node {
     /// Continues as the node that wrote this state file. Called once, before anything else.
-    pub fn restore_state(&mut self, durable: PersistentState) {
+    pub fn restore_state(&mut self, mut durable: PersistentState) {
+        durable.process.secret = durable.process.secret.or(self.repl.election.durable().process.secret);
         self.identity.node_id = durable.node;
         let is_outdated = super::standby::drop_outdated_directives(&mut self.config, &durable);
         let run = self.identity.run_id;

@@ -131,7 +131,7 @@ impl World {
         let mut rng = Rng::from_seed(1);
         let identity =
             Identity { run_id: RunId::random(&mut rng), node_id: NodeId::random(&mut rng), pid: 1 };
-        let seeds = Seeds { hash: [1, 2], rng: 3 };
+        let seeds = Seeds { hash: [1, 2], secret: 4, rng: 3 };
         let node = Node::new(config, identity, seeds, now);
         World { node, now, outs: Outputs::new(), watch_step: Duration::ZERO }
     }

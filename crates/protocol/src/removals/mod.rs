@@ -1,8 +1,12 @@
-//! The members that operators have removed from a group (rules RM1 to RM5 in `docs/internals/invariants.md`).
+//! The members that operators have removed from a group (rules RM1 to RM6 in `docs/internals/invariants.md`).
 //!
 //! The list is in the log of the group, and each node and sentinel stores a copy. Two copies merge into one that has the later
 //! state of each subject, in any order and any number of times. So every member can pass on what it has, and a failover to a
 //! replica without the last change loses nothing.
+
+mod key;
+
+pub use key::RemovalKey;
 
 use crate::Address;
 use std::collections::BTreeMap;
@@ -81,6 +85,8 @@ struct Removal {
     state: RemovalState,
     /// Orders the removals of all subjects, so that a full list drops the oldest one.
     serial: u32,
+    /// The key of the node that had an excluded address.
+    key: Option<RemovalKey>,
 }
 
 /// The removals of a group.
@@ -119,21 +125,43 @@ impl Removals {
         self.0.get(subject).is_some_and(|removal| removal.state == RemovalState::Excluded)
     }
 
+    /// Returns a number that grows with each removal.
+    #[must_use]
+    pub fn serial(&self) -> u32 {
+        self.0.values().map(|removal| removal.serial).max().unwrap_or(0)
+    }
+
+    /// Returns the key that stops the node at an excluded address.
+    #[must_use]
+    pub fn key(&self, subject: &Removed) -> Option<RemovalKey> {
+        self.0.get(subject)?.key
+    }
+
+    /// RM6: adds the key of an excluded node, if it is from before the removal. So no key in a list stops a node that has the list.
+    pub fn add_key(&mut self, subject: &Removed, key: RemovalKey) {
+        if let Some(removal) = self.0.get_mut(subject)
+            && removal.state == RemovalState::Excluded
+            && key.serial < removal.serial
+        {
+            removal.key = removal.key.max(Some(key));
+        }
+    }
+
     /// Records another removal of a subject, unless its last one is still in this state.
     pub fn remove(&mut self, subject: Removed, state: RemovalState) {
         let last = self.0.get(&subject);
         if last.is_none_or(|last| last.state != state) {
             let round = last.map_or(0, |last| last.round).saturating_add(1);
-            let serial = self.0.values().map(|other| other.serial).max().unwrap_or(0).saturating_add(1);
-            self.0.insert(subject, Removal { round, state, serial });
+            let serial = self.serial().saturating_add(1);
+            self.0.insert(subject, Removal { round, state, serial, key: None });
             self.drop_oldest();
         }
     }
 
     /// Advances the last removal of a subject to this state, if there is one.
     pub fn advance(&mut self, subject: &Removed, state: RemovalState) {
-        if let Some(removal) = self.0.get_mut(subject) {
-            removal.state = removal.state.max(state);
+        if let Some(removal) = self.0.get_mut(subject).filter(|removal| removal.state < state) {
+            (removal.state, removal.key) = (state, None);
         }
     }
 
@@ -143,7 +171,8 @@ impl Removals {
         let mut all = self.clone();
         for (subject, theirs) in &other.0 {
             let own = all.0.entry(subject.clone()).or_insert(*theirs);
-            (own.round, own.state) = (own.round, own.state).max((theirs.round, theirs.state));
+            (own.round, own.state, own.key) =
+                (own.round, own.state, own.key).max((theirs.round, theirs.state, theirs.key));
             own.serial = own.serial.max(theirs.serial);
         }
         all.drop_oldest();
@@ -174,14 +203,14 @@ impl Removals {
         }
     }
 
-    /// Parses entries of the form `round/state/serial/subject`, separated by commas. Skips those of later versions.
+    /// Parses entries of the form `round/state/serial/subject[/key]`, separated by commas. Skips those of later versions.
     #[must_use]
     pub fn parse(text: &str) -> Removals {
         let entry = |text: &str| {
             let mut fields = text.split('/');
             let (round, state) = (fields.next()?.parse().ok()?, RemovalState::parse(fields.next()?)?);
-            let removal = Removal { round, state, serial: fields.next()?.parse().ok()? };
-            Some((Removed::parse(fields.next()?)?, removal))
+            let (serial, subject) = (fields.next()?.parse().ok()?, Removed::parse(fields.next()?)?);
+            Some((subject, Removal { round, state, serial, key: fields.next().and_then(RemovalKey::parse) }))
         };
         Removals(text.split(',').filter_map(entry).take(MAX_REMOVALS).collect())
     }
@@ -208,8 +237,9 @@ impl Removals {
 
 impl fmt::Display for Removals {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().enumerate().try_for_each(|(index, (subject, Removal { round, state, serial }))| {
-            write!(f, "{}{round}/{}/{serial}/{subject}", if index == 0 { "" } else { "," }, state.word())
+        self.0.iter().enumerate().try_for_each(|(index, (subject, Removal { round, state, serial, key }))| {
+            write!(f, "{}{round}/{}/{serial}/{subject}", if index == 0 { "" } else { "," }, state.word())?;
+            key.map_or(Ok(()), |key| write!(f, "/{key}"))
         })
     }
 }

@@ -10,16 +10,21 @@ fn subject(number: u8) -> Removed {
     }
 }
 
+fn key(serial: u32) -> RemovalKey {
+    RemovalKey { serial, digest: tanist_types::Id::from_bytes([9; 20]) }
+}
+
 /// Lists after up to `steps` changes of subjects below `subjects`.
 fn lists(subjects: u8, steps: usize) -> impl Strategy<Value = Removals> {
-    proptest::collection::vec((0..subjects, 0..4), 0..steps).prop_map(|changes| {
+    proptest::collection::vec((0..subjects, 0..7u8), 0..steps).prop_map(|changes| {
         let mut list = Removals::default();
         for (number, change) in changes {
             match change {
                 0 => list.remove(subject(number), Excluded),
                 1 => list.remove(subject(number), Left),
                 2 => list.advance(&subject(number), Left),
-                _ => list.advance(&subject(number), Returned),
+                3 => list.advance(&subject(number), Returned),
+                _ => list.add_key(&subject(number), key(u32::from(change) - 4)),
             }
         }
         list
@@ -50,6 +55,18 @@ fn address_excludes_only_a_node_of_the_group_that_lacks_its_removal() {
     assert!(!list.excludes_node(Suspect { removals: &list, ..suspect }));
     list.remove(Removed::Node(node), Excluded);
     assert!(list.excludes_node(Suspect { node, address: None, removals: &list }));
+}
+
+#[test]
+fn list_has_the_last_key_from_before_a_removal_until_that_ends() {
+    let mut list = Removals::default();
+    [1, 2].into_iter().for_each(|number| list.remove(subject(number), Excluded));
+    let without = list.clone();
+    [1, 0, 2].into_iter().for_each(|serial| list.add_key(&subject(2), key(serial)));
+    assert_eq!(without.merged(&list).key(&subject(2)), Some(key(1)));
+    let mut later = without;
+    later.advance(&subject(2), Returned);
+    assert_eq!(list.merged(&later).key(&subject(2)), None);
 }
 
 #[test]

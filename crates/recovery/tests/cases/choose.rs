@@ -132,6 +132,7 @@ fn status(node: &Words<'_>, group: &Words<'_>) -> NodeStatus {
         partners: node.get("partners").map_or(Vec::new(), |names| names.split(',').map(partner).collect()),
         is_volatile: node.has("volatile"),
         removals,
+        removal_key: None,
         disk: node.has("failed-disk").then_some(DiskCondition::StateFailed),
         is_misconf: false,
         standing: standings.iter().find(|(word, _)| node.has(word)).map_or(Standing::Regular, |(_, it)| *it),

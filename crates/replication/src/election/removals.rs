@@ -1,9 +1,11 @@
-//! RM1, RM3: how a node stores the removals of its group, and its own.
+//! RM1, RM3, RM6: how a node stores the removals of its group and its own, and the key that proves its own.
 
 use super::ElectionState;
 use crate::persistent::RemovalRecord;
-use tanist_protocol::{Address, Removals};
-use tanist_types::GroupId;
+use hmac::{Hmac, KeyInit, Mac};
+use sha2::Sha256;
+use tanist_protocol::{Address, RemovalKey, Removals};
+use tanist_types::{GroupId, Id};
 
 impl ElectionState {
     /// Returns the removals of the group whose data this node has.
@@ -23,6 +25,33 @@ impl ElectionState {
             RemovalRecord::Others(..) | RemovalRecord::None => removals.clone(),
         };
         self.store.set(|state| &mut state.contacts.removals, RemovalRecord::Others(group, all));
+    }
+
+    /// Gives a node that is starting this secret, unless its state file has one.
+    pub fn offer_secret(&mut self, secret: u128) {
+        self.store.update_with_next_write(|state| _ = state.process.secret.get_or_insert(secret));
+    }
+
+    /// Returns the key that stops this node, if it is in a group. The key changes with each removal, because the sentinel of the
+    /// removed host has stored it too.
+    #[must_use]
+    pub fn removal_key(&self) -> Option<RemovalKey> {
+        let digest = self.key_mac()?.finalize().into_bytes();
+        Some(RemovalKey { serial: self.removals().serial(), digest: Id::from_bytes(*digest.first_chunk()?) })
+    }
+
+    /// Returns whether this is the current [`removal_key`](Self::removal_key). The comparison takes constant time.
+    #[must_use]
+    pub fn has_removal_key(&self, key: RemovalKey) -> bool {
+        self.key_mac().is_some_and(|mac| mac.verify_truncated_left(key.digest.as_bytes()).is_ok())
+    }
+
+    fn key_mac(&self) -> Option<Hmac<Sha256>> {
+        let state = self.durable();
+        let mut mac = Hmac::<Sha256>::new_from_slice(&state.process.secret?.to_le_bytes()).ok()?;
+        mac.update(state.log.identity?.group.as_bytes());
+        mac.update(state.node.as_bytes());
+        Some(mac.chain_update(self.removals().serial().to_le_bytes()))
     }
 
     /// Returns whether this node was removed from its group, and no operator has given it a role since.

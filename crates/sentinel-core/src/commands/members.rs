@@ -183,6 +183,7 @@ impl Sentinel {
                 Removed::at(addr.host(), addr.port()).inspect(|at| removals.advance(at, RemovalState::Left));
             }
         }
+        g.add_removal_keys(&mut removals);
         let node = g.node_at(addr);
         if let Some(ix) = node {
             self.remove_replica(g, ix);

@@ -111,6 +111,7 @@ impl Sentinel {
         }
         f.extend(g.identity.sealed().map(|own| ("group-id", own.group.to_string())));
         f.extend(g.excluded_text().map(|ids| ("excluded", ids)));
+        f.extend(g.refused_notices(self.now.mono).map(|addresses| ("refused-removals", addresses)));
         if !g.settings.silent_after.is_zero() {
             let beat = &g.primary().heartbeat;
             f.push(("silent-after-milliseconds", g.settings.silent_after.as_millis().to_string()));

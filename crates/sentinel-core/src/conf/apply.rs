@@ -1,7 +1,7 @@
 //! Converts the lines of the file to settings and state. Settings that concern all groups come first, then
 //! the groups, then their settings: the order of the lines does not matter.
 
-use super::file::{EXCLUSIONS, File, IDENTITY, KNOWN_LOG, Line, REMOVALS, WITNESS, canonical};
+use super::file::{EXCLUSIONS, File, IDENTITY, KNOWN_LOG, Line, REMOVAL_KEYS, REMOVALS, WITNESS, canonical};
 use super::{BadConfig, GroupSettings, Loaded, LoadedGroup, server_directives, users};
 use crate::links::Addr;
 use crate::timing::Timing;
@@ -64,6 +64,7 @@ fn apply_note(loaded: &mut Loaded, line: &Line) {
         }
         [ids] if name == EXCLUSIONS => g.excluded = crate::removals::parse_ids(ids).unwrap_or_default(),
         [list] if name == REMOVALS => g.removals = tanist_protocol::Removals::parse(list),
+        words if name == REMOVAL_KEYS => g.removal_keys = crate::removals::parse_keys(words),
         // WI4: an included file is never written, and a copied one has the record of another sentinel.
         [id, record] if name == WITNESS && is_own(id) && !line.included => {
             g.witness = WitnessRecord::parse(record)

@@ -99,6 +99,8 @@ pub(crate) const IDENTITY: &str = "identity";
 
 /// Name of the note with the [`Removals`](tanist_protocol::Removals) of a group.
 pub(crate) const REMOVALS: &str = "removals";
+/// Name of the note with the host, the port and the removal key of each node.
+pub(crate) const REMOVAL_KEYS: &str = "removal-keys";
 /// Name of the note with the excluded sentinels among them. Earlier versions read and write only this one.
 pub(crate) const EXCLUSIONS: &str = "excluded";
 
@@ -262,7 +264,8 @@ fn parse_lines(text: &str, included: bool, file: Option<&str>) -> Result<Vec<Lin
         let trimmed = text.trim();
         let note = trimmed.strip_prefix(NOTE).and_then(|words| split(words).ok());
         let is_note = |name: &String| {
-            [KNOWN_LOG, IDENTITY, EXCLUSIONS, REMOVALS, WITNESS, DETOURS].contains(&name.as_str())
+            [KNOWN_LOG, IDENTITY, EXCLUSIONS, REMOVALS, REMOVAL_KEYS, WITNESS, DETOURS]
+                .contains(&name.as_str())
         };
         let note = note.filter(|words| words.first().is_some_and(is_note));
         let mut line = Line { number: i + 1, text: text.to_owned(), words: Vec::new(), note, included, file };

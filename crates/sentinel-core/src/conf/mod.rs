@@ -78,6 +78,7 @@ pub(crate) struct LoadedGroup {
     pub(crate) is_cache: bool,
     pub(crate) removals: tanist_protocol::Removals,
     pub(crate) excluded: Vec<RunId>,
+    pub(crate) removal_keys: Vec<(Addr, tanist_protocol::RemovalKey)>,
     pub(crate) witness: Option<WitnessRecord>,
     pub(crate) replicas: Vec<Addr>,
     pub(crate) peers: Vec<(RunId, Addr)>,
@@ -100,6 +101,7 @@ impl LoadedGroup {
             is_cache: false,
             removals: tanist_protocol::Removals::default(),
             excluded: Vec::new(),
+            removal_keys: Vec::new(),
             witness: None,
             replicas,
             peers,
@@ -238,6 +240,7 @@ impl Sentinel {
                 g.add_node(addr, now);
             }
         }
+        g.load_removal_keys(&loaded.removal_keys);
         for (run_id, addr) in loaded.peers {
             if run_id != self.me {
                 g.add_peer(run_id, addr, now);

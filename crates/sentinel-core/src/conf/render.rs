@@ -1,6 +1,6 @@
 //! Renders settings and state as statements of the file, in Redis' order and spelling.
 
-use super::file::{EXCLUSIONS, IDENTITY, KNOWN_LOG, NOTE, REMOVALS, WITNESS, WantedStatement};
+use super::file::{EXCLUSIONS, IDENTITY, KNOWN_LOG, NOTE, REMOVAL_KEYS, REMOVALS, WITNESS, WantedStatement};
 use super::{Globals, STALE_VIEW};
 use crate::Sentinel;
 use crate::group::Group;
@@ -98,6 +98,15 @@ impl Sentinel {
         }
         if !g.removals.is_empty() {
             out.add_line(NOTE.trim_end(), true, 2, &[REMOVALS, name, &g.removals.to_string()]);
+        }
+        let mut keys = Vec::new();
+        for (n, key) in g.nodes.values().filter_map(|n| Some((n, n.removal_key?))) {
+            let (host, port) = self.written(&n.addr);
+            keys.extend([host, port, key.to_string()]);
+        }
+        if !keys.is_empty() {
+            let words = [REMOVAL_KEYS, name].into_iter().chain(keys.iter().map(String::as_str));
+            out.add_line(NOTE.trim_end(), true, 2, &Vec::from_iter(words));
         }
         if let Some(witness) = self.witnesses.get(name) {
             out.add_line(

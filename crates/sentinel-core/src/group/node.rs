@@ -35,6 +35,8 @@ pub(crate) struct DataNode {
     pub(crate) foreign: Option<Foreign>,
     /// The last run that has reported the sealed id of the group.
     pub(crate) run_with_id: Option<RunId>,
+    /// RM6: the last key that the node at this address has issued.
+    pub(crate) removal_key: Option<tanist_protocol::RemovalKey>,
     /// Connection for commands.
     pub(crate) cmd: Link,
     pub(crate) sub: Subscription,
@@ -105,6 +107,7 @@ impl DataNode {
             is_reader: false,
             foreign: None,
             run_with_id: None,
+            removal_key: None,
             cmd: Link::new(now),
             sub: Subscription { link: Link::new(now), last_message: now, has_state: false },
             detector: Detector::new(now),

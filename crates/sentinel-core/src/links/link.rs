@@ -51,6 +51,8 @@ pub(crate) enum Awaiting {
     ScriptKill,
     /// `PROBE` with the group id, to a removed address.
     Probe,
+    /// `DISMISS`, to the node there.
+    Dismiss,
     /// `REMOVALS`, to the node there.
     Notice,
 }

@@ -106,6 +106,7 @@ impl Sentinel {
             | Awaiting::Replicas
             | Awaiting::Addresses
             | Awaiting::Probe
+            | Awaiting::Dismiss
             | Awaiting::Notice
             | Awaiting::MayVote => {}
             Awaiting::Auth => self.refused_by(g, LinkRole::Command(ix), value),
@@ -330,6 +331,7 @@ impl Sentinel {
         let at = self.now.mono;
         let Some(status) = self.read_status(g, ix, value) else { return };
         self.identity_reported(g, ix, &status);
+        self.store_removal_key(g, ix, &status);
         let role = status.role;
         let majority = self.picks_by_majority(g) || status.quorum_commit;
         let Some(n) = g.nodes.get_mut(&ix) else { return };

@@ -7,11 +7,13 @@
 //! A host that was down when an operator removed it still has its list of the group, and a node with old data. Its sentinel would
 //! join again by its next hello, and could have that node elected. So hellos and requests for votes of excluded ids are rejected.
 //!
-//! - `notices`: reaching removed nodes; `rejection`: what a removed sentinel does.
+//! - `notices`: reaching removed nodes; `keys`: the proof for them; `rejection`: what a removed sentinel does.
 
+mod keys;
 mod notices;
 mod rejection;
 
+pub(crate) use keys::parse_keys;
 pub(crate) use notices::{NoticeIx, Notices};
 pub(crate) use rejection::{EXCLUDED, Membership};
 
@@ -141,6 +143,7 @@ impl Sentinel {
         }
         let mut all =
             g.logged_removals().map_or_else(|| g.removals.clone(), |(_, its)| g.removals.merged(its));
+        g.add_removal_keys(&mut all);
         self.forget_removed(g, &all);
         for subject in all.all().into_iter().map(|(subject, _)| subject.clone()).collect::<Vec<_>>() {
             if g.has_member(&subject) && !all.is_news_to(&g.removals, &subject) {
@@ -204,9 +207,13 @@ impl Sentinel {
 
     /// Returns the request that ends the role of a removed node.
     fn notice(&self, g: &Group, reached_at: Option<Address>) -> Option<Request> {
-        let senders = subjects_of(g.primary()).chain([Removed::Sentinel(self.me)]).collect();
         let (group, removals) = (g.logged_removals()?.0, g.removals.clone());
-        Some(Request::Removals(RemovalsRequest { group, removals, senders, reached_at }))
+        Some(Request::Removals(RemovalsRequest { group, removals, senders: self.senders(g), reached_at }))
+    }
+
+    /// RM4: returns this sentinel and its primary.
+    fn senders(&self, g: &Group) -> Vec<Removed> {
+        subjects_of(g.primary()).chain([Removed::Sentinel(self.me)]).collect()
     }
 
     /// `SENTINEL SET <group> excluded`: excludes exactly these sentinels, and removes them from the list of the group.

@@ -1,8 +1,9 @@
 //! RM3: sends a removed node the removals of its group, however late it can be reached.
 //!
 //! A primary that was only cut off never contacts the group, and its own sentinels may be gone. So each sentinel keeps trying every
-//! excluded address, until a member has it again. Another server may have that address by then, so the sentinel logs in only after
-//! `TANIST PROBE` has shown the id of the group, and the node decides whether the removals mean it.
+//! excluded address, until a member has it again. Another server may have that address by then, and a removed host must not get a
+//! later password, so the sentinel never logs in there. When `TANIST PROBE` has shown the id of the group, it sends the key of the
+//! removed node (RM6). Without a valid key it sends the removals, which only a node without a password accepts.
 
 use crate::group::Group;
 use crate::links::{Addr, Awaiting, Link, LinkRole, connect_timeout};
@@ -21,8 +22,8 @@ pub(crate) struct NoticeIx(u32);
 pub(crate) struct Notice {
     pub(crate) addr: Addr,
     pub(crate) link: Link,
-    /// The last error of the node there, which has been logged.
-    refusal: Option<String>,
+    /// When the node there has last refused to stop.
+    refused_at: Option<Mono>,
 }
 
 /// The excluded addresses of a group.
@@ -34,10 +35,23 @@ impl Notice {
         self.link.attempt_at().map(|at| at + timing::NOTICE_PERIOD)
     }
 
+    fn is_refused(&self, now: Mono) -> bool {
+        self.refused_at.is_some_and(|at| now.since(at) < timing::NOTICE_REFUSAL_TTL)
+    }
+
     /// Returns when the running attempt is cancelled.
     pub(crate) fn ends_at(&self, g: &Group) -> Option<Mono> {
         let opening = self.link.opening_since().map(|since| since + connect_timeout(g));
         opening.or(self.link.up_since().map(|since| since + timing::NOTICE_TIMEOUT))
+    }
+}
+
+impl Group {
+    /// Returns the excluded addresses whose nodes refuse to stop, separated by commas, or `None` if there are none.
+    pub(crate) fn refused_notices(&self, now: Mono) -> Option<String> {
+        let refused = self.notices.values().filter(|notice| notice.is_refused(now));
+        let all = Vec::from_iter(refused.map(|notice| notice.addr.name(true)));
+        (!all.is_empty()).then(|| all.join(","))
     }
 }
 
@@ -60,7 +74,7 @@ impl Sentinel {
         for addr in wanted {
             if g.notices.values().all(|notice| notice.addr != addr) {
                 let ix = NoticeIx(g.notices.last_key_value().map_or(0, |(last, _)| last.0 + 1));
-                g.notices.insert(ix, Notice { addr, link: Link::new(self.now.mono), refusal: None });
+                g.notices.insert(ix, Notice { addr, link: Link::new(self.now.mono), refused_at: None });
             }
         }
     }
@@ -76,27 +90,33 @@ impl Sentinel {
     /// Handles a reply from an excluded address.
     pub(crate) fn notice_replied(&mut self, g: &mut Group, ix: NoticeIx, what: Awaiting, reply: &Value) {
         let Some(at) = g.notices.get(&ix).map(|notice| notice.addr.announced(true)) else { return };
-        match what {
-            Awaiting::Probe if reply.as_int() == Some(1) => {
-                self.send_handshake(g, LinkRole::Notice(ix), "cmd");
-                if let Some((request, notice)) = self.notice(g, Some(at)).zip(g.notices.get_mut(&ix)) {
-                    self.request(&mut notice.link, &request, Awaiting::Notice);
-                }
+        let error = reply.as_error().map(String::from_utf8_lossy);
+        // A node that is busy or loading refuses every client for a while.
+        let refusal = error.filter(|error| !error.starts_with("BUSY") && !error.starts_with("LOADING"));
+        let key = Removed::at(&at.host, at.port).and_then(|subject| g.removals.key(&subject));
+        let removals = || self.notice(g, Some(at.clone())).map(|request| (request, Awaiting::Notice));
+        let next = match (what, refusal) {
+            (Awaiting::Probe, _) if reply.as_int() == Some(1) => {
+                key.map(|key| (Request::Dismiss(key, self.senders(g)), Awaiting::Dismiss)).or_else(removals)
             }
-            Awaiting::Probe => self.drop_link(g, LinkRole::Notice(ix)),
-            Awaiting::Notice => {
-                self.log_refused_notice(g, ix, &at, reply);
-                self.drop_link(g, LinkRole::Notice(ix));
+            (Awaiting::Dismiss, Some(_)) => removals(),
+            (Awaiting::Notice, Some(error)) => {
+                self.notice_refused(g, ix, &at, &error);
+                None
             }
-            _ => {}
+            _ => None,
+        };
+        match next.zip(g.notices.get_mut(&ix)) {
+            Some(((request, what), notice)) => _ = self.request(&mut notice.link, &request, what),
+            None => self.drop_link(g, LinkRole::Notice(ix)),
         }
     }
 
-    fn log_refused_notice(&mut self, g: &mut Group, ix: NoticeIx, at: &Address, reply: &Value) {
-        let error = reply.as_error().map(|error| String::from_utf8_lossy(error).into_owned());
-        let Some(notice) = g.notices.get_mut(&ix).filter(|notice| notice.refusal != error) else { return };
-        notice.refusal.clone_from(&error);
-        if let Some(error) = error {
+    fn notice_refused(&mut self, g: &mut Group, ix: NoticeIx, at: &Address, error: &str) {
+        let Some(notice) = g.notices.get_mut(&ix) else { return };
+        let is_new = !notice.is_refused(self.now.mono);
+        notice.refused_at = Some(self.now.mono);
+        if is_new {
             let line = format!(
                 "A node of {} runs at the removed address {at}, and refuses to stop serving: {error}. If it is a primary, \
                  stop the side whose writes you do not need, and join its hosts to the other one",

@@ -108,7 +108,8 @@ struct CheckedFiles {
 #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 pub(crate) fn new_node(config: ServerConfig, rng: &mut Rng, now: Now) -> Node {
     let identity = Identity { run_id: RunId::random(rng), node_id: NodeId::random(rng), pid: 1 };
-    let seeds = Seeds { hash: [rng.next_u64(), rng.next_u64()], rng: rng.next_u64() };
+    let hash = [rng.next_u64(), rng.next_u64()];
+    let seeds = Seeds { hash, secret: hash[0].into(), rng: rng.next_u64() };
     Node::new(config, identity, seeds, now)
 }
 

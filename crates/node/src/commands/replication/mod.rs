@@ -122,6 +122,9 @@ pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("tanist|removals", -5, Family::Server, tanist::execute, &[TANIST])
         .since("7.2.0")
         .about("Passes on the members that the group has removed.", PER_CLIENT),
+    TableEntry::new("tanist|dismiss", 4, Family::Server, tanist::dismiss, &[TANIST, NO_AUTH, SKIP_SLOWLOG])
+        .since("7.2.0")
+        .about("Stops a removed node, which has issued this key.", PER_CLIENT),
     TableEntry::new("tanist|restore", -2, Family::Server, tanist::execute, &[OPERATE, NO_MULTI])
         .since("7.2.0")
         .about(

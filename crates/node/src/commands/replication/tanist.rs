@@ -34,7 +34,7 @@ pub(super) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
             ("RESTORE FROM <host> <port>", "Copy the restored primary at this address, as a new node."),
             ("ATTACH, CONFIRM, WATCH", "Only proxies send these."),
             (
-                "FENCE, FOLLOW, HEARTBEAT, IDLE, LOCATE, LOGIN, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, REMOVALS, RESUME, SEAL, WITNESS",
+                "DISMISS, FENCE, FOLLOW, HEARTBEAT, IDLE, LOCATE, LOGIN, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, REMOVALS, RESUME, SEAL, WITNESS",
                 "Only sentinels send these.",
             ),
         ],
@@ -98,6 +98,27 @@ pub(super) fn login(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     Ok(())
 }
 
+/// `TANIST DISMISS key senders`. The key takes the place of a login, so without it the reply is the same in every state.
+pub(super) fn dismiss(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    match Request::parse(&args.iter().skip(1).collect::<Vec<_>>())? {
+        Request::Dismiss(key, _) if ctx.node.repl.election.has_removal_key(key) => execute(ctx, args),
+        _ => Err(Error::fixed("WRONGPASS this is not the removal key of this node")),
+    }
+}
+
+/// Returns whether the client could stop this node with `TANIST REMOVALS`, so that the removal key gives it no more.
+fn may_remove(ctx: &Ctx<'_>) -> bool {
+    let (node, session) = (&*ctx.node, &*ctx.session);
+    let is_permitted = |index| {
+        let args = Args::from_slices(&[b"TANIST", b"REMOVALS"]);
+        node.access_request(index, node.table.get(index), args, session.db).check(&session.user).is_ok()
+    };
+    node.cluster.is_none()
+        && node.obeys_sentinel(session)
+        && (session.user.has_all_permissions()
+            || node.table.find_original(b"tanist|removals").is_some_and(is_permitted))
+}
+
 /// Executes a request that marks its session as a sentinel's.
 pub(super) fn from_sentinel(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     ctx.session.sentinel = true;
@@ -128,20 +149,22 @@ pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         return Err(super::REMOVED);
     }
     match request {
-        Request::Status => ctx
-            .node
-            .repl
-            .status_reply(&ctx.node.log, &ctx.node.commit, &ctx.node.config, ctx.now.mono)
-            .write(&mut ctx.reply()),
+        Request::Status => {
+            let node = &*ctx.node;
+            let mut status = node.repl.status_reply(&node.log, &node.commit, &node.config, ctx.now.mono);
+            status.removal_key = node.repl.election.removal_key().filter(|_| may_remove(ctx));
+            status.write(&mut ctx.reply());
+        }
         // A node that runs this command is not busy. The shell answers the next ones.
         Request::Heartbeat => {
             ctx.watch.expect_heartbeats();
             ctx.reply().int(0);
         }
         // A restarted node asks whether an address is its own. That requires no password, because the node may not
-        // have that of another one. A sentinel asks for the group id before it sends its password to a removed address.
+        // have that of another one. A sentinel asks for the group id at a removed address, until the node there has stopped.
         Request::Probe(id) => {
-            let group = ctx.node.group_id().map(|group| RunId::from_bytes(*group.as_bytes()));
+            let group = ctx.node.group_id().filter(|_| !ctx.node.repl.election.is_removed());
+            let group = group.map(|group| RunId::from_bytes(*group.as_bytes()));
             let same = id.is_some() && (id == Some(ctx.node.identity.run_id) || id == group);
             ctx.reply().int(i64::from(same));
         }
@@ -164,9 +187,13 @@ pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             ctx.node.repl.forget_peer(&address, ctx.outs);
             ctx.reply().ok();
         }
-        Request::Removals(_) if ctx.node.is_loading() => return Err(Error::LOADING),
+        Request::Removals(_) | Request::Dismiss(..) if ctx.node.is_loading() => return Err(Error::LOADING),
         Request::Removals(request) => {
             ctx.node.receive_removals(&request, ctx.session.id, ctx.now, ctx.outs).map_err(Error::fixed)?;
+            ctx.reply().ok();
+        }
+        Request::Dismiss(_, senders) => {
+            ctx.node.dismiss(&senders, ctx.session.id, ctx.now, ctx.outs).map_err(Error::fixed)?;
             ctx.reply().ok();
         }
         Request::Restore(from) => super::replicaof::restore(ctx, from)?,

@@ -89,3 +89,41 @@ fn probe_recognizes_the_group_id() {
     let replies = [group_id(&c), leader("1"), "-".into()].map(|id| c.run(1, &format!("TANIST PROBE {id}")));
     assert_eq!(replies, [":1", ":0", ":0"]);
 }
+
+/// Sends a node a key. Returns the reply.
+fn dismiss(c: &mut Group, to: usize, key: &str) -> String {
+    c.run(to, &format!("TANIST DISMISS {key} -"))
+}
+
+#[test]
+fn key_stops_only_its_node_and_survives_a_restart() {
+    let mut c = group(3);
+    let key = c.field(2, "removal-key");
+    assert!(dismiss(&mut c, 1, &key).starts_with("-WRONGPASS") && !is_out(&mut c, 1));
+    c.stop(2);
+    c.start(2, 2);
+    assert_eq!(dismiss(&mut c, 2, &key), "OK");
+    assert!(is_out(&mut c, 2));
+    assert_eq!(c.run(2, &format!("TANIST PROBE {}", group_id(&c))), ":0");
+}
+
+#[test]
+fn keys_that_a_removed_host_has_stored_stop_no_member() {
+    let mut c = group(3);
+    let keys = [0, 1].map(|i| c.field(i, "removal-key"));
+    send(&mut c, 0, "address=gone:1", "-");
+    for (i, key) in keys.iter().enumerate() {
+        for key in [key.clone(), key.replacen("0.", "1.", 1)] {
+            assert!(dismiss(&mut c, i, &key).starts_with("-WRONGPASS") && !is_out(&mut c, i));
+        }
+    }
+}
+
+#[test]
+fn only_a_user_that_may_remove_the_node_gets_its_key() {
+    let mut c = Group::replicated(2);
+    assert!(c.run(0, "TANIST STATUS").contains("removal-key"));
+    assert_eq!(c.run(0, "ACL SETUSER default -tanist|removals"), "OK");
+    let status = c.run(0, "TANIST STATUS");
+    assert!(status.contains("node-id") && !status.contains("removal-key"), "{status}");
+}

@@ -31,7 +31,7 @@ fn random_world(rng: &mut Rng) -> World {
         config.set(directive, &[pick(rng, &["1", "2", "128"])]).expect("a directive");
     }
     let mut w = World::with(config.clone());
-    let seeds = Seeds { hash: [rng.next_u64(), rng.next_u64()], rng: rng.next_u64() };
+    let seeds = Seeds { hash: [rng.next_u64(), rng.next_u64()], secret: 4, rng: rng.next_u64() };
     w.node = Node::new(config, w.node.identity, seeds, w.now);
     w
 }
