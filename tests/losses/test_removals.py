@@ -112,6 +112,18 @@ def test_sentinel_that_missed_a_removal_leaves_a_new_server_at_that_address_alon
     prevented([a, b, c], sentinels, early)
 
 
+def test_sentinel_that_missed_a_removal_lowers_its_quorum(site):
+    (*nodes, gone), (*sentinels, removed), early = site.group(size=4, sentinels=4)
+    late = sentinels[2]
+    assert f" {PORT} 3\n" in late.config.read_text()
+    crash(late, removed, gone)
+    site.tanist("leave", "--sentinel", sentinels[0], gone.host, removed)
+    late.start()
+    wait("the quorum of the others", lambda: f" {PORT} 2\n" in late.config.read_text())
+    crash(nodes[0], sentinels[0])
+    prevented(nodes[1:], sentinels[1:], early)
+
+
 def test_redis_replica_follows_a_log_with_a_removal(site):
     (a, b, c), sentinels, early = site.group()
     crash(c)

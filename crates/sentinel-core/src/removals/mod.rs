@@ -177,7 +177,20 @@ impl Sentinel {
             {
                 self.event(g, Level::Warning, "-sentinel", Subject::Peer(ix), "");
                 self.remove_peer(g, ix);
+                self.lower_quorum(g);
             }
+        }
+    }
+
+    /// Lowers a quorum that exceeds the majority of the remaining sentinels, as `tanist leave` does on those that reply. Another
+    /// sentinel has taken part in the removal, even if this one has not found it yet, so the quorum stays above one.
+    fn lower_quorum(&mut self, g: &mut Group) {
+        let sentinels = u32::try_from(g.peers.len().max(1) + 1).unwrap_or(u32::MAX);
+        let majority = sentinels / 2 + 1;
+        if g.settings.quorum > majority {
+            g.settings.quorum = majority;
+            self.disk.mark();
+            self.event(g, Level::Warning, "+set", Subject::Group, &format!("quorum {majority}"));
         }
     }
 
