@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import shutil
 import time
 
@@ -73,6 +74,15 @@ class Operator:
         values = [self.view(number).get("silent-after-milliseconds") for number in self.release.pods]
         assert values == [value] * len(values), values
 
+    def require_removals(self, state, numbers):
+        """Waits until the log of the group has the nodes of these pods in this state."""
+
+        def is_logged():
+            status = self.redis(self.primary(), "TANIST", "STATUS")
+            return all(re.search(rf"/{state}/\d+/address={re.escape(host_name(number))}:", status) for number in numbers)
+
+        wait(f"the state {state} of the pods {numbers}", is_logged)
+
     def require_no_writes(self):
         time.sleep(FOUNDING_TIME)
         for number in self.release.pods:
@@ -106,6 +116,7 @@ def test_new_group(install):
     operator.fail_over(4)
     with operator.step("from five to three pods, without that of the primary"):
         release.render({COUNT: 3})
+    operator.require_removals("left", [3, 4])
     with operator.step("replace the pod of the primary and its volume"):
         release.delete([operator.primary()], with_volumes=True)
     with operator.step("lose the first pod and its volume"):
@@ -116,6 +127,7 @@ def test_new_group(install):
         release.delete(release.pods, kill=True)
     with operator.step("to five pods again, with their old volumes"):
         release.render({COUNT: 5})
+    operator.require_removals("returned", [3, 4])
     # All nodes that the topology file lists lose their files.
     release.delete([3, 4], kill=True)
     release.delete([0, 1, 2], kill=True, with_volumes=True)

@@ -4,8 +4,8 @@ use anyhow::Result;
 use tanist_observation::Listing;
 use tanist_protocol::{RemovalState, RemovalsRequest, Removed, Request};
 
+use super::Leave;
 use super::removal::{Departure, Remaining, is_unavailable};
-use super::{Leave, Origin};
 use crate::output::print_stderr;
 use crate::suggest::Access;
 use crate::target::Group;
@@ -28,10 +28,7 @@ impl Leave {
         remaining: &mut [Remaining],
         departure: &Departure,
     ) -> Result<bool> {
-        // An orchestrator brings its members back at any time, with sentinels that already list them.
-        let Some(sentinel) = remaining.first_mut().filter(|_| self.origin == Origin::Operator) else {
-            return Ok(false);
-        };
+        let Some(sentinel) = remaining.first_mut() else { return Ok(false) };
         let mut is_logged = false;
         self.retry(|| {
             let primary = sentinel.group(&group.name)?.primary.address;

@@ -168,8 +168,8 @@ impl Sentinel {
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn forget_removed(&mut self, g: &mut Group, all: &Removals) {
         for (subject, _) in all.all().into_iter().filter(|(_, state)| *state != RemovalState::Returned) {
-            if let Some(ix) = g.node_named(subject).filter(|n| !g.is_busy() && !g.is_listed(n)).map(|n| n.ix)
-            {
+            let stays = |n: &DataNode| g.is_busy() || g.is_listed(n) || self.has_come_back_with(n, all);
+            if let Some(ix) = g.node_named(subject).filter(|n| !stays(n)).map(|n| n.ix) {
                 self.remove_replica(g, ix);
                 self.disk.mark();
             } else if let Removed::Sentinel(id) = subject
@@ -180,6 +180,14 @@ impl Sentinel {
                 self.lower_quorum(g);
             }
         }
+    }
+
+    /// Returns whether this sentinel has left together with the node on its host, and runs again, as after a scale-up. That node
+    /// may follow a former primary, and no other sentinel lists it.
+    fn has_come_back_with(&self, n: &DataNode, all: &Removals) -> bool {
+        self.globals.announce_ip.as_ref().is_some_and(|own| own.eq_ignore_ascii_case(n.addr.host()))
+            && all.all().iter().any(|(subject, _)| **subject == Removed::Sentinel(self.me))
+            && !subjects_of(n).any(|subject| all.excludes(&subject))
     }
 
     /// Lowers a quorum that exceeds the majority of the remaining sentinels, as `tanist leave` does on those that reply. Another
