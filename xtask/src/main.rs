@@ -1,6 +1,6 @@
 //! The project's tasks:
-//! `cargo xtask verify | clippy | sim | sabotage | bench | durability | failover-times | drill | interop | robustness
-//! | tcl-suite | fuzz | package | ci`.
+//! `cargo xtask verify | clippy | sim | sabotage | removed-rules | bench | durability | failover-times | drill | interop
+//! | robustness | tcl-suite | fuzz | package | ci`.
 
 #![forbid(unsafe_code)]
 
@@ -12,6 +12,7 @@ mod failover_times;
 mod layers;
 mod links;
 mod package;
+mod removed_rules;
 mod rules;
 mod sabotage;
 mod standing;
@@ -61,6 +62,8 @@ enum Task {
         #[arg(long)]
         simulator: Option<PathBuf>,
     },
+    /// Write the list of the rules that `sabotage` removes to docs/internals/removed-rules.md
+    RemovedRules,
     /// Run the benchmarks next to Redis and Valkey, and write docs/internals/benchmarks.md
     #[command(disable_help_flag = true)]
     Bench {
@@ -134,6 +137,7 @@ fn run(task: Task) -> Result<ExitCode> {
         Task::Sabotage { only, simulator } => {
             sabotage::sabotage(&simulator.map_or_else(|| debug_program("tanist-sim"), Ok)?, only.as_deref())
         }
+        Task::RemovedRules => removed_rules::write(),
         Task::Bench { rest } => step("bench", Command::new(debug_program("bench")?).args(rest)),
         Task::Durability(durability) => durability.run(),
         Task::FailoverTimes(times) => times.run(),

@@ -31,10 +31,10 @@ pub(crate) fn check() -> Result<()> {
     Ok(())
 }
 
-/// Returns the names in the first column of the tables. The last section only refers to them.
+/// Returns the names in the first column of the tables.
 fn definitions(page: &str) -> Result<BTreeSet<&str>> {
     let mut names = BTreeSet::new();
-    for row in page.lines().take_while(|line| *line != "## What breaks without a rule") {
+    for row in page.lines() {
         let name = row.strip_prefix("| ").and_then(|row| row.split(" |").next()).filter(|cell| is_name(cell));
         ensure!(name.is_none_or(|name| names.insert(name)), "{DEFINITIONS} defines a rule twice: {row}");
     }
@@ -75,8 +75,8 @@ mod tests {
     }
 
     #[test]
-    fn second_definition_is_an_error_except_in_the_last_section() {
+    fn second_definition_is_an_error() {
         assert!(definitions("| F1 | a |\n| F1 | b |").is_err());
-        assert_eq!(definitions("| F1 | a |\n## What breaks without a rule\n| F1 | b |").unwrap().len(), 1);
+        assert_eq!(definitions("| F1 | a |\n| F2 | F1 |").unwrap().len(), 2);
     }
 }

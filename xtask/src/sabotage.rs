@@ -22,22 +22,22 @@ const MAX_EVENTS: u64 = 50_000_000;
 
 /// A rule, and where its absence is detected.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-struct Rule {
-    name: String,
-    stage: String,
+pub(crate) struct Rule {
+    pub(crate) name: String,
+    pub(crate) stage: String,
     seed: u64,
-    invariant: String,
-    description: String,
+    pub(crate) invariant: String,
+    pub(crate) description: String,
 }
 
 impl Rule {
-    fn read_all() -> Result<Vec<Rule>> {
+    pub(crate) fn read_all() -> Result<Vec<Rule>> {
         let text = fs::read_to_string(root().join(RULES))?;
         let lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
         lines.map(|line| Rule::parse(line).with_context(|| format!("{RULES}: {line}"))).collect()
     }
 
-    fn parse(line: &str) -> Result<Rule> {
+    pub(crate) fn parse(line: &str) -> Result<Rule> {
         let (head, description) = line.split_once(": ").context("the description is missing")?;
         let words: Vec<&str> = head.split(' ').collect();
         let [name, stage, seed, invariant] = words[..] else {

@@ -25,6 +25,7 @@ pub(crate) fn verify(lints: bool) -> Result<()> {
         versions_agree(),
         crate::links::check(),
         crate::rules::check(),
+        crate::removed_rules::check(),
         crate::standing::check(),
     ];
     let errors: Vec<String> = results.into_iter().filter_map(Result::err).map(|e| format!("{e:#}")).collect();
