@@ -140,9 +140,6 @@ pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if ctx.node.repl.is_standby() && !is_open_to_standby {
         return Err(super::STANDBY);
     }
-    if matches!(request, Request::Fence(_)) {
-        ctx.request_priority();
-    }
     let assigns_role =
         matches!(request, Request::Fence(_) | Request::Prepare(_) | Request::Promote(_) | Request::Follow(_));
     if assigns_role && !ctx.node.obeys_sentinel(ctx.session) {
