@@ -290,10 +290,11 @@ impl Up {
             0 => {
                 // It may have the former password of the sentinels.
                 group.layout.stop_proxy();
-                print_progress(format_args!("starting {all} processes in {dir}"));
+                let proxies = usize::from(!group.layout.is_cluster());
+                print_progress(format_args!("starting {} processes in {dir}", all + proxies));
             }
             up => print_progress(format_args!(
-                "starting {} of {all} processes in {dir}; the others are running",
+                "starting {} of {all} members in {dir}; the others are running",
                 all - up
             )),
         }

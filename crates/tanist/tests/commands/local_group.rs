@@ -845,7 +845,7 @@ fn killed_and_manually_started_members_are_found() {
     kill("nodes", 1);
     kill("sentinels", 2);
     fails(dir.run(&["up", "--detach", "--directive", "maxclients 100"]), "would not get these directives");
-    succeeds(dir.run(&["up", "--detach"]), "starting 2 of 6 processes");
+    succeeds(dir.run(&["up", "--detach"]), "starting 2 of 6 members");
     assert_eq!(dir.status()["agree"], true);
     assert_eq!(pid("nodes", 0), kept, "running members are not restarted");
 
