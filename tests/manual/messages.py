@@ -522,6 +522,7 @@ ELSEWHERE = [
     ("CONFIG SET min-replicas-to-write", "crates/tanist/tests/commands/maintenance.rs", "`CONFIG SET min-replicas-to-write 0`"),
     ("SENTINEL FLUSHCONFIG", "crates/tanist/tests/commands/maintenance.rs", "SENTINEL FLUSHCONFIG"),
     ("SENTINEL RENEW", "crates/tanist/tests/commands/maintenance.rs", "SENTINEL RENEW shop"),
+    ("SENTINEL FORGET", "tests/losses/test_removals.py", "SENTINEL FORGET {site.name}"),
     ("tanist set-aside list", "crates/tanist/tests/commands/group/set_aside.rs", '"set-aside", "list"'),
     ("tanist design", "tests/advice/test_designs.py", '"design", *requirements'),
     ("tanist doctor", "tests/advice/test_doctor.py", '"doctor", *self.entry'),
