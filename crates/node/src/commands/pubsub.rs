@@ -192,22 +192,26 @@ pub(crate) fn unsubscribe_all(ctx: &mut Ctx<'_>) {
     ctx.session.kind = SessionKind::Normal;
 }
 
-/// Sends a message of the append-only file to no client: it was sent before the restart.
+/// Sends a message of a log to no client: it was sent before the restart or on the bus, or is an outdated hello.
 fn ignore_replayed(ctx: &mut Ctx<'_>) -> Outcome {
     ctx.reply().int(0);
     Ok(())
 }
 
 /// `PUBLISH channel message`. A replica in a cluster gets the messages of its primary on the bus.
+///
+/// The hello of a sentinel stays on this node. It describes the present, but a log can arrive any time later. Sentinels
+/// publish on each node themselves.
 fn publish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    if ctx.node.log.is_replaying || ctx.session.is_primary() && ctx.node.cluster.is_some() {
+    let (channel, payload) = (args.at(1), args.at(2));
+    let is_hello = channel == HELLO_CHANNEL.as_bytes() && ctx.node.cluster.is_none();
+    if ctx.node.log.is_replaying || ctx.session.is_primary() && (is_hello || ctx.node.cluster.is_some()) {
         return ignore_replayed(ctx);
     }
-    let (channel, payload) = (args.at(1), args.at(2));
     if channel == STATE_CHANNEL.as_bytes() && !ctx.session.is_primary() {
         return Err(Error::fixed("NOPERM Only the node itself publishes on this channel"));
     }
-    if channel == HELLO_CHANNEL.as_bytes() && ctx.node.cluster.is_none() {
+    if is_hello {
         ctx.node.handle_hello(ctx.session, payload, ctx.now, ctx.outs);
     }
     let mut receivers = ctx.session.own_messages(channel, payload);
@@ -215,7 +219,9 @@ fn publish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if let Some(cluster) = &mut ctx.node.cluster {
         cluster.outbox.push(channel, payload, (!ctx.in_transaction).then_some(ctx.session.last_write));
     }
-    relay(ctx, args);
+    if !is_hello {
+        relay(ctx, args);
+    }
     ctx.reply().int(receivers as i64);
     Ok(())
 }

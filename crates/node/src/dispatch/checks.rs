@@ -456,7 +456,7 @@ impl Node {
 
     /// Whether the command must wait for another operation to end.
     fn must_wait(&self, session: &Session, command: &'static Command, traits: CallTraits) -> bool {
-        // A sentinel's other commands would wait behind its hello, and the node would seem to hang. A held log omits it.
+        // A sentinel's other commands would wait behind its hello, and the node would seem to hang. It is not logged.
         let is_local_hello = || {
             !traits.may_write() && (session.is_only_sentinel() || self.is_replica() && session.is_sentinel())
         };

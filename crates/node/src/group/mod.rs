@@ -257,6 +257,9 @@ impl Node {
         }
         self.repl.note_hello(&hello, session.id, &self.log, now);
         self.repl.last_primary.note_hello(hello.config_epoch);
+        if !self.is_log_frozen() && self.clients.pause.is_none() {
+            self.repl.note_idle_departures();
+        }
         if session.is_sentinel() && self.repl.note_election(hello) && self.repl.role.awaits_take_over() {
             self.cancel_failover(None, now, outs);
         }
@@ -265,8 +268,7 @@ impl Node {
     fn may_assign_roles(&self, session: &Session) -> bool {
         const STATUS: &[u8] = b"*2\r\n$6\r\nTANIST\r\n$6\r\nSTATUS\r\n";
         let mut batch = Batch::new();
-        session.is_primary()
-            || batch.parse(STATUS, &tanist_resp::Limits::default(), 1).is_ok()
+        batch.parse(STATUS, &tanist_resp::Limits::default(), 1).is_ok()
                 && self.acl_check(&session.user, session.db, batch.args(0, STATUS)).is_ok()
     }
 

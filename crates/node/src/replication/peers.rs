@@ -6,7 +6,7 @@ use crate::output::Outputs;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tanist_replication::{Address, KnownSentinel, LinkId};
-use tanist_types::{LogPos, Mono, Now, RunId};
+use tanist_types::{Mono, Now, RunId};
 
 /// A sentinel is removed after this silence, if a majority of the others is present.
 const SENTINEL_SILENCE: Duration = Duration::from_secs(600);
@@ -27,9 +27,8 @@ pub(crate) struct LastSeen {
     sentinels: BTreeMap<RunId, Mono>,
     replicas: BTreeMap<(String, u16), Mono>,
     pub(super) partners: super::partners::LastLinks,
-    /// The replicas that have disconnected since the last change of the data, and [`Log::changes`] and the end of the log
-    /// at that time.
-    leaving: Vec<(Address, u64, LogPos)>,
+    /// The replicas that have disconnected since the last change of the data, and [`Log::changes`] at that time.
+    leaving: Vec<(Address, u64)>,
     /// A Tanist sentinel has sent a request to this process.
     pub(super) has_tanist_sentinel: bool,
     pub(crate) primary: Option<super::located::Located>,
@@ -112,21 +111,27 @@ impl Repl {
         if let Some(last) = self.last_seen.replicas.get_mut(&(host.to_owned(), port)) {
             *last = if is_connected { Mono::NEVER } else { now.mono };
             let address = Address { host: host.to_owned(), port };
-            self.last_seen.leaving.retain(|(other, ..)| *other != address);
-            self.last_seen.leaving.push((address, log.changes, log.end()));
+            self.last_seen.leaving.retain(|(other, _)| *other != address);
+            self.last_seen.leaving.push((address, log.changes));
         }
     }
 
     /// Stores which replicas have missed a change. If one of them is promoted, it does not replace this node.
-    ///
-    /// With sentinels, any entry counts, such as their next hello: they name a successor themselves, and a host that has
-    /// left an idle group may serve other data by the next start.
     pub(crate) fn note_departures(&mut self, log: &Log) {
-        let is_watched = self.last_seen.has_tanist_sentinel;
-        let has_missed = |(_, changes, end): &mut (_, u64, LogPos)| {
-            *changes != log.changes || is_watched && *end != log.end()
-        };
-        for (address, ..) in self.last_seen.leaving.extract_if(.., has_missed) {
+        self.store_departures(|changes| changes != log.changes);
+    }
+
+    /// Stores that the disconnected replicas have left, as a hello has arrived. Tanist sentinels name a successor themselves,
+    /// and a host that has left an idle group may serve other data by the next start.
+    pub(crate) fn note_idle_departures(&mut self) {
+        if self.last_seen.has_tanist_sentinel {
+            self.store_departures(|_| true);
+        }
+    }
+
+    /// `has_left` gets [`Log::changes`] at the time at which a replica disconnected.
+    fn store_departures(&mut self, has_left: impl Fn(u64) -> bool) {
+        for (address, _) in self.last_seen.leaving.extract_if(.., |(_, changes)| has_left(*changes)) {
             if self
                 .replicas
                 .links

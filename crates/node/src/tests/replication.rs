@@ -1112,6 +1112,29 @@ fn tanist_pause_replies_only_when_a_running_script_is_in_the_log() {
     assert_eq!(c.run(1, "GET n"), "1");
 }
 
+#[test]
+fn hello_reaches_only_the_subscribers_of_its_node() {
+    let mut c = Group::replicated(2);
+    let subscribers = [0, 1].map(|i| {
+        let subscriber = c.members[i].world.connect();
+        c.members[i].world.replies(subscriber, "SUBSCRIBE __sentinel__:hello");
+        subscriber
+    });
+    let hello = format!("PUBLISH __sentinel__:hello 10.0.0.9,8000,{},4,g,10.0.0.1,7000,4", leader("1"));
+    let end = c.field(0, "offset");
+    assert_eq!(c.run(0, &hello), ":1");
+    assert_eq!(c.field(0, "offset"), end);
+
+    // Valkey and earlier releases log it.
+    c.wires[0].down.extend(encode(&[&hello, "SET a 1"]));
+    c.run_until_idle();
+    assert_eq!(c.run(1, "GET a"), "1");
+    assert_eq!(c.members[1].replies.get(&subscribers[1]), None);
+    assert_eq!(c.members[1].world.node.repl.election.durable().contacts.peers.sentinels(), []);
+    assert_eq!(c.run(1, &hello), ":1");
+    assert!(c.members[1].replies.contains_key(&subscribers[1]));
+}
+
 /// Messages of sentinels are published while writes are held, and are not logged. A primary that steps down
 /// ends the hold.
 #[test]

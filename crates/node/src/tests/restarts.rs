@@ -631,3 +631,15 @@ fn forgotten_replica_of_a_silent_host_is_not_listed() {
     let info = c.run(0, "INFO replication");
     assert!(!info.contains("port=7001") && info.contains("port=7002"), "{info}");
 }
+
+#[test]
+fn replica_that_leaves_an_idle_group_has_departed_at_the_next_hello() {
+    let mut c = pair();
+    c.members[0].world.node.repl.note_tanist_sentinel();
+    let remaining = |c: &Group| c.members[0].world.node.repl.election.durable().contacts.peers.present_replicas().count();
+    c.stop(1);
+    c.advance_ms(1000);
+    assert_eq!(remaining(&c), 1);
+    c.hello(0, 0);
+    assert_eq!(remaining(&c), 0);
+}
