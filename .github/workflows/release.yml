@@ -1,4 +1,4 @@
-# Builds the packages, the images and the chart for a tag, and attaches them to a draft release.
+# Builds the packages, the images and the chart for a tag, and attaches them to a draft release. Then publishes the manual.
 # docs/internals/releases.md has the steps before and after it. No job uses a cache, so no other run can affect the files.
 name: Release
 
@@ -118,9 +118,25 @@ jobs:
           path: tanist-image-*.tgz
           if-no-files-found: error
 
-  # Only this job may write, and it runs no code of the repository or of its dependencies.
+  website:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: .ci/install website >>"$GITHUB_ENV"
+      - run: website/build.py
+      - uses: actions/upload-pages-artifact@v4
+        with:
+          path: target/website/book
+
+  # Only the jobs below may write, and they run no code of the repository or of its dependencies.
   draft:
-    needs: [chart, packages, image]
+    needs: [chart, packages, image, website]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
@@ -136,3 +152,18 @@ jobs:
           sha256sum tanist* >SHA256SUMS
           gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --draft --verify-tag \
             --title "Tanist ${GITHUB_REF_NAME#v}" --notes-file notes.md tanist* SHA256SUMS
+
+  pages:
+    needs: draft
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      pages: write
+      id-token: write
+    concurrency: pages
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    steps:
+      - id: deploy
+        uses: actions/deploy-pages@v4

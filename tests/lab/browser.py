@@ -9,6 +9,18 @@ from .processes import poll
 TIMEOUT = 60
 
 
+def is_error(message):
+    """Returns whether a message reports an error in the console. Failed requests are reported only after `Log.enable`."""
+    match message:
+        case {"method": "Runtime.exceptionThrown"}:
+            return True
+        case {"method": "Runtime.consoleAPICalled", "params": {"type": level}}:
+            return level == "error"
+        case {"method": "Log.entryAdded", "params": {"entry": {"level": level}}}:
+            return level == "error"
+    return False
+
+
 class Browser:
     """One tab, controlled over Chromium's pipes 3 and 4."""
 
@@ -18,9 +30,11 @@ class Browser:
         script = f"exec chromium {options} about:blank 3<&0 4>&1 >/dev/null 2>&1"
         self.process = subprocess.Popen(["sh", "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
         self.number, self.received, self.session, self.errors, self.directory = 0, b"", {}, [], directory
+        self.address = None
         tab = self.call("Target.createTarget", url="about:blank")["targetId"]
         self.session = {"sessionId": self.call("Target.attachToTarget", targetId=tab, flatten=True)["sessionId"]}
         self.call("Runtime.enable")
+        self.call("Page.enable")
 
     def call(self, method, **params):
         self.number += 1
@@ -31,14 +45,27 @@ class Browser:
                 assert part, "the browser has ended"
             text, self.received = self.received.split(b"\0", 1)
             message = json.loads(text)
-            if message.get("method") == "Runtime.exceptionThrown":
+            if is_error(message):
                 self.errors.append(message)
+            if message.get("method") == "Page.frameNavigated":
+                frame = message["params"]["frame"]
+                self.address = frame["url"] + frame.get("urlFragment", "")
             if message.get("id") == self.number:
                 assert "error" not in message, message
                 return message["result"]
 
     def value(self, expression):
         return self.call("Runtime.evaluate", expression=expression, returnByValue=True)["result"].get("value")
+
+    def arrives(self, address):
+        """Waits until this page has loaded. It runs no script on earlier pages, because leaving a page aborts its scripts."""
+
+        def has_loaded():
+            # Any call receives the pending events.
+            self.call("Browser.getVersion")
+            return self.address == address and self.value("document.readyState") == "complete"
+
+        assert poll(has_loaded, TIMEOUT, 0.02), f"the tab shows {self.address} instead of {address}"
 
     def shows(self, text):
         def page():

@@ -191,6 +191,7 @@ pub(super) const PARTS: &[Part] = &[
     full("browser", &[
         isolated("designer", "$PYTEST tests/advice/test_page.py --tanist=$TESTED/tanist"),
         isolated("status page", "$PYTEST tests/deploy/test_status_page.py --tanist=$TESTED/tanist"),
+        isolated("website", "website/build.py && $PYTEST tests/website"),
     ]),
     full("monitoring", &[
         isolated("rules", "promtool test rules deploy/prometheus/alerts_test.yml"),
