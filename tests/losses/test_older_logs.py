@@ -4,7 +4,7 @@ from tests.lab.faults import crash, cut, heal, start
 from tests.lab.processes import wait
 from tests.lab.site import agree, replica_of
 
-from .checks import has, offer, prevented, recoverable, write
+from .checks import happens, has, offer, prevented, recoverable, write
 from .scenario import MARKS, SNAPSHOTS, DiskImage, backup_of
 
 pytestmark = MARKS
@@ -19,21 +19,34 @@ def test_primary_is_cut_off_with_its_clients(site):
     recoverable([a, b, c], sentinels, early, later, third)
 
 
-def _resume_with_old_snapshot(site):
-    """Returns a group whose primary is cut off and has resumed, and the keys that only one side has."""
-    (a, b, c), sentinels, _ = site.group(primary=site.node(*SNAPSHOTS))
+def _restart_with_old_snapshot(site, *lines):
+    """Returns a group whose primary has restarted and is cut off, and the keys that only its replicas have."""
+    (a, b, c), sentinels, _ = site.group(primary=site.node(*SNAPSHOTS, *lines))
     backup_of(a)
     a.order("SET", "padding", "x" * 200_000)
     later = write(a, "later", [b, c])
     crash(*sentinels, a)
     cut([a], [b, c])
     a.start()
-    third = write(a, "third")
-    assert not has(a, later)
-    return (a, b, c), sentinels, later, third
+    return (a, b, c), sentinels, later
 
 
-def test_primary_resumes_after_its_timeout(site):
+def _resume_with_old_snapshot(site):
+    """Also lets that primary resume, and returns the keys that only it has."""
+    nodes, sentinels, later = _restart_with_old_snapshot(site, "replicaof no one")
+    third = write(nodes[0], "third")
+    assert not has(nodes[0], later)
+    return nodes, sentinels, later, third
+
+
+def test_primary_waits_for_its_partners(site):
+    nodes, _, later = _restart_with_old_snapshot(site)
+    assert not happens(nodes[0].is_primary)
+    heal()
+    prevented(nodes, [], later)
+
+
+def test_declared_primary_resumes_after_its_timeout(site):
     nodes, _, later, third = _resume_with_old_snapshot(site)
     heal()
     recoverable(nodes, [], later, third)

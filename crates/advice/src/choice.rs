@@ -73,7 +73,6 @@ impl<'a> Group<'_, 'a> {
         let witnesses = if has_witnesses { Witnesses::Expected } else { Witnesses::Replied(&[]) };
         let policy = Policy {
             is_shard: self.case.deployment.is_cluster,
-            has_record: self.works() || self.case.running_sentinels().any(|(_, state)| state.group.epoch > 0),
             ..Policy::new(self.guarantee(), Cause::Crash)
         };
         match choose(&Replies { nodes, witnesses }, &policy) {

@@ -43,6 +43,8 @@ record! {
         id: String = "group-id",
         /// is reported while no node that replies has the id of the group.
         missing_id: String = "missing-group-id",
+        /// has the nodes that an election waits for, as `id@host:port` and separated by commas.
+        missing_partners: String = "missing-partners",
         /// has the ids of the sentinels of removed hosts, separated by commas.
         excluded: String = "excluded",
         /// has the removed addresses whose nodes refuse to stop serving, separated by commas.

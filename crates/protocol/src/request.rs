@@ -19,7 +19,7 @@ pub enum Request {
     Policy(String, PickPolicy),
     /// `SEAL <group-id>`: all nodes of the group have this id.
     Seal(GroupId),
-    /// `IDLE`: a sentinel without a record of the group keeps a restarted node idle until the election (ID8).
+    /// `IDLE`: a sentinel that waits for absent nodes keeps a restarted one idle until the election (ID7, ID8).
     Idle,
     /// `LOCATE <host> <ip>`: the sentinel reaches the primary with this name at this address.
     Locate(String, IpAddr),

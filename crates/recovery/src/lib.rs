@@ -45,7 +45,7 @@ pub mod trust;
 
 pub use choose::{
     Awaited, Cause, Choice, Elapsed, Guarantee, Health, Merit, Node, Obstacle, Policy, Replies, Reply,
-    Witnesses, choose, missing_partners, shows_election,
+    Witnesses, awaited_partners, choose, missing_partners, shows_election,
 };
 pub use copy::may_copy;
 pub use reason::Reason;

@@ -79,6 +79,8 @@ pub struct ReplicaInfo {
     pub tanist: bool,
     /// It can read lists of members that have witnesses.
     pub reads_witnesses: bool,
+    /// It is a Tanist node with `replica-priority 0`.
+    pub has_priority_zero: bool,
     /// It is Redis 8 or later, or a Tanist node that reads the snapshots of Redis 8.8.
     pub reads_redis_8: bool,
     /// Its version as major, minor, patch.
@@ -137,6 +139,7 @@ pub(crate) fn replconf_commands(h: &Handshake) -> Vec<Vec<String>> {
     for name in ["eof", "psync2", "tanist", "witnesses", "rdb14"]
         .into_iter()
         .chain(h.offers_tail().then_some("difference"))
+        .chain(h.has_priority_zero.then_some("priority-zero"))
     {
         capabilities.extend(["capa".to_owned(), name.to_owned()]);
     }
@@ -236,6 +239,7 @@ impl ReplicaInfo {
             // Redis sends no version, but has had this capability since 8.0.
             b"rdb14" | b"rdb-channel-repl" => self.reads_redis_8 = true,
             b"difference" => self.tail = Tail::Offered,
+            b"priority-zero" => self.has_priority_zero = true,
             b"witnesses" => self.reads_witnesses = true,
             _ => {}
         }
@@ -397,6 +401,7 @@ mod tests {
             consistency: crate::Consistency::Exact,
             removals: Default::default(),
             observer: None,
+            has_priority_zero: true,
             user: String::new(),
             password: String::new(),
             port: 6380,
@@ -419,7 +424,7 @@ mod tests {
         for words in replconf_commands(&sent) {
             assert_eq!(send(&mut info, &words.join(" ")), Ok(Replconf::Stored));
         }
-        assert!(info.eof && info.psync2 && info.tanist && info.restores);
+        assert!(info.eof && info.psync2 && info.tanist && info.restores && info.has_priority_zero);
         assert_eq!((info.port, info.ip, info.version), (Some(6380), sent.announce_ip, Some([7, 2, 4])));
         assert_eq!(info.preconditions.kept_epoch, sent.preconditions.kept_epoch);
         assert_eq!(

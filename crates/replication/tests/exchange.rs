@@ -298,6 +298,7 @@ fn handshake(r: &Replica) -> Handshake {
         consistency: tanist_replication::Consistency::Exact,
         removals: Default::default(),
         observer: None,
+        has_priority_zero: false,
         user: String::new(),
         password: String::new(),
         port: 1,

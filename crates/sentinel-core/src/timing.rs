@@ -85,6 +85,8 @@ pub(crate) const LATE_WAKEUP: Duration = ms(20);
 pub(crate) const LAST_RESORT: Duration = ms(3_000);
 /// The same once a majority of the nodes has been reachable for this time: the others may be starting.
 pub(crate) const LAST_RESORT_OF_MAJORITY: Duration = ms(1_000);
+/// Time without a primary after which restarted members of quorum commit are kept idle. An ordinary failover is over by then.
+pub(crate) const IDLE_DELAY: Duration = ms(3_000);
 /// Time for which a sentinel without a record of its group waits for the former replicas of a restarted primary.
 pub(crate) const FORMER_REPLICAS_TIMEOUT: Duration = ms(60_000);
 /// For this time after our start, a refused connection may mean that the instance is starting too.

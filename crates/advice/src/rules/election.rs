@@ -1,6 +1,7 @@
 //! Finds a group that has no working primary, and no node that its sentinels may elect.
 
-use tanist_recovery::{Obstacle, missing_partners, trust};
+use tanist_protocol::{NodeRole, Partner};
+use tanist_recovery::{Obstacle, trust};
 
 use super::quoted;
 use crate::case::Case;
@@ -10,17 +11,28 @@ use crate::deployment::is_loopback;
 /// Returns why a group waits for an operator, and what ends that wait.
 pub(super) fn deadlock(case: &Case<'_>) -> Option<(String, String)> {
     let (nodes, name) = (case.monitored()?, quoted(&case.deployment.name));
-    let obstacle = Group { case, nodes, primary: nodes[0] }.deadlock();
+    let group = Group { case, nodes, primary: nodes[0] };
+    // Only the sentinels can tell whether they have a record, and which nodes they reach.
+    let partners = case.running_sentinels().find_map(|(_, state)| state.group.missing_partners.as_ref());
+    let partners = partners.filter(|_| !group.works());
+    let obstacle = group.deadlock().or(partners.map(|_| Obstacle::MissingPartners));
     let Some((obstacle, mut fix)) = obstacle.and_then(|why| Some((why, why.remedy_for(Some(&name))?))) else {
         return missing_id(case, &name).or_else(|| split_address(case, &name));
     };
     let mut evidence = format!("no node may be elected: {obstacle}");
-    if obstacle == Obstacle::MissingPartners {
-        let replies = Vec::from_iter(nodes.iter().filter_map(|node| node.status()));
-        let missing = missing_partners(&replies, &replies).into_iter();
+    if let Some(partners) = partners.filter(|_| obstacle == Obstacle::MissingPartners) {
+        let missing = partners.split(',').filter_map(Partner::parse);
         let names =
             Vec::from_iter(missing.map(|it| format!("node {:.8} at {}", it.id.to_string(), it.address)));
         evidence = format!("{evidence} ({})", names.join(", "));
+    }
+    // The sentinels monitor a former replica, so they have only the addresses from before its restart.
+    let is_former_replica =
+        nodes[0].status().is_some_and(|s| s.role == NodeRole::Idle && s.primary.is_some());
+    if partners.is_some() || is_former_replica {
+        fix += &format!(
+            " If a missing node runs at a new address, send `SENTINEL LEARN {name} <host> <port>` to each sentinel instead."
+        );
     }
     let with_other_data = case.running().filter(|(_, state)| {
         state

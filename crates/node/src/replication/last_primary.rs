@@ -4,8 +4,8 @@
 //! link. The new sentinels monitor the first pod, and the last primary is a later one. So a replica appears as an idle primary,
 //! which lets the next pod start. It still connects to its last primary.
 //!
-//! A member of quorum commit does so by itself, because no election can lose its writes. Any other node does so only at the
-//! request of a sentinel, which then waits for all nodes.
+//! It does so at the request of a sentinel that waits for absent nodes. A member of quorum commit also does so by itself if no
+//! sentinel has a record, because no election can lose its writes.
 
 use super::Repl;
 use crate::log::Log;
@@ -92,9 +92,6 @@ impl LastPrimary {
     pub(crate) fn note_hello(&mut self, epoch: ConfigEpoch) {
         let shown = if epoch.0 == 0 { Sentinels::WithoutRecord } else { Sentinels::WithRecord };
         self.sentinels = self.sentinels.max(shown);
-        if shown == Sentinels::WithRecord {
-            self.release();
-        }
     }
 
     pub(super) fn deadline(&self) -> Option<Mono> {

@@ -4,6 +4,7 @@ use super::Repl;
 use crate::log::Log;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use tanist_config::ServerConfig;
 use tanist_protocol::Partner;
 use tanist_replication::{Address, LinkId, ReplicaLink};
 use tanist_types::{Mono, NodeId};
@@ -37,6 +38,10 @@ impl Repl {
             .and_then(|up| Some(Partner { id: up.primary_state()?.node?, address: up.address.clone() }));
         let replicas = self.replicas.links.attached().filter_map(|(_, link)| partner_at(link));
         let linked = Vec::from_iter(primary.into_iter().chain(replicas));
+        // An unknown node at the address of a partner has replaced it, as after the loss of a disk.
+        let stored = self.election.durable().contacts.partners.all();
+        let unknown = Vec::from_iter(linked.iter().filter(|new| stored.iter().all(|it| it.id != new.id)));
+        self.election.retain_partners(|it| unknown.iter().all(|new| new.address != it.address));
         self.election.note_partners(&linked);
 
         let before = std::mem::take(&mut self.last_seen.partners.0);
@@ -57,6 +62,9 @@ impl Repl {
 
     /// Stores a node of this group that connects while this one is kept idle. A last primary with a new address follows the node
     /// that the sentinels name, and they find it through this entry.
+    ///
+    /// A replica with priority 0 that has seen no later election is removed instead. It is not the last primary, and may run where
+    /// no sentinel reaches it.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn note_connecting_partner(&mut self, link: LinkId) {
         let Some(own) = self.election.sealed_identity().filter(|_| self.last_primary.is_kept_idle()) else {
@@ -64,10 +72,25 @@ impl Repl {
         };
         let is_ours =
             |link: &&ReplicaLink| link.info.preconditions.identity.is_some_and(|its| its.group == own.group);
-        if let Some(partner) = self.replicas.links.get(link).filter(is_ours).and_then(partner_at) {
+        let Some(link) = self.replicas.links.get(link).filter(is_ours) else { return };
+        let Some(partner) = partner_at(link) else { return };
+        let accepted = self.election.durable().vote.accepted;
+        if link.info.has_priority_zero && link.info.epochs.is_some_and(|(_, its)| its <= accepted) {
+            self.election.retain_partners(|it| it.id != partner.id);
+        } else {
             self.election.note_partners(&[partner]);
-            self.mark_dirty();
         }
+        self.mark_dirty();
+    }
+
+    /// Returns whether a partner of this former primary may have replaced it: one does not reply, or is a primary. Only the
+    /// sentinels or an operator can decide then. A cache has no writes to protect.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(super) fn may_be_replaced_by_partner(&self, log: &Log, config: &ServerConfig) -> bool {
+        let Some(search) = self.role.search() else { return false };
+        let may_lead = |it: &Partner| !search.has_answer(&it.address) || self.rival() == Some(&it.address);
+        let may_wait = config.has_persistence() && !self.settings.is_declared_primary;
+        may_wait && self.reported_partners(log).iter().any(may_lead)
     }
 
     /// Returns the partners for `TANIST STATUS`.

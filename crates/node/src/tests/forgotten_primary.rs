@@ -103,13 +103,11 @@ fn replica_without_quorum_commit_is_idle_only_while_a_sentinel_requests_it() {
     hello(&mut c, 0, 0);
     c.advance_ms(3000);
     assert_eq!([c.field(0, "role"), c.run(0, "GET a")], ["replica", "1"]);
-    let ends: [fn(&mut Group); 2] = [|c| c.advance_times(31, 1000), |c| hello(c, 0, 4)];
-    for end in ends {
-        assert_eq!([c.run(0, "TANIST IDLE"), c.field(0, "role")], ["OK", "idle"]);
-        assert!(c.run(0, "ROLE").starts_with("[master "));
-        end(&mut c);
-        assert_eq!([c.field(0, "role"), c.run(0, "GET a")], ["replica", "1"]);
-    }
+    assert_eq!([c.run(0, "TANIST IDLE"), c.field(0, "role")], ["OK", "idle"]);
+    hello(&mut c, 0, 4);
+    assert!(c.run(0, "ROLE").starts_with("[master "));
+    c.advance_times(31, 1000);
+    assert_eq!([c.field(0, "role"), c.run(0, "GET a")], ["replica", "1"]);
 }
 
 #[test]

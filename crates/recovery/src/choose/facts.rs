@@ -59,7 +59,7 @@ pub struct Policy {
     pub identity: Option<Identity>,
     /// The group is a shard of a cluster.
     pub is_shard: bool,
-    /// The leader has a record of an election, or has seen the group work.
+    /// The leader has a record of the last election, or has seen the group work.
     pub has_record: bool,
     pub elapsed: Elapsed,
 }

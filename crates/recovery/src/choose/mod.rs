@@ -20,7 +20,7 @@ mod waits;
 
 use candidates::{Candidate, Election};
 pub use facts::{Cause, Elapsed, Guarantee, Health, Node, Policy, Replies, Reply, Witnesses};
-pub use partners::{missing_partners, shows_election};
+pub use partners::{awaited_partners, missing_partners, shows_election};
 pub use reasons::{Awaited, Merit, Obstacle};
 
 /// The result of [`choose`].

@@ -91,7 +91,11 @@ fn status(node: &Words<'_>, group: &Words<'_>) -> NodeStatus {
         ("expired", Standing::RestoreExpired),
     ];
     let other_run = |name| Incarnation { node: id(name), boot: BootCount(1), run: id("?"), epoch: end.epoch };
-    let partner = |name: &str| Partner { id: id(name), address: Address { host: name.to_owned(), port: 1 } };
+    // `d@b` is the node d at the address of b.
+    let partner = |name: &str| Partner {
+        id: id(name),
+        address: Address { host: name[name.len() - 1..].to_owned(), port: 1 },
+    };
     let mut removals = Removals::default();
     if let Some(name) = node.get("removed") {
         removals.remove(Removed::Node(id(name)), RemovalState::Excluded);

@@ -57,6 +57,8 @@ pub struct Handshake {
     pub restore: bool,
     /// Its kind, if it only observes the group.
     pub observer: Option<Observer>,
+    /// It has `replica-priority 0`.
+    pub has_priority_zero: bool,
     /// What this node requires of the log.
     pub preconditions: Preconditions,
     /// How its data relates to its log.

@@ -15,6 +15,7 @@ fn handshake(password: &str) -> Handshake {
         consistency: Consistency::Exact,
         removals: Default::default(),
         observer: None,
+        has_priority_zero: false,
         user: String::new(),
         password: password.into(),
         port: 7001,

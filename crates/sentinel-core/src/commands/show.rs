@@ -110,6 +110,7 @@ impl Sentinel {
             f.push(("missing-group-id", own.group.to_string()));
         }
         f.extend(g.identity.sealed().map(|own| ("group-id", own.group.to_string())));
+        f.extend(g.awaited_partners_text().map(|partners| ("missing-partners", partners)));
         f.extend(g.excluded_text().map(|ids| ("excluded", ids)));
         f.extend(g.refused_notices(self.now.mono).map(|addresses| ("refused-removals", addresses)));
         if !g.settings.silent_after.is_zero() {

@@ -223,7 +223,7 @@ impl Sentinel {
         let id = GroupIx(self.next_group);
         self.next_group += 1;
         let mut g = Group::new(id, &loaded.name, loaded.addr, loaded.settings, now);
-        g.config_epoch = loaded.config_epoch;
+        (g.config_epoch, g.loaded_epoch) = (loaded.config_epoch, loaded.config_epoch);
         g.history = loaded.history;
         g.is_cache = loaded.is_cache;
         g.identity = loaded.identity.map_or(KnownIdentity::None, KnownIdentity::Sealed);

@@ -44,6 +44,8 @@ pub(crate) struct Group {
     pub(crate) name: String,
     pub(crate) settings: GroupSettings,
     pub(crate) config_epoch: ConfigEpoch,
+    /// That epoch in the file with which this sentinel has started.
+    pub(crate) loaded_epoch: ConfigEpoch,
     pub(crate) primary: NodeIx,
     pub(crate) history: History,
     pub(crate) identity: KnownIdentity,
@@ -110,6 +112,7 @@ impl Group {
             name: name.to_owned(),
             settings,
             config_epoch: ConfigEpoch(0),
+            loaded_epoch: ConfigEpoch(0),
             primary: ix,
             history: History::default(),
             identity: KnownIdentity::None,

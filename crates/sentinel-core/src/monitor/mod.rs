@@ -361,7 +361,7 @@ impl Sentinel {
         record_place(g, ix);
         self.check_replaced_primary(g);
         self.check_forks(g, ix);
-        self.collect_partners(g, ix);
+        self.await_absent_nodes(g, ix);
         if role == NodeRole::Primary {
             self.report_as_witness(g, ix, false);
         }

@@ -33,7 +33,8 @@ impl World {
     /// Moves the primary away from the first node, stops all, and starts them in order. Returns their hosts.
     pub(super) fn start_in_order(&mut self) -> Result<[HostId; 3], Failure> {
         let primary = self.write_without_first_node()?;
-        self.end_all(&SENTINELS, StopKind::Wipe);
+        let keeps_files = self.plan.settings.commits && self.fault_rng.chance(1, 2);
+        self.end_all(&SENTINELS, if keeps_files { StopKind::Process } else { StopKind::Wipe });
         self.end_all(&NODES, StopKind::Process);
         let mut nodes = NODES;
         if !self.plan.settings.commits && self.fault_rng.chance(1, 3) {
@@ -49,8 +50,11 @@ impl World {
                 pause += ms(70_000);
             }
             pod.rotate_left(self.fault_rng.below(2) as usize);
-            self.start_all(&pod)?;
-            self.wait_until(&format!("{node} is ready"), ms(30_000), |w| w.is_ready(node))?;
+            let delay = self.fault_rng.between(ms(0), ms(8_000));
+            self.start_all(&pod[..1])?;
+            self.run_for(delay)?;
+            self.start_all(&pod[1..])?;
+            self.wait_until(&format!("{node} is ready"), ms(60_000), |w| w.is_ready(node))?;
             self.run_for(pause)?;
         }
         Ok(nodes)

@@ -56,6 +56,11 @@ impl Search {
         self.core.may_lack_data()
     }
 
+    /// Returns whether the peer at this address has replied to its last question.
+    pub(super) fn has_answer(&self, address: &Address) -> bool {
+        self.core.has_answer(address)
+    }
+
     /// When the search must continue.
     pub(super) fn deadline(&self) -> Mono {
         if self.restoring.is_some() { Mono::NEVER } else { self.core.deadline() }
@@ -111,6 +116,7 @@ impl Repl {
         let hellos = self.named_in_hellos(clients, now.mono);
         let resumes = self.may_lead_unelected(log);
         let is_fenced = !self.election.may_resume() && !self.settings.is_declared_primary;
+        let may_be_replaced = self.may_be_replaced_by_partner(log, config);
         let search = self.role.search_mut()?;
         let observed = Observed { assigning, hellos: &hellos };
         let mut verdict = search.core.verdict(own, observed, now.mono);
@@ -127,6 +133,10 @@ impl Repl {
         // ID8: a node that has not started yet may have replaced this one.
         if self.last_primary.is_kept_idle() && matches!(verdict, Verdict::Resume(_)) {
             verdict = Verdict::Wait(Awaited::Assignment);
+        }
+        // ID8: its sentinels may start later than the timeout, and have no record of that node.
+        if may_be_replaced && verdict == Verdict::Resume(Basis::Timeout) {
+            verdict = Verdict::Wait(Awaited::Sentinels);
         }
         // A copy has broken off after the node had deleted its own data for it.
         if self.copy.erased.is_some() && matches!(verdict, Verdict::Resume(_)) {

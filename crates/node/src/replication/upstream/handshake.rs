@@ -129,6 +129,7 @@ impl Repl {
             request,
             restore: false,
             observer: self.is_standby().then_some(Observer::Standby),
+            has_priority_zero: config.replica_priority == 0,
             preconditions: Preconditions::of(&self.as_replica(source, log)),
             consistency: self.election.consistency(),
             removals: self.election.removals(),
