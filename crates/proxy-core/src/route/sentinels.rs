@@ -99,6 +99,8 @@ impl Sentinels {
         };
         let replying = own.iter().map(|(each, view)| (view.id.as_ref(), &each.address));
         let listed = own.iter().flat_map(|(_, view)| &view.others).map(|(id, address)| (Some(id), address));
+        // A sentinel lists another one with port 0 when a third has taken its address.
+        let listed = listed.filter(|(_, address)| address.port != 0);
         let others = replying.chain(listed).filter(|(id, _)| !id.is_some_and(is_given));
         (!own.is_empty()).then(|| others.map(|(id, address)| (id.cloned(), address.clone())).collect())
     }

@@ -85,6 +85,14 @@ fn listed_sentinels_replace_the_given_ones() {
 }
 
 #[test]
+fn sentinel_that_has_lost_its_address_is_not_learned() {
+    let mut route = Route::new([address(0)]);
+    let others = vec![("1".into(), Address { port: 0, ..address(1) }), ("2".into(), address(2))];
+    route.report(&address(0), View { others, ..view(0, "a", 1) });
+    assert_eq!(Vec::from_iter(route.sentinels().cloned()), [0, 2].map(address));
+}
+
+#[test]
 fn sentinels_of_another_group_are_neither_learned_nor_followed() {
     let mut route = Route::new((0..3).map(address));
     (0..2).for_each(|sentinel| report(&mut route, sentinel, 1, view(0, "a", 1), &[3, 4, 5]));
