@@ -7,7 +7,7 @@ from tests.lab.processes import wait
 from tests.lab.site import PASSWORD, PORT, agree
 
 from .checks import accept_loss, accepts, has, offer, prevented, recoverable, untouched, write
-from .scenario import MARKS, known_replica
+from .scenario import MARKS, DiskImage, known_replica
 
 pytestmark = MARKS
 
@@ -98,6 +98,89 @@ def test_status_shows_a_removed_node_that_refuses_until_its_advice_is_followed(s
     last.order(forget)
     wait("the end of the report", lambda: not is_shown())
     prevented([c], [last], early, third)
+
+
+def _remove_primary(site, nodes, sentinels):
+    """Cuts off the first host, and removes it. Returns the new primary."""
+    a, *others = nodes
+    cut([a, sentinels[0]], [*others, *sentinels[1:]])
+    crash(sentinels[0])
+    primary = agree(others, sentinels[1:])
+    cut([a], ["127.0.0.1"])
+    site.tanist("leave", "--sentinel", sentinels[1], a, sentinels[0])
+    return primary
+
+
+@pytest.mark.site(password=PASSWORD)
+@pytest.mark.parametrize("in_acl_file", [False, True])
+def test_key_of_new_users_stops_a_node_that_restarts_and_forgets_its_removal(site, in_acl_file):
+    nodes, sentinels, early = site.group()
+    a = nodes[0]
+    if in_acl_file:
+        file = a.config.parent / "users.acl"
+        file.write_text(f"user default on >{PASSWORD} ~* &* +@all\n")
+        a.append(f"aclfile {file}")
+        a.restart()
+        if agree(nodes, sentinels) is not a:
+            sentinels[1].insist("SENTINEL", "FAILOVER", site.name, "TO", a.host, PORT)
+            wait("the switchover", a.is_primary)
+    for rule in ("on", ">word", "+@all", "-@dangerous", "+config|get", "%R~a*", "&b", "(+set ~c)"):
+        a.order("ACL", "SETUSER", "ops", rule)
+    a.order("ACL SAVE" if in_acl_file else "CONFIG REWRITE")
+    status = a.call("TANIST", "STATUS")
+    key = status[status.index("removal-key") + 1]
+    wait("the sentinels to store the key", lambda: all(key in one.config.read_text() for one in sentinels))
+    _remove_primary(site, nodes, sentinels)
+    crash(a)
+    before = DiskImage(a)
+    heal()
+    for _ in range(2):
+        before.put_back()
+        a.start()
+        wait("the removed node to stop", lambda: "has removed this node" in a.call("GET", "a"))
+        crash(a)
+    prevented(nodes[1:], sentinels[1:], early)
+
+
+def test_status_shows_a_removed_primary_at_maxclients(site):
+    nodes, sentinels, early = site.group()
+    a, client = nodes[0], nodes[0].connect(120)
+    client.call("CONFIG", "SET", "maxclients", "1")
+    _remove_primary(site, nodes, sentinels)
+    heal()
+    wait("the report", lambda: f"{a}, and refuses to stop" in site.tanist("status", "--sentinel", sentinels[1], status=None))
+    client.call("CONFIG", "SET", "maxclients", "100")
+    wait("the removed node to stop", lambda: has_stopped(a))
+    prevented(nodes[1:], sentinels[1:], early)
+
+
+def test_removal_outlasts_a_new_id_of_the_group(site):
+    (a, b, c), sentinels, _ = site.group("appendonly no")
+    primary = _remove_primary(site, [a, b, c], sentinels)
+    former = primary.field("tanist_group_id")
+    crash(b, c)
+    primary.wipe()
+    (c if primary is b else b).wipe(f"replicaof {primary.host} {PORT}")
+    start(b, c)
+    primary = agree([b, c], sentinels[1:])
+    later = write(primary, "later")
+    assert primary.field("tanist_group_id") != former
+    heal()
+    wait("the removed node to stop", lambda: has_stopped(a))
+    prevented([b, c], sentinels[1:], later)
+
+
+def test_busy_replica_is_not_removed(site):
+    (a, b, c), sentinels, early = site.group("enable-debug-command yes")
+    client = c.connect()
+    client.send("DEBUG", "SLEEP", "55")
+    wait("the notice", lambda: a.info().get("tanist_busy_replicas") == str(c))
+    status = site.tanist("status", "--sentinel", sentinels[0], status=None)
+    assert "too busy to reply" in status and " leave " not in status, status
+    assert "too busy to reply" in site.tanist("leave", "--sentinel", sentinels[0], c, status=2)
+    crash(c)
+    site.tanist("leave", "--sentinel", sentinels[0], c)
+    prevented([a, b], sentinels, early)
 
 
 def test_sentinel_that_missed_a_removal_leaves_a_new_server_at_that_address_alone(site):

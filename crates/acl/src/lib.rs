@@ -72,6 +72,8 @@ pub struct AclContext<'a> {
 pub struct Users {
     by_name: BTreeMap<Box<[u8]>, Arc<User>>,
     default: Arc<User>,
+    /// The digests of all users, combined by XOR, so that a change costs the same with any number of users.
+    digest: u128,
 }
 
 impl Users {
@@ -80,7 +82,17 @@ impl Users {
     pub fn new(password: &str) -> Users {
         let default =
             Arc::new(User::all_permissions(DEFAULT).with_password(&tanist_text::lossless::bytes(password)));
-        Users { by_name: BTreeMap::from([(DEFAULT.into(), default.clone())]), default }
+        Users {
+            by_name: BTreeMap::from([(DEFAULT.into(), default.clone())]),
+            digest: default.digest(),
+            default,
+        }
+    }
+
+    /// Returns a hash of the names, passwords and permissions of all users. It does not depend on how they were defined.
+    #[must_use]
+    pub fn digest(&self) -> u128 {
+        self.digest
     }
 
     /// The default user.
@@ -106,13 +118,14 @@ impl Users {
         if *user.name == *DEFAULT {
             self.default = user.clone();
         }
-        self.by_name.insert(user.name.clone(), user.clone());
+        let replaced = self.by_name.insert(user.name.clone(), user.clone());
+        self.digest ^= user.digest() ^ replaced.map_or(0, |replaced| replaced.digest());
         user
     }
 
     /// Removes a user. Returns false if it does not exist or is the default user.
     pub fn remove(&mut self, name: &[u8]) -> bool {
-        name != DEFAULT && self.by_name.remove(name).is_some()
+        name != DEFAULT && self.by_name.remove(name).inspect(|user| self.digest ^= user.digest()).is_some()
     }
 
     /// Returns the user `name` with `rules` applied. A new user starts without permissions. `self` is not

@@ -153,6 +153,11 @@ impl User {
     pub fn line(&self) -> Vec<u8> {
         [b"user ", &*self.name, b" ", &*self.words().join(&b' ')].concat()
     }
+
+    /// Returns a hash of its [`line`](Self::line).
+    pub(crate) fn digest(&self) -> u128 {
+        Sha256::digest(self.line()).iter().take(16).fold(0, |sum, byte| sum << 8 | u128::from(*byte))
+    }
 }
 
 /// Returns a pattern for the same names that does not end in `)`, which would end its selector.

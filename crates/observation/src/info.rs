@@ -155,6 +155,8 @@ pub struct Replica {
     pub offset: Option<u64>,
     /// The seconds since its last acknowledgement.
     pub lag_seconds: Option<u64>,
+    /// Whether it reports that it is too busy to acknowledge.
+    pub is_busy: bool,
 }
 
 /// The numbers of keys in a database.
@@ -186,9 +188,12 @@ fn count(line: &str, name: &str) -> Option<u64> {
 }
 
 fn replicas(fields: &Fields) -> Vec<Replica> {
+    let busy = lookup(fields)("tanist_busy_replicas").unwrap_or_default();
     let replica = |(_, line): (_, &String)| {
+        let (host, port) = (part(line, "ip")?, part(line, "port")?);
         Some(Replica {
-            address: Endpoint::new(part(line, "ip")?, part(line, "port")?.parse().ok()?),
+            address: Endpoint::new(host, port.parse().ok()?),
+            is_busy: busy.split(',').any(|address| address.rsplit_once(':') == Some((host, port))),
             is_online: part(line, "state") == Some("online"),
             offset: count(line, "offset"),
             lag_seconds: count(line, "lag"),

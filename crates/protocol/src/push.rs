@@ -23,6 +23,8 @@ words! {
         Witness = "witness",
         /// A primary has logged a change of the removals.
         Removals = "removals",
+        /// The users or passwords of the node have changed, and so has its removal key.
+        Users = "users",
         /// A reason that a later version has added.
         Other = "other",
     }

@@ -119,14 +119,17 @@ impl World {
 
     fn remove_and_change_password(&mut self) -> Result<(), Failure> {
         let ([a, b, c], sentinels) = ([0, 1, 2].map(HostId::node), [0, 1, 2].map(HostId::sentinel));
+        // The open connections stay logged in. The sentinels must fetch the new keys before their next poll.
+        for node in [a, b] {
+            self.order_line(node, "CONFIG SET masterauth former requirepass former");
+        }
+        self.run_for(ms(1_000))?;
         self.give_up_first_hosts()?;
         self.end_all(&sentinels[..2], StopKind::Process);
         for id in [b, sentinels[2]] {
             self.restart_by_chance(id)?;
         }
-        for (node, password) in [(a, "former"), (b, "former"), (c, "later")] {
-            self.order_line(node, &format!("CONFIG SET masterauth {password} requirepass {password}"));
-        }
+        self.order_line(c, "CONFIG SET masterauth later requirepass later");
         self.order_line(sentinels[2], &format!("SENTINEL SET {GROUP} auth-pass later"));
         self.run_for(ms(1_000))?;
         self.part(&hosts(&[0, 1]), &hosts(&[2]), false);

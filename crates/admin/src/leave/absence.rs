@@ -18,7 +18,8 @@ const MAX_LAG: u64 = 2;
 /// The lag of a replica that has just failed reaches that within this time.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(MAX_LAG + 2);
 
-/// Fails if a member at one of these addresses replies, or keeps acknowledging the log. `primary` is the last state of that node.
+/// Fails if a member at one of these addresses replies, keeps acknowledging the log, or reports that it is busy. `primary` is the last
+/// state of that node.
 pub(super) fn require(group: &mut Group, primary: &Info, addresses: &[&Endpoint]) -> Result<()> {
     let remedy = format!("Run `{}` on that host, or stop it first", group.access.suggest_local("leave"));
     for address in addresses {
@@ -27,15 +28,19 @@ pub(super) fn require(group: &mut Group, primary: &Info, addresses: &[&Endpoint]
         }
     }
     let acknowledging = |primary: &Info| {
-        let recent = primary.replicas.iter().filter(|it| it.is_online && it.lag_seconds < Some(MAX_LAG));
-        recent.map(|it| it.address.clone()).find(|address| addresses.contains(&address))
+        let recent =
+            primary.replicas.iter().filter(|it| it.is_busy || it.is_online && it.lag_seconds < Some(MAX_LAG));
+        recent.map(|it| (it.address.clone(), it.is_busy)).find(|(address, _)| addresses.contains(&address))
     };
     let (start, mut found) = (Instant::now(), acknowledging(primary));
-    while let Some(address) = found {
+    while let Some((address, is_busy)) = found {
         let is_last = start.elapsed() >= SILENCE_TIMEOUT;
         sleep(RETRY);
         found = acknowledging(working_primary(&group.observe(Depth::State)?)?);
         if is_last && found.is_some() {
+            if is_busy {
+                bail!("{address} still runs, and is only too busy to reply. {remedy} if it should leave");
+            }
             bail!(
                 "{address} does not reply here, but still copies its primary. If that address is wrong, correct its \
                  `replica-announce-ip` and `replica-announce-port`. {remedy} if it should leave"

@@ -152,6 +152,8 @@ fn remedy_for_absent(deployment: &Deployment, status: &GroupStatus) -> Option<St
             "Start {}. If a majority of the sentinels runs, `--wait` waits for their failover",
             absent.join(", ")
         )
+    } else if deployment.is_busy(first) {
+        "It runs, but is too busy to reply. `--wait` waits until that is resolved".to_owned()
     } else if deployment.members().any(|member| member.name == *first && deployment.runs_unreached(member)) {
         "It runs, but cannot be reached at the address that it announces".to_owned()
     } else {

@@ -259,6 +259,9 @@ fn quorum_commit(case: &Case<'_>, found: &mut Found) {
         Some((_, Some(address), Some(_))) => {
             format!("{address} runs, but does not count. Repair its disk or its connection to the primary")
         }
+        Some((_, Some(address), None)) if case.deployment.is_busy(&address) => {
+            format!("Wait for {address}, which runs, but is too busy to reply")
+        }
         Some((_, Some(address), None)) => {
             format!("Start {address}, or remove it with `{}`", invocation.leave(&address))
         }

@@ -257,9 +257,7 @@ fn removed_node(case: &Case<'_>, found: &mut Found) {
     let lists = case.running_sentinels().filter_map(|(_, state)| state.group.refused_removals.as_deref());
     let addresses: BTreeSet<&str> = lists.flat_map(|list| list.split(',')).collect();
     for address in addresses.into_iter().filter_map(|address| Endpoint::parse(address, 0).ok()) {
-        let evidence = format!(
-            "a node with the id of this group runs at the removed address {address}, and refuses to stop serving"
-        );
+        let evidence = format!("a server runs at the removed address {address}, and refuses to stop serving");
         let fix = format!(
             "Check whether clients write to it, because the group does not get those writes. Then stop it and the sentinel of its host, and keep its files. If you have put another server at that address, send a sentinel of this group `SENTINEL FORGET {} {} {}` instead.",
             quoted(&case.deployment.name),

@@ -424,6 +424,14 @@ impl Node {
         reason.or_else(|| is_read_only.then_some(Error::READ_ONLY))
     }
 
+    /// Returns the reply of a replica that serves no data without its primary.
+    pub(crate) fn stale_error(&self) -> Error {
+        const REMOVED: Error = Error::fixed(
+            "MASTERDOWN An operator has removed this node from its group. To add it again, run `tanist join` on its host.",
+        );
+        if self.repl.election.is_removed() { REMOVED } else { Error::MASTER_DOWN }
+    }
+
     /// Returns why the node rejects reads, or all commands.
     fn refusal_of_state(&self, command: &Command, traits: CallTraits) -> Option<Error> {
         // A restarted primary copies its data back while the link is down. `PSYNC` refuses all others itself.
@@ -445,7 +453,7 @@ impl Node {
                 false if self.repl.copy.stalls.has_partial_entry() => {
                     (command.full_name != "ping").then_some(Error::PARTIAL_ENTRY)
                 }
-                false => Some(Error::MASTER_DOWN),
+                false => Some(self.stale_error()),
             }
         } else if (self.is_loading() || self.repl.is_flushed_for_load()) && !traits.runs_loading() {
             Some(Error::LOADING)

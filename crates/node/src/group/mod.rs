@@ -54,7 +54,7 @@ impl Node {
         if self.repl.is_dirty() {
             self.repl.state_file.retry_at = Mono::ZERO;
             self.after_replication(now, outs);
-        } else if !self.repl.has_published(&self.log, &self.commit) {
+        } else if !self.repl.has_published(&self.log, &self.commit, &self.clients) {
             self.after_replication(now, outs);
         } else if self.repl.replicas.sent_up_to != self.log.end() {
             self.repl.replicas.send_to_all(&mut self.log, &mut self.stats, now, outs);

@@ -6,7 +6,9 @@ use crate::clients::session::{Session, SessionId};
 use crate::node::Node;
 use crate::output::{LogLevel, Outputs};
 use crate::role::NewRole;
-use tanist_protocol::{Removals, RemovalsRequest, Removed, Suspect, SyncRefusal, is_connection_of};
+use tanist_protocol::{
+    RemovalKey, Removals, RemovalsRequest, Removed, Suspect, SyncRefusal, is_connection_of,
+};
 use tanist_replication::{LinkId, PsyncReply, ReplicaLink};
 use tanist_types::{GroupId, Now};
 
@@ -56,6 +58,16 @@ impl Node {
             return self.log_removals(request.group, &all, &known, outs);
         }
         Ok(())
+    }
+
+    /// RM6: returns the key that stops this node. It has none while it starts, because its files may define more users.
+    pub(crate) fn removal_key(&self) -> Option<RemovalKey> {
+        self.repl.election.removal_key(self.clients.users.digest()).filter(|_| !self.log.is_starting)
+    }
+
+    /// Returns whether this is the current [`removal_key`](Self::removal_key).
+    pub(crate) fn has_removal_key(&self, key: RemovalKey) -> bool {
+        self.repl.election.has_removal_key(key, self.clients.users.digest()) && !self.log.is_starting
     }
 
     /// RM6: stops this node, whose removal key has arrived on the session `by`. Returns the error for the reply.

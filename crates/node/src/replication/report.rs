@@ -6,6 +6,7 @@ use crate::commit::Commit;
 use crate::log::Log;
 use crate::output::Outputs;
 use std::fmt::Write;
+use std::time::Duration;
 use tanist_config::ServerConfig;
 use tanist_protocol::info::{Member, MemberState};
 use tanist_protocol::{
@@ -14,6 +15,9 @@ use tanist_protocol::{
 use tanist_replication::{LinkPhase, Observer};
 use tanist_text::line::{ListValue, OneLine};
 use tanist_types::{LogPos, Now};
+
+/// A replica is reported as busy for this long after its last notice.
+const BUSY_NOTICE_TTL: Duration = Duration::from_secs(2);
 
 /// The state that was last published to sentinels.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -30,6 +34,8 @@ pub(super) struct LastReport {
     witness_entry: Option<LogPos>,
     /// Its condition, and whether writes are refused because of it. `None` while it works.
     disk: Option<(DiskCondition, bool)>,
+    /// The digest of the users.
+    users: Option<u128>,
 }
 
 impl Repl {
@@ -77,6 +83,13 @@ impl Repl {
                 replica.lag.as_secs()
             );
             line(&format!("slave{i}"), &value);
+        }
+        let links = self.replicas.links.attached().map(|(_, link)| link);
+        let busy = links.filter(|link| link.busy_at.is_some_and(|at| now.mono.since(at) < BUSY_NOTICE_TTL));
+        let busy =
+            Vec::from_iter(busy.map(|link| format!("{}:{}", ListValue(link.address().0), link.address().1)));
+        if !busy.is_empty() {
+            line("tanist_busy_replicas", &busy.join(","));
         }
         for (i, (_, link)) in self.replicas.links.observers().enumerate() {
             let ((ip, port), acked) = (link.address(), link.acked());
@@ -224,7 +237,7 @@ impl Repl {
         clients: &Clients,
         outs: &mut Outputs,
     ) {
-        let report = self.report(log, commit);
+        let report = self.report(log, commit, clients);
         if report == self.last_report {
             return self.publish_caught_up(log, clients, outs);
         }
@@ -238,6 +251,7 @@ impl Repl {
             (StateChange::Quorum, before.is_isolated != report.is_isolated),
             (StateChange::Handover, before.requests_handover != report.requests_handover),
             (StateChange::Disk, before.disk != report.disk),
+            (StateChange::Users, before.users.is_some() && before.users != report.users),
             (StateChange::Link, before.link != report.link),
             (StateChange::ReplicaJoined, has_joined),
             (StateChange::ReplicaLeft, !has_joined && report.online != before.online),
@@ -249,7 +263,7 @@ impl Repl {
     }
 
     /// Returns the state whose changes are published.
-    fn report(&self, log: &Log, commit: &Commit) -> LastReport {
+    fn report(&self, log: &Log, commit: &Commit, clients: &Clients) -> LastReport {
         let link = Some((self.link_status(), self.sync_refusal()));
         let links = self.replicas.links.online();
         let online = links.fold((0, 0u64), |(n, sum), (id, _)| (n + 1, sum.wrapping_add(id.0)));
@@ -269,12 +283,13 @@ impl Repl {
             seeks_witnesses,
             witness_entry,
             disk,
+            users: Some(clients.users.digest()),
         }
     }
 
     /// Whether the sentinels have been sent every change.
-    pub(crate) fn has_published(&self, log: &Log, commit: &Commit) -> bool {
-        self.report(log, commit) == self.last_report
+    pub(crate) fn has_published(&self, log: &Log, commit: &Commit, clients: &Clients) -> bool {
+        self.report(log, commit, clients) == self.last_report
     }
 
     /// Publishes the role even if only its epoch has changed.

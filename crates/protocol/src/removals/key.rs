@@ -7,9 +7,9 @@ use tanist_types::Id;
 #[derive(Debug)]
 pub enum DigestKind {}
 
-/// Permits one thing: to stop the node that has issued it, until that node receives another removal. Of two keys, the later one
-/// is greater.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+/// Permits one thing: to stop the node that has issued it, until that node receives another removal or its users
+/// change. Two keys with the same serial do not show which one is later.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct RemovalKey {
     /// The [`serial`](super::Removals::serial) of the node's removals.
     pub serial: u32,

@@ -89,6 +89,13 @@ struct Removal {
     key: Option<RemovalKey>,
 }
 
+impl Removal {
+    /// Orders the copies of a subject's removal.
+    fn progress(&self) -> (u32, RemovalState, Option<u32>) {
+        (self.round, self.state, self.key.map(|key| key.serial))
+    }
+}
+
 /// The removals of a group.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Removals(BTreeMap<Removed, Removal>);
@@ -142,8 +149,9 @@ impl Removals {
         if let Some(removal) = self.0.get_mut(subject)
             && removal.state == RemovalState::Excluded
             && key.serial < removal.serial
+            && removal.key.is_none_or(|known| known.serial <= key.serial)
         {
-            removal.key = removal.key.max(Some(key));
+            removal.key = Some(key);
         }
     }
 
@@ -165,14 +173,16 @@ impl Removals {
         }
     }
 
-    /// Returns the list with the later state of each subject.
+    /// Returns the list with the later state of each subject. Of two keys with the same serial it keeps its own, so the outdated
+    /// key of a sentinel that was down does not replace the valid one of another.
     #[must_use]
     pub fn merged(&self, other: &Removals) -> Removals {
         let mut all = self.clone();
         for (subject, theirs) in &other.0 {
             let own = all.0.entry(subject.clone()).or_insert(*theirs);
-            (own.round, own.state, own.key) =
-                (own.round, own.state, own.key).max((theirs.round, theirs.state, theirs.key));
+            if theirs.progress() > own.progress() {
+                (own.round, own.state, own.key) = (theirs.round, theirs.state, theirs.key);
+            }
             own.serial = own.serial.max(theirs.serial);
         }
         all.drop_oldest();

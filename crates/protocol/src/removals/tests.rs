@@ -70,6 +70,20 @@ fn list_has_the_last_key_from_before_a_removal_until_that_ends() {
 }
 
 #[test]
+fn each_sentinel_keeps_its_own_key_of_the_same_serial() {
+    let keys = [key(0), RemovalKey { serial: 0, digest: tanist_types::Id::from_bytes([1; 20]) }];
+    for (first, second) in [(keys[0], keys[1]), (keys[1], keys[0])] {
+        let mut logged = Removals::default();
+        logged.remove(subject(2), Excluded);
+        logged.add_key(&subject(2), first);
+        let mut late = logged.clone();
+        late.add_key(&subject(2), second);
+        assert_eq!(late.merged(&logged).key(&subject(2)), Some(second));
+        assert_eq!(logged.merged(&late), logged);
+    }
+}
+
+#[test]
 fn full_list_drops_the_oldest_removal() {
     let mut list = Removals::default();
     (0..=MAX_REMOVALS as u8).rev().for_each(|number| list.remove(subject(number), Excluded));

@@ -33,24 +33,26 @@ impl ElectionState {
     }
 
     /// Returns the key that stops this node, if it is in a group. The key changes with each removal, because the sentinel of the
-    /// removed host has stored it too.
+    /// removed host has stored it too. It also changes with `users`, the digest of the node's users, so it is valid only as long as
+    /// the login that has read it.
     #[must_use]
-    pub fn removal_key(&self) -> Option<RemovalKey> {
-        let digest = self.key_mac()?.finalize().into_bytes();
+    pub fn removal_key(&self, users: u128) -> Option<RemovalKey> {
+        let digest = self.key_mac(users)?.finalize().into_bytes();
         Some(RemovalKey { serial: self.removals().serial(), digest: Id::from_bytes(*digest.first_chunk()?) })
     }
 
     /// Returns whether this is the current [`removal_key`](Self::removal_key). The comparison takes constant time.
     #[must_use]
-    pub fn has_removal_key(&self, key: RemovalKey) -> bool {
-        self.key_mac().is_some_and(|mac| mac.verify_truncated_left(key.digest.as_bytes()).is_ok())
+    pub fn has_removal_key(&self, key: RemovalKey, users: u128) -> bool {
+        self.key_mac(users).is_some_and(|mac| mac.verify_truncated_left(key.digest.as_bytes()).is_ok())
     }
 
-    fn key_mac(&self) -> Option<Hmac<Sha256>> {
+    fn key_mac(&self, users: u128) -> Option<Hmac<Sha256>> {
         let state = self.durable();
         let mut mac = Hmac::<Sha256>::new_from_slice(&state.process.secret?.to_le_bytes()).ok()?;
         mac.update(state.log.identity?.group.as_bytes());
         mac.update(state.node.as_bytes());
+        mac.update(&users.to_le_bytes());
         Some(mac.chain_update(self.removals().serial().to_le_bytes()))
     }
 

@@ -47,6 +47,8 @@ pub(crate) struct DataNode {
     pub(crate) poll: InfoPoll,
     pub(crate) report: Option<Report>,
     pub(crate) status_asked: Mono,
+    /// Its removal key has changed since then, so the reply may have the former one.
+    pub(crate) has_new_key: bool,
     /// When it was last sent the record of our witness.
     pub(crate) witness_reported: Mono,
     /// The replication id under which it was a primary beside the real one.
@@ -117,6 +119,7 @@ impl DataNode {
             poll: InfoPoll { asked: now, is_due: true, answered: None, text: String::new() },
             report: None,
             status_asked: now,
+            has_new_key: false,
             witness_reported: Mono::ZERO,
             fork: None,
             placement: Placement::new(now),

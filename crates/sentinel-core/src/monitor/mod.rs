@@ -85,14 +85,14 @@ impl Sentinel {
             && !n.cmd.awaits(Awaiting::Status)
             && self.request(&mut n.cmd, &Request::Status, Awaiting::Status)
         {
-            n.status_asked = now;
+            (n.status_asked, n.has_new_key) = (now, false);
         }
     }
 
     /// Returns when the next status request to a Tanist node is due.
     pub(crate) fn status_due(&self, g: &Group, n: &DataNode) -> Mono {
         let every = if g.is_busy() { timing::INFO_BUSY } else { self.timing.info_period };
-        self.next_turn(n.status_asked, every)
+        if n.has_new_key { n.status_asked } else { self.next_turn(n.status_asked, every) }
     }
 
     /// Handles a reply of a node.
@@ -432,6 +432,8 @@ impl Sentinel {
     fn state_pushed(&mut self, g: &mut Group, ix: NodeIx, change: StateChange) {
         if change == StateChange::Witness {
             self.report_as_witness(g, ix, true);
+        } else if change == StateChange::Users {
+            g.nodes.entry(ix).and_modify(|n| n.has_new_key = true);
         }
         self.request_status(g, ix);
         if change == StateChange::CaughtUp {

@@ -2,8 +2,9 @@
 //!
 //! A primary that was only cut off never contacts the group, and its own sentinels may be gone. So each sentinel keeps trying every
 //! excluded address, until a member has it again. Another server may have that address by then, and a removed host must not get a
-//! later password, so the sentinel never logs in there. When `TANIST PROBE` has shown the id of the group, it sends the key of the
-//! removed node (RM6). Without a valid key it sends the removals, which only a node without a password accepts.
+//! later password, so the sentinel never logs in there. It sends the key of the removed node (RM6), which stops no other server,
+//! and stays valid if the group gets a new id. Without a valid key, it sends the removals if `TANIST PROBE` shows the id of the group.
+//! Only a node without a password accepts those.
 
 use crate::group::Group;
 use crate::links::{Addr, Awaiting, Link, LinkRole, connect_timeout};
@@ -55,6 +56,17 @@ impl Group {
     }
 }
 
+/// Returns the request that asks a server whether it has the id of the group.
+fn probe(g: &Group) -> (Request, Awaiting) {
+    let id = g.logged_removals().map(|(group, _)| RunId::from_bytes(*group.as_bytes()));
+    (Request::Probe(id), Awaiting::Probe)
+}
+
+/// Returns whether this error shows that a server lacks a request that needs no login.
+fn is_unsupported(error: &str) -> bool {
+    error.starts_with("ERR unknown") || error.starts_with("NOAUTH")
+}
+
 impl Sentinel {
     /// Begins and ends the attempts. Only removals in the log count: the copy of a sentinel that was down may lack a return.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
@@ -79,33 +91,38 @@ impl Sentinel {
         }
     }
 
-    /// Asks the server at an excluded address whether it has the id of the group.
+    /// Begins an attempt with the key, or else with the request for the id of the group.
     pub(crate) fn notice_connected(&mut self, g: &mut Group, ix: NoticeIx) {
-        let id = g.logged_removals().map(|(group, _)| RunId::from_bytes(*group.as_bytes()));
-        if let Some(notice) = g.notices.get_mut(&ix) {
-            self.request(&mut notice.link, &Request::Probe(id), Awaiting::Probe);
-        }
+        let at = g.notices.get(&ix).and_then(|notice| Removed::at(notice.addr.host(), notice.addr.port()));
+        let first = match at.and_then(|subject| g.removals.key(&subject)) {
+            Some(key) => (Request::Dismiss(key, self.senders(g)), Awaiting::Dismiss),
+            None => probe(g),
+        };
+        self.continue_notice(g, ix, Some(first));
     }
 
-    /// Handles a reply from an excluded address.
+    /// Handles a reply from an excluded address. Each error is reported, unless it shows another server or an outdated key.
     pub(crate) fn notice_replied(&mut self, g: &mut Group, ix: NoticeIx, what: Awaiting, reply: &Value) {
         let Some(at) = g.notices.get(&ix).map(|notice| notice.addr.announced(true)) else { return };
-        let error = reply.as_error().map(String::from_utf8_lossy);
-        // A node that is busy or loading refuses every client for a while.
-        let refusal = error.filter(|error| !error.starts_with("BUSY") && !error.starts_with("LOADING"));
-        let key = Removed::at(&at.host, at.port).and_then(|subject| g.removals.key(&subject));
-        let removals = || self.notice(g, Some(at.clone())).map(|request| (request, Awaiting::Notice));
-        let next = match (what, refusal) {
-            (Awaiting::Probe, _) if reply.as_int() == Some(1) => {
-                key.map(|key| (Request::Dismiss(key, self.senders(g)), Awaiting::Dismiss)).or_else(removals)
+        let next = match (what, reply.as_error().map(String::from_utf8_lossy)) {
+            (Awaiting::Dismiss, Some(error)) if error.starts_with("WRONGPASS") || is_unsupported(&error) => {
+                Some(probe(g))
             }
-            (Awaiting::Dismiss, Some(_)) => removals(),
-            (Awaiting::Notice, Some(error)) => {
+            (Awaiting::Probe, None) if reply.as_int() == Some(1) => {
+                self.notice(g, Some(at)).map(|request| (request, Awaiting::Notice))
+            }
+            (Awaiting::Probe, Some(error)) if is_unsupported(&error) => None,
+            (_, Some(error)) => {
                 self.notice_refused(g, ix, &at, &error);
                 None
             }
-            _ => None,
+            (_, None) => None,
         };
+        self.continue_notice(g, ix, next);
+    }
+
+    /// Sends the next request of an attempt, or ends it.
+    fn continue_notice(&mut self, g: &mut Group, ix: NoticeIx, next: Option<(Request, Awaiting)>) {
         match next.zip(g.notices.get_mut(&ix)) {
             Some(((request, what), notice)) => _ = self.request(&mut notice.link, &request, what),
             None => self.drop_link(g, LinkRole::Notice(ix)),
@@ -118,7 +135,7 @@ impl Sentinel {
         notice.refused_at = Some(self.now.mono);
         if is_new {
             let line = format!(
-                "A node of {} runs at the removed address {at}, and refuses to stop serving: {error}. If it is a primary, \
+                "A server runs at the removed address {at}, and refuses to stop serving: {error}. If it is a primary of {}, \
                  stop the side whose writes you do not need, and join its hosts to the other one",
                 g.name
             );

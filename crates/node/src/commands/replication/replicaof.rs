@@ -14,6 +14,11 @@ use tanist_replication::{Address, RequestId};
 pub(super) const RESTORED: Error =
     Error::fixed("RESTORED this node has restored a backup and waits to be elected");
 
+/// The reply to an operator's command that quorum commit does not permit on a removed node.
+const FORMER_MEMBER: Error = Error::fixed(
+    "ERR An operator has removed this node from its group with quorum commit. To add it again, run `tanist join` on its host.",
+);
+
 /// `REPLICAOF host port`, `REPLICAOF NO ONE`. Ends a failover.
 #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
 pub(super) fn replicaof(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
@@ -79,6 +84,9 @@ fn no_one(ctx: &mut Ctx<'_>, membership: Membership) -> Outcome {
             node.promote_manually(ctx.now, ctx.outs);
             node.found_again(ctx.outs);
         }
+        _ if membership == Membership::Unknown && node.repl.election.is_removed() => {
+            return Err(FORMER_MEMBER);
+        }
         _ if membership == Membership::Unknown => return Err(node.repl.no_group_error(&node.log)),
         // The operator has started this node with a backup.
         Files::Replaced | Files::WithoutState => node.restore(Some(ctx.session.id), ctx.now, ctx.outs),
@@ -87,6 +95,7 @@ fn no_one(ctx: &mut Ctx<'_>, membership: Membership) -> Outcome {
             let epoch = node.repl.election.resume();
             node.change_role(NewRole::Primary(epoch), None, ctx.now, ctx.outs);
         }
+        _ if node.repl.election.is_removed() => return Err(FORMER_MEMBER),
         _ => return Err(MEMBER),
     }
     ctx.reply().ok();
@@ -101,7 +110,7 @@ fn follow(ctx: &mut Ctx<'_>, primary: Address, membership: Membership) -> Outcom
     let same = node.repl.is_following(&primary);
     let is_bound = node.repl.needs_confirmation(&node.log) || membership == Membership::Member && !same;
     if is_bound && !node.repl.is_without_role() {
-        return Err(MEMBER);
+        return Err(if node.repl.election.is_removed() { FORMER_MEMBER } else { MEMBER });
     }
     let source = match membership {
         Membership::Learner if same => Source::Any,

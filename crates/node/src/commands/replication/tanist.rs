@@ -101,7 +101,7 @@ pub(super) fn login(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
 /// `TANIST DISMISS key senders`. The key takes the place of a login, so without it the reply is the same in every state.
 pub(super) fn dismiss(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     match Request::parse(&args.iter().skip(1).collect::<Vec<_>>())? {
-        Request::Dismiss(key, _) if ctx.node.repl.election.has_removal_key(key) => execute(ctx, args),
+        Request::Dismiss(key, _) if ctx.node.has_removal_key(key) => execute(ctx, args),
         _ => Err(Error::fixed("WRONGPASS this is not the removal key of this node")),
     }
 }
@@ -149,7 +149,7 @@ pub(super) fn execute(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         Request::Status => {
             let node = &*ctx.node;
             let mut status = node.repl.status_reply(&node.log, &node.commit, &node.config, ctx.now.mono);
-            status.removal_key = node.repl.election.removal_key().filter(|_| may_remove(ctx));
+            status.removal_key = node.removal_key().filter(|_| may_remove(ctx));
             status.write(&mut ctx.reply());
         }
         // A node that runs this command is not busy. The shell answers the next ones.

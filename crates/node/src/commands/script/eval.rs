@@ -167,7 +167,7 @@ fn rules(
 ) -> Result<Rules, Error> {
     let from_primary = ctx.session.is_primary();
     if flags.is_none() && ctx.node.is_stale() && !from_primary {
-        return Err(Error::MASTER_DOWN);
+        return Err(ctx.node.stale_error());
     }
     let writes = flags.is_some_and(|flags| !flags.has(ScriptFlags::NO_WRITES));
     if writes && read_only {

@@ -127,3 +127,45 @@ fn only_a_user_that_may_remove_the_node_gets_its_key() {
     let status = c.run(0, "TANIST STATUS");
     assert!(status.contains("node-id") && !status.contains("removal-key"), "{status}");
 }
+
+#[test]
+fn key_ends_with_the_users_and_passwords_of_its_node() {
+    for change in
+        ["ACL DELUSER ops", "ACL SETUSER ops -@all", "ACL SETUSER ops >other", "CONFIG SET requirepass new"]
+    {
+        let mut c = Group::replicated(2);
+        assert_eq!(c.run(0, "ACL SETUSER ops on >word +@all"), "OK");
+        let key = c.field(0, "removal-key");
+        assert_eq!(c.run(0, change), if change.contains("DEL") { ":1" } else { "OK" });
+        assert!(dismiss(&mut c, 0, &key).starts_with("-WRONGPASS") && !is_out(&mut c, 0), "{change}");
+    }
+}
+
+#[test]
+fn replicated_user_changes_the_key_of_a_replica_for_good() {
+    let mut c = group(3);
+    assert_eq!(c.run(0, "CONFIG SET replicate-users yes"), "OK");
+    let former = c.field(2, "removal-key");
+    c.run(0, "ACL SETUSER ops on >word ~a* +@all -get (+set ~b)");
+    c.advance_ms(100);
+    let key = c.field(2, "removal-key");
+    c.stop(2);
+    c.start(2, 2);
+    c.advance_ms(100);
+    assert!(dismiss(&mut c, 2, &former).starts_with("-WRONGPASS"));
+    assert_eq!(dismiss(&mut c, 2, &key), "OK");
+}
+
+#[test]
+fn removed_member_names_its_removal_in_refusals() {
+    let mut c = group(3);
+    let key = c.field(2, "removal-key");
+    assert_eq!(dismiss(&mut c, 2, &key), "OK");
+    for line in ["GET a", "EVAL return(1) 0", "REPLICAOF 10.0.0.1 7000", "REPLICAOF NO ONE"] {
+        let reply = c.run(2, line);
+        assert!(
+            reply.contains("has removed this node") && reply.contains("`tanist join`"),
+            "{line}: {reply}"
+        );
+    }
+}
