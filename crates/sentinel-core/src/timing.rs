@@ -133,6 +133,8 @@ pub(crate) const HELLO_FRESH: Duration = ms(5_000);
 /// A sentinel that has been silent for this long is removed if another one has its address. Longer than any
 /// election.
 pub(crate) const FORMER_ID_TIMEOUT: Duration = ms(5_000);
+/// The same if the two have run at the same time. Only the time in which the hellos on all nodes have arrived counts.
+pub(crate) const SHARED_ADDRESS_TIMEOUT: Duration = ms(10_000);
 /// All sentinels have found a replica within this time. Those of Redis read the list of the primary every ten seconds.
 pub(crate) const DISCOVERY_TIMEOUT: Duration = ms(12_000);
 /// The last hello of a stopped sentinel can arrive this long after its successor has started.

@@ -3,6 +3,7 @@
 
 use crate::clock::ms;
 use crate::disk::StopKind;
+use crate::host::{Process, ProcessEvent};
 use crate::net::{HostId, LOCAL_NAME, LOOPBACK};
 use crate::plan::Plan;
 use crate::world::{Failure, World};
@@ -11,6 +12,8 @@ use tanist_protocol::NodeRole;
 
 /// The address of a load balancer in front of all sentinels.
 const BALANCER: &str = "10.9.9.9";
+/// The address of one sentinel, which its successor gets in a rollout.
+const SERVICE: &str = "10.9.9.8";
 
 /// Five sentinels, of which only the election keeps two from promoting a node.
 pub(crate) fn plan(plan: &mut Plan) {
@@ -55,6 +58,45 @@ impl World {
             self.wait_until("the group has recovered from wrong addresses", ms(20_000), |w| w.is_settled())?;
         }
         Ok(())
+    }
+
+    /// S-AD4: a rollout starts the new sentinel before it stops the old one at the same address. The old one stops counting, and
+    /// counts again if it returns.
+    pub(crate) fn roll_out_a_sentinel(&mut self) -> Result<(), Failure> {
+        let sentinels: Vec<HostId> = (0..self.plan.sentinels).map(HostId::sentinel).collect();
+        let [.., new, old] = sentinels[..] else { return Ok(()) };
+        let routes = |to: HostId| sentinels.iter().map(|from| (*from, vec![to])).collect();
+        self.trace.line(self.now, format_args!("FAULT {new} replaces {old} at {SERVICE}"));
+        self.net.routes.insert(SERVICE, routes(old));
+        for sentinel in [old, new] {
+            self.order(sentinel, &[b"SENTINEL", b"CONFIG", b"SET", b"announce-ip", SERVICE.as_bytes()]);
+            self.run_for(ms(4_000))?;
+        }
+        self.net.routes.insert(SERVICE, routes(new));
+        self.end(old, StopKind::Process);
+        let running = &sentinels[..sentinels.len() - 1];
+        self.wait_until("the replaced sentinel no longer counts", ms(20_000), |w| w.count_only(running))?;
+        self.start(old);
+        self.run_for(ms(1_000))?;
+        self.announce_address("", ms(4_000))?;
+        self.wait_until("the sentinel counts again", ms(20_000), |w| {
+            w.count_only(&sentinels) && w.is_settled()
+        })
+    }
+
+    /// Returns whether each of these sentinels has as many voters as they are.
+    fn count_only(&mut self, sentinels: &[HostId]) -> bool {
+        let field = format!(",sentinels={},", sentinels.len());
+        sentinels.iter().all(|id| {
+            let Some(host) = self.hosts.get_mut(*id) else { return false };
+            let now = host.clock.read(self.now);
+            let Some(Process::Sentinel(sentinel)) = &mut host.process else { return false };
+            let session = sentinel.open_session(now);
+            let info = sentinel.answer(now, session, b"INFO sentinel\r\n");
+            sentinel.close_session(now, session);
+            self.deliver(*id, ProcessEvent::Wake);
+            String::from_utf8_lossy(&info).contains(&field)
+        })
     }
 
     /// W53: no replica is promoted under a name that leads each sentinel to the node with its own index.
@@ -105,7 +147,7 @@ impl World {
 
     /// Runs for longer than a former id is kept, and checks that these nodes remain replicas.
     fn run_without_promotion(&mut self, replicas: &[HostId], what: &str) -> Result<(), Failure> {
-        self.run_for(ms(9_000))?;
+        self.run_for(ms(14_000))?;
         for replica in replicas {
             if self.node_status(*replica).is_some_and(|status| status.role != NodeRole::Replica) {
                 return Err(Failure { what: format!("W53: {what} {replica}") });

@@ -101,6 +101,7 @@ impl World {
         }
         if self.plan.has_wrong_addresses {
             self.cut_off_with_wrong_addresses()?;
+            self.roll_out_a_sentinel()?;
             self.cut_off_with_a_local_name()?;
         }
         if self.plan.tests_rejoins {

@@ -81,6 +81,14 @@ fn view(group: &mut Deployment, index: usize) -> &mut SentinelState {
     group.sentinels[index].state.as_mut().unwrap()
 }
 
+/// Lets a sentinel list a silent id at the address of the sentinel `at`, before the one that runs there.
+fn add_former_id(group: &mut Deployment, index: usize, at: usize) {
+    let name = group.sentinels[at].member.name.clone();
+    view(group, index)
+        .listed
+        .insert(3, Listed { name, is_sentinel: true, is_unusable: true, ..Listed::default() });
+}
+
 fn set(group: &mut Deployment, index: usize, name: &str, value: &str) {
     Arc::make_mut(&mut group.nodes[index].config).set(name, &[value]).unwrap();
 }
@@ -270,6 +278,9 @@ fn each_lack_is_named_with_its_remedy() {
                     Listed { name, is_sentinel: true, is_unusable: true, unreached_at, refusal: None };
             },
         ),
+        ("including 1 former id, and reaches 3, so no failover is possible after the next failure", |g| {
+            add_former_id(g, 2, 1)
+        }),
         ("has not found all members", |g| _ = view(g, 1).listed.remove(1)),
         ("is running a failover", |g| view(g, 1).group.primary.flags = "master,failover_in_progress".into()),
         ("SENTINEL SET shop quorum 2", |g| g.sentinels[1].watch.quorum = 3),
@@ -550,4 +561,19 @@ fn first_member_that_differs_is_the_disagreement() {
         let found = Health::of(&all, Disagreement::of(&all)).missing;
         assert!(found.len() == 1 && found[0].starts_with(expected) && found[0].contains(remedy), "{found:?}");
     }
+}
+
+#[test]
+fn former_ids_that_prevent_a_failover_are_reported_with_the_commands_that_remove_them() {
+    let mut group = group(&[1, 2, 3]);
+    (0..3).for_each(|index| (0..3).for_each(|at| add_former_id(&mut group, index, at)));
+    let missing = Health::of(&group, Disagreement::of(&group)).missing.join("\n");
+    assert!(
+        missing.contains("including 3 former ids, and reaches 3, so no failover is possible."),
+        "{missing}"
+    );
+    for host in 1..=3 {
+        assert!(missing.contains(&format!("`SENTINEL FORGET shop 10.0.0.{host} 26379`")), "{missing}");
+    }
+    assert!(!missing.contains("password"), "{missing}");
 }

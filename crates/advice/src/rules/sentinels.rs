@@ -217,13 +217,51 @@ fn single_point(case: &Case<'_>, found: &mut Found) {
 /// Returns the sentinels that list a member, and whether each of them cannot use it.
 pub(super) fn views<'a>(case: &Case<'a>, member: &'a Member) -> impl Iterator<Item = (&'a Sentinel, bool)> {
     case.sentinels().filter_map(|sentinel| {
-        let listed: &Listed =
-            sentinel.state.as_ref()?.listed.iter().find(|listed| listed.name == member.name)?;
-        Some((sentinel, listed.is_unusable))
+        // Former ids of a sentinel have its address too.
+        let entries = sentinel.state.as_ref()?.listed.iter().filter(|listed| listed.name == member.name);
+        Some((sentinel, entries.map(|listed| listed.is_unusable).min()?))
     })
 }
 
+/// Reports the silent ids at the addresses of other sentinels, if too few votes remain now or after the next failure.
+fn former_ids(case: &Case<'_>, found: &mut Found) {
+    let loss = case.worst_loss(case.sentinels().map(|sentinel| &*sentinel.member.host));
+    for (sentinel, state) in case.running_sentinels() {
+        let is_former = |listed: &&Listed| {
+            let has_successor = listed.name == sentinel.member.name
+                || state.peers().any(|other| other.name == listed.name && !other.is_unusable);
+            listed.is_unusable && listed.unreached_at.is_none() && has_successor
+        };
+        let former: Vec<&Listed> = state.peers().filter(is_former).collect();
+        let (known, reached) =
+            (1 + state.peers().count(), 1 + state.peers().filter(|p| !p.is_unusable).count());
+        if former.is_empty() || reached >= majority(known) + loss {
+            continue;
+        }
+        let (when, severity, effect) = match reached < majority(known) {
+            true => ("", Critical, Effect::Defect),
+            false => (" after the next failure", Warning, Effect::Risk),
+        };
+        let evidence = format!(
+            "it counts {known} sentinels, including {}, and reaches {reached}, so no failover is possible{when}",
+            counted(former.len(), "former id")
+        );
+        let name = quoted(&case.deployment.name);
+        let addresses: BTreeSet<Endpoint> = former.iter().filter_map(|listed| listed.address()).collect();
+        let forget = |at: &Endpoint| format!("`SENTINEL FORGET {name} {} {}`", quoted(&at.host), at.port);
+        let commands = match sentinel.member.is_tanist() {
+            true => addresses.iter().map(forget).collect::<Vec<_>>().join(", "),
+            false => format!("`SENTINEL RESET {name}`"),
+        };
+        let fix = format!(
+            "Start the primary if it is down. While it runs, send one sentinel after the other {commands}. Sentinels that run are found again within seconds"
+        );
+        found.at(sentinel, severity, evidence, Fix::removal(case, fix)).causes(effect);
+    }
+}
+
 fn departed(case: &Case<'_>, found: &mut Found) {
+    former_ids(case, found);
     for member in
         case.deployment.sentinels.iter().map(|sentinel| &sentinel.member).filter(|member| !member.is_up())
     {

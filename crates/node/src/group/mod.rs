@@ -269,7 +269,7 @@ impl Node {
         const STATUS: &[u8] = b"*2\r\n$6\r\nTANIST\r\n$6\r\nSTATUS\r\n";
         let mut batch = Batch::new();
         batch.parse(STATUS, &tanist_resp::Limits::default(), 1).is_ok()
-                && self.acl_check(&session.user, session.db, batch.args(0, STATUS)).is_ok()
+            && self.acl_check(&session.user, session.db, batch.args(0, STATUS)).is_ok()
     }
 
     /// Replies to a fence whose promise is durable, with the current end of the log.

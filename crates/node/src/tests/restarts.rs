@@ -636,7 +636,8 @@ fn forgotten_replica_of_a_silent_host_is_not_listed() {
 fn replica_that_leaves_an_idle_group_has_departed_at_the_next_hello() {
     let mut c = pair();
     c.members[0].world.node.repl.note_tanist_sentinel();
-    let remaining = |c: &Group| c.members[0].world.node.repl.election.durable().contacts.peers.present_replicas().count();
+    let remaining =
+        |c: &Group| c.members[0].world.node.repl.election.durable().contacts.peers.present_replicas().count();
     c.stop(1);
     c.advance_ms(1000);
     assert_eq!(remaining(&c), 1);

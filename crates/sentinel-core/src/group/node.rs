@@ -63,6 +63,8 @@ pub(crate) struct DataNode {
 pub(crate) struct Subscription {
     pub(crate) link: Link,
     pub(crate) last_message: Mono,
+    /// When the last hello of any sentinel arrived on it.
+    pub(crate) last_hello: Mono,
     /// Whether it includes the channel of state changes, which only Tanist nodes have.
     pub(crate) has_state: bool,
 }
@@ -111,7 +113,7 @@ impl DataNode {
             run_with_id: None,
             removal_key: None,
             cmd: Link::new(now),
-            sub: Subscription { link: Link::new(now), last_message: now, has_state: false },
+            sub: Subscription { link: Link::new(now), last_message: now, last_hello: now, has_state: false },
             detector: Detector::new(now),
             heartbeat: Heartbeat::new(now),
             script: BusyScript::None,

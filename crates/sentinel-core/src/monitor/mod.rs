@@ -418,7 +418,10 @@ impl Sentinel {
         }
         let Some(payload) = payload.as_bytes() else { return };
         match channel.as_str() {
-            Some(HELLO_CHANNEL) if n.carries_hellos(g.identity) => self.hello_payload_received(g, payload),
+            Some(HELLO_CHANNEL) if n.carries_hellos(g.identity) => {
+                n.sub.last_hello = now;
+                self.hello_payload_received(g, payload);
+            }
             Some(HELLO_CHANNEL) => g.note_hello_on_foreign_node(ix, payload),
             Some(STATE_CHANNEL) => {
                 if let Some(change) = StateChange::of_push(payload) {

@@ -5,11 +5,16 @@
 //! only be cut off. So only an id that has appeared after the last hello of another one is its successor, and none is at an
 //! address of two ids that have run at the same time (S-AD2). The former id is removed after a silence longer than any
 //! election. Until then both ids count, so that no majority shrinks while an old vote may still be valid.
+//!
+//! Ids also overlap in a rollout that starts the new sentinel first, and when Valkey replays old hellos in a resync. Such an id
+//! is removed once it has been silent on every node (S-AD4). If it still runs, it reaches no node that it could promote, and its
+//! next hello adds it again.
 
 use super::Detour;
-use crate::group::{Group, Peer, PeerIx};
+use crate::group::{DataNode, Group, Peer, PeerIx};
 use crate::links::Addr;
 use crate::{Level, Sentinel, Subject, timing};
+use std::collections::BTreeSet;
 use tanist_types::{Mono, RunId};
 
 impl Peer {
@@ -32,6 +37,16 @@ impl Group {
         all.retain(|p| Some(p.run_id) != id && is_former(p));
         all
     }
+
+    /// S-AD4: returns whether a sentinel does not reply, and has published on none of the nodes while their hellos arrived here.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    fn is_absent_from_all_nodes(&self, p: &Peer) -> bool {
+        let is_absent = |n: &DataNode| {
+            let silence = n.sub.link.up_since().map(|since| n.sub.last_hello.since(since.max(p.last_hello)));
+            silence.is_some_and(|silence| silence >= timing::SHARED_ADDRESS_TIMEOUT)
+        };
+        !p.is_reachable() && self.nodes.values().all(is_absent)
+    }
 }
 
 impl Sentinel {
@@ -49,8 +64,8 @@ impl Sentinel {
         }
     }
 
-    /// Removes the silent predecessors of the sentinel `id`, which has just announced `addr`, once a connection has found
-    /// another sentinel there. `id` may be this sentinel.
+    /// Removes the former ids at `addr`, which the sentinel `id` has just announced: its silent predecessors, once a connection
+    /// has found another sentinel there, and the ids that are absent from all nodes. `id` may be this sentinel.
     pub(crate) fn forget_former_ids(&mut self, g: &mut Group, id: RunId, addr: &Addr) {
         let now = self.now.mono;
         let appeared = match g.peer_by_id(&id) {
@@ -62,7 +77,8 @@ impl Sentinel {
         let is_there = g.peers.values().any(|p| p.run_id == id && p.link.is_up() && p.is_identified());
         let former = g.predecessors(Some(id), appeared, addr).into_iter();
         let former = former.filter(|p| silent(p) && (is_there || p.detour != Detour::None));
-        let former: Vec<PeerIx> = former.map(|p| p.ix).collect();
+        let absent = g.peers_at(addr).into_iter().filter(|ix| g.is_absent_from_all_nodes(&g.peers[ix]));
+        let former: BTreeSet<PeerIx> = former.map(|p| p.ix).chain(absent).collect();
         if former.is_empty() || self.in_tilt() {
             return;
         }
