@@ -42,11 +42,12 @@ impl Group {
     }
 
     /// ID7: returns whether a member of quorum commit has had no link since its start, and no election has replaced its primary.
+    /// If another group runs at that address, no start is awaited, and the member must keep reporting its refusal.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn awaits_members(&self, n: &DataNode, now: Mono) -> bool {
         let is_member = n.status_of_run().is_some_and(|s| s.members.is_some());
-        let is_stuck =
-            self.primary().detector.down_since().is_some_and(|at| now.since(at) >= timing::IDLE_DELAY);
+        let down_since = self.primary().detector.down_since().filter(|_| self.primary().foreign.is_none());
+        let is_stuck = down_since.is_some_and(|at| now.since(at) >= timing::IDLE_DELAY);
         self.commits_by_quorum() && is_member && is_stuck && n.ix != self.primary && n.linked_run != n.run_id
     }
 }
