@@ -68,6 +68,13 @@ pub(crate) fn log_in(address: SocketAddr, account: &Account) -> Result<Client> {
     Ok(client)
 }
 
+/// Returns whether an error shows that no process listens. Any other error may come from one that is busy or changes its role.
+#[must_use]
+pub fn is_gone(error: &anyhow::Error) -> bool {
+    let is_refused = |cause: &io::Error| cause.kind() == ErrorKind::ConnectionRefused;
+    error.chain().filter_map(|cause| cause.downcast_ref()).any(is_refused)
+}
+
 /// Finds the node on this port and logs in. Returns its address too. Fails if several nodes share the port.
 pub fn find(port: u16, account: &Account) -> Result<(SocketAddr, Client)> {
     // The certificate need not name all addresses of the node.

@@ -109,8 +109,7 @@ impl Leave {
 
     fn leave(&self, target: &Target) -> Result<()> {
         let mut group = target.group().inspect_err(|error| {
-            let is_refused = |cause: &std::io::Error| cause.kind() == std::io::ErrorKind::ConnectionRefused;
-            if self.gone.is_empty() && error.chain().filter_map(|cause| cause.downcast_ref()).any(is_refused) {
+            if self.gone.is_empty() && crate::local_node::is_gone(error) {
                 print_stderr(
                     "warning: a node of a cluster leaves with `tanist cluster remove`. In a group, if an earlier attempt was \
                      interrupted, stop the node of this host, and run `tanist leave HOST` on a host that stays",

@@ -15,6 +15,7 @@ use tanist_topology::{Endpoint, Kind};
 use super::scaling::{number_in_series, remove};
 use crate::announcement::{Announcement, Notice};
 use crate::environment::{Group, Users};
+use crate::local_node::is_gone;
 use crate::switchover::{Request, Switchover};
 
 /// A group of this size needs no order: it cannot lose a second host, even if that is removed first.
@@ -84,7 +85,11 @@ impl Departure {
         let [nodes, account] = [Kind::Node, Kind::Sentinel].map(|kind| Users::default().account(kind, group));
         let (own, name) = (group.host.as_ref().context("this host has no name")?, &group.topology.name);
         let address = Endpoint::new("127.0.0.1", group.port(Kind::Sentinel));
-        let mut sentinel = account.reach(&address).inspect_err(|_| wait(false))?;
+        let mut sentinel = account.reach(&address).inspect_err(|error| {
+            if is_gone(error) {
+                wait(false);
+            }
+        })?;
         let primary = sentinels::group(&mut sentinel, name)?.primary;
         let replicas = sentinels::members(&mut sentinel, "REPLICAS", name)?;
         let peers = sentinels::members(&mut sentinel, "SENTINELS", name)?;

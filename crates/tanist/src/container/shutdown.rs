@@ -43,7 +43,7 @@ pub(super) fn of_sentinel(group: &Group) {
         sleep(INTERVAL);
     }
     extend_drain(true);
-    while node().is_ok() {
+    while !node().is_err_and(|error| local_node::is_gone(&error)) {
         sleep(INTERVAL);
     }
     extend_drain(false);
