@@ -523,6 +523,7 @@ ELSEWHERE = [
     ("SENTINEL FLUSHCONFIG", "crates/tanist/tests/commands/maintenance.rs", "SENTINEL FLUSHCONFIG"),
     ("SENTINEL RENEW", "crates/tanist/tests/commands/maintenance.rs", "SENTINEL RENEW shop"),
     ("SENTINEL FORGET", "tests/losses/test_removals.py", "SENTINEL FORGET {site.name}"),
+    ("SENTINEL LEARN", "tests/losses/test_ordered_starts.py", "SENTINEL LEARN mymaster"),
     ("tanist set-aside list", "crates/tanist/tests/commands/group/set_aside.rs", '"set-aside", "list"'),
     ("tanist design", "tests/advice/test_designs.py", '"design", *requirements'),
     ("tanist doctor", "tests/advice/test_doctor.py", '"doctor", *self.entry'),
