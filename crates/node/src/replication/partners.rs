@@ -83,12 +83,14 @@ impl Repl {
         self.mark_dirty();
     }
 
-    /// Returns whether a partner of this former primary may have replaced it: one does not reply, or is a primary. Only the
-    /// sentinels or an operator can decide then. A cache has no writes to protect.
+    /// Returns whether a partner of this former primary may have replaced it: one does not reply, is a primary, or is idle.
+    /// Only the sentinels or an operator can decide then. A cache has no writes to protect.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn may_be_replaced_by_partner(&self, log: &Log, config: &ServerConfig) -> bool {
         let Some(search) = self.role.search() else { return false };
-        let may_lead = |it: &Partner| !search.has_answer(&it.address) || self.rival() == Some(&it.address);
+        let may_lead = |it: &Partner| {
+            !search.has_answer(&it.address) || self.rival() == Some(&it.address) || search.has_idle_peer()
+        };
         let may_wait = config.has_persistence() && !self.settings.is_declared_primary;
         may_wait && self.reported_partners(log).iter().any(may_lead)
     }

@@ -43,6 +43,14 @@ impl World {
             self.kept_down.extend([primary]);
             nodes = NODES.map(|id| if id == primary { SPARE } else { id });
         }
+        // The sentinels may run in pods of their own, which start after those of the nodes.
+        if self.plan.settings.commits && self.fault_rng.chance(1, 3) {
+            for node in nodes {
+                self.start_all(&[node])?;
+                self.wait_until(&format!("{node} is ready"), ms(60_000), |w| w.is_ready(node))?;
+            }
+            return self.start_all(&SENTINELS).map(|()| nodes);
+        }
         for (node, sentinel) in nodes.into_iter().zip(SENTINELS) {
             let (mut pod, mut pause) = ([node, sentinel], self.fault_rng.between(ms(0), ms(10_000)));
             // The last pod hangs for longer than any timeout.

@@ -61,6 +61,11 @@ impl Search {
         self.core.has_answer(address)
     }
 
+    /// Returns whether a former replica has restarted too, and waits for a role.
+    pub(super) fn has_idle_peer(&self) -> bool {
+        self.core.has_restarted_replica()
+    }
+
     /// When the search must continue.
     pub(super) fn deadline(&self) -> Mono {
         if self.restoring.is_some() { Mono::NEVER } else { self.core.deadline() }
