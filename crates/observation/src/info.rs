@@ -121,7 +121,9 @@ record! {
         /// The connections that receive its log or a snapshot.
         replicas: Vec<Replica> = |fields| Ok(replicas(fields)),
         /// Whether `tanist backup --follow` reads its log.
-        has_backup: bool = |fields| Ok(has_backup(fields)),
+        has_backup: bool = |fields| Ok(!backups(fields).is_empty()),
+        /// The backups that read its log.
+        backups: Vec<Backup> = |fields| Ok(backups(fields)),
         /// The databases that have keys, by their numbers.
         databases: BTreeMap<u32, Database> = databases,
         /// The number of calls of each command.
@@ -202,9 +204,22 @@ fn replicas(fields: &Fields) -> Vec<Replica> {
     fields.iter().filter(|(name, _)| info::is_replica(name)).filter_map(replica).collect()
 }
 
-fn has_backup(fields: &Fields) -> bool {
-    let mut observers = fields.iter().filter(|(name, _)| name.starts_with("tanist_observer"));
-    observers.any(|(_, line)| part(line, "kind") == Some("backup"))
+/// A backup that reads the log of a primary.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Backup {
+    /// The number that its process has chosen. Earlier releases have none.
+    pub name: Option<u32>,
+    /// The end of the log that it has stored.
+    pub offset: u64,
+}
+
+fn backups(fields: &Fields) -> Vec<Backup> {
+    let observers = fields.iter().filter(|(name, _)| name.starts_with("tanist_observer"));
+    let backup = |(_, line): (&String, &String)| Backup {
+        name: part(line, "name").and_then(|name| name.parse().ok()),
+        offset: part(line, "offset").and_then(|offset| offset.parse().ok()).unwrap_or(0),
+    };
+    observers.filter(|(_, line)| part(line, "kind") == Some("backup")).map(backup).collect()
 }
 
 fn databases(fields: &Fields) -> Result<BTreeMap<u32, Database>, Missing> {

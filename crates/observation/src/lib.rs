@@ -21,7 +21,7 @@ mod tests;
 pub use absence::{Absence, Cause};
 pub use cluster::{ClusterInfo, ClusterState, MoveJob};
 pub use history::{History, Position};
-pub use info::{Database, Info, QuorumMember, Replica};
+pub use info::{Backup, Database, Info, QuorumMember, Replica};
 pub use listing::{Listing, Monitored};
 pub use map::{Listed, Map, SLOTS};
 pub use process::{Process, Program, SentinelInfo};

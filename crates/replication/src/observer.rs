@@ -21,6 +21,31 @@ pub enum Observer {
 impl Observer {
     /// The option of `REPLCONF`.
     pub const OPTION: &'static str = "tanist-observer";
+    /// The option with which a backup names its process, so that a waiting one can follow its progress in `INFO`.
+    pub const NAME: &'static str = "tanist-observer-name";
+    /// The option that asks for what a replay of the log depends on. The reply has names and values: the [`Observer::SHAPING`]
+    /// directives that differ from their defaults, and an entry with the prefix [`Observer::RENAMED`] for each renamed write.
+    pub const SETTINGS: &'static str = "tanist-settings";
+    /// The directives that decide whether data can be loaded, and how much memory it takes.
+    pub const SHAPING: [&'static str; 15] = [
+        "databases",
+        "cluster-databases",
+        "proto-max-bulk-len",
+        "hash-max-listpack-entries",
+        "hash-max-listpack-value",
+        "set-max-intset-entries",
+        "set-max-listpack-entries",
+        "set-max-listpack-value",
+        "zset-max-listpack-entries",
+        "zset-max-listpack-value",
+        "list-max-listpack-size",
+        "list-compress-depth",
+        "stream-node-max-bytes",
+        "stream-node-max-entries",
+        "hll-sparse-max-bytes",
+    ];
+    /// The SHA-256 of a command's new name in lower case follows, because that name may be a secret. The value is its original.
+    pub const RENAMED: &'static str = "renamed:";
     /// The code of the error that a backup gets instead of a full resync.
     pub const NO_LOG: &'static str = "NOLOG";
 

@@ -79,6 +79,8 @@ pub struct ReplicaInfo {
     pub tanist: bool,
     /// It can read lists of members that have witnesses.
     pub reads_witnesses: bool,
+    /// The number that the process of a backup has chosen.
+    pub observer_name: Option<u32>,
     /// It is a Tanist node with `replica-priority 0`.
     pub has_priority_zero: bool,
     /// It is Redis 8 or later, or a Tanist node that reads the snapshots of Redis 8.8.
@@ -191,6 +193,7 @@ impl ReplicaInfo {
                 b"rdb-filter-only" => info.filter = filter(value)?,
                 b"tanist-restore" => info.restores = number::<u8>(value)? == 1,
                 b"tanist-observer" => info.observer = Some(Observer::parse(value).ok_or_else(syntax)?),
+                b"tanist-observer-name" => info.observer_name = Some(number(value)?),
                 b"tanist-standby-terms" => info.preconditions.is_of_standby = number::<u8>(value)? == 1,
                 b"tanist-group-of" => info.preconditions.group_of = node_ids(value)?,
                 b"tanist-removals" => info.removals = Removals::parse(text(value)?),

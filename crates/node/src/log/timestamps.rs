@@ -11,25 +11,38 @@ use tanist_types::{LogPos, Now};
 /// The state of the timestamps of a log.
 #[derive(Debug, Default)]
 pub(crate) struct Timestamps {
-    /// They are appended while the log ends before this position.
-    until: Option<LogPos>,
+    /// `None` if the log has none.
+    until: Option<Until>,
     /// The second of the last one that this node has appended.
     last: i64,
     /// Whether the entries at the end of the log are of the second of its last timestamp.
     is_timed: bool,
 }
 
+/// How long the timestamps continue without a backup.
+#[derive(Clone, Copy, Debug)]
+enum Until {
+    /// While the log ends before this position.
+    Position(LogPos),
+    /// They come from another log, and the backup may have read any amount since the last one. The backlog counts from the
+    /// first one that this node appends.
+    Inherited,
+}
+
 impl super::Log {
+    fn backlog_later(&self) -> LogPos {
+        LogPos(self.end().0.saturating_add(self.backlog.config().size.0))
+    }
+
     /// Records that a backup reads the log at its end.
     pub(crate) fn keep_timestamps(&mut self) {
-        self.timestamps.until = Some(LogPos(self.end().0.saturating_add(self.backlog.config().size.0)));
+        self.timestamps.until = Some(Until::Position(self.backlog_later()));
     }
 
     /// Applies the argument of a `PING` from another log, if it is about times. Returns whether it is.
     pub(crate) fn apply_time_note(&mut self, note: &[u8]) -> bool {
         if note.starts_with(Timestamp::PREFIX.as_bytes()) {
-            self.keep_timestamps();
-            self.timestamps.is_timed = true;
+            (self.timestamps.until, self.timestamps.is_timed) = (Some(Until::Inherited), true);
         } else if note == Timestamp::NONE {
             self.timestamps = Timestamps::default();
         } else {
@@ -46,7 +59,11 @@ impl super::Log {
 
     /// Appends the timestamp, or the note that none follows.
     pub(crate) fn append_timestamp(&mut self, timestamp: &Timestamp) {
-        let (until, mut entries) = (self.timestamps.until.filter(|until| self.end() < *until), Vec::new());
+        let last = self.timestamps.until.map(|until| match until {
+            Until::Position(last) => last,
+            Until::Inherited => self.backlog_later(),
+        });
+        let (until, mut entries) = (last.filter(|last| self.end() < *last).map(Until::Position), Vec::new());
         if until.is_none() || !self.timestamps.is_timed {
             encode_command(&mut entries, &[b"PING", Timestamp::NONE]);
         }

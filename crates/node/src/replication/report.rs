@@ -93,8 +93,9 @@ impl Repl {
         }
         for (i, (_, link)) in self.replicas.links.observers().enumerate() {
             let ((ip, port), acked) = (link.address(), link.acked());
+            let name = link.info.observer_name.map(|name| format!(",name={name}")).unwrap_or_default();
             let value = format!(
-                "kind={},ip={},port={port},state={},offset={},lag={}",
+                "kind={},ip={},port={port},state={},offset={},lag={}{name}",
                 link.info.observer.map_or("", Observer::word),
                 ListValue(&ip),
                 link.phase().map_or("", LinkPhase::info),

@@ -216,9 +216,26 @@ impl CommandTable {
     pub(crate) fn find_logged(&self, original: &[u8], is_own: bool) -> Option<CommandIndex> {
         let index = self.find_original(original)?;
         let row = &self.rows[index.slot()];
-        let is_logged = matches!(row.command.name, "select" | "publish" | "spublish")
-            || self.subs(index).chain([index]).any(|index| self.get(index).flags.has(Flags::WRITE));
-        (row.parent.is_none() && (is_own || is_logged || !row.name.as_str().is_empty())).then_some(index)
+        let is_found = is_own || self.is_logged(index) || !row.name.as_str().is_empty();
+        (row.parent.is_none() && is_found).then_some(index)
+    }
+
+    fn is_logged(&self, index: CommandIndex) -> bool {
+        matches!(self.get(index).name, "select" | "publish" | "spublish")
+            || self.subs(index).chain([index]).any(|index| self.get(index).flags.has(Flags::WRITE))
+    }
+
+    /// Returns the new and the original name of each renamed command that a log can have.
+    pub(crate) fn renamed_in_logs(&self) -> impl Iterator<Item = (&str, &'static str)> {
+        let is_wanted =
+            |(at, row): &(usize, &Row)| row.parent.is_none() && self.is_logged(CommandIndex(*at as u16));
+        let names = self
+            .rows
+            .iter()
+            .enumerate()
+            .filter(is_wanted)
+            .map(|(_, row)| (row.name.as_str(), row.command.name));
+        names.filter(|(name, original)| !name.is_empty() && name != original)
     }
 
     /// The subcommands of a container; empty for other commands.

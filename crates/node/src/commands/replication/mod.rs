@@ -263,6 +263,20 @@ fn is_of_other_shard(ctx: &Ctx<'_>, link: LinkId) -> bool {
     group.and_then(tanist_cluster::shard_of_group).is_some_and(|shard| Some(shard) != own)
 }
 
+/// Returns the reply to [`Observer::SETTINGS`].
+fn replay_settings(ctx: &Ctx<'_>) -> Vec<(String, String)> {
+    let defaults = tanist_config::ServerConfig::default();
+    let changed = Observer::SHAPING.into_iter().filter_map(|name| {
+        let value = ctx.node.config.get(name).filter(|value| defaults.get(name).as_ref() != Some(value))?;
+        Some((name.to_owned(), value))
+    });
+    let renamed = ctx.node.table.renamed_in_logs().map(|(name, original)| {
+        let hash = tanist_acl::Password::of(name.as_bytes()).hex();
+        (format!("{}{hash}", Observer::RENAMED), original.to_owned())
+    });
+    changed.chain(renamed).collect()
+}
+
 /// `REPLCONF option value [option value ...]`
 fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if args.len() == 2 && args.at(1).eq_ignore_ascii_case(crate::replication::POSITION) {
@@ -270,6 +284,15 @@ fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         ctx.session.reads_all_info = true;
         let text = super::info::position(ctx.node, ctx.now);
         ctx.reply().verbatim(*b"txt", text.as_bytes());
+        return Ok(());
+    }
+    if args.len() == 2 && args.at(1).eq_ignore_ascii_case(Observer::SETTINGS.as_bytes()) {
+        let settings = replay_settings(ctx);
+        ctx.reply().map(settings.len());
+        for (name, value) in settings {
+            ctx.reply().bulk(name.as_bytes());
+            ctx.reply().bulk(value.as_bytes());
+        }
         return Ok(());
     }
     let link = LinkId(ctx.session.id.0);

@@ -192,6 +192,27 @@ fn promoted_replica_continues_the_timestamps() {
 }
 
 #[test]
+fn timestamps_outlast_a_burst_before_the_promotion() {
+    let mut c = group(3);
+    attach(&mut c.members[0].world, "backup");
+    assert_eq!(c.run(1, "CONFIG SET repl-backlog-size 16kb"), "OK");
+    c.advance_ms(1_000);
+    c.run(0, &format!("APPEND a {}", "x".repeat(32 << 10)));
+    c.stop(0);
+    fail_over(&mut c, 1, 4);
+    c.members[1].world.record();
+    c.members[1].world.now.wall_us += 1_000_000;
+    assert_eq!(c.run(1, "SET a 1"), "OK");
+    assert_eq!(timeline(&mut c.members[1].world), ["2", "SET a 1"]);
+}
+
+#[test]
+fn backup_learns_the_changed_settings() {
+    let mut w = World::configured(&[NO_SAVES, ("hash-max-listpack-entries", "1000")]);
+    assert_eq!(w.ask("REPLCONF tanist-settings"), "[hash-max-listpack-entries 1000]");
+}
+
+#[test]
 fn timestamp_of_a_shard_has_its_slots() {
     let (mut w, _) = crate::tests::cluster::pair(&[]);
     attach(&mut w, "backup");
