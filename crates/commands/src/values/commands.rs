@@ -101,13 +101,18 @@ impl CommandEncoder {
     }
 
     fn put_entry(&mut self, entry: Entry<'_>, out: &mut Vec<u8>) {
-        if let ValueRef::Str(text) = entry.value()
+        self.put_value(entry.key(), entry.value(), entry.expiry(), out);
+    }
+
+    /// Appends commands for a key that does not exist where they run.
+    pub fn put_value(&mut self, key: &[u8], value: ValueRef<'_>, expiry: Option<UnixMs>, out: &mut Vec<u8>) {
+        if let ValueRef::Str(text) = value
             && self.max_string.is_none_or(|max| text.as_bytes(&mut itoa::Buffer::new()).len() <= max)
         {
-            return put_string(entry.key(), text, entry.expiry(), out);
+            return put_string(key, text, expiry, out);
         }
-        self.begin(entry.key(), entry.expiry());
-        match entry.value() {
+        self.begin(key, expiry);
+        match value {
             ValueRef::Str(text) => self.put_ranges(text.as_bytes(&mut itoa::Buffer::new()), out),
             ValueRef::List(list) => list.for_each(|element| self.add("RPUSH", &[element], out)),
             ValueRef::Set(set) => set.for_each(&mut |member| self.add("SADD", &[member], out)),

@@ -5,6 +5,7 @@ pub mod commands;
 pub mod digest;
 pub(crate) mod hash;
 mod list;
+pub mod payloads;
 pub mod pieces;
 mod set;
 mod sorted_set;

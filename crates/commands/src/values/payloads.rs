@@ -1,0 +1,58 @@
+//! Gives a `DUMP` payload another form, for a server that cannot take it as it is.
+
+use super::commands::CommandEncoder;
+use super::{Builder, Malformed, dump_for};
+use tanist_keyspace::collections::Seed;
+use tanist_keyspace::{EncodingPolicy, Object, ValueRef};
+use tanist_rdb::{Part, Payload, RdbVersion, Str};
+
+const INVALID: Malformed = Malformed("invalid payload");
+/// The length of the pieces of a string.
+const STRING_PIECE: usize = 1 << 20;
+
+fn with_value<R>(payload: &[u8], seed: u64, visit: impl FnOnce(ValueRef<'_>) -> R) -> Result<R, Malformed> {
+    let (mut payload, policy) = (
+        Payload::open(payload, u64::MAX).map_err(|_| INVALID)?,
+        EncodingPolicy::new(Seed::new([seed, !seed])),
+    );
+    let Some(mut builder) = Builder::new(payload.kind()) else {
+        return match payload.next_part() {
+            Ok(Some(Part::Element(Str::Bytes(text)))) => {
+                Ok(visit(ValueRef::Str(tanist_keyspace::StrRef::Bytes(text))))
+            }
+            _ => Err(INVALID),
+        };
+    };
+    while let Some(part) = payload.next_part().map_err(|_| INVALID)? {
+        builder.push(part, &policy)?;
+    }
+    Ok(visit(match &builder.finish()?.ok_or(INVALID)? {
+        Object::List(list) => ValueRef::List(list),
+        Object::Set(set) => ValueRef::Set(set),
+        Object::Hash(hash) => ValueRef::Hash(hash),
+        Object::SortedSet(set) => ValueRef::SortedSet(set),
+        Object::Stream(stream) => ValueRef::Stream(stream),
+    }))
+}
+
+/// Returns short commands that create a collection or a long string under a key that does not exist. `seed` is random.
+///
+/// # Errors
+/// If the payload is invalid.
+pub fn as_commands(key: &[u8], payload: &[u8], seed: u64) -> Result<Vec<u8>, Malformed> {
+    let mut out = Vec::new();
+    with_value(payload, seed, |value| {
+        CommandEncoder::dividing_strings(STRING_PIECE).put_value(key, value, None, &mut out)
+    })?;
+    Ok(out)
+}
+
+/// Returns the payload of a collection in the encoding of this version. It lacks what that version cannot store.
+///
+/// # Errors
+/// If the payload is invalid.
+pub fn for_version(payload: &[u8], version: RdbVersion, seed: u64) -> Result<Vec<u8>, Malformed> {
+    let mut out = Vec::new();
+    with_value(payload, seed, |value| dump_for(value, version, false, &mut out))?;
+    Ok(out)
+}
