@@ -211,7 +211,7 @@ groups:
   - name: tanist-backup
     rules:
       - alert: BackupBehind
-        # Without writes, a backup stores a point every ten seconds.
+        # Without writes, a backup stores a point every 30 seconds. Raise the limit for a longer --log-every.
         expr: tanist_backup_newest_point_age_seconds > 30
         for: 5m
         labels: { severity: critical }

@@ -3,24 +3,35 @@
 import collections
 import http.client
 import http.server
+import random
 import re
 import socket
 import struct
 import threading
+import time
 
 PORT = 8444
 
 
 class Flaky(http.server.ThreadingHTTPServer):
-    """Each fault is a pattern for `METHOD PATH`, a status and an error code, and is used once. Status 0 loses the reply."""
+    """Each fault is a pattern for `METHOD PATH`, a status and an error code, and is used once. Status 0 loses the reply.
+
+    Besides, each request takes `delay` seconds more, fails with the probability `failures`, and is refused if it matches `denied`.
+    """
 
     def __init__(self, faults: list[tuple[str, int, str]]) -> None:
         super().__init__(("127.0.0.1", PORT), Handler)
         self.faults, self.lock = faults, threading.Lock()
+        self.delay, self.failures, self.denied = 0.0, 0.0, "none"
         self.passed: collections.Counter[str] = collections.Counter()
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def take_fault(self, request: str) -> tuple[int | None, str]:
+        time.sleep(self.delay)
+        if re.match(self.denied, request):
+            return 403, "AccessDenied"
+        if random.random() < self.failures:
+            return random.choice([(0, ""), (500, "InternalError"), (503, "SlowDown")])
         with self.lock:
             for fault in self.faults:
                 if re.match(fault[0], request):

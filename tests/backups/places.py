@@ -4,6 +4,7 @@ import contextlib
 import datetime
 import json
 import os
+import pathlib
 import signal
 import urllib.request
 
@@ -74,3 +75,21 @@ class Backups(Site):
 
     def await_point(self, archive, second):
         wait(f"the point {second}", lambda: (self.listing(archive).get("newest") or 0) >= second, interval=0.5)
+
+
+class Clock:
+    """The time of day of the programs that start with `variables`. It follows a change within a second. Needs faketime."""
+
+    def __init__(self, directory, setting="+0"):
+        self.file = directory / "clock"
+        self.set(setting)
+        [library] = pathlib.Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")
+        self.variables = {"LD_PRELOAD": str(library), "FAKETIME_TIMESTAMP_FILE": str(self.file)}
+        self.variables |= {"FAKETIME_CACHE_DURATION": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
+
+    def set(self, setting):
+        self.file.with_suffix(".new").write_text(setting)
+        self.file.with_suffix(".new").replace(self.file)
+
+    def node(self, site):
+        return site.node('save ""', command=["env", *(f"{name}={value}" for name, value in self.variables.items()), site.program, "server"])

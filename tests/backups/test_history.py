@@ -1,4 +1,5 @@
-"""Restores random points of a history with failovers, moves of slots, and kills of the backup and of the store.
+"""Restores random points of a history with failovers, moves of slots, kills of the backup and of the store, and clocks
+that jump. The store is slow and fails at times, and may refuse deletions. The source has random settings.
 
 Writers run numbered transactions on the keys of several lanes, with quorum commit. After a restore, each lane must have
 exactly the data after one of its transactions: at least the last one that was acknowledged before that second, and at most the
@@ -8,20 +9,24 @@ last one that was sent before it. The target of a cluster has another number of 
 import bisect
 import contextlib
 import itertools
+import os
 import random
 import threading
 import time
+import unittest.mock
 
 import pytest
 
 from tests.lab.resp import Link, call, value
 
-from .places import S3, Backups, time_text
+from .flaky import PORT, Flaky
+from .places import S3, Backups, Clock, time_text
 
 ARCHIVE = "s3://bucket/orders"
 LANES, WRITERS = 48, 3
 SOURCE, TARGET = 7000, 7100
-FAULTS, RESTORES = 18, 100
+FAULTS, RESTORES = 22, 100
+LIMITS = {"hash-max-listpack-entries": [0, 3, 1000], "list-max-listpack-size": [1, 5, -4], "list-compress-depth": [0, 1], "databases": [1, 40]}
 
 
 def transaction(lane, number):
@@ -50,8 +55,8 @@ def expected(lane, count):
 class Lane:
     """The times at which each transaction was first sent, and at which it was known to be committed."""
 
-    def __init__(self, name):
-        self.name, self.port, self.sent, self.acknowledged = name, SOURCE, [], []
+    def __init__(self, name, renames):
+        self.name, self.renames, self.port, self.sent, self.acknowledged = name, renames, SOURCE, [], []
 
     def write(self, link):
         """Runs the next transaction. After a failure, the count shows whether it has taken effect."""
@@ -66,7 +71,7 @@ class Lane:
         if max(int(count), 0) < number:
             self.sent += [time.time()] * (number - len(self.sent))
             commands = [["MULTI"], *transaction(self.name, number), ["EXEC"]]
-            link.send_all(commands, 5)
+            link.send_all([[self.renames.get(name, name), *words] for name, *words in commands], 5)
             result = [value(link.reply()) for _ in commands][-1]
             if not isinstance(result, list):
                 raise ConnectionError(result)
@@ -75,8 +80,8 @@ class Lane:
         link.call("UNWATCH")
         self.acknowledged.append(time.time())
 
-    def counts_at(self, second):
-        return range(bisect.bisect_left(self.acknowledged, second), bisect.bisect_left(self.sent, second) + 1)
+    def counts_at(self, second, tolerance):
+        return range(bisect.bisect_left(self.acknowledged, second - tolerance), bisect.bisect_left(self.sent, second + tolerance) + 1)
 
 
 def write(lanes, ports, stop, failures):
@@ -113,8 +118,12 @@ def content(port):
 
 
 class Faults:
-    def __init__(self, site, store, choices):
-        self.site, self.store, self.choices = site, store, choices
+    def __init__(self, site, store, clock, choices):
+        self.site, self.store, self.clock, self.choices = site, store, clock, choices
+        self.proxy, self.wrong_seconds = Flaky([]), set()
+        self.proxy.denied = choices.choice(["none", "POST .*delete"])
+        site.callback(self.proxy.server_close)
+        os.environ["AWS_ENDPOINT_URL"] = f"http://127.0.0.1:{PORT}"
         self.backup = self.start_backup()
 
     def start_backup(self):
@@ -123,7 +132,7 @@ class Faults:
     def crash(self):
         self.site.crash_a_primary("source", self.choices.choice)
         time.sleep(2)
-        self.site.tanist("up", "--detach", "--dir", "source")
+        self.site.tanist("up", "--detach", "--dir", "source", **self.clock.variables)
 
     def switchover(self):
         shard = ["--slot", self.choices.randrange(16384)] if "cluster" in call(SOURCE, "INFO", "server").decode() else []
@@ -149,15 +158,27 @@ class Faults:
         time.sleep(3)
         self.store.start()
 
+    def slow_store(self):
+        self.proxy.delay, self.proxy.failures = 2, 0.3
+        time.sleep(6)
+        self.proxy.delay, self.proxy.failures = 0, 0.02
+
+    def wrong_clock(self):
+        first = int(time.time())
+        self.clock.set(f"{self.choices.choice([1, -1]) * self.choices.randrange(3600, 100_000):+}")
+        time.sleep(4)
+        self.clock.set("+0")
+        time.sleep(2)
+        self.wrong_seconds |= set(range(first, int(time.time()) + 1))
+
     def second_backup(self):
         first, self.backup = self.backup, self.start_backup()
         time.sleep(7)
         first.kill()
 
 
-def make_history(site, seaweedfs, is_cluster, lanes, choices):
+def make_history(site, faults, is_cluster, lanes, choices):
     """Returns the seconds that the archive must have."""
-    faults = Faults(site, S3(site, seaweedfs), choices)
     site.await_point(ARCHIVE, 1)
     first, stop, failures = site.listing(ARCHIVE)["newest"], threading.Event(), []
     ports = [node["port"] for node in site.nodes_of("source")]
@@ -165,7 +186,7 @@ def make_history(site, seaweedfs, is_cluster, lanes, choices):
     for writer in writers:
         writer.start()
     kinds = [faults.crash, faults.switchover, faults.kill_backup, faults.kill_backup_and_primary, faults.kill_store, faults.second_backup]
-    kinds += [faults.move] * 3 if is_cluster else []
+    kinds += [faults.slow_store, faults.wrong_clock] + [faults.move] * 3 * is_cluster
     rounds = itertools.chain.from_iterable(choices.sample(kinds, len(kinds)) for _ in itertools.count())
     for fault in itertools.islice(rounds, FAULTS):
         time.sleep(2)
@@ -181,35 +202,46 @@ def make_history(site, seaweedfs, is_cluster, lanes, choices):
     last = int(time.time()) + 1
     site.await_point(ARCHIVE, last)
     assert faults.backup.stop() == 0
+    faults.proxy.failures = 0
     return range(first, last + 1)
 
 
-def check(site, lanes, second):
-    site.tanist("restore", ARCHIVE, "--at", time_text(second), "--dir", "target", "--yes")
+def check(site, lanes, second, is_clock_wrong):
+    """While the clock was wrong, the restore may offer an estimate instead."""
+    restore = ["restore", ARCHIVE, "--at", time_text(second), "--dir", "target", "--yes"]
+    is_estimate = is_clock_wrong and "--choice 1" in site.tanist(*restore, "--dry-run", status=None)
+    site.tanist(*restore, *["--choice", 1] * is_estimate)
     data = {}
     for node in site.primaries("target"):
         data |= content(node["port"])
     wanted = {}
     for lane in lanes:
         count = int(data.get(f"{{{lane.name}}}count", [0])[0])
-        assert count in lane.counts_at(second), f"{time_text(second)}: lane {lane.name} has {count}, not {lane.counts_at(second)}"
+        counts = lane.counts_at(second, 2 * is_estimate)
+        assert count in counts, f"{time_text(second)}: lane {lane.name} has {count}, not {counts}"
         wanted |= expected(lane.name, count)
     assert data == wanted, f"{time_text(second)}: {[key for key in data | wanted if data.get(key) != wanted.get(key)]} differ"
 
 
+@pytest.mark.needs("faketime")
 @pytest.mark.site(kind=Backups)
 @pytest.mark.parametrize("is_cluster", [False, True], ids=["group", "cluster"])
 def test_random_seconds_are_restored_exactly(site, seaweedfs, seed, options, is_cluster):
-    choices, lanes = random.Random(seed), [Lane(f"lane{i}") for i in range(LANES)]
-    site.up_at("source", SOURCE, "--quorum-commit", *(["--shards", 3] if is_cluster else []))
-    seconds = make_history(site, seaweedfs, is_cluster, lanes, choices)
+    choices, clock = random.Random(seed), Clock(site.directory)
+    renames = {name: f"other{name}" for name in choices.sample(["INCR", "RPUSH", "HINCRBY", "LPOP"], 2)}
+    lines = [f"{name} {choices.choice(values)}" for name, values in LIMITS.items()] + [f"rename-command {old} {new}" for old, new in renames.items()]
+    lanes = [Lane(f"lane{i}", renames) for i in range(LANES)]
+    with unittest.mock.patch.dict(os.environ, clock.variables):
+        site.up_at("source", SOURCE, "--quorum-commit", *(f"--directive={line}" for line in lines), *["--shards", 3] * is_cluster)
+    faults = Faults(site, S3(site, seaweedfs), clock, choices)
+    seconds = make_history(site, faults, is_cluster, lanes, choices)
     site.tanist("down", "--dir", "source")
     listing = site.listing(ARCHIVE)
     assert not listing["damage"] and not any(each["gap"] for each in listing["ranges"]), listing
     site.up_at("target", TARGET, "--nodes", 1, *(["--shards", 2] if is_cluster else ["--sentinels", 1]))
     points = choices.sample(seconds, min(options.count or RESTORES, len(seconds)))
     for second in points:
-        check(site, lanes, second)
+        check(site, lanes, second, second in faults.wrong_seconds)
     writes = sum(len(lane.acknowledged) for lane in lanes)
     assert writes > 10 * LANES, "the writers were hardly served"
     print(f"{len(points)} of {len(seconds)} seconds were restored, from a history of {writes} transactions")

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::{Args, Subcommand};
 use tanist_admin::duration;
 use tanist_admin::output::{print_report, print_result, print_stderr};
@@ -10,11 +10,12 @@ use tanist_admin::target::{Directories, Fallback, TargetOptions};
 use tanist_advice::text::table;
 use tanist_advice::units::{Bytes, counted, parse_time};
 
-use crate::archive::Archive;
+use crate::archive::{Archive, Timeline};
 use crate::list::Report;
 use crate::progress::keys;
 use crate::restore::point::PointOptions;
-use crate::restore::search::{Found, Query, search};
+use crate::restore::search::{Findings, Found, Query, last_day, search};
+use crate::restore::verify;
 use crate::scratch::Scratch;
 use crate::source::Source;
 use crate::store::Location;
@@ -57,6 +58,9 @@ pub struct Backup {
     /// The time between two snapshots; a restore replays the log since the last one [default: 6h]
     #[arg(long, value_name = "TIME", requires = "follow", value_parser = duration::within(parse_time, Duration::from_secs(1)..=365 * DAY))]
     snapshot_every: Option<Duration>,
+    /// The time between two uploads of the log; a longer one saves requests, and loses more with the whole group [default: 1s]
+    #[arg(long, value_name = "TIME", requires = "follow", value_parser = duration::within(parse_time, Duration::from_secs(1)..=DAY / 24))]
+    log_every: Option<Duration>,
     /// Serve /metrics over HTTP at this address, such as 0.0.0.0:9124
     #[arg(long, value_name = "ADDRESS", requires = "follow")]
     listen: Option<String>,
@@ -73,7 +77,7 @@ pub struct Backup {
 enum Command {
     /// Show the times that an archive has, and its gaps
     ///
-    /// The exit status is 1 if it has no point, or if its manifests or the ends of its logs are damaged.
+    /// The exit status is 1 if it has no point, if its logs have holes, or if their ends or its manifests are damaged.
     List {
         /// A directory, or s3://BUCKET/PREFIX
         #[arg(value_parser = Location::parse)]
@@ -91,6 +95,9 @@ enum Command {
         /// A directory, or s3://BUCKET/PREFIX
         #[arg(value_parser = Location::parse)]
         archive: Location,
+        /// Check all points: load each snapshot with its log up to the next one
+        #[arg(long, conflicts_with_all = ["at", "before", "choice"])]
+        all: bool,
         #[command(flatten)]
         point: PointOptions,
         #[command(flatten)]
@@ -131,13 +138,18 @@ impl Backup {
     pub fn execute(&self, directories: &dyn Directories) -> Result<bool> {
         match (&self.command, &self.to) {
             (Some(Command::List { archive, json }), _) => {
-                let report = Report::of(&Archive::open(archive)?.catalog()?);
+                let archive = Archive::open(archive)?;
+                let catalog = archive.catalog()?;
+                let report = Report::of(&catalog).with_holes(&archive, &catalog)?;
                 print_report(*json, || &report, || report.text())?;
                 Ok(report.is_good())
             }
             (Some(Command::Search(search)), _) => search.execute(),
-            (Some(Command::Verify { archive, point, scratch }), _) => {
-                verify(archive, point, scratch).map(|()| true)
+            (Some(Command::Verify { archive, all, point, scratch }), _) => {
+                let (workspace, archive) = (scratch.workspace()?, Archive::open(archive)?);
+                let dir = workspace.path();
+                if *all { verify::all(&archive, dir) } else { verify::point(&archive, point, dir) }
+                    .map(|()| true)
             }
             (None, Some(to)) => self.take(to, directories).map(|()| true),
             (None, None) => unreachable!("the parser requires --to"),
@@ -150,13 +162,14 @@ impl Backup {
         let archive = Archive::create(to)?;
         if self.follow {
             let (interval, listen) = (self.snapshot_every.unwrap_or(DAY / 4), self.listen.as_deref());
+            let period = self.log_every.unwrap_or(Duration::from_secs(1));
             return follow::run(
                 &mut source,
                 &archive,
-                &follow::Options { adopts: *adopt, keep: *keep, interval, listen, scratch },
+                &follow::Options { adopts: *adopt, keep: *keep, interval, period, listen, scratch },
             );
         }
-        let manifests = once::take(&mut source, &archive, *adopt, scratch)?;
+        let manifests = once::take(&mut source, &archive, *adopt, *keep, scratch)?;
         let keys = keys(manifests.iter().map(|manifest| manifest.file.keys).sum());
         let size = Bytes(manifests.iter().map(|manifest| manifest.file.bytes).sum());
         print_result(format_args!("Backed up {keys} of {} to {to} ({size}).", manifests[0].second))?;
@@ -171,17 +184,26 @@ impl Search {
     fn execute(&self) -> Result<bool> {
         let archive = Archive::open(&self.archive)?;
         let catalog = archive.catalog()?;
-        let end = catalog
-            .timelines
-            .iter()
-            .filter(|timeline| timeline.has_log())
-            .map(|timeline| *timeline.seconds().end())
-            .max();
-        ensure!(end.is_some(), "{} has no log; `tanist backup --follow` writes one", self.archive);
-        let until = self.until.or(end).unwrap_or_else(Second::now);
-        let since = self.since.unwrap_or(until.minus(DAY));
-        let query = Query { commands: &self.command, keys: &self.key, seconds: since..=until };
-        let found = search(&archive, &catalog, &query, self.limit as usize)?;
+        let end = catalog.timelines.iter().filter(|timeline| timeline.has_log()).map(Timeline::end).max();
+        let end = end.with_context(|| match catalog.damage.first() {
+            Some(damage) => damage.text.clone(),
+            None => format!("{} has no log; `tanist backup --follow` writes one", self.archive),
+        })?;
+        let seconds = self.until.map_or_else(|| last_day(&catalog), |until| until.minus(DAY)..=until);
+        let (since, until) = (self.since.unwrap_or(*seconds.start()), self.until.unwrap_or(end));
+        let query = Query {
+            commands: &self.command,
+            keys: &self.key,
+            flushed: None,
+            seconds: since..=*seconds.end(),
+        };
+        let Findings { writes: found, unread } =
+            search(&archive, catalog.timelines.iter(), &query, self.limit as usize);
+        let gaps = unread.iter().map(|unread| format!("{:#}", unread.error));
+        for why in gaps.chain(catalog.damage_after(since).map(|damage| damage.text.clone())) {
+            print_stderr(format_args!("warning: a part of the log was not searched: {why}"));
+        }
+        ensure!(!found.is_empty() || unread.is_empty(), "the rest of the log has no such write");
         let text = || {
             let row = |one: &Found| {
                 [one.second.to_string(), one.place.to_string(), one.database.to_string(), one.command.clone()]
@@ -199,16 +221,4 @@ impl Search {
         print_report(self.json, || serde_json::json!({ "writes": found }), text)?;
         Ok(!found.is_empty())
     }
-}
-
-fn verify(location: &Location, point: &PointOptions, scratch: &Scratch) -> Result<()> {
-    let workspace = scratch.workspace()?;
-    let point = point.download(&Archive::open(location)?, workspace.path(), false)?;
-    point.doubt.iter().for_each(|doubt| print_stderr(format_args!("warning: {doubt}")));
-    for part in &point.parts {
-        let (keys, writes) = (keys(part.load()?.1.keys()), counted(part.writes as usize, "write"));
-        let (of_shard, second) = (part.manifest.of_shard(), part.manifest.second);
-        print_result(format_args!("Loaded the snapshot{of_shard} of {second} and {writes}: {keys}."))?;
-    }
-    Ok(print_result(format_args!("{location} can restore {}.", point.description))?)
 }

@@ -2,7 +2,7 @@
 //! any second in it.
 //!
 //! - `store`: objects in a directory or in S3. `archive`: what these objects are, and which seconds they cover.
-//! - `source`: the shards of a running deployment. `log`: the commands in their logs.
+//! - `source`: the shards of a running deployment. `log`: the commands in their logs. `settings`: what these depend on.
 //! - `take`: writes an archive. `restore`: reads one. `command`: the command line of `tanist backup`.
 //!
 //! `docs/reference/archive.md` has the format.
@@ -16,6 +16,7 @@ mod log;
 mod progress;
 mod restore;
 mod scratch;
+mod settings;
 mod source;
 mod store;
 mod take;

@@ -1,10 +1,11 @@
 //! Describes the times that an archive has.
 
+use anyhow::Result;
 use serde::Serialize;
 use tanist_advice::text::table;
 use tanist_advice::units::{Bytes, count, time};
 
-use crate::archive::{Catalog, Gap, Timeline};
+use crate::archive::{Archive, Catalog, Gap, Timeline};
 use crate::restore::search::Place;
 use crate::time::Second;
 
@@ -39,25 +40,22 @@ impl Report {
         let range = |(i, timeline): (usize, &Timeline)| {
             let (first, file) = (timeline.first(), &timeline.last().file);
             let is_same_log = |other: &&Timeline| other.has_log() && other.first().shard == first.shard;
-            let previous =
-                catalog.timelines[..i].iter().filter(is_same_log).max_by_key(|other| *other.seconds().end());
+            let previous = catalog.timelines[..i].iter().filter(is_same_log).max_by_key(|other| other.end());
             // The logs of two processes that have started together overlap.
             let has_ended = |previous: &&Timeline| {
-                first.gap.is_some()
-                    || previous.first().owner != first.owner
-                    || *previous.seconds().end() < first.second
+                first.gap.is_some() || previous.first().owner != first.owner || previous.end() < first.second
             };
             let previous = previous.filter(|_| timeline.has_log()).filter(has_ended);
             // A process that has crashed could not record the cause.
             let gap = previous.map(|previous| Gap {
-                since: *previous.seconds().end(),
+                since: previous.end(),
                 cause: first
                     .gap
                     .as_ref()
                     .map_or("the backup has begun again".to_owned(), |gap| gap.cause.clone()),
             });
             let last_before_gap = previous.and_then(Place::end_of);
-            let (from, to) = timeline.seconds().into_inner();
+            let (from, to) = (first.second, timeline.end());
             let (has_log, snapshots) = (timeline.has_log(), timeline.snapshots.len());
             Range {
                 shard: first.shard.clone(),
@@ -74,8 +72,31 @@ impl Report {
         Report {
             newest: catalog.newest().map(|cover| cover.second),
             ranges: catalog.timelines.iter().enumerate().map(range).collect(),
-            damage: catalog.damage.clone(),
+            damage: catalog.damage.iter().map(|damage| damage.text.clone()).collect(),
         }
+    }
+
+    /// Adds the segments that are missing within the logs.
+    pub(crate) fn with_holes(mut self, archive: &Archive, catalog: &Catalog) -> Result<Report> {
+        for timeline in &catalog.timelines {
+            let Some((start, tail)) = timeline.first().log.zip(timeline.tail.as_ref()) else { continue };
+            for (number, path) in archive.holes(&tail.timeline, start.segment..=tail.last_number())? {
+                let split = timeline
+                    .snapshots
+                    .partition_point(|one| one.log.is_some_and(|log| log.segment <= number));
+                let base = &timeline.snapshots[split.saturating_sub(1)];
+                let until = timeline
+                    .snapshots
+                    .get(split)
+                    .map_or("its next snapshot".to_owned(), |next| next.second.to_string());
+                // Retention may have removed both since the catalog was read.
+                if !matches!(archive.store.read(&base.name()), Ok(None)) {
+                    let (of_shard, since) = (base.of_shard(), base.second);
+                    self.damage.push(format!("{path} is missing, so the log{of_shard} has a hole that begins after {since}, and ends at {until}"));
+                }
+            }
+        }
+        Ok(self)
     }
 
     /// Whether something can be restored, and no damage was found.
@@ -133,7 +154,7 @@ impl Report {
 
 /// Returns a sentence with the seconds next to one that the archive lacks.
 pub(crate) fn nearest(catalog: &Catalog, second: Second) -> String {
-    let ranges = || catalog.timelines.iter().map(Timeline::seconds);
+    let ranges = || catalog.timelines.iter().map(Timeline::span);
     let before = ranges().map(|range| *range.end()).filter(|end| *end < second).max();
     let after = ranges().map(|range| *range.start()).filter(|start| *start > second).min();
     match (before, after) {

@@ -1,13 +1,24 @@
 //! Splits a replication log into commands and entries.
 
+use std::collections::{BTreeMap, HashMap};
 use std::ops::ControlFlow;
 
 use anyhow::{Result, anyhow};
+use sha2::{Digest as _, Sha256};
+use tanist_commands::optional;
 use tanist_replication::Timestamp;
 use tanist_resp::{Args, Batch, Limits};
+use tanist_text::words;
 
 /// Number of commands that are parsed at a time.
 const BATCH: usize = 256;
+/// Limits of the arguments that are shown of a command: their number, and the bytes of each.
+const SHOWN: (usize, usize) = (6, 40);
+/// The commands that clients send to all shards of a cluster.
+pub(crate) const FLUSHES: [&str; 2] = ["flushall", "flushdb"];
+
+/// The original names of renamed commands, by the SHA-256 of their new names in lower case.
+pub(crate) type Renames = BTreeMap<String, String>;
 
 /// What a command of a log is for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,11 +38,29 @@ pub(crate) enum Kind {
 
 pub(crate) struct Command<'a> {
     pub(crate) kind: Kind,
+    /// With the original name of the command.
     pub(crate) args: Args<'a, 'a>,
-    /// Its encoding.
+    /// Its encoding in the log.
     pub(crate) bytes: &'a [u8],
     /// Whether no transaction is open after it, so that the log may be cut there.
     pub(crate) ends_entry: bool,
+}
+
+impl Command<'_> {
+    pub(crate) fn is_flush(&self) -> bool {
+        FLUSHES.iter().any(|name| self.args.at(0).eq_ignore_ascii_case(name.as_bytes()))
+    }
+
+    /// Returns its first arguments, quoted.
+    pub(crate) fn shown(&self) -> String {
+        let word = |arg: &[u8]| {
+            words::quote_if_needed(&arg[..arg.len().min(SHOWN.1)])
+                + if arg.len() > SHOWN.1 { "..." } else { "" }
+        };
+        let args = optional::command_in(self.args).unwrap_or(self.args);
+        let more = (args.len() > SHOWN.0).then(|| "...".to_owned());
+        Vec::from_iter(args.iter().take(SHOWN.0).map(word).chain(more)).join(" ")
+    }
 }
 
 /// Parses a log that arrives in pieces. It begins between two entries.
@@ -39,9 +68,16 @@ pub(crate) struct Command<'a> {
 pub(crate) struct Scanner {
     batch: Batch,
     is_in_transaction: bool,
+    renames: Renames,
+    /// The names that were looked up in `renames`.
+    originals: HashMap<Vec<u8>, Option<String>>,
 }
 
 impl Scanner {
+    pub(crate) fn new(renames: &Renames) -> Scanner {
+        Scanner { renames: renames.clone(), ..Scanner::default() }
+    }
+
     /// Passes on the complete commands at the beginning of `bytes`. Returns their length. The next call gets the rest again.
     pub(crate) fn scan(
         &mut self,
@@ -63,7 +99,19 @@ impl Scanner {
                 };
             }
             for i in 0..self.batch.len() {
-                let args = self.batch.args(i, rest);
+                let (mut args, mut renamed) = (self.batch.args(i, rest), Vec::new());
+                if !self.renames.is_empty() {
+                    let name = args.at(0);
+                    if !self.originals.contains_key(name) {
+                        let hash = data_encoding::HEXLOWER.encode(&Sha256::digest(name.to_ascii_lowercase()));
+                        self.originals
+                            .insert(name.to_vec(), self.renames.get(&hash).map(|it| it.to_uppercase()));
+                    }
+                    if let Some(original) = &self.originals[name] {
+                        renamed.extend([original.as_bytes()].into_iter().chain(args.iter().skip(1)));
+                        args = Args::from_slices(&renamed);
+                    }
+                }
                 let kind = kind(args);
                 if kind == Kind::Bracket {
                     self.is_in_transaction = args.at(0).eq_ignore_ascii_case(b"multi");
@@ -140,6 +188,19 @@ mod tests {
             }
             assert_eq!((&found, rest.len()), (&expected, 0), "pieces of {size}");
         }
+    }
+
+    #[test]
+    fn renamed_command_has_its_original_name() {
+        let hash = data_encoding::HEXLOWER.encode(&Sha256::digest("wipe"));
+        let (mut scanner, mut found) =
+            (Scanner::new(&Renames::from([(hash, "flushall".into())])), Vec::new());
+        let visit = |command: Command<'_>| {
+            found.push((command.shown(), command.is_flush()));
+            Ok(ControlFlow::Continue(()))
+        };
+        assert!(scanner.scan(&of_lines(&["Wipe ASYNC", "SET wipe 1"]), visit).unwrap().is_continue());
+        assert_eq!(found, [("FLUSHALL ASYNC".into(), true), ("SET wipe 1".into(), false)]);
     }
 
     proptest! {

@@ -38,7 +38,14 @@ impl Second {
         jiff::Timestamp::from_second(self.0).unwrap_or_default().strftime("%Y%m%dT%H%M%SZ").to_string()
     }
 
-    /// Parses the value of an option. Without an offset, it is in the time zone of this host.
+    /// Returns the second at the beginning of a name such as `20270105T133107000Z-5f1c09a2`.
+    pub(crate) fn of_name(name: &str) -> Option<Second> {
+        let civil = DateTime::strptime("%Y%m%dT%H%M%S", name.get(..15)?).ok()?;
+        Some(Second(TimeZone::UTC.to_timestamp(civil).ok()?.as_second()))
+    }
+
+    /// Parses the value of an option, which can be copied from the logs and the JSON of our programs. A fraction is left out.
+    /// Without an offset, it is in the time zone of this host.
     pub(crate) fn parse(text: &str) -> Result<Second, String> {
         Second::parse_in(text, || match TimeZone::try_system() {
             // Many containers have no time zone.
@@ -52,12 +59,18 @@ impl Second {
     fn parse_in(text: &str, zone: impl FnOnce() -> Result<TimeZone, String>) -> Result<Second, String> {
         const EXPECTED: &str =
             "expected a date with a time, such as '2027-01-05 14:31:07' or 2027-01-05T13:31:07Z";
-        let text = text.trim().replace(" UTC", "Z").replace(" +", "+").replace(" -", "-");
-        let pieces = Pieces::parse(&text).map_err(|_| EXPECTED)?;
-        let time = pieces.time().ok_or(EXPECTED)?;
-        if time.subsec_nanosecond() != 0 {
-            return Err("an archive has whole seconds; leave out the fraction, or use --before".to_owned());
+        let text = text.trim().trim_matches(['"', '\'']);
+        // The seconds and the milliseconds since 1970 can be told apart from 1973 on.
+        match text.parse() {
+            Ok(seconds @ 100_000_000..100_000_000_000) => return Ok(Second(seconds)),
+            Ok(millis @ 100_000_000_000..100_000_000_000_000) => return Ok(Second(millis / 1000)),
+            _ => {}
         }
+        let of_log = DateTime::strptime("%d %b %Y %H:%M:%S%.f", text).map(|civil| civil.to_string());
+        let text = of_log.unwrap_or_else(|_| text.replace(" UTC", "Z").replace(" +", "+").replace(" -", "-"));
+        let pieces = Pieces::parse(&text).map_err(|_| EXPECTED)?;
+        let time =
+            pieces.time().and_then(|time| time.with().subsec_nanosecond(0).build().ok()).ok_or(EXPECTED)?;
         let civil = DateTime::from_parts(pieces.date(), time);
         let zone = match (pieces.to_numeric_offset(), pieces.to_time_zone()) {
             (Some(offset), _) => TimeZone::fixed(offset),
@@ -108,6 +121,11 @@ mod tests {
             "2027-01-05 13:31:07 UTC",
             "2027-01-05 08:31:07 -0500",
             "2027-01-05 15:31:07+02:00",
+            "05 Jan 2027 14:31:07.987",
+            "2027-01-05T13:31:07.987654Z",
+            "20270105T133107Z",
+            "1799155867",
+            "1799155867987",
         ] {
             assert_eq!(in_berlin(text), Ok(Second(1_799_155_867)), "{text}");
         }
@@ -121,7 +139,7 @@ mod tests {
             ("2027-01-05", "expected a date with a time"),
             ("14:31:07", "expected a date with a time"),
             ("01/05/2027 14:31", "expected a date with a time"),
-            ("2027-01-05 14:31:07.5", "whole seconds"),
+            ("20270105", "expected a date with a time"),
         ] {
             assert!(in_berlin(text).unwrap_err().contains(why), "{text}");
         }

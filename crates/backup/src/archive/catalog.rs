@@ -1,14 +1,23 @@
 //! What an archive contains: its timelines, and the seconds to which they lead.
 
-use std::collections::BTreeMap;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::PoisonError;
 
 use anyhow::{Context, Result};
+use bytes::Bytes;
 use tanist_types::SlotSet;
 
-use super::{Archive, Document, Manifest, NewerFormat, Segment, Trailer, manifest, segment};
+use super::clock::Clock;
+use super::{
+    Archive, Document, Index, Manifest, NewerFormat, Reading, Segment, Slots, Trailer, manifest, segment,
+};
+use crate::store::Read;
 use crate::time::Second;
+
+/// The clocks of two hosts may differ by this many seconds.
+pub(crate) const MAX_SKEW: i64 = 5;
 
 /// The snapshots of one shard that an unbroken log connects, or a single one without a log.
 #[derive(Clone, Debug)]
@@ -34,14 +43,59 @@ impl Timeline {
         self.first().log.is_some()
     }
 
-    pub(crate) fn seconds(&self) -> RangeInclusive<Second> {
-        let end = self.tail.as_ref().and_then(Trailer::second);
-        self.first().second..=end.unwrap_or(self.last().second).max(self.last().second)
+    pub(crate) fn index(&self) -> Option<&Index> {
+        self.tail.as_ref()?.index.as_ref()
     }
 
-    /// Returns the newest snapshot that leads to this second.
-    pub(crate) fn base(&self, second: Second) -> Option<&Manifest> {
-        self.snapshots.iter().rfind(|snapshot| snapshot.second <= second)
+    pub(crate) fn clock(&self) -> Cow<'_, Clock> {
+        self.index().map_or_else(Cow::default, |index| Cow::Borrowed(&index.clock))
+    }
+
+    /// Returns the second at its end, which is not its latest one after a clock was set back.
+    pub(crate) fn end(&self) -> Second {
+        let last = self.last();
+        match self.tail.as_ref().and_then(|tail| Some((tail, tail.second()?))) {
+            Some((tail, second)) if tail.index.is_some() && tail.end > last.timed_from() => second,
+            tail => tail.map_or(last.second, |(_, second)| second.max(last.second)),
+        }
+    }
+
+    /// Returns its earliest and its latest second.
+    pub(crate) fn span(&self) -> RangeInclusive<Second> {
+        self.clock().span(
+            self.first().timed_from().saturating_add(1)..u64::MAX,
+            self.first().second,
+            self.end(),
+        )
+    }
+
+    /// Returns the places that a second can mean in it.
+    pub(crate) fn readings(&self, second: Second) -> Vec<Reading> {
+        self.clock().readings((self.first().timed_from(), self.first().second), self.end(), second)
+    }
+
+    /// Returns the newest snapshot that leads to a place.
+    pub(crate) fn base(&self, reading: &Reading) -> Option<&Manifest> {
+        self.snapshots.iter().rfind(|one| {
+            let at = one.timed_from();
+            at < reading.offsets.start || at < reading.offsets.end && one.second <= reading.second
+        })
+    }
+
+    /// Returns the newest snapshot that is not after this offset.
+    pub(crate) fn base_at(&self, offset: u64) -> Option<&Manifest> {
+        self.snapshots.iter().rfind(|one| one.log.is_some_and(|log| log.offset <= offset))
+    }
+
+    /// Returns the slots that it has had at about this second.
+    fn slots(&self, second: Second) -> Option<&Slots> {
+        self.readings(second).last().and_then(|reading| self.base(reading))?.slots.as_ref()
+    }
+
+    /// Whether this timeline had ended when a later one began.
+    pub(crate) fn is_replaced_by(&self, later: &Timeline) -> bool {
+        let (own, its) = (self.first(), later.first());
+        own.owner != its.owner || own.shard == its.shard && (its.gap.is_some() || !self.has_log())
     }
 
     /// Returns the slots of which it has all keys at its end.
@@ -62,14 +116,14 @@ pub(crate) struct Cover<'a> {
 impl Cover<'_> {
     /// Returns the slots that the cluster has had; `None` for a group.
     pub(crate) fn assigned(&self) -> Option<SlotSet> {
-        let bases = self.timelines.iter().filter_map(|timeline| timeline.base(self.second)?.slots.as_ref());
+        let bases = self.timelines.iter().filter_map(|timeline| timeline.slots(self.second));
         bases.map(|slots| slots.assigned.clone()).reduce(|all, slots| all.union(&slots))
     }
 
     /// Whether no shard is missing, as far as the ends of the logs show. Slots that move at that time count as present.
     fn seems_whole(&self) -> bool {
         let Some(assigned) = self.assigned() else { return true };
-        let own = self.timelines.iter().filter_map(|timeline| timeline.base(self.second)?.slots.as_ref());
+        let own = self.timelines.iter().filter_map(|timeline| timeline.slots(self.second));
         let held = self
             .timelines
             .iter()
@@ -79,20 +133,50 @@ impl Cover<'_> {
     }
 }
 
+/// An object that cannot be read. The timelines lack what it has described.
+#[derive(Clone, Debug)]
+pub(crate) struct Damage {
+    pub(crate) text: String,
+    /// It concerns no later second; `None` if that is not known.
+    until: Option<Second>,
+    /// The store has failed to return it, so it may be intact.
+    pub(crate) is_unreadable: bool,
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Catalog {
-    /// Sorted by their first second.
+    /// In the order in which they were begun, which does not depend on the clocks of the nodes.
     pub(crate) timelines: Vec<Timeline>,
-    /// A sentence about each object that cannot be read. The timelines lack what it has described.
-    pub(crate) damage: Vec<String>,
+    pub(crate) damage: Vec<Damage>,
 }
 
 impl Catalog {
+    /// Returns the damage that may hide something after this second.
+    pub(crate) fn damage_after(&self, second: Second) -> impl Iterator<Item = &Damage> {
+        self.damage
+            .iter()
+            .filter(move |damage| damage.until.is_none_or(|until| until.plus(MAX_SKEW) >= second))
+    }
+
+    /// Returns the second at the end of each timeline, but none after the end of a timeline that has replaced it.
+    pub(crate) fn ends(&self) -> impl Iterator<Item = Second> {
+        self.timelines.iter().enumerate().map(|(at, timeline)| {
+            let later = self.timelines[at + 1..].iter().filter(|later| timeline.is_replaced_by(later));
+            later.map(Timeline::end).next_back().map_or(timeline.end(), |end| end.min(timeline.end()))
+        })
+    }
+
+    /// Leaves out a snapshot if an earlier one and the log lead to the same seconds. Returns whether that is so.
+    pub(crate) fn pass_over(&mut self, snapshot: &Manifest) -> bool {
+        let timeline = self.timelines.iter_mut().find(|timeline| timeline.snapshots[1..].contains(snapshot));
+        timeline.map(|timeline| timeline.snapshots.retain(|other| other != snapshot)).is_some()
+    }
+
     /// Returns the ways to the data of a second, the best first: the logs, and then the backups that were taken during it.
     pub(crate) fn covers(&self, second: Second) -> Vec<Cover<'_>> {
         // After a failover, two timelines of a shard can overlap. The later one has the data that the shard has kept.
         let mut sets: BTreeMap<(bool, u64, &str), BTreeMap<&str, &Timeline>> = BTreeMap::new();
-        for timeline in self.timelines.iter().filter(|timeline| timeline.seconds().contains(&second)) {
+        for timeline in self.timelines.iter().filter(|timeline| !timeline.readings(second).is_empty()) {
             let first = timeline.first();
             let backup = if timeline.has_log() { "" } else { &first.timeline };
             sets.entry((timeline.has_log(), first.owner, backup)).or_default().insert(&first.shard, timeline);
@@ -105,7 +189,7 @@ impl Catalog {
 
     /// Returns the newest cover that seems to have all shards. A backup is newer than the beginning of its second.
     pub(crate) fn newest(&self) -> Option<Cover<'_>> {
-        let mut ends = Vec::from_iter(self.timelines.iter().map(|timeline| *timeline.seconds().end()));
+        let mut ends = Vec::from_iter(self.ends());
         ends.sort();
         ends.dedup();
         let whole = |second: Second| self.covers(second).into_iter().filter(Cover::seems_whole);
@@ -122,9 +206,7 @@ impl Catalog {
         // Processes that start together each begin one after the same gap, and only one of them continues.
         let since = |timeline: &Timeline| timeline.first().gap.as_ref().map(|gap| gap.since);
         let last = since(logs.last()?);
-        logs.into_iter()
-            .filter(|timeline| since(timeline) == last)
-            .max_by_key(|timeline| *timeline.seconds().end())
+        logs.into_iter().filter(|timeline| since(timeline) == last).max_by_key(|timeline| timeline.end())
     }
 }
 
@@ -135,7 +217,8 @@ impl Archive {
 
     /// Returns the timelines of the shards whose ids are accepted. The logs of the others are not read.
     pub(crate) fn catalog_of(&self, accepts: impl Fn(&str) -> bool) -> Result<Catalog> {
-        let mut catalog = Catalog::default();
+        // The damage at the end of each log, with the index of its timeline.
+        let (mut catalog, mut ends) = (Catalog::default(), Vec::new());
         let mut timelines: BTreeMap<(String, String), Vec<Manifest>> = BTreeMap::new();
         for manifest in self.manifests(&mut catalog.damage)? {
             timelines.entry((manifest.timeline.clone(), manifest.shard.clone())).or_default().push(manifest);
@@ -144,24 +227,40 @@ impl Archive {
             snapshots.sort_by_key(|snapshot| snapshot.log.map(|log| log.offset));
             let mut timeline = Timeline { snapshots, tail: None, is_damaged: false };
             if let Some(needed) = timeline.last().log {
-                let before = catalog.damage.len();
-                timeline.tail = self.tail(&name, &mut catalog.damage)?;
-                if timeline.tail.as_ref().is_none_or(|tail| tail.number < needed.segment)
-                    && catalog.damage.len() == before
+                let mut damage = Vec::new();
+                timeline.tail = self.tail(&name, &mut damage)?;
+                if timeline.tail.as_ref().is_none_or(|tail| tail.last_number() < needed.segment)
+                    && damage.is_empty()
                 {
-                    catalog
-                        .damage
-                        .push(format!("{} is missing", self.path(&Segment::name(&name, needed.segment))));
+                    let text = format!(
+                        "{} is missing",
+                        self.path(&Segment::name(&name, needed.segment..=needed.segment))
+                    );
+                    damage.push(Damage { text, until: None, is_unreadable: false });
                 }
-                timeline.is_damaged = catalog.damage.len() > before;
+                timeline.is_damaged = !damage.is_empty();
+                ends.extend(damage.into_iter().map(|damage| (catalog.timelines.len(), damage)));
             }
             catalog.timelines.push(timeline);
         }
-        catalog.timelines.sort_by_key(|timeline| timeline.first().second);
+        for (at, damage) in ends {
+            let next =
+                catalog.timelines[at + 1..].iter().find(|later| catalog.timelines[at].is_replaced_by(later));
+            catalog
+                .damage
+                .push(Damage { until: next.map(|next| next.first().second.plus(-MAX_SKEW - 1)), ..damage });
+        }
         Ok(catalog)
     }
 
-    fn manifests(&self, damage: &mut Vec<String>) -> Result<Vec<Manifest>> {
+    /// Returns the numbers of the segments in which the logs of a timeline's snapshots begin.
+    pub(super) fn snapshot_starts(&self, timeline: &str) -> Result<BTreeSet<u64>> {
+        let own =
+            self.manifests(&mut Vec::new())?.into_iter().filter(|manifest| manifest.timeline == timeline);
+        Ok(own.filter_map(|manifest| Some(manifest.log?.segment)).collect())
+    }
+
+    fn manifests(&self, damage: &mut Vec<Damage>) -> Result<Vec<Manifest>> {
         let all = Vec::from_iter(self.store.list(manifest::DIRECTORY)?.into_iter().map(|object| object.name));
         let mut names = all.clone();
         names.retain(|name| name.ends_with(Manifest::EXTENSION));
@@ -169,83 +268,91 @@ impl Archive {
         known.retain(|name, _| names.binary_search(name).is_ok());
         names.retain(|name| !known.contains_key(name));
         for (name, object) in
-            names.iter().zip(self.store.read_all(names.iter().map(|name| (name.clone(), None))))
+            names.iter().zip(self.store.read_all(names.iter().map(|name| Read::whole(name, 0))))
         {
-            // Retention may have removed it since the listing.
-            let Some(object) = object? else { continue };
-            known.extend(
-                self.decoded(name, Document::decode(&object), damage)?
-                    .map(|manifest| (name.clone(), manifest)),
-            );
+            let manifest = self.decoded(name, object, Document::decode, damage)?;
+            known.extend(manifest.map(|manifest| (name.clone(), manifest)));
         }
         let mut whole = Vec::new();
         for (name, manifest) in known.iter() {
             if all.binary_search(&manifest.file.name).is_ok() {
                 whole.push(manifest.clone());
-            } else if self.store.read(name)?.is_some() {
-                damage.push(format!("{} is damaged: its snapshot is missing", self.path(name)));
+            } else {
+                self.decoded::<()>(
+                    name,
+                    self.store.read(name),
+                    |_| anyhow::bail!("its snapshot is missing"),
+                    damage,
+                )?;
             }
         }
         Ok(whole)
     }
 
-    /// Returns the path of an object that is missing between a snapshot and the end of its log.
-    pub(crate) fn first_missing(&self, snapshot: &Manifest) -> Result<Option<String>> {
+    /// Returns the path of an object that is missing between a snapshot and the segment `next`.
+    pub(crate) fn first_missing(&self, snapshot: &Manifest, next: u64) -> Result<Option<String>> {
         let present = self.store.list(manifest::DIRECTORY)?;
         let is_missing = |name: &String| present.iter().all(|object| object.name != *name);
         if let Some(name) = [snapshot.name(), snapshot.file.name.clone()].into_iter().find(is_missing) {
             return Ok(Some(self.path(&name)));
         }
-        let mut next = snapshot.log.map_or(0, |log| log.segment);
-        let first = Segment::name(&snapshot.timeline, next);
-        let dirs = self.store.directories(&format!("{}/{}", segment::DIRECTORY, snapshot.timeline))?;
-        for dir in dirs.iter().filter(|dir| first.starts_with(*dir) || **dir > first) {
-            for number in self.store.list(dir)?.iter().filter_map(|object| Segment::number(&object.name)) {
-                // A listing can lack a segment that is written while it runs.
-                for name in (next..number).map(|skipped| Segment::name(&snapshot.timeline, skipped)) {
-                    if self.store.read(&name)?.is_none() {
-                        return Ok(Some(self.path(&name)));
-                    }
-                }
-                next = next.max(number.saturating_add(1));
-            }
-        }
-        Ok(None)
+        let numbers = snapshot.log.map_or(0, |log| log.segment)..=next.saturating_sub(1);
+        Ok(self.holes(&snapshot.timeline, numbers)?.into_iter().next().map(|(_, path)| path))
     }
 
     /// Returns the description of the last segment of a timeline that can be read.
-    fn tail(&self, timeline: &str, damage: &mut Vec<String>) -> Result<Option<Trailer>> {
+    fn tail(&self, timeline: &str, damage: &mut Vec<Damage>) -> Result<Option<Trailer>> {
+        const MAX_UNREADABLE: usize = 3;
         for dir in self.store.directories(&format!("{}/{timeline}", segment::DIRECTORY))?.iter().rev() {
-            for object in
-                self.store.list(dir)?.iter().rev().filter(|object| Segment::number(&object.name).is_some())
-            {
-                let Some(bytes) = self.store.read(&object.name)? else { continue };
-                if let Some(segment) =
-                    self.decoded(&object.name, Segment::decode(&object.name, &bytes), damage)?
-                {
-                    return Ok(Some(segment.trailer));
+            let mut objects = self.store.list(dir)?;
+            objects.retain(|object| Segment::numbers(&object.name).is_some());
+            objects.sort_by_key(|object| Segment::numbers(&object.name).map(|numbers| *numbers.end()));
+            for name in objects.iter().rev().map(|object| &object.name) {
+                match self.decoded(
+                    name,
+                    self.store.read(name),
+                    |bytes| Segment::decode(name, bytes),
+                    damage,
+                )? {
+                    Some(segment) => return Ok(Some(segment.trailer)),
+                    None if damage.iter().filter(|it| it.is_unreadable).count() >= MAX_UNREADABLE => {
+                        return Ok(None);
+                    }
+                    None => {}
                 }
             }
         }
         Ok(None)
     }
 
-    /// Records a failure to decode an object as damage. That of a newer format is an error.
-    fn decoded<T>(&self, name: &str, result: Result<T>, damage: &mut Vec<String>) -> Result<Option<T>> {
-        match result {
-            Err(error) if !error.is::<NewerFormat>() => {
-                damage.push(format!("{} is damaged: {error:#}", self.path(name)));
-                Ok(None)
+    /// Decodes the result of a read, and records a failure of either as damage. A newer format is an error. Retention may have
+    /// removed the object since its listing.
+    fn decoded<T>(
+        &self,
+        name: &str,
+        read: Result<Option<Bytes>>,
+        decode: impl FnOnce(&[u8]) -> Result<T>,
+        damage: &mut Vec<Damage>,
+    ) -> Result<Option<T>> {
+        let (text, is_unreadable) = match read.map(|object| object.map(|bytes| decode(&bytes)).transpose()) {
+            Err(error) => (format!("{error:#}"), true),
+            Ok(Err(error)) if !error.is::<NewerFormat>() => {
+                (format!("{} is damaged: {error:#}", self.path(name)), false)
             }
-            result => result.map(Some).with_context(|| format!("cannot read {}", self.path(name))),
-        }
+            Ok(result) => return result.with_context(|| format!("cannot read {}", self.path(name))),
+        };
+        let until = name
+            .strip_prefix(manifest::DIRECTORY)
+            .and_then(|name| Second::of_name(name.trim_start_matches('/')));
+        damage.push(Damage { text, until, is_unreadable });
+        Ok(None)
     }
 }
 
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::archive::{LogStart, Slots, SnapshotFile};
+    use crate::archive::{Gap, LogStart, SnapshotFile};
 
     /// Returns a timeline with snapshots at these seconds, and a log up to `end` with one segment for each second.
     pub(in crate::archive) fn timeline(
@@ -307,6 +414,15 @@ pub(super) mod tests {
         let catalog = Catalog { timelines, damage: Vec::new() };
         assert_eq!(catalog.open_timeline(1, "").unwrap().first().timeline, "a");
         assert!(!crate::list::Report::of(&catalog).text().contains("gap"));
+    }
+
+    #[test]
+    fn backup_that_was_taken_with_a_clock_ahead_does_not_hide_later_ones() {
+        let once = |name, second| timeline(name, None, &[second], None);
+        assert_eq!(newest(vec![once("a", 3600), once("b", 5)]), Some((5, "b".into())));
+        let mut next = timeline("b", None, &[10], Some(20));
+        next.snapshots[0].gap = Some(Gap { since: Second(3600), cause: String::new() });
+        assert_eq!(newest(vec![timeline("a", None, &[1], Some(3600)), next]), Some((20, "b".into())));
     }
 
     #[test]

@@ -4,6 +4,7 @@
 //! time, one finds the claim of the other.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
@@ -62,6 +63,11 @@ impl Ownership {
         format!("{DIRECTORY}/{:010}.json", self.number)
     }
 
+    /// Returns the number by which the process that follows the log is listed on the primaries.
+    pub(crate) fn follower_number(&self) -> Option<u32> {
+        u32::from_str_radix(self.follower.as_ref()?.rsplit('-').next()?, 16).ok()
+    }
+
     /// Fails unless it is for the deployment with this fingerprint.
     pub(crate) fn require_for(&self, marks: &Fingerprint, archive: &Archive) -> Result<()> {
         ensure!(
@@ -76,7 +82,35 @@ impl Ownership {
 }
 
 impl Archive {
-    fn last_claim(&self) -> Result<Option<Ownership>> {
+    /// Checks the store, and claims the archive for a process that starts. `keep` is for a store that is full.
+    pub(crate) fn begin(
+        &self,
+        marks: &Fingerprint,
+        role: Role<'_>,
+        keep: Option<Duration>,
+    ) -> Result<Ownership> {
+        let claim = self
+            .making_room(keep, marks, || self.require_conditions().and_then(|()| self.claim(marks, role)))?;
+        claim.require_for(marks, self).map(|()| claim)
+    }
+
+    /// Fails if the store lacks conditional writes. The object of this trial stays, so it needs no permission to delete.
+    fn require_conditions(&self) -> Result<()> {
+        let (name, bytes) = (format!("{DIRECTORY}/trial"), "A backup cannot replace this object.\n".into());
+        let exists = || match self.store.write_or_read(&name, &bytes) {
+            Err(error) if error.to_string().contains("501 Not Implemented") => Ok(false),
+            present => present.map(|present| present.is_some()),
+        };
+        ensure!(
+            exists()? || exists()?,
+            "{} lacks conditional writes (If-None-Match), so two processes could damage the archive. Upgrade that store, or \
+             use a directory",
+            self.store.location
+        );
+        Ok(())
+    }
+
+    pub(crate) fn last_claim(&self) -> Result<Option<Ownership>> {
         let all = self.store.list(DIRECTORY)?;
         let Some(last) = all.iter().rfind(|object| is_claim(&object.name)) else { return Ok(None) };
         let path = self.path(&last.name);
@@ -109,14 +143,6 @@ impl Archive {
             }
             let (name, bytes) = (new.name(), Document::encode(&new));
             if self.store.write_new(&name, &bytes)? {
-                if self.store.write_or_read(&name, &bytes)?.is_none() {
-                    self.store.delete(vec![name])?;
-                    bail!(
-                        "{} ignores conditional writes (If-None-Match), so two processes could damage the archive. Upgrade \
-                         that store, or use a directory",
-                        self.store.location
-                    );
-                }
                 return Ok(new);
             }
         }

@@ -47,7 +47,12 @@ pub fn manifests(data: &[u8]) {
         }
     }
     if let Some(cover) = catalog.newest() {
-        assert!(cover.timelines.iter().all(|timeline| timeline.base(cover.second).is_some()));
+        assert!(
+            cover
+                .timelines
+                .iter()
+                .all(|timeline| timeline.readings(cover.second).iter().all(|it| timeline.base(it).is_some()))
+        );
     }
     assert!(!Report::of(&catalog).text().is_empty());
 }

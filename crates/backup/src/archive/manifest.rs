@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use tanist_types::SlotSet;
 
 use super::{Archive, Document};
+use crate::settings::Settings;
 use crate::time::Second;
 
 pub(super) const DIRECTORY: &str = "snapshots";
@@ -38,6 +39,8 @@ pub(crate) struct SnapshotFile {
     pub(crate) keys: u64,
     /// The number of databases of the node.
     pub(crate) databases: u32,
+    #[serde(default)]
+    pub(crate) settings: Settings,
 }
 
 /// Where the log continues after a snapshot.
@@ -51,6 +54,9 @@ pub(crate) struct LogStart {
     pub(crate) skip: u64,
     /// The database that is selected there.
     pub(crate) database: u32,
+    /// The offset of the timestamp with the second of the snapshot. Zero in format 1.
+    #[serde(default)]
+    pub(crate) timed: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -101,6 +107,11 @@ impl Manifest {
         self.file.name.replace(SnapshotFile::EXTENSION, Manifest::EXTENSION)
     }
 
+    /// Returns the offset from which on the log has seconds to which this snapshot leads.
+    pub(crate) fn timed_from(&self) -> u64 {
+        self.log.map_or(0, |log| log.offset.max(log.timed))
+    }
+
     /// Returns the end of a sentence that names its shard.
     pub(crate) fn of_shard(&self) -> String {
         self.slots.as_ref().map(|_| format!(" of shard {:.8}", self.shard)).unwrap_or_default()
@@ -108,11 +119,21 @@ impl Manifest {
 }
 
 impl Archive {
-    /// Adds a snapshot whose file has been written.
-    pub(crate) fn add(&self, manifest: &Manifest) -> Result<()> {
-        let name = manifest.name();
-        ensure!(self.store.write_new(&name, &Document::encode(manifest))?, "{} exists", self.path(&name));
-        Ok(())
+    /// Adds snapshots whose files have been written.
+    pub(crate) fn add(&self, manifests: &[Manifest]) -> Result<()> {
+        let add = |manifest: &Manifest| {
+            let name = manifest.name();
+            ensure!(self.store.write_new(&name, &Document::encode(manifest))?, "{} exists", self.path(&name));
+            Ok(())
+        };
+        manifests.iter().try_for_each(add).inspect_err(|_| self.discard(manifests))
+    }
+
+    /// Deletes the snapshots of a backup that has failed. If that fails too, retention does it later.
+    pub(crate) fn discard(&self, manifests: &[Manifest]) {
+        if self.store.delete(manifests.iter().map(Manifest::name).collect()).is_ok() {
+            _ = self.store.delete(manifests.iter().map(|manifest| manifest.file.name.clone()).collect());
+        }
     }
 }
 

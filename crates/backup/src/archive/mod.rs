@@ -1,13 +1,18 @@
 //! The objects of an archive. None is ever changed, and one that refers to another is written after it.
 //!
 //! - `claim`: whose archive it is, and which process follows the log.
-//! - `manifest`: a snapshot. `segment`: a part of a log.
+//! - `manifest`: a snapshot. `segment`: a part of a log. `index`, `clock`: what a segment records about the log before its end.
+//! - `chain`: finds and reads the segments of a log. `merge`: replaces many small ones by one.
 //! - `catalog`: all snapshots, and the seconds to which they lead. `retention`: what is no longer needed.
 
 mod catalog;
+mod chain;
 mod claim;
+mod clock;
 pub mod fuzzing;
+mod index;
 mod manifest;
+mod merge;
 mod retention;
 mod segment;
 
@@ -21,14 +26,17 @@ use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
 
 use crate::store::{Location, Store};
-pub(crate) use catalog::{Catalog, Cover, Timeline};
+pub(crate) use catalog::{Catalog, Cover, MAX_SKEW, Timeline};
 pub(crate) use claim::{Fingerprint, Ownership, Role};
+pub(crate) use clock::Reading;
+pub(crate) use index::{Flush, Index};
 pub(crate) use manifest::{Gap, LogStart, Manifest, Slots, SnapshotFile};
+pub(crate) use merge::Merger;
 use segment::Segment;
-pub(crate) use segment::Trailer;
+pub(crate) use segment::{Trailer, compress};
 
 /// The format that this program writes, and the newest one that it reads.
-const VERSION: u32 = 1;
+const VERSION: u32 = 2;
 /// The level of Zstandard. Higher ones save little, and cannot keep up with a node.
 pub(crate) const COMPRESSION: i32 = 1;
 
@@ -126,6 +134,6 @@ mod tests {
             |text: String| Document::decode::<Gap>(text.as_bytes()).map_err(|error| error.to_string());
         assert_eq!(decode(text.replace('\n', "\r\n")).unwrap().since, Second(17));
         assert!(decode(text.replace(": 17", ": 18")).unwrap_err().contains("checksum"));
-        assert!(decode(text.replace("\"version\": 1", "\"version\": 2")).unwrap_err().contains("upgrade"));
+        assert!(decode(text.replace("\"version\": 2", "\"version\": 3")).unwrap_err().contains("upgrade"));
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 
-use super::{Archive, Catalog, Manifest, Segment, claim, manifest, segment};
+use super::{Archive, Catalog, Fingerprint, Manifest, Segment, claim, manifest, segment};
 use crate::time::Second;
 
 /// An object to which no manifest refers may belong to a backup that is running, for this long.
@@ -32,10 +32,12 @@ impl Catalog {
         let mut surplus = Surplus::default();
         for timeline in &self.timelines {
             let name = &*timeline.first().timeline;
-            if *timeline.seconds().end() < horizon {
+            // A snapshot that was taken with a clock behind must not displace the ones before it.
+            let base = timeline.snapshots.iter().take_while(|snapshot| snapshot.second <= horizon).last();
+            if *timeline.span().end() < horizon {
                 surplus.snapshots.extend(&timeline.snapshots);
                 surplus.logs.extend(timeline.has_log().then_some((name, u64::MAX)));
-            } else if let Some(base) = timeline.base(horizon) {
+            } else if let Some(base) = base {
                 surplus.snapshots.extend(timeline.snapshots.iter().take_while(|snapshot| *snapshot != base));
                 surplus.logs.extend(base.log.map(|log| (name, log.segment)));
             }
@@ -49,8 +51,9 @@ impl Archive {
     pub(crate) fn remove_old(&self, keep: Duration) -> Result<usize> {
         let catalog = self.catalog()?;
         if let Some(damage) = catalog.damage.first() {
-            bail!("old backups are kept, because {damage}. Delete that object to continue");
+            bail!("old backups are kept, because {}. Delete that object to continue", damage.text);
         }
+        self.remove_leftovers(&catalog, Second::now().minus(MAX_UPLOAD_TIME))?;
         let Some(horizon) = catalog.horizon(keep, Second::now()) else { return Ok(0) };
         let Surplus { snapshots, logs } = catalog.surplus(horizon);
         // The manifests go first, so that an interruption leaves none whose data is missing.
@@ -59,15 +62,35 @@ impl Archive {
         for (timeline, first_kept) in logs {
             self.remove_segments(timeline, first_kept)?;
         }
-        self.remove_leftovers(&catalog, horizon.minus(MAX_UPLOAD_TIME))?;
         Ok(snapshots.len())
     }
 
+    /// Runs a step that writes. If it fails, the store may be full: the step is then repeated after [`Archive::remove_old`] has
+    /// removed something from the archive of the deployment with these marks.
+    pub(crate) fn making_room<T>(
+        &self,
+        keep: Option<Duration>,
+        marks: &Fingerprint,
+        mut step: impl FnMut() -> Result<T>,
+    ) -> Result<T> {
+        step().or_else(|error| {
+            let is_own = || {
+                self.last_claim()
+                    .is_ok_and(|claim| claim.is_some_and(|it| it.require_for(marks, self).is_ok()))
+            };
+            let size = || self.store.list(manifest::DIRECTORY).map(|all| all.len()).ok();
+            let Some(keep) = keep.filter(|_| is_own()) else { return Err(error) };
+            let before = size();
+            if self.remove_old(keep).is_ok() && size() < before { step() } else { Err(error) }
+        })
+    }
+
     fn remove_segments(&self, timeline: &str, first_kept: u64) -> Result<()> {
+        let last = |name: &str| Segment::numbers(name).map(|numbers| *numbers.end());
         for dir in self.store.directories(&format!("{}/{timeline}", segment::DIRECTORY))? {
             let mut names = Vec::from_iter(self.store.list(&dir)?.into_iter().map(|object| object.name));
-            let is_last = names.iter().any(|name| Segment::number(name) >= Some(first_kept));
-            names.retain(|name| Segment::number(name).is_some_and(|number| number < first_kept));
+            let is_last = names.iter().any(|name| last(name) >= Some(first_kept));
+            names.retain(|name| last(name).is_some_and(|number| number < first_kept));
             self.store.delete(names)?;
             if is_last {
                 break;
@@ -83,13 +106,18 @@ impl Archive {
             .flat_map(|one| [one.file.name.clone(), format!("{}/{}", segment::DIRECTORY, one.timeline)]);
         let used: BTreeSet<String> = used.collect();
         let mut left = self.store.list(manifest::DIRECTORY)?;
-        left.retain(|object| manifest::is_snapshot(&object.name) && !used.contains(&object.name));
+        left.retain(|object| {
+            manifest::is_snapshot(&object.name) && !used.contains(&object.name) && object.written < before
+        });
         for dir in self.store.directories(segment::DIRECTORY)?.iter().filter(|dir| !used.contains(*dir)) {
-            left.extend(
-                self.store.list(dir)?.into_iter().filter(|object| Segment::number(&object.name).is_some()),
-            );
+            let mut log = self.store.list(dir)?;
+            log.retain(|object| Segment::numbers(&object.name).is_some());
+            // A log that still grows waits for its first snapshot.
+            if log.iter().all(|object| object.written < before) {
+                left.extend(log);
+            }
         }
-        left.retain(|object| object.written < before);
+        self.store.delete_unfinished()?;
         let claims =
             self.store.list(claim::DIRECTORY)?.into_iter().filter(|object| claim::is_claim(&object.name));
         left.extend(claims.rev().skip(KEPT_CLAIMS));
@@ -117,6 +145,13 @@ mod tests {
         assert_eq!(logs, [("a", u64::MAX), ("b", 20)]);
     }
 
+    #[test]
+    fn snapshot_with_a_clock_behind_displaces_none() {
+        let catalog =
+            Catalog { timelines: vec![timeline("a", None, &[10, 30, 5], Some(40))], damage: Vec::new() };
+        assert!(catalog.surplus(Second(20)).snapshots.is_empty());
+    }
+
     proptest! {
         #[test]
         fn each_second_from_the_horizon_on_keeps_what_it_needs(
@@ -135,7 +170,7 @@ mod tests {
             let surplus = catalog.surplus(horizon);
             for second in (horizon.0..100).map(Second) {
                 for timeline in catalog.covers(second).iter().flat_map(|cover| &cover.timelines) {
-                    let base = timeline.base(second).unwrap();
+                    let base = timeline.base(&timeline.readings(second)[0]).unwrap();
                     prop_assert!(!surplus.snapshots.contains(&base));
                     let mut cuts = surplus.logs.iter().filter(|(name, _)| *name == base.timeline);
                     prop_assert!(cuts.all(|(_, first_kept)| *first_kept <= base.log.unwrap().segment));

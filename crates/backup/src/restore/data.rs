@@ -12,6 +12,7 @@ use tanist_text::glob;
 use tanist_types::{HashSlot, UnixMs};
 
 use super::replay::{Part, create_files, select};
+use crate::settings::Settings;
 
 pub(super) const NO_MATCH: &str = "no key of that point matches --keys";
 
@@ -22,7 +23,7 @@ pub(super) struct Key {
     /// As `DUMP` returns it.
     pub(super) payload: Vec<u8>,
     /// When it expires, in milliseconds since 1970, or `0`.
-    expiry: String,
+    pub(super) expiry: String,
 }
 
 impl Key {
@@ -56,10 +57,15 @@ pub(super) struct Rest {
 
 impl<'a> Data<'a> {
     /// Applies the logs, one after the other, so that memory for the largest shard is enough.
-    pub(super) fn of(parts: &'a [Part], patterns: &'a [String], database: Option<u32>) -> Result<Data<'a>> {
+    pub(super) fn of(
+        parts: &'a [Part],
+        patterns: &'a [String],
+        database: Option<u32>,
+        target: Option<&Settings>,
+    ) -> Result<Data<'a>> {
         let mut data = Data { snapshots: Vec::new(), patterns, database, memory: 0, now: UnixMs(0) };
         for part in parts {
-            let (snapshot, memory) = part.replay()?;
+            let (snapshot, memory) = part.replay(target)?;
             data.snapshots.push((part, snapshot));
             data.memory += memory;
         }

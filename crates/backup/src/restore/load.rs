@@ -3,29 +3,25 @@
 //! The commands take the usual way to the replicas, the files and a running backup, and a repeated restore has the same
 //! result. The price is that clients can see a mixture of both states meanwhile.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use tanist_admin::output::print_stderr;
 use tanist_advice::units::{Bytes, count, counted};
-use tanist_client::{Account, Client, items};
+use tanist_client::{Account, items};
 use tanist_types::HashSlot;
 use twox_hash::XxHash3_128;
 
 use super::data::{Data, NO_MATCH, Rest};
+use super::needs::Needs;
+use super::pipeline::{Pipeline, REPLY_TIMEOUT};
 use crate::progress::{self, Unit};
 use crate::source::{Layout, Shard, Source};
 
-/// Limits of a pipeline: its commands, and their bytes.
-const BATCH: (usize, usize) = (512, 4 << 20);
-/// Time limit of each reply. A primary may hold writes for a slow replica.
-const REPLY_TIMEOUT: Duration = Duration::from_secs(120);
+/// Number of keys that one `SCAN` asks for. It takes a few milliseconds.
+const SCANNED: &[u8] = b"10000";
 /// Time for the replicas to confirm the last write, in milliseconds.
 const WAIT_MS: &str = "30000";
-
-/// Number of names that are tried to find one in the slots of a shard.
-const MAX_TRIAL_NAMES: u32 = 100_000;
 
 /// What a restore would change.
 pub(super) struct Load<'a> {
@@ -59,13 +55,7 @@ impl<'a> Load<'a> {
         let (mut keys, mut needs) = (Vec::new(), vec![Needs::default(); layout.shards.len()]);
         let rest = data.for_each(|key| {
             keys.push(fingerprint(key.database, &key.name));
-            let needs = &mut needs[shard_of(&layout, &key.name)?];
-            needs.bytes += (key.name.len() + key.payload.len()) as u64;
-            (needs.database, needs.largest) =
-                (needs.database.max(key.database), needs.largest.max(key.payload.len() as u64));
-            if needs.samples.get(&key.payload[0]).is_none_or(|(_, other)| key.payload.len() < other.len()) {
-                needs.samples.insert(key.payload[0], (key.name.clone(), key.payload.clone()));
-            }
+            needs[shard_of(&layout, &key.name)?].add(key);
             Ok(())
         })?;
         keys.sort_unstable();
@@ -83,19 +73,39 @@ impl<'a> Load<'a> {
         }
     }
 
-    fn checked(self, account: &Account) -> Result<Load<'a>> {
-        let Load { data, layout, needs, rest, .. } = &self;
+    fn checked(mut self, account: &Account) -> Result<Load<'a>> {
+        let Load { data, layout, needs, rest, .. } = &mut self;
         ensure!(!layout.is_moving, "slots of the cluster are moving");
+        let refusal = |shard: &Shard| format!("{} cannot take the data", shard.primary);
         for (shard, needs) in layout.shards.iter().zip(needs) {
             let has_functions =
                 !rest.functions.is_empty() || data.patterns.is_empty() && shard.info.libraries > Some(0);
-            // The keys that --keys replaces are not known, so all present ones count.
-            let stays = shard.info.counted_memory() * u64::from(!data.patterns.is_empty());
-            needs
-                .require(shard, self.memory(needs) + stays, has_functions, account)
-                .with_context(|| format!("{} cannot take the data", shard.primary))?;
+            needs.require(shard, has_functions, account).with_context(|| refusal(shard))?;
+        }
+        let is_tight = (0..self.needs.len()).any(|index| self.is_tight(index));
+        let replaced = (is_tight && !self.data.patterns.is_empty())
+            .then(|| self.replaced_memory(account))
+            .transpose()?;
+        for (index, shard) in self.layout.shards.iter().enumerate() {
+            let stays =
+                replaced.as_ref().map_or(0, |all| shard.info.counted_memory().saturating_sub(all[index]));
+            let (memory, limit) = (self.memory(&self.needs[index]) + stays, shard.info.max_memory);
+            ensure!(
+                limit == 0 || memory <= limit,
+                "{}: its keys need about {}, and maxmemory is {}",
+                refusal(shard),
+                Bytes(memory),
+                Bytes(limit)
+            );
         }
         Ok(self)
+    }
+
+    /// Returns for each shard the bytes of the present keys that the restore replaces, as far as it may ask for them.
+    fn replaced_memory(&self, account: &Account) -> Result<Vec<u64>> {
+        let mut nodes = Pipeline::to_all(account, &self.layout)?;
+        self.data.for_each(|key| nodes[shard_of(&self.layout, &key.name)?].measure(key))?;
+        nodes.iter_mut().map(Pipeline::measured).collect()
     }
 
     /// Returns the bytes of memory that the keys of one shard take.
@@ -104,9 +114,13 @@ impl<'a> Load<'a> {
     }
 
     /// Whether a shard could reach `maxmemory` while it has values of both states. It would then refuse to replace any.
-    fn must_empty(&self, shard: usize) -> bool {
+    fn is_tight(&self, shard: usize) -> bool {
         let info = &self.layout.shards[shard].info;
         info.max_memory > 0 && info.counted_memory() + self.memory(&self.needs[shard]) > info.max_memory
+    }
+
+    fn must_empty(&self, shard: usize) -> bool {
+        self.data.patterns.is_empty() && self.is_tight(shard)
     }
 
     pub(super) fn summary(&self) -> String {
@@ -141,8 +155,7 @@ impl<'a> Load<'a> {
             let mut cursor = b"0".to_vec();
             loop {
                 node.select(*database)?;
-                node.finish()?;
-                let reply = node.client.request(&[b"SCAN".as_slice(), &cursor, b"COUNT", b"1000"])?;
+                let reply = node.request(&[b"SCAN", &cursor, b"COUNT", SCANNED])?;
                 let [next, keys] = items(&reply) else { anyhow::bail!("the reply to SCAN is invalid") };
                 for key in items(keys).iter().filter_map(|key| key.as_bytes()) {
                     let is_other = self.keys.binary_search(&fingerprint(*database, key)).is_err();
@@ -167,73 +180,10 @@ impl<'a> Load<'a> {
     }
 }
 
-/// What the keys of one shard need.
-#[derive(Clone, Default)]
-struct Needs {
-    bytes: u64,
-    /// The highest database.
-    database: u32,
-    /// The size of the largest payload.
-    largest: u64,
-    /// For each encoding, the name and the payload of its smallest key.
-    samples: BTreeMap<u8, (Vec<u8>, Vec<u8>)>,
-}
-
-impl Needs {
-    fn require(&self, shard: &Shard, memory: u64, has_functions: bool, account: &Account) -> Result<()> {
-        let mut node = account.connect(&shard.primary)?;
-        // These arguments are invalid, so they change nothing.
-        for trial in [["FUNCTION", "LOAD", ""], ["FUNCTION", "FLUSH", ""]].iter().filter(|_| has_functions) {
-            let is_refusal =
-                |error: &[u8]| error.starts_with(b"NOPERM") || error.starts_with(b"ERR unknown command");
-            ensure!(
-                !node.call(trial)?.as_error().is_some_and(is_refusal),
-                "it refuses FUNCTION {}",
-                trial[1]
-            );
-        }
-        if self.database > 0 {
-            let selected = node.request(&["SELECT", &self.database.to_string()]);
-            selected.with_context(|| format!("it has no database {}", self.database))?;
-        }
-        let (limit, largest) =
-            (node.setting("proto-max-bulk-len")?.parse().unwrap_or(u64::MAX), Bytes(self.largest));
-        ensure!(
-            self.largest <= limit,
-            "a value has {largest}; raise proto-max-bulk-len and client-query-buffer-limit"
-        );
-        let limit = shard.info.max_memory;
-        ensure!(
-            limit == 0 || memory <= limit,
-            "its keys need about {}, and maxmemory is {}",
-            Bytes(memory),
-            Bytes(limit)
-        );
-        for (name, payload) in self.samples.values() {
-            let is_own = |name: &Vec<u8>| {
-                shard.slots.as_ref().is_none_or(|slots| slots.own.contains(HashSlot::of(name)))
-            };
-            let mut names =
-                (0..MAX_TRIAL_NAMES).map(|i| [name, format!(":tanist-trial-{i}").as_bytes()].concat());
-            let Some(name) = names.find(is_own) else { continue };
-            // A key that has expired is checked, but not created. The restore frees memory before it writes.
-            let reply = node.call(&[b"RESTORE".as_slice(), &name, b"1", payload, b"ABSTTL"])?;
-            if let Some(error) = reply.as_error().filter(|error| !error.starts_with(b"OOM")) {
-                anyhow::bail!(
-                    "it refuses a value, or the command RESTORE: {}",
-                    String::from_utf8_lossy(error)
-                );
-            }
-        }
-        Ok(())
-    }
-}
-
 /// Changes the deployment. Returns the numbers of written and of deleted keys.
 pub(super) fn run(load: &Load<'_>, source: &mut Source) -> Result<(u64, u64)> {
     let Load { data, layout, .. } = load;
-    let nodes = layout.shards.iter().map(|shard| Pipeline::open(source.account(), &shard.primary));
-    let (mut nodes, mut deleted): (Vec<Pipeline>, u64) = (nodes.collect::<Result<_>>()?, 0);
+    let (mut nodes, mut deleted) = (Pipeline::to_all(source.account(), layout)?, 0);
     for (index, (shard, node)) in
         layout.shards.iter().zip(&mut nodes).enumerate().filter(|_| data.patterns.is_empty())
     {
@@ -249,9 +199,9 @@ pub(super) fn run(load: &Load<'_>, source: &mut Source) -> Result<(u64, u64)> {
     }
     let bar = progress::bar("writing".to_owned(), Unit::Keys, Some(load.keys.len() as u64));
     data.for_each(|key| {
-        let node = &mut nodes[shard_of(layout, &key.name)?];
+        let index = shard_of(layout, &key.name)?;
         bar.inc(1);
-        node.select(key.database).and_then(|()| node.send(&key.command()))
+        load.needs[index].write(key, &layout.shards[index], &mut nodes[index])
     })?;
     for (shard, node) in layout.shards.iter().zip(&mut nodes) {
         node.finish()?;
@@ -270,44 +220,4 @@ pub(super) fn run(load: &Load<'_>, source: &mut Source) -> Result<(u64, u64)> {
     let evicted = evicted(&later).saturating_sub(evicted(layout));
     ensure!(evicted == 0, "{} keys were evicted meanwhile. Raise maxmemory", count(evicted));
     Ok((load.keys.len() as u64, deleted))
-}
-
-/// A connection to a primary that sends commands in batches.
-struct Pipeline {
-    client: Client,
-    address: String,
-    database: u32,
-    /// The commands and the bytes that are queued.
-    queued: (usize, usize),
-}
-
-impl Pipeline {
-    fn open(account: &Account, address: &str) -> Result<Pipeline> {
-        let client = account.connect(address)?;
-        client.set_timeout(Some(REPLY_TIMEOUT))?;
-        Ok(Pipeline { client, address: address.to_owned(), database: 0, queued: (0, 0) })
-    }
-
-    fn select(&mut self, database: u32) -> Result<()> {
-        if std::mem::replace(&mut self.database, database) != database {
-            self.send(&[b"SELECT", database.to_string().as_bytes()])?;
-            // After a refusal, the next commands would change another database.
-            self.finish()?;
-        }
-        Ok(())
-    }
-
-    fn send(&mut self, command: &[&[u8]]) -> Result<()> {
-        self.client.queue(command);
-        self.queued =
-            (self.queued.0 + 1, self.queued.1 + command.iter().map(|word| word.len()).sum::<usize>());
-        if self.queued.0 >= BATCH.0 || self.queued.1 >= BATCH.1 { self.finish() } else { Ok(()) }
-    }
-
-    /// Sends the queued commands, and fails at the first error reply.
-    fn finish(&mut self) -> Result<()> {
-        self.client
-            .complete(std::mem::take(&mut self.queued).0)
-            .with_context(|| format!("{} has failed", self.address))
-    }
 }

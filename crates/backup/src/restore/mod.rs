@@ -1,14 +1,18 @@
 //! Returns to a point of an archive.
 //!
 //! `point` chooses the snapshots and logs, which `search` helps to find. `replay` downloads them and applies the logs on a
-//! private node. Only then does `load` change a running deployment.
+//! private node. Only then does `load` check the `needs` of the data, and change a running deployment through a `pipeline`.
 
 mod data;
 mod doubt;
 mod load;
+mod needs;
+mod pipeline;
 pub(crate) mod point;
 pub(crate) mod replay;
 pub(crate) mod search;
+pub(crate) mod verify;
+mod walk;
 
 use std::io::{IsTerminal as _, stdin, stdout};
 use std::path::Path;
@@ -22,20 +26,21 @@ use tanist_advice::{Invocation, for_shell};
 
 use crate::archive::Archive;
 use crate::scratch::{Scratch, Workspace};
+use crate::settings::Settings;
 use crate::source::{Layout, Source};
 use crate::store::Location;
 use crate::take::once;
 use crate::time::Second;
 use data::Data;
 use load::Load;
-use point::{Point, PointOptions};
+use point::{Extent, Point, PointOptions};
 
 const HEADING: &str = "From an archive";
 
 /// The options of a restore from an archive.
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = HEADING)]
-#[group(id = "recovery", multiple = true, args = ["at", "before", "keys", "db", "partial", "yes", "dry_run", "set_aside", "scratch"])]
+#[group(id = "recovery", multiple = true, args = ["at", "before", "choice", "keys", "db", "partial", "yes", "dry_run", "set_aside", "scratch"])]
 pub struct RecoveryOptions {
     #[command(flatten)]
     point: PointOptions,
@@ -77,7 +82,11 @@ impl RecoveryOptions {
     pub fn prepare(&self, location: &Location) -> Result<Recovery<'_>> {
         let prepare = || -> Result<Recovery<'_>> {
             let (archive, workspace) = (Archive::open(location)?, self.scratch.workspace()?);
-            let point = self.point.download(&archive, workspace.path(), self.partial)?;
+            let point = self.point.download(
+                &archive,
+                workspace.path(),
+                Extent { is_partial: self.partial, database: self.db },
+            )?;
             if let Some(doubt) = &point.doubt {
                 bail!("{doubt}");
             }
@@ -118,10 +127,14 @@ impl Recovery<'_> {
         &self.point.description
     }
 
-    /// Returns the number of databases that a node needs for the data.
+    /// Returns the lines of configuration that a node needs for the data.
     #[must_use]
-    pub fn databases(&self) -> u32 {
-        self.point.parts.iter().map(replay::Part::databases).max().unwrap_or_default()
+    pub fn directives(&self) -> Vec<String> {
+        let parts = &self.point.parts;
+        let databases =
+            parts.iter().map(|part| i64::from(part.databases)).max().map(|count| ("databases", count));
+        let all = databases.into_iter().chain(parts[0].manifest.file.settings.directives());
+        all.map(|(name, value)| format!("{name} {value}")).collect()
     }
 
     /// Writes the data as the append-only file of a new node with this `dir`.
@@ -131,7 +144,7 @@ impl Recovery<'_> {
     pub fn install(&self, dir: &Path) -> Result<()> {
         match &self.point.parts[..] {
             [part] if part.slots.is_none() && self.options.keys.is_empty() => part.move_to(dir),
-            parts => Data::of(parts, &self.options.keys, self.options.db)?.write_commands(dir),
+            parts => Data::of(parts, &self.options.keys, self.options.db, None)?.write_commands(dir),
         }
     }
 
@@ -157,8 +170,9 @@ impl Recovery<'_> {
             let mut source = Source::open(target)?;
             source.require_no_standby()?;
             // A replay can take minutes, so a target that fails is reported before it.
-            source.layout()?.whole()?;
-            Ok((source, Data::of(&self.point.parts, keys, self.options.db)?))
+            let primary = source.layout()?.whole()?.shards.swap_remove(0).primary;
+            let (settings, _) = Settings::of(&mut source.account().connect(&primary)?)?;
+            Ok((source, Data::of(&self.point.parts, keys, self.options.db, Some(&settings))?))
         };
         let (mut source, data) = replay().context("nothing was changed")?;
         let has_data = |layout: &Layout| layout.shards.iter().any(|shard| shard.info.has_data());
@@ -183,7 +197,7 @@ impl Recovery<'_> {
                 if archive.catalog()?.newest().is_some_and(|cover| cover.second >= Second::now()) {
                     std::thread::sleep(std::time::Duration::from_secs(1));
                 }
-                once::take(source, &archive, false, scratch)
+                once::take(source, &archive, false, None, scratch)
             };
             // Clients may have written, and primaries may have changed, while the operator read the plan.
             let kept = has_data(&source.layout()?.whole()?).then(|| take(&mut source)).transpose();

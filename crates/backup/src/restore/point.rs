@@ -1,6 +1,5 @@
 //! Finds the snapshots and logs that lead to a point, and the shard from which each slot comes.
 
-use std::ops::RangeInclusive;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -12,34 +11,34 @@ use tanist_types::SlotSet;
 
 use super::doubt;
 use super::replay::{Part, Stop};
-use super::search::{Found, Place, Query, Reach, search};
-use crate::archive::{Archive, Catalog, Cover, Timeline};
+use super::search::{Found, Place, Query, Reach, last_day, search};
+use crate::archive::{Archive, Catalog, Cover, MAX_SKEW, Timeline};
 use crate::list;
+use crate::take::segmenter::IDLE_SECONDS;
 use crate::time::Second;
 
-/// The clocks of two shards may differ by this many seconds. A slot that moves is then in neither at one second.
-const MAX_SKEW: i64 = 5;
 /// One command for a whole cluster, such as `FLUSHALL`, reaches all shards within this many seconds.
 const MAX_SPREAD: i64 = 10;
 /// The commands that a restore adds to a log, so that a repeated one would stop before them.
 const OF_RESTORES: [&str; 4] = ["del", "unlink", "restore", "function"];
-/// How far `--before` looks back for the name of a command.
-const SEARCHED: Duration = Duration::from_secs(24 * 3600);
 /// A running backup stores a write within this time.
 const WRITE_DELAY: Duration = Duration::from_secs(2);
 /// Without writes, its newest point is at most this old.
-const IDLE_AGE: Duration = Duration::from_secs(15);
+const IDLE_AGE: Duration = Duration::from_secs((IDLE_SECONDS + MAX_SKEW).unsigned_abs());
 
 #[derive(Args, Clone, Debug, Default)]
-#[group(multiple = false)]
+#[group(skip)]
 pub(crate) struct PointOptions {
     /// The data as it was when this second began, such as '2027-01-05 14:31:07'; local time unless it ends in Z or an offset
     /// [default: the newest point]
     #[arg(long, value_name = "TIME", value_parser = Second::parse)]
     at: Option<Second>,
     /// The data just before the last command with this name, or before a place that `tanist backup search` has printed
-    #[arg(long, value_name = "COMMAND")]
+    #[arg(long, value_name = "COMMAND", conflicts_with = "at")]
     before: Option<String>,
+    /// Which place a time means if a clock has jumped; the command lists them when it needs this
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..))]
+    choice: Option<u8>,
 }
 
 /// The files of a point.
@@ -52,26 +51,47 @@ pub(crate) struct Point {
 }
 
 impl PointOptions {
-    /// Downloads and checks all files of the point, into this directory. With `is_partial`, it may lack slots.
-    pub(crate) fn download(&self, archive: &Archive, dir: &Path, is_partial: bool) -> Result<Point> {
+    /// Downloads and checks all files of the point, into this directory.
+    pub(crate) fn download(&self, archive: &Archive, dir: &Path, extent: Extent) -> Result<Point> {
         let is_by_name = self.before.as_ref().is_some_and(|command| Place::parse(command).is_none());
-        let catalog = if is_by_name { current_catalog(archive)? } else { archive.catalog()? };
-        let location = &archive.store.location;
-        if let Some(damage) = catalog.damage.first().filter(|_| self.at.is_none()) {
-            bail!(
-                "{damage}. So the newest data may be missing. Name a time with --at; `tanist backup list` shows which there are"
-            );
+        let mut catalog = if is_by_name { current_catalog(archive)? } else { archive.catalog()? };
+        if catalog.timelines.is_empty() {
+            let why = catalog.damage.first().map(|damage| format!(": {}", damage.text));
+            bail!("{} has no backup{}", archive.store.location, why.unwrap_or_default());
         }
-        ensure!(!catalog.timelines.is_empty(), "{location} has no backup");
-        let finder = Finder { archive, catalog: &catalog, dir, is_partial };
-        let point = match (&self.at, &self.before) {
-            (Some(second), _) => finder.at(*second),
-            (None, Some(command)) => finder.before(command),
-            (None, None) => finder.newest(),
-        }?;
-        point.parts.iter().try_for_each(|part| part.download_snapshot(archive))?;
-        Ok(point)
+        let mut failure: Option<anyhow::Error> = None;
+        loop {
+            let finder =
+                Finder { archive, catalog: &catalog, dir, extent, choice: self.choice.map(usize::from) };
+            let point = match (&self.at, &self.before) {
+                (Some(second), _) => finder.at(*second),
+                (None, Some(command)) => finder.before(command),
+                (None, None) => Finder { choice: Some(usize::MAX), ..finder }.newest(),
+            };
+            let point = point.map_err(|error| failure.take().unwrap_or(error))?;
+            let failed = point
+                .parts
+                .iter()
+                .find_map(|part| Some((&part.manifest, part.download_snapshot(archive).err()?)));
+            let Some((snapshot, error)) = failed else { return Ok(point) };
+            // An error of this host would happen again.
+            if error.downcast_ref::<std::io::Error>().is_some() || !catalog.pass_over(snapshot) {
+                return Err(failure.unwrap_or(error));
+            }
+            print_stderr(format_args!("warning: {error:#}; trying the snapshot before it"));
+            point.parts.iter().for_each(Part::discard);
+            failure = failure.or(Some(error));
+        }
     }
+}
+
+/// What a restore needs of a point.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Extent {
+    /// Whether the point may lack slots.
+    pub(crate) is_partial: bool,
+    /// The only database that is restored.
+    pub(crate) database: Option<u32>,
 }
 
 /// Returns the catalog when a running backup has had time to store the commands that were sent before this call.
@@ -105,11 +125,13 @@ impl std::fmt::Display for Lacking {
     }
 }
 
+#[derive(Clone, Copy)]
 struct Finder<'a> {
     archive: &'a Archive,
     catalog: &'a Catalog,
     dir: &'a Path,
-    is_partial: bool,
+    extent: Extent,
+    choice: Option<usize>,
 }
 
 impl Finder<'_> {
@@ -133,8 +155,16 @@ impl Finder<'_> {
     }
 
     fn newest(&self) -> Result<Point> {
-        let cover =
-            self.catalog.newest().context("the archive has no point with all shards of its cluster")?;
+        let cover = self.catalog.newest();
+        if let Some(damage) =
+            self.catalog.damage_after(cover.as_ref().map_or(Second(0), |cover| cover.second)).next()
+        {
+            bail!(
+                "{}. So the newest data may be missing. Name a time with --at; `tanist backup list` shows which there are",
+                damage.text
+            );
+        }
+        let cover = cover.context("the archive has no point with all shards of its cluster")?;
         let point = |second: Second, parts: Vec<Part>| Point {
             description: format!("the newest data, of {second}"),
             doubt: parts.iter().find_map(|part| doubt::of_newest(self.catalog, &part.manifest, second)),
@@ -143,7 +173,7 @@ impl Finder<'_> {
         if cover.assigned().is_none() || !cover.timelines[0].has_log() {
             let parts = match cover.timelines[..] {
                 // The log of a group may continue after its last timestamp.
-                [timeline] if timeline.has_log() => vec![self.part(timeline, Stop::End)?],
+                [timeline] if timeline.has_log() => vec![self.part(timeline, &Stop::End)?],
                 _ => self.of_cover(&cover, Vec::new())?,
             };
             return Ok(point(cover.second, parts));
@@ -163,12 +193,12 @@ impl Finder<'_> {
             None => self.last_command(command)?,
         };
         let found = match found.reach {
-            Reach::AllShards(name) => self.with_other_shards(found, name.to_owned())?,
+            Reach::AllShards(name) => self.with_other_shards(found, name.to_owned()),
             Reach::Shard | Reach::EndOfLog => vec![found],
         };
         let doubt = match Place::parse(command) {
             Some(_) => None,
-            None => doubt::of_flushes(self.archive, self.catalog, &found, self.last_day())?,
+            None => doubt::of_flushes(self.archive, self.catalog, &found, self.extent.database),
         };
         let first = found.iter().min_by_key(|one| one.second).context("there is no such command")?;
         let description = match first.reach {
@@ -177,7 +207,7 @@ impl Finder<'_> {
         };
         let mut parts = Vec::new();
         for one in &found {
-            parts.push(self.part(one.place.timeline(self.catalog)?, Stop::Offset(one.place.offset))?);
+            parts.push(self.part(one.place.timeline(self.catalog)?, &Stop::Offset(one.place.offset))?);
         }
         if parts[0].held.is_some() {
             let covers = self.catalog.covers(first.second);
@@ -188,17 +218,6 @@ impl Finder<'_> {
             parts = self.of_cover(cover, parts)?;
         }
         Ok(Point { description, parts, doubt })
-    }
-
-    fn last_day(&self) -> RangeInclusive<Second> {
-        let until = self
-            .catalog
-            .timelines
-            .iter()
-            .map(|timeline| *timeline.seconds().end())
-            .max()
-            .unwrap_or(Second(0));
-        until.minus(SEARCHED)..=until
     }
 
     /// Returns the last command with this name.
@@ -213,39 +232,67 @@ impl Finder<'_> {
             "the last {name} may be that of an expiry or of a restore. Find yours with `tanist backup search`, and give its place \
              to --before"
         );
-        let query = Query { commands: &[name.to_owned()], keys: &[], seconds: self.last_day() };
-        search(self.archive, self.catalog, &query, 1)?.pop().with_context(|| {
-            format!("the last day of the archived log has no {name}. `tanist backup search --since TIME` looks further back")
-        })
+        let query = Query {
+            commands: &[name.to_owned()],
+            keys: &[],
+            flushed: self.extent.database,
+            seconds: last_day(self.catalog),
+        };
+        let mut findings = search(self.archive, self.catalog.timelines.iter(), &query, 1);
+        let found = findings.writes.pop();
+        let since = found.as_ref().map_or(*query.seconds.start(), |found| found.second);
+        let unread = findings
+            .unread
+            .iter()
+            .filter(|unread| unread.until >= since)
+            .map(|unread| format!("{:#}", unread.error));
+        match (found, unread.chain(self.catalog.damage_after(since).map(|damage| damage.text.clone())).next())
+        {
+            (Some(found), None) => Ok(found),
+            (Some(Found { place, second, .. }), Some(why)) => {
+                bail!("{why}. So a later {name} may be missing. --before {place} takes the one at {second}")
+            }
+            (None, Some(why)) => bail!("{why}. The rest of the last day of the archived log has no {name}"),
+            (None, None) => bail!(
+                "the last day of the archived log has no {name}. `tanist backup search --since TIME` looks further back"
+            ),
+        }
     }
 
     /// Adds the commands of this name that the other shards of a cluster have got just before. Of several in one second, the
     /// first one counts.
-    fn with_other_shards(&self, last: Found, name: String) -> Result<Vec<Found>> {
-        let query =
-            Query { commands: &[name], keys: &[], seconds: last.second.plus(-MAX_SPREAD)..=last.second };
+    fn with_other_shards(&self, last: Found, name: String) -> Vec<Found> {
+        let seconds = last.second.plus(-MAX_SPREAD)..=last.second;
+        let query = Query { commands: &[name], keys: &[], flushed: Some(last.database), seconds };
         let mut found = vec![last];
         for timeline in self.catalog.timelines.iter().filter(|timeline| timeline.first().slots.is_some()) {
-            let others = Catalog { timelines: vec![timeline.clone()], damage: Vec::new() };
             if found.iter().all(|one| one.shard != timeline.first().shard) {
-                let all = search(self.archive, &others, &query, usize::MAX)?;
+                // What cannot be read before the flush fails its part.
+                let all = search(self.archive, [timeline].into_iter(), &query, usize::MAX).writes;
                 found.extend(all.into_iter().rev().max_by_key(|one| one.second));
             }
         }
-        Ok(found)
+        found
     }
 
     /// Adds parts until each slot has one. A slot comes from the `given` part that serves it, or else from the shard that serves
     /// it at the second of the cover, from one that is handing it over, or from the next one that serves it.
     fn of_cover(&self, cover: &Cover<'_>, given: Vec<Part>) -> Result<Vec<Part>> {
-        let at = |second: Second| move |timeline: &&Timeline| self.part(timeline, Stop::Second(second));
+        let at = |second: Second| {
+            move |timeline: &&Timeline| {
+                let (timeline, reading) = doubt::of_second(self.catalog, timeline, second, self.choice)?;
+                self.part(timeline, &Stop::Second(reading))
+            }
+        };
         let Some(assigned) = cover.assigned() else {
             return cover.timelines.iter().map(at(cover.second)).collect();
         };
+        let given_shards = Vec::from_iter(given.iter().map(|part| part.manifest.shard.clone()));
         let mut choice = Choice { parts: given, taken: SlotSet::new() };
         choice.take(|held| &held.served);
+        // If the clocks of two shards differ, a slot that moves is in neither at one second.
         for second in (0..=MAX_SKEW).map(|later| cover.second.plus(later)) {
-            if second > cover.second && assigned.is_subset(&choice.taken) {
+            if !choice.parts.is_empty() && assigned.is_subset(&choice.taken) {
                 break;
             }
             let owner = cover.timelines[0].first().owner;
@@ -262,20 +309,28 @@ impl Finder<'_> {
             } else {
                 later.as_ref().map_or(&[][..], |it| &it.timelines)
             };
-            choice.parts.extend(timelines.iter().map(at(second)).collect::<Result<Vec<Part>>>()?);
-            choice.take(|held| &held.served);
+            // The shards that are given come last, because they are needed again only for slots that have just moved.
+            let is_given = |timeline: &&&Timeline| given_shards.contains(&timeline.first().shard);
+            for timeline in
+                timelines.iter().filter(|it| !is_given(it)).chain(timelines.iter().filter(is_given))
+            {
+                if !is_given(&timeline) || !assigned.is_subset(&choice.taken) {
+                    choice.parts.push(at(second)(timeline)?);
+                    choice.take(|held| &held.served);
+                }
+            }
             choice.take(|held| &held.released);
         }
         let lacking = assigned.without(&choice.taken);
         if !lacking.is_empty() {
-            ensure!(self.is_partial && !choice.taken.is_empty(), Lacking(lacking, cover.second));
+            ensure!(self.extent.is_partial && !choice.taken.is_empty(), Lacking(lacking, cover.second));
             print_stderr(format_args!("warning: the keys of the slots {lacking} are not restored"));
         }
         choice.parts.retain(|part| part.slots.as_ref().is_some_and(|slots| !slots.is_empty()));
         Ok(choice.parts)
     }
 
-    fn part(&self, timeline: &Timeline, stop: Stop) -> Result<Part> {
+    fn part(&self, timeline: &Timeline, stop: &Stop) -> Result<Part> {
         Part::download_log(self.archive, timeline, stop, self.dir)
     }
 }

@@ -21,11 +21,11 @@ use tanist_replication::HeldSlots;
 use tanist_resp::encode_command;
 use tanist_types::SlotSet;
 
-use super::search::walk;
-use crate::archive::{Archive, Manifest, Timeline};
+use super::walk::walk;
+use crate::archive::{Archive, Manifest, Reading, Timeline};
 use crate::log::Kind;
 use crate::progress::{self, Unit};
-use crate::time::Second;
+use crate::settings::Settings;
 
 /// The variable that makes a node end with the thread that has started it.
 pub const END_WITH_PARENT: &str = "TANIST_END_WITH_PARENT";
@@ -38,10 +38,10 @@ const MAGIC: usize = 9;
 const CHECKSUM: usize = 8;
 
 /// Where a log is cut.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Stop {
-    /// At the beginning of this second.
-    Second(Second),
+    /// At the beginning of a second.
+    Second(Reading),
     /// Before the entry at this offset.
     Offset(u64),
     End,
@@ -51,6 +51,8 @@ pub(crate) struct Part {
     pub(crate) manifest: Manifest,
     /// The `dir` of a node with its files.
     dir: PathBuf,
+    /// The number of databases that a node needs for it.
+    pub(super) databases: u32,
     /// The number of writes in its log.
     pub(crate) writes: u64,
     /// In a cluster, the slots of which it has all keys.
@@ -78,39 +80,58 @@ impl Part {
     pub(super) fn download_log(
         archive: &Archive,
         timeline: &Timeline,
-        stop: Stop,
+        stop: &Stop,
         parent: &Path,
     ) -> Result<Part> {
         let base = match stop {
-            Stop::Second(second) => timeline.base(second),
-            Stop::Offset(offset) => {
-                timeline.snapshots.iter().rfind(|one| one.log.is_some_and(|log| log.offset <= offset))
-            }
+            Stop::Second(reading) => timeline.base(reading),
+            Stop::Offset(offset) => timeline.base_at(*offset),
             Stop::End => Some(timeline.last()),
         };
-        let manifest = base.context("no snapshot leads to that point")?.clone();
+        Part::download_log_from(
+            archive,
+            timeline,
+            base.context("no snapshot leads to that point")?,
+            stop,
+            parent,
+        )
+    }
+
+    /// The same, from a given snapshot.
+    pub(super) fn download_log_from(
+        archive: &Archive,
+        timeline: &Timeline,
+        base: &Manifest,
+        stop: &Stop,
+        parent: &Path,
+    ) -> Result<Part> {
+        let manifest = base.clone();
         let dir = tempfile::tempdir_in(parent)?.keep();
         let mut log = create_files(&dir, true)?;
         log.write_all(&select(manifest.log.map_or(0, |start| start.database)))?;
         let bar = progress::bar(format!("reading the log{}", manifest.of_shard()), Unit::Bytes, None);
         // The slots at the timestamps around the stop.
-        let (mut writes, mut before, mut after) = (0, None, None);
-        let has_stopped = walk(archive, timeline, &manifest, |command, at| {
-            let is_past = matches!(stop, Stop::Offset(offset) if at.entry >= offset);
+        let (mut writes, mut before, mut after, mut encoded) = (0, None, None, Vec::new());
+        let end = match stop {
+            Stop::Offset(offset) if manifest.slots.is_none() => *offset,
+            _ => u64::MAX,
+        };
+        let has_stopped = walk(archive, timeline, &manifest, end, |command, at| {
+            let is_past = matches!(stop, Stop::Offset(offset) if at.entry >= *offset);
+            let is_stop = |second: i64| matches!(stop, Stop::Second(it) if it.offsets.contains(&at.entry) && second >= it.second.0);
             match command.kind {
-                Kind::Time(time)
-                    if is_past || matches!(stop, Stop::Second(second) if time.second >= second.0) =>
-                {
+                Kind::Time(time) if is_past || is_stop(time.second) => {
                     after = time.slots;
                     return Ok(ControlFlow::Break(()));
                 }
                 Kind::Time(time) => before = time.slots,
                 Kind::Untimed | Kind::Note => {}
-                _ if is_past && manifest.slots.is_none() => return Ok(ControlFlow::Break(())),
                 _ if is_past => {}
                 kind => {
                     writes += u64::from(kind == Kind::Write);
-                    log.write_all(command.bytes).context("cannot write a temporary file; see --scratch")?;
+                    encoded.clear();
+                    command.args.encode_to(&mut encoded);
+                    log.write_all(&encoded).context("cannot write a temporary file; see --scratch")?;
                     bar.inc(command.bytes.len() as u64);
                 }
             }
@@ -128,11 +149,8 @@ impl Part {
         });
         let is_cut_short = manifest.log.is_some() && matches!(stop, Stop::Second(_)) && !has_stopped;
         ensure!(!is_cut_short, "the log{} ends before that time", manifest.of_shard());
-        Ok(Part { manifest, dir, writes, held, slots: None })
-    }
-
-    pub(super) fn databases(&self) -> u32 {
-        self.manifest.file.databases.max(DEFAULT_DATABASES)
+        let databases = manifest.file.databases.max(timeline.index().map_or(0, |index| index.databases));
+        Ok(Part { manifest, dir, databases: databases.max(DEFAULT_DATABASES), writes, held, slots: None })
     }
 
     fn base(&self) -> PathBuf {
@@ -165,6 +183,11 @@ impl Part {
         written.context("cannot write a temporary file; see --scratch")
     }
 
+    /// Deletes its files.
+    pub(super) fn discard(&self) {
+        _ = fs::remove_dir_all(&self.dir);
+    }
+
     /// Moves its files into the `dir` of a new node.
     pub(super) fn move_to(&self, dir: &Path) -> Result<()> {
         fs::create_dir_all(dir.join(FILES))?;
@@ -176,10 +199,12 @@ impl Part {
         Ok(())
     }
 
-    /// Loads its files on a private node. Returns the node, and its `INFO` afterwards.
-    pub(crate) fn load(&self) -> Result<(Node, Info)> {
+    /// Loads its files on a private node. Returns the node, and its `INFO` afterwards. The node has the encodings of the `target`,
+    /// so that the data takes the same memory there, or else those of the source.
+    pub(crate) fn load(&self, target: Option<&Settings>) -> Result<(Node, Info)> {
         let load = || {
-            let mut node = Node::start(&self.dir, self.databases())?;
+            let mut node =
+                Node::start(&self.dir, self.databases, target.unwrap_or(&self.manifest.file.settings))?;
             let info = node.await_data()?;
             ensure!(info.skipped_commands.unwrap_or(0) == 0, "a command has failed:\n{}", node.last_lines());
             Ok((node, info))
@@ -188,8 +213,8 @@ impl Part {
     }
 
     /// Applies the log. Returns a snapshot with the result, and the memory that its data takes.
-    pub(super) fn replay(&self) -> Result<(PathBuf, u64)> {
-        let (node, info) = self.load()?;
+    pub(super) fn replay(&self, target: Option<&Settings>) -> Result<(PathBuf, u64)> {
+        let (node, info) = self.load(target)?;
         let saved = node.connect()?.request(&["SAVE"]);
         saved.with_context(|| {
             format!("cannot write a temporary file; see --scratch:\n{}", node.last_lines())
@@ -207,7 +232,7 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    fn start(dir: &Path, databases: u32) -> Result<Node> {
+    fn start(dir: &Path, databases: u32, settings: &Settings) -> Result<Node> {
         let log = File::create(dir.join("log"))?;
         let process = Program::new(std::env::current_exe()?)
             .args(["server", "--port", "0", "--unixsocket", "socket", "--appendonly", "yes", "--save", ""])
@@ -220,6 +245,9 @@ impl Node {
                 "no",
             ])
             .args(["--databases", &databases.to_string()])
+            .args(settings.directives().flat_map(|(name, value)| [format!("--{name}"), value.to_string()]))
+            // The source may have had any limit at any time.
+            .args(["--proto-max-bulk-len", "1024gb"])
             .env(END_WITH_PARENT, "1")
             .env_remove("NOTIFY_SOCKET")
             .current_dir(dir)

@@ -4,20 +4,22 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::ops::{ControlFlow, RangeInclusive};
 use std::sync::LazyLock;
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use serde::Serialize;
 use tanist_commands::command::Command as Description;
 use tanist_commands::{FAMILIES, keys, optional};
 use tanist_resp::Args;
-use tanist_text::{glob, words};
+use tanist_text::glob;
 
-use crate::archive::{Archive, Catalog, Manifest, Timeline};
-use crate::log::{Command, Kind, Scanner};
+use super::walk::{LogState, walk};
+use crate::archive::{Archive, Catalog, Flush, Manifest, Timeline};
+use crate::log::{Command, FLUSHES, Kind};
 use crate::time::Second;
 
-/// Limits of the arguments that are shown of a command: their number, and the bytes of each.
-const SHOWN: (usize, usize) = (6, 40);
+/// How far a search looks back, unless it is told otherwise.
+const SEARCHED: Duration = Duration::from_secs(24 * 3600);
 /// Commands that can change any key without naming it.
 const FOR_ALL_KEYS: [&str; 3] = ["flushall", "flushdb", "swapdb"];
 
@@ -64,7 +66,7 @@ impl Place {
     pub(crate) fn find(&self, archive: &Archive, catalog: &Catalog) -> Result<Found> {
         let (timeline, mut found) = (self.timeline(catalog)?, None);
         if Place::end_of(timeline).as_ref() == Some(self) {
-            let (second, shard) = (*timeline.seconds().end(), timeline.first().shard.clone());
+            let (second, shard) = (timeline.end(), timeline.first().shard.clone());
             return Ok(Found {
                 place: self.clone(),
                 second,
@@ -74,12 +76,10 @@ impl Place {
                 reach: Reach::EndOfLog,
             });
         }
-        if let Some(base) =
-            timeline.snapshots.iter().rfind(|one| one.log.is_some_and(|log| log.offset <= self.offset))
-        {
-            walk(archive, timeline, base, |command, at| {
+        if let Some(base) = timeline.base_at(self.offset) {
+            walk(archive, timeline, base, u64::MAX, |command, at| {
                 if at.entry == self.offset && command.kind == Kind::Write {
-                    found = at.second.map(|second| Found::new(timeline, &command, at, second));
+                    found = at.second.map(|second| Found::of_command(timeline, &command, at, second));
                 }
                 Ok(if found.is_some() || at.entry > self.offset {
                     ControlFlow::Break(())
@@ -90,47 +90,6 @@ impl Place {
         }
         found.with_context(|| format!("the archive has no write at {self}"))
     }
-}
-
-/// The state of a log before one of its commands.
-#[derive(Clone, Copy)]
-pub(crate) struct LogState {
-    /// The offset of the entry, which is that of `MULTI` within a transaction.
-    pub(crate) entry: u64,
-    pub(crate) database: u32,
-    /// That of the last timestamp; `None` before the first one of the timeline.
-    pub(crate) second: Option<Second>,
-}
-
-/// Passes on the commands of a timeline from a snapshot on. Returns whether the visitor has ended that before the log's end.
-pub(crate) fn walk(
-    archive: &Archive,
-    timeline: &Timeline,
-    base: &Manifest,
-    mut visit: impl FnMut(Command<'_>, LogState) -> Result<ControlFlow<()>>,
-) -> Result<bool> {
-    let Some(start) = base.log else { return Ok(false) };
-    let last = timeline.tail.as_ref().map_or(0, |tail| tail.number).max(start.segment);
-    let second = (base != timeline.first()).then(|| base.second.plus(-1));
-    let (mut at, mut offset) =
-        (LogState { entry: start.offset, database: start.database, second }, start.offset);
-    for entries in archive.log(&base.timeline, start, last) {
-        let step = |command: Command<'_>| {
-            let before = at;
-            offset += command.bytes.len() as u64;
-            at.entry = if command.ends_entry { offset } else { at.entry };
-            match &command.kind {
-                Kind::Select(database) => at.database = *database,
-                Kind::Time(time) => at.second = Some(Second(time.second)),
-                Kind::Write | Kind::Bracket | Kind::Untimed | Kind::Note => {}
-            }
-            visit(command, before)
-        };
-        if Scanner::default().scan(&entries?, step)?.is_break() {
-            return Ok(true);
-        }
-    }
-    Ok(false)
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -157,23 +116,16 @@ pub(crate) enum Reach {
 }
 
 impl Found {
-    fn new(timeline: &Timeline, command: &Command<'_>, at: LogState, second: Second) -> Found {
-        let word = |arg: &[u8]| {
-            words::quote_if_needed(&arg[..arg.len().min(SHOWN.1)])
-                + if arg.len() > SHOWN.1 { "..." } else { "" }
-        };
-        let args = optional::command_in(command.args).unwrap_or(command.args);
-        let flush =
-            ["flushall", "flushdb"].into_iter().find(|name| args.at(0).eq_ignore_ascii_case(name.as_bytes()));
-        let more = (args.len() > SHOWN.0).then(|| "...".to_owned());
-        Found {
-            place: Place { timeline: short_name(timeline).to_owned(), offset: at.entry },
-            second,
-            shard: timeline.first().shard.clone(),
-            database: at.database,
-            command: Vec::from_iter(args.iter().take(SHOWN.0).map(word).chain(more)).join(" "),
-            reach: flush.map_or(Reach::Shard, Reach::AllShards),
-        }
+    fn new(timeline: &Timeline, offset: u64, second: Second, database: u32, command: String) -> Found {
+        let name = command.split(' ').next().unwrap_or_default();
+        let flush = FLUSHES.into_iter().find(|flush| flush.eq_ignore_ascii_case(name));
+        let (place, shard) =
+            (Place { timeline: short_name(timeline).to_owned(), offset }, timeline.first().shard.clone());
+        Found { place, second, shard, database, command, reach: flush.map_or(Reach::Shard, Reach::AllShards) }
+    }
+
+    fn of_command(timeline: &Timeline, command: &Command<'_>, at: LogState, second: Second) -> Found {
+        Found::new(timeline, at.entry, second, at.database, command.shown())
     }
 }
 
@@ -182,19 +134,52 @@ pub(crate) struct Query<'a> {
     pub(crate) commands: &'a [String],
     /// Patterns.
     pub(crate) keys: &'a [String],
+    /// The only database whose `FLUSHDB` counts.
+    pub(crate) flushed: Option<u32>,
     pub(crate) seconds: RangeInclusive<Second>,
 }
 
 impl Query<'_> {
-    fn matches(&self, logged: Args<'_, '_>) -> bool {
+    fn has_name(&self, name: &[u8], database: u32) -> bool {
+        let is = |other: &str| name.eq_ignore_ascii_case(other.as_bytes());
+        (self.commands.is_empty() || self.commands.iter().any(|other| is(other)))
+            && !(is("flushdb") && self.flushed.is_some_and(|only| only != database))
+    }
+
+    fn matches(&self, logged: Args<'_, '_>, database: u32) -> bool {
         let args = optional::command_in(logged).unwrap_or(logged);
         let is = |name: &str| args.at(0).eq_ignore_ascii_case(name.as_bytes());
         let is_wanted = |key: &[u8]| self.keys.iter().any(|pattern| glob::matches(pattern.as_bytes(), key));
-        (self.commands.is_empty() || self.commands.iter().any(|name| is(name)))
+        self.has_name(args.at(0), database)
             && (self.keys.is_empty()
                 || FOR_ALL_KEYS.into_iter().any(is)
                 || keys_of(args).into_iter().any(is_wanted))
     }
+
+    /// Returns its writes from the index of a timeline, if that has them, and the offset from which on they are complete.
+    fn in_index(&self, timeline: &Timeline) -> Option<(VecDeque<Found>, u64)> {
+        let is_flush = |name: &String| FLUSHES.iter().any(|flush| flush.eq_ignore_ascii_case(name));
+        let index =
+            timeline.index().filter(|_| !self.commands.is_empty() && self.commands.iter().all(is_flush))?;
+        let mut found = VecDeque::new();
+        for Flush { offset, second, database, command } in &index.flushes {
+            let Some(start) = timeline.base_at(*offset).and_then(|base| base.log) else { continue };
+            // Without a `SELECT` since the snapshot, the database is that of the snapshot.
+            let database = database.or((start.offset >= index.since).then_some(start.database))?;
+            if self.seconds.contains(second) && self.has_name(command.split(' ').next()?.as_bytes(), database)
+            {
+                found.push_back(Found::new(timeline, *offset, *second, database, command.clone()));
+            }
+        }
+        Some((found, index.since))
+    }
+}
+
+/// Returns the seconds of the last day of the logs, with all that a wrong clock has shown during it.
+pub(crate) fn last_day(catalog: &Catalog) -> RangeInclusive<Second> {
+    let since = catalog.ends().max().unwrap_or(Second(0)).minus(SEARCHED);
+    let earliest = catalog.timelines.iter().map(|timeline| timeline.clock().earliest_after(since));
+    earliest.fold(since, Second::min)..=Second(i64::MAX)
 }
 
 /// Returns the keys of a command. Of one that the table of data commands lacks, these are its first two arguments.
@@ -212,61 +197,100 @@ fn keys_of<'a>(args: Args<'_, 'a>) -> Vec<&'a [u8]> {
     }
 }
 
-/// Returns the last `limit` writes that a query selects, oldest first.
-pub(crate) fn search(
+/// A part of a log that a search could not read.
+pub(crate) struct Unread {
+    pub(crate) error: anyhow::Error,
+    /// It has no later second.
+    pub(crate) until: Second,
+}
+
+#[derive(Default)]
+pub(crate) struct Findings {
+    /// Those of a shard are in the order of its log, whatever their seconds are.
+    pub(crate) writes: Vec<Found>,
+    pub(crate) unread: Vec<Unread>,
+}
+
+/// Returns the last `limit` writes that a query selects in these timelines, oldest first.
+pub(crate) fn search<'a>(
     archive: &Archive,
-    catalog: &Catalog,
+    timelines: impl DoubleEndedIterator<Item = &'a Timeline>,
     query: &Query<'_>,
     limit: usize,
-) -> Result<Vec<Found>> {
-    let mut all: Vec<Found> = Vec::new();
-    for timeline in &catalog.timelines {
-        let (mut found, mut next): (VecDeque<Found>, Option<&Manifest>) = (VecDeque::new(), None);
-        // A log can be read only forwards and from a snapshot, so the search goes back one snapshot at a time.
-        for base in timeline.snapshots.iter().rev() {
-            let until = next.map_or(*timeline.seconds().end(), |next| next.second);
-            let end = next.replace(base).and_then(|next| next.log).map_or(u64::MAX, |log| log.offset);
-            if found.len() >= limit || until < *query.seconds.start() {
-                break;
+) -> Findings {
+    let (mut shards, mut unread): (BTreeMap<&str, VecDeque<Found>>, _) = Default::default();
+    for timeline in timelines.rev() {
+        let later = shards.entry(&timeline.first().shard).or_default();
+        // Two processes that start together write two logs with the same entries.
+        let identity = |one: &Found| (one.second, one.place.offset, one.command.clone());
+        let known = BTreeSet::from_iter(later.iter().map(identity));
+        let room = if later.len() < limit { limit } else { 0 };
+        for one in search_timeline(archive, timeline, query, room, &mut unread).into_iter().rev() {
+            if !known.contains(&identity(&one)) {
+                later.push_front(one);
             }
-            if base.second.plus(-1) > *query.seconds.end() {
-                continue;
-            }
+        }
+    }
+    // Shards are compared by their seconds, and no write is later than the next one of its shard.
+    let mut all = Vec::new();
+    for writes in shards.into_values() {
+        let mut latest = Second(i64::MAX);
+        for one in writes.into_iter().rev() {
+            latest = latest.min(one.second);
+            all.push((latest, one));
+        }
+    }
+    all.reverse();
+    all.sort_by_key(|(second, _)| *second);
+    Findings { writes: all.drain(all.len().saturating_sub(limit)..).map(|(_, one)| one).collect(), unread }
+}
+
+fn search_timeline(
+    archive: &Archive,
+    timeline: &Timeline,
+    query: &Query<'_>,
+    limit: usize,
+    unread: &mut Vec<Unread>,
+) -> VecDeque<Found> {
+    let (mut found, mut end) = query.in_index(timeline).unwrap_or((VecDeque::new(), u64::MAX));
+    let mut next: Option<&Manifest> = None;
+    // A log can be read only forwards and from a snapshot, so the search goes back one snapshot at a time.
+    for (base, start) in timeline.snapshots.iter().rev().filter_map(|base| Some((base, base.log?.offset))) {
+        let (last, timed) = next
+            .replace(base)
+            .map_or((timeline.end(), u64::MAX), |next| (next.second, next.timed_from() + 1));
+        let seconds = timeline.clock().span(start..timed, base.second.plus(-1), last);
+        let is_wanted = seconds.start() <= query.seconds.end() && query.seconds.start() <= seconds.end();
+        if is_wanted && start < end && found.len() < limit {
             let (mut earlier, room) = (VecDeque::new(), limit - found.len());
-            walk(archive, timeline, base, |command, at| {
-                if at.entry >= end || at.second > Some(*query.seconds.end()) {
-                    return Ok(ControlFlow::Break(()));
-                }
+            let walked = walk(archive, timeline, base, end, |command, at| {
                 let second = at.second.filter(|second| query.seconds.contains(second));
                 if let Some(second) =
-                    second.filter(|_| command.kind == Kind::Write && query.matches(command.args))
+                    second.filter(|_| command.kind == Kind::Write && query.matches(command.args, at.database))
                 {
-                    earlier.push_back(Found::new(timeline, &command, at, second));
+                    earlier.push_back(Found::of_command(timeline, &command, at, second));
                     earlier.drain(..earlier.len().saturating_sub(room));
                 }
                 Ok(ControlFlow::Continue(()))
-            })?;
+            });
+            unread.extend(walked.err().map(|error| Unread { error, until: *seconds.end() }));
             earlier.append(&mut found);
             found = earlier;
         }
-        // Two processes that start together write two logs with the same entries.
-        let identity = |one: &Found| (one.shard.clone(), one.second, one.place.offset, one.command.clone());
-        let known =
-            BTreeSet::from_iter(all.iter().filter(|one| one.second >= timeline.first().second).map(identity));
-        all.extend(found.into_iter().filter(|one| !known.contains(&identity(one))));
+        end = end.min(start);
     }
-    all.sort_by_key(|found| found.second);
-    Ok(all.split_off(all.len().saturating_sub(limit)))
+    found
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::of_lines;
+    use crate::log::{Scanner, of_lines};
 
     #[test]
     fn key_is_found_among_the_keys_of_a_command_and_not_its_values() {
-        let query = Query { commands: &[], keys: &["k*".to_owned()], seconds: Second(0)..=Second(0) };
+        let query =
+            Query { commands: &[], keys: &["k*".to_owned()], flushed: None, seconds: Second(0)..=Second(0) };
         let matching =
             ["set k v", "MSET a 1 k 2", "RENAME a key", "XGROUP CREATE k g 0", "FLUSHALL", "UNLINK a b k"];
         for (lines, expected) in
@@ -274,7 +298,7 @@ mod tests {
         {
             let visit = |command: Command<'_>| {
                 assert_eq!(
-                    query.matches(command.args),
+                    query.matches(command.args, 0),
                     expected,
                     "{}",
                     String::from_utf8_lossy(command.bytes)

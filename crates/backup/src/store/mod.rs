@@ -2,6 +2,8 @@
 //!
 //! An object appears whole or not at all, and is durable when the call that writes it has returned.
 
+mod directory;
+mod location;
 mod s3;
 mod upload;
 
@@ -9,10 +11,9 @@ use std::collections::VecDeque;
 use std::fs::DirBuilder;
 use std::ops::Range;
 use std::os::unix::fs::DirBuilderExt as _;
-use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use std::{fmt, future, thread};
+use std::{future, thread};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use bytes::Bytes;
@@ -25,84 +26,45 @@ use tokio::runtime::{Builder, Handle};
 use tokio::task::JoinHandle;
 
 use crate::time::Second;
+pub use location::Location;
 
 /// The size of the pieces in which large objects are read.
 const PIECE: u64 = 8 << 20;
 /// The pauses before a write is repeated.
 const PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(1)];
-/// Number of reads that run ahead of the caller.
-const READS_AT_ONCE: usize = 8;
-
-/// Where an archive is.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs)]
-pub enum Location {
-    Directory(PathBuf),
-    S3 { bucket: String, prefix: String },
-}
-
-impl Location {
-    /// Parses a path, a `file://` URL, or `s3://BUCKET/PREFIX`.
-    ///
-    /// # Errors
-    /// What was expected.
-    pub fn parse(text: &str) -> Result<Location, String> {
-        match text.split_once("://").map(|(scheme, rest)| (scheme.to_ascii_lowercase(), rest)) {
-            None if text.is_empty() => Err("expected a directory or s3://BUCKET/PREFIX".to_owned()),
-            None if text.starts_with("s3:") => {
-                Err("expected s3://BUCKET/PREFIX, with two slashes".to_owned())
-            }
-            None => Ok(Location::Directory(text.into())),
-            Some((scheme, path)) if scheme == "file" && path.starts_with('/') => {
-                Ok(Location::Directory(path.into()))
-            }
-            Some((scheme, rest)) if scheme == "s3" => {
-                let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
-                let is_name = |c: char| c.is_ascii_alphanumeric() || ".-_".contains(c);
-                if bucket.is_empty() || !bucket.chars().all(is_name) || Path::parse(prefix).is_err() {
-                    return Err("expected s3://BUCKET/PREFIX. Put credentials into AWS_ACCESS_KEY_ID and \
-                                AWS_SECRET_ACCESS_KEY, and the server into AWS_ENDPOINT_URL"
-                        .to_owned());
-                }
-                Ok(Location::S3 { bucket: bucket.to_owned(), prefix: prefix.trim_matches('/').to_owned() })
-            }
-            Some(_) => {
-                Err("expected a directory or s3://BUCKET/PREFIX; AWS_ENDPOINT_URL names another server"
-                    .to_owned())
-            }
-        }
-    }
-
-    /// Whether both are the same place, however their paths are written.
-    pub(crate) fn is_same(&self, other: &Location) -> bool {
-        match (self, other) {
-            (Location::Directory(a), Location::Directory(b)) => {
-                a.canonicalize().ok() == b.canonicalize().ok()
-            }
-            _ => self == other,
-        }
-    }
-}
-
-impl fmt::Display for Location {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Location::Directory(path) => write!(f, "{}", path.display()),
-            Location::S3 { bucket, prefix } if prefix.is_empty() => write!(f, "s3://{bucket}"),
-            Location::S3 { bucket, prefix } => write!(f, "s3://{bucket}/{prefix}"),
-        }
-    }
-}
+/// Limits of the reads that run ahead of the caller: their number, and their bytes.
+const READ_AHEAD: (usize, u64) = (32, 64 << 20);
+/// A write may take this long, and one more second for each [`SLOWEST_LINK`] bytes. The library cannot tell how far an upload is,
+/// but it closes a connection on which nothing moves for 30 seconds.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(120);
+const SLOWEST_LINK: u64 = 1000;
 
 /// An object in a listing.
 pub(crate) struct Object {
     pub(crate) name: String,
+    pub(crate) size: u64,
     pub(crate) written: Second,
+}
+
+/// A request for an object, or for a part of it.
+pub(crate) struct Read {
+    name: String,
+    range: Option<Range<u64>>,
+    /// The bytes that it is expected to return.
+    size: u64,
+}
+
+impl Read {
+    pub(crate) fn whole(name: &str, size: u64) -> Read {
+        Read { name: name.to_owned(), range: None, size }
+    }
 }
 
 #[derive(Clone)]
 pub(crate) struct Store {
     objects: Arc<dyn ObjectStore>,
+    /// The same objects, through connections that allow for long uploads.
+    uploads: Arc<dyn ObjectStore>,
     pub(crate) location: Location,
 }
 
@@ -141,25 +103,48 @@ fn repeated<T, F: Future<Output = object_store::Result<T>>>(
     runtime().block_on(write())
 }
 
+/// Limits the time of a write of this many bytes.
+async fn in_time<T>(
+    bytes: u64,
+    write: impl Future<Output = object_store::Result<T>>,
+) -> object_store::Result<T> {
+    let limit = WRITE_TIMEOUT + Duration::from_secs(bytes / SLOWEST_LINK);
+    let result = tokio::time::timeout(limit, write).await;
+    result.unwrap_or_else(|late| Err(Error::Generic { store: "upload", source: late.into() }))
+}
+
+/// Requests that run ahead of their reader, each with its expected bytes. They end when this is dropped.
+#[derive(Default)]
+struct Running(VecDeque<(JoinHandle<Result<Option<Bytes>>>, u64)>);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.0.iter().for_each(|(request, _)| request.abort());
+    }
+}
+
 impl Store {
     /// Opens a store. A directory must exist.
     pub(crate) fn open(location: &Location) -> Result<Store> {
-        let objects: Arc<dyn ObjectStore> = match location {
+        let [objects, uploads]: [Arc<dyn ObjectStore>; 2] = match location {
             Location::Directory(path) => {
                 std::fs::read_dir(path).with_context(|| format!("cannot read the directory {location}"))?;
-                Arc::new(
-                    LocalFileSystem::new_with_prefix(path)?.with_fsync(true).with_automatic_cleanup(true),
-                )
+                let files =
+                    LocalFileSystem::new_with_prefix(path)?.with_fsync(true).with_automatic_cleanup(true);
+                let files = Arc::new(files);
+                [files.clone(), files]
             }
             Location::S3 { bucket, prefix } => {
-                Arc::new(PrefixStore::new(s3::open(bucket)?, Path::parse(prefix)?))
+                let prefix = Path::parse(prefix)?;
+                s3::open(bucket)?.map(|client| Arc::new(PrefixStore::new(client, prefix.clone())) as _)
             }
         };
-        Ok(Store { objects, location: location.clone() })
+        Ok(Store { objects, uploads, location: location.clone() })
     }
 
     /// Like [`Store::open`], and creates a missing directory, which only this user can read.
     pub(crate) fn create(location: &Location) -> Result<Store> {
+        location.require_plain()?;
         if let Location::Directory(path) = location {
             let created = DirBuilder::new().recursive(true).mode(0o700).create(path);
             created.with_context(|| format!("cannot create the directory {location}"))?;
@@ -174,30 +159,36 @@ impl Store {
 
     /// Returns an object, or `None` if it does not exist.
     pub(crate) fn read(&self, name: &str) -> Result<Option<Bytes>> {
-        self.read_all([(name.to_owned(), None)]).next().expect("there is one result for each request")
+        self.read_all([Read::whole(name, 0)]).next().expect("there is one result for each request")
     }
 
     /// Returns objects or ranges of them in order, and reads some ahead.
     pub(crate) fn read_all(
         &self,
-        requests: impl IntoIterator<Item = (String, Option<Range<u64>>)>,
+        requests: impl IntoIterator<Item = Read>,
     ) -> impl Iterator<Item = Result<Option<Bytes>>> {
-        let mut requests = requests.into_iter();
-        let mut running: VecDeque<JoinHandle<Result<Option<Bytes>>>> = VecDeque::new();
-        let start = |(name, range): (String, Option<Range<u64>>)| {
+        let (mut requests, mut running) = (requests.into_iter(), Running::default());
+        let start = |Read { name, range, size }: Read| {
             let store = self.clone();
-            runtime().spawn(async move {
+            let request = runtime().spawn(async move {
                 let path = Path::from(&*name);
                 let bytes = match range {
                     Some(range) => store.objects.get_range(&path, range).await,
                     None => async { store.objects.get(&path).await?.bytes().await }.await,
                 };
                 found(bytes).map_err(|error| store.explain("read", &name, &error))
-            })
+            });
+            (request, size)
         };
         std::iter::from_fn(move || {
-            running.extend(requests.by_ref().take(READS_AT_ONCE - running.len()).map(start));
-            Some(runtime().block_on(running.pop_front()?).unwrap_or_else(|panic| Err(panic.into())))
+            let running = &mut running;
+            while running.0.len() < READ_AHEAD.0
+                && running.0.iter().map(|(_, size)| size).sum::<u64>() < READ_AHEAD.1
+                && let Some(request) = requests.next()
+            {
+                running.0.push_back(start(request));
+            }
+            Some(runtime().block_on(running.0.pop_front()?.0).unwrap_or_else(|panic| Err(panic.into())))
         })
     }
 
@@ -212,9 +203,11 @@ impl Store {
             self.location,
             head.size
         );
-        let ranges = (0..size)
-            .step_by(PIECE as usize)
-            .map(move |at| (name.to_owned(), Some(at..size.min(at + PIECE))));
+        let ranges = (0..size).step_by(PIECE as usize).map(move |at| Read {
+            name: name.to_owned(),
+            range: Some(at..size.min(at + PIECE)),
+            size: PIECE,
+        });
         Ok(self.read_all(ranges).map(move |piece| piece?.with_context(missing)))
     }
 
@@ -227,12 +220,20 @@ impl Store {
     pub(crate) fn write_or_read(&self, name: &str, bytes: &Bytes) -> Result<Option<Bytes>> {
         let path = Path::from(name);
         let write = || async {
-            match self.objects.put_opts(&path, bytes.clone().into(), PutMode::Create.into()).await {
+            let put = self.uploads.put_opts(&path, bytes.clone().into(), PutMode::Create.into());
+            let result = match (in_time(bytes.len() as u64, put).await, &self.location) {
+                // The library needs hard links.
+                (Err(Error::Generic { .. }), Location::Directory(root)) => {
+                    directory::write_new(&root.join(name), bytes)
+                }
+                (result, _) => result.map(drop),
+            };
+            match result {
                 // S3 also reports a conflict while another request for that name runs, which may fail.
                 Err(conflict @ Error::AlreadyExists { .. }) => {
                     found(self.objects.get(&path).await)?.ok_or(conflict)?.bytes().await.map(Some)
                 }
-                result => result.map(|_| None),
+                result => result.map(|()| None),
             }
         };
         repeated(write).map_err(|error| self.explain("write", name, &error))
@@ -240,12 +241,23 @@ impl Store {
 
     /// Returns all objects below a directory, sorted by name.
     pub(crate) fn list(&self, dir: &str) -> Result<Vec<Object>> {
+        self.list_all([dir.to_owned()])
+    }
+
+    /// The same for several directories, which are listed side by side.
+    pub(crate) fn list_all(&self, dirs: impl IntoIterator<Item = String>) -> Result<Vec<Object>> {
         let object = |meta: object_store::ObjectMeta| Object {
             name: meta.location.into(),
+            size: meta.size,
             written: Second(meta.last_modified.timestamp()),
         };
-        let all = runtime().block_on(self.objects.list(Some(&dir.into())).map_ok(object).try_collect());
-        let mut all: Vec<Object> = all.map_err(|error| self.explain("list", dir, &error))?;
+        let list = |dir: String| async move {
+            let all =
+                self.objects.list(Some(&dir.as_str().into())).map_ok(object).try_collect::<Vec<Object>>();
+            all.await.map_err(|error| self.explain("list", &dir, &error))
+        };
+        let mut all =
+            runtime().block_on(stream::iter(dirs).map(list).buffer_unordered(READ_AHEAD.0).try_concat())?;
         all.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(all)
     }
@@ -257,6 +269,12 @@ impl Store {
         let mut all = Vec::from_iter(listing.common_prefixes.into_iter().map(String::from));
         all.sort();
         Ok(all)
+    }
+
+    /// Deletes the temporary files of writes that were interrupted. S3 needs a lifecycle rule for that.
+    pub(crate) fn delete_unfinished(&self) -> Result<()> {
+        let Location::Directory(root) = &self.location else { return Ok(()) };
+        directory::delete_unfinished(root).with_context(|| format!("cannot clean up {}", self.location))
     }
 
     /// Deletes objects. Missing ones are no error.
@@ -272,24 +290,6 @@ mod tests {
     use std::io::{Seek as _, Write as _};
 
     use super::*;
-
-    #[test]
-    fn location_is_a_directory_or_a_bucket() {
-        for (text, shown) in [
-            ("a/b", "a/b"),
-            ("file:///a", "/a"),
-            ("s3://b", "s3://b"),
-            ("S3://b/", "s3://b"),
-            ("s3://b/x/y/", "s3://b/x/y"),
-        ] {
-            assert_eq!(Location::parse(text).unwrap().to_string(), shown);
-        }
-        for text in
-            ["", "s3://", "s3:/b", "s3://key:secret@b/x", "s3://b/../x", "gs://b", "https://h/b", "file://a"]
-        {
-            assert!(Location::parse(text).is_err_and(|why| !why.contains("secret")), "{text}");
-        }
-    }
 
     #[test]
     fn object_is_never_replaced_and_a_large_one_returns_whole() {

@@ -2,16 +2,18 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow, ensure};
-use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key};
-use object_store::{Certificate, ClientOptions, RetryConfig};
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use futures_util::future::{BoxFuture, ready};
+use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key, AwsCredential};
+use object_store::{Certificate, ClientOptions, CredentialProvider, RetryConfig};
 
-/// Time limit of one request. S3 can take several minutes to complete an upload, and sends spaces during that time.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(1800);
-/// Time limit for the first and each further byte of a reply. A request carries at most one part of an object.
+/// Time limit for the first and each further byte of a reply, except to an upload.
 const READ_TIMEOUT: Duration = Duration::from_secs(120);
+/// How often the keys of a profile are read again.
+const RENEWAL_PERIOD: Duration = Duration::from_secs(2);
 /// The library repeats a request after a network error, throttling or a status of 5xx, with growing random pauses.
 const RETRIES: usize = 6;
 
@@ -22,12 +24,13 @@ fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().map(|value| value.trim().to_owned()).filter(|value| !value.is_empty())
 }
 
-pub(super) fn open(bucket: &str) -> Result<AmazonS3> {
+/// Returns a client for requests without a large body, and one for uploads, which has no time limit.
+pub(super) fn open(bucket: &str) -> Result<[AmazonS3; 2]> {
     let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     let variables = variables.filter_map(|name| Some((name.to_ascii_lowercase(), variable(&name)?)));
     let variables: Settings = variables.filter(|(name, _)| name.starts_with("aws_")).collect();
     let profile = profile()?;
-    let mut options = ClientOptions::new().with_timeout(REQUEST_TIMEOUT).with_read_timeout(READ_TIMEOUT);
+    let mut options = ClientOptions::new().with_timeout_disabled();
     if let Some(path) = variables.get("aws_ca_bundle").or(profile.get("ca_bundle")) {
         let bundle =
             std::fs::read(path).with_context(|| format!("cannot read the certificates in {path}"))?;
@@ -36,60 +39,130 @@ pub(super) fn open(bucket: &str) -> Result<AmazonS3> {
             .fold(options, ClientOptions::with_root_certificate);
     }
     let retry = RetryConfig { max_retries: RETRIES, ..RetryConfig::default() };
-    let builder = AmazonS3Builder::new().with_client_options(options).with_retry(retry);
-    let builder = configure(builder, &variables, &profile)?.with_bucket_name(bucket);
-    builder.build().map_err(|error| match tanist_runtime::tls::client(&Default::default()) {
-        Ok(_) => anyhow!("cannot use S3: {error}"),
-        Err(_) => anyhow!(
-            "cannot use S3 without the certificates of this system; install ca-certificates ({error})"
-        ),
-    })
+    let renewed = keys_of(&profile).filter(|_| !has_login(&variables));
+    let renewed = renewed.map(|keys| Arc::new(ProfileKeys(Mutex::new((keys, Instant::now())))));
+    let client = |options: ClientOptions| {
+        let builder = AmazonS3Builder::new().with_client_options(options).with_retry(retry.clone());
+        let mut builder = configure(builder, bucket, &variables, &profile)?;
+        if let Some(keys) = &renewed {
+            builder = builder.with_credentials(keys.clone());
+        }
+        builder.build().map_err(|error| match tanist_runtime::tls::client(&Default::default()) {
+            Ok(_) => anyhow!("cannot use S3: {error}"),
+            Err(_) => anyhow!(
+                "cannot use S3 without the certificates of this system; install ca-certificates ({error})"
+            ),
+        })
+    };
+    Ok([client(options.clone().with_read_timeout(READ_TIMEOUT))?, client(options)?])
+}
+
+/// The keys of the profile, and when they were read. Another program may renew them in its file.
+#[derive(Debug)]
+struct ProfileKeys(Mutex<(Arc<AwsCredential>, Instant)>);
+
+fn keys_of(profile: &Settings) -> Option<Arc<AwsCredential>> {
+    let [key_id, secret_key, token] = ["aws_access_key_id", "aws_secret_access_key", "aws_session_token"]
+        .map(|name| profile.get(name).cloned());
+    Some(Arc::new(AwsCredential { key_id: key_id?, secret_key: secret_key?, token }))
+}
+
+impl CredentialProvider for ProfileKeys {
+    type Credential = AwsCredential;
+
+    fn get_credential<'a: 'b, 'b>(&'a self) -> BoxFuture<'b, object_store::Result<Arc<AwsCredential>>> {
+        let (keys, read) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if read.elapsed() >= RENEWAL_PERIOD {
+            // The file can be incomplete while it is written.
+            *keys = profile().ok().as_ref().and_then(keys_of).unwrap_or_else(|| keys.clone());
+            *read = Instant::now();
+        }
+        Box::pin(ready(Ok(keys.clone())))
+    }
+}
+
+/// Returns whether the variables have credentials that win over those of the profile.
+fn has_login(variables: &Settings) -> bool {
+    ["aws_access_key_id", "aws_web_identity_token_file"].iter().any(|name| variables.contains_key(*name))
 }
 
 /// Applies the variables, and the settings of the profile that they lack.
 fn configure(
-    mut builder: AmazonS3Builder,
+    builder: AmazonS3Builder,
+    bucket: &str,
     variables: &Settings,
     profile: &Settings,
 ) -> Result<AmazonS3Builder> {
-    let has = |name: &str| variables.contains_key(name);
-    let has_login = has("aws_access_key_id") || has("aws_web_identity_token_file");
+    let needs_tool = ["sso_session", "sso_start_url", "role_arn", "credential_process"];
+    if let Some(name) = needs_tool.iter().find(|name| profile.contains_key(**name) && !has_login(variables)) {
+        bail!(
+            "the profile in ~/.aws has {name}, which is not supported. Put its credentials into the environment with `aws \
+             configure export-credentials --format env`"
+        );
+    }
     let of_profile = profile.iter().filter(|(name, _)| match name.as_str() {
-        "aws_access_key_id" | "aws_secret_access_key" | "aws_session_token" => !has_login,
-        "region" => !has("aws_default_region"),
+        "aws_access_key_id" | "aws_secret_access_key" | "aws_session_token" => !has_login(variables),
+        "region" => !variables.contains_key("aws_default_region"),
         name => name == "endpoint_url",
     });
-    for (name, value) in of_profile.chain(variables) {
-        if let Ok(key) = name.parse() {
-            builder = builder.with_config(key, value);
-        }
-    }
-    let value = |key: Key| builder.get_config_value(&key);
-    let sources = [
-        Key::AccessKeyId,
-        Key::WebIdentityTokenFile,
-        Key::ContainerCredentialsRelativeUri,
-        Key::ContainerCredentialsFullUri,
-    ];
-    let has_credentials = sources.into_iter().any(|key| value(key).is_some()) || has("aws_skip_signature");
-    let endpoint = value(Key::S3Endpoint).or(value(Key::Endpoint));
+    let known = of_profile.chain(variables).filter_map(|(name, value)| Some((name.parse().ok()?, value)));
+    let builder =
+        known.fold(builder, |builder, (key, value)| builder.with_config(key, value)).with_bucket_name(bucket);
+    let endpoint = builder.get_config_value(&Key::S3Endpoint).or(builder.get_config_value(&Key::Endpoint));
     // Otherwise the library asks the metadata service of EC2, whose credentials only AWS accepts.
     let may_be_ec2 = endpoint.as_ref().is_none_or(|url| url.contains(".amazonaws.com"))
-        && !variables
-            .get("aws_ec2_metadata_disabled")
-            .is_some_and(|value| value.eq_ignore_ascii_case("true"));
+        && !is_true(variables.get("aws_ec2_metadata_disabled"));
     ensure!(
-        has_credentials || may_be_ec2,
+        has_credentials(&builder)? || may_be_ec2,
         "there are no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or put them into ~/.aws/credentials"
     );
-    Ok(match endpoint {
-        Some(url) if url.starts_with("http://") => builder.with_allow_http(true),
-        Some(url) => {
-            ensure!(url.starts_with("https://"), "the endpoint of S3 must begin with https:// or http://");
-            builder
-        }
-        None => builder,
+    let Some(mut url) = endpoint else { return Ok(builder) };
+    ensure!(
+        url.starts_with("https://") || url.starts_with("http://"),
+        "the endpoint of S3 must begin with https:// or http://"
+    );
+    if is_true(variables.get("aws_virtual_hosted_style_request")) {
+        url = with_bucket(&url, bucket)?;
+    }
+    let builder = if url.starts_with("http://") { builder.with_allow_http(true) } else { builder };
+    Ok(builder.with_config(Key::S3Endpoint, url))
+}
+
+/// Accepts the same words as the library.
+fn is_true(value: Option<&String>) -> bool {
+    value.is_some_and(|value| {
+        ["1", "true", "on", "yes", "y"].iter().any(|word| value.eq_ignore_ascii_case(word))
     })
+}
+
+/// Returns whether a source of credentials is named. Fails if it lacks a variable, because the library would pass over it.
+fn has_credentials(builder: &AmazonS3Builder) -> Result<bool> {
+    let has = |key: Key| builder.get_config_value(&key).is_some();
+    for (key, needed) in [
+        (Key::AccessKeyId, Key::SecretAccessKey),
+        (Key::WebIdentityTokenFile, Key::RoleArn),
+        (Key::ContainerCredentialsRelativeUri, Key::ContainerCredentialsRelativeUri),
+        (Key::ContainerCredentialsFullUri, Key::ContainerAuthorizationTokenFile),
+    ] {
+        if has(key) {
+            let [key, name] = [key, needed].map(|key| key.as_ref().to_ascii_uppercase());
+            ensure!(has(needed), "the credentials for S3 are incomplete: {key} needs {name}");
+            return Ok(true);
+        }
+    }
+    Ok(is_true(builder.get_config_value(&Key::SkipSignature).as_ref()))
+}
+
+/// Returns the endpoint with the bucket in the name of its host. The library would take it as it is, and name no bucket.
+fn with_bucket(url: &str, bucket: &str) -> Result<String> {
+    let (scheme, rest) = url.split_once("://").unwrap_or_default();
+    let host = rest.split([':', '/']).next().unwrap_or_default();
+    ensure!(
+        !host.starts_with('[') && host.parse::<std::net::Ipv4Addr>().is_err(),
+        "AWS_VIRTUAL_HOSTED_STYLE_REQUEST needs an endpoint with a host name, not an IP address; unset it"
+    );
+    let has_bucket = host.to_ascii_lowercase().starts_with(&format!("{}.", bucket.to_ascii_lowercase()));
+    Ok(if has_bucket { url.to_owned() } else { format!("{scheme}://{bucket}.{rest}") })
 }
 
 /// Reads the profile that `AWS_PROFILE` names, or the default one.
@@ -108,13 +181,6 @@ fn profile() -> Result<Settings> {
     }
     if let Some(name) = named {
         ensure!(!settings.is_empty(), "AWS_PROFILE names {name}, which the files in ~/.aws lack");
-        let needs_tool = ["sso_session", "sso_start_url", "role_arn", "credential_process"];
-        ensure!(
-            variable("AWS_ACCESS_KEY_ID").is_some()
-                || !needs_tool.iter().any(|name| settings.contains_key(*name)),
-            "the profile {name} has no fixed keys. Put its credentials into the environment with `aws configure \
-             export-credentials --format env`"
-        );
     }
     Ok(settings)
 }
@@ -141,7 +207,7 @@ mod tests {
 
     fn configured(variables: &str, profile: &str) -> Result<AmazonS3Builder> {
         let settings = |text: &str| section(&format!("[x]\n{}", text.replace(' ', "\n")), "x");
-        configure(AmazonS3Builder::new(), &settings(variables), &settings(profile))
+        configure(AmazonS3Builder::new(), "b", &settings(variables), &settings(profile))
     }
 
     #[test]
@@ -152,14 +218,17 @@ mod tests {
 
     #[test]
     fn variables_replace_the_whole_login_of_the_profile() {
-        let profile = "aws_access_key_id=p aws_session_token=t region=r";
+        let profile = "aws_access_key_id=p aws_secret_access_key=s aws_session_token=t region=r";
         let values = |variables| {
             let builder = configured(variables, profile).unwrap();
             [Key::AccessKeyId, Key::Token, Key::Region]
                 .map(|key| builder.get_config_value(&key).unwrap_or("-".into()))
                 .join(" ")
         };
-        assert_eq!([values(""), values("AWS_ACCESS_KEY_ID=v AWS_REGION=s")], ["p t r", "v - s"]);
+        assert_eq!(
+            [values(""), values("AWS_ACCESS_KEY_ID=v AWS_SECRET_ACCESS_KEY=s AWS_REGION=s")],
+            ["p t r", "v - s"]
+        );
     }
 
     #[test]
@@ -168,8 +237,38 @@ mod tests {
             |variables| configured(variables, "").err().map(|error| error.to_string()).unwrap_or_default();
         assert!(error("AWS_ENDPOINT_URL=http://h").contains("no credentials"));
         assert!(error("AWS_EC2_METADATA_DISABLED=True").contains("no credentials"));
-        assert!(error("AWS_ENDPOINT_URL=h:9000 AWS_ACCESS_KEY_ID=k").contains("must begin with"));
-        assert_eq!(error("AWS_ENDPOINT_URL=http://h AWS_ACCESS_KEY_ID=k"), "");
+        assert!(error("AWS_ENDPOINT_URL=h:9000 AWS_SKIP_SIGNATURE=true").contains("must begin with"));
+        assert_eq!(error("AWS_ENDPOINT_URL=http://h AWS_ACCESS_KEY_ID=k AWS_SECRET_ACCESS_KEY=s"), "");
+    }
+
+    #[test]
+    fn incomplete_credentials_are_refused_instead_of_passed_over() {
+        for (variables, profile, why) in [
+            ("AWS_WEB_IDENTITY_TOKEN_FILE=f", "", "needs AWS_ROLE_ARN"),
+            ("AWS_CONTAINER_CREDENTIALS_FULL_URI=u", "", "needs AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
+            ("AWS_SKIP_SIGNATURE=false AWS_EC2_METADATA_DISABLED=true", "", "no credentials"),
+            ("", "aws_access_key_id=k aws_secret_access_key=s role_arn=r", "has role_arn"),
+        ] {
+            assert!(
+                configured(variables, profile).is_err_and(|error| error.to_string().contains(why)),
+                "{why}"
+            );
+        }
+        assert!(configured("AWS_WEB_IDENTITY_TOKEN_FILE=f AWS_ROLE_ARN=r", "role_arn=other").is_ok());
+    }
+
+    #[test]
+    fn virtual_host_always_names_the_bucket() {
+        let endpoint = |url: &str| {
+            let variables =
+                format!("AWS_SKIP_SIGNATURE=1 AWS_VIRTUAL_HOSTED_STYLE_REQUEST=true AWS_ENDPOINT_URL={url}");
+            configured(&variables, "").ok()?.get_config_value(&Key::S3Endpoint)
+        };
+        assert_eq!(
+            ["https://h:1", "https://b.h:1"].map(endpoint),
+            [(); 2].map(|()| Some("https://b.h:1".into()))
+        );
+        assert_eq!(["http://127.0.0.1:1", "http://[::1]:1"].map(endpoint), [None, None]);
     }
 
     proptest! {

@@ -3,12 +3,12 @@
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
 
-use futures_util::future::join_all;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use indicatif::ProgressBar;
 use object_store::path::Path;
 use object_store::{Error, ObjectStoreExt as _, PutPayload, Result};
 
-use super::{Location, Store, repeated};
+use super::{Location, Store, in_time, repeated};
 
 /// The minimum size of a part in S3, and the maximum number of parts.
 const MIN_PART: u64 = 5 << 20;
@@ -16,7 +16,7 @@ const MAX_PARTS: u64 = 10_000;
 /// The size of a part in a directory, which has neither limit.
 const LOCAL_PART: u64 = 256 << 10;
 /// Number of parts that are in memory, and are uploaded at the same time.
-const PARTS_AT_ONCE: usize = 2;
+const PARTS_AT_ONCE: usize = 4;
 
 impl Store {
     /// Writes `size` bytes of a file as an object.
@@ -42,20 +42,31 @@ impl Store {
             Ok(bytes.into())
         };
         if size <= part {
-            return self.objects.put(&path, read(0)?).await.map(drop);
+            return in_time(size, self.uploads.put(&path, read(0)?)).await.map(drop);
         }
-        let mut upload = self.objects.put_multipart(&path).await?;
+        let mut upload = in_time(0, self.uploads.put_multipart(&path)).await?;
         let all = async {
-            for first in (0..size).step_by(part as usize * PARTS_AT_ONCE) {
-                let starts = (first..size).step_by(part as usize).take(PARTS_AT_ONCE);
-                let parts = starts.map(|at| Ok(upload.put_part(read(at)?))).collect::<Result<Vec<_>>>()?;
-                join_all(parts).await.into_iter().collect::<Result<()>>()?;
+            let (mut starts, mut running, mut result) =
+                ((0..size).step_by(part as usize), FuturesUnordered::new(), Ok(()));
+            loop {
+                while result.is_ok()
+                    && running.len() < PARTS_AT_ONCE
+                    && let Some(at) = starts.next()
+                {
+                    result = read(at).map(|bytes| {
+                        running.push(in_time(part * PARTS_AT_ONCE as u64, upload.put_part(bytes)))
+                    });
+                }
+                let Some(ended) = running.next().await else { break };
+                result = result.and(ended);
             }
-            upload.complete().await.map(drop)
+            result?;
+            // S3 can take several minutes for this.
+            in_time(part, upload.complete()).await.map(drop)
         };
         let result = all.await;
         if result.is_err() {
-            _ = upload.abort().await;
+            _ = in_time(0, upload.abort()).await;
         }
         result
     }

@@ -1,8 +1,9 @@
 //! `tanist backup --follow`: watches the shards and the claim, and runs a follower for each shard.
 //!
-//! The process that has started last follows the log. An earlier one waits, and takes over if no backup reads the log or the
-//! archive stops growing.
+//! The process that has started last follows the log. An earlier one waits, and takes over if that one no longer reads the log
+//! or stores it. Both learn of each other from the primaries, because each request to the store has a price.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,19 +18,21 @@ use tanist_runtime::http::{self, Hosts, Page};
 
 use super::follower::{Follower, require_log};
 use super::health::{Health, log};
+use super::segmenter::IDLE_SECONDS;
+use super::watch::{Activity, Watch};
 use crate::archive::{Archive, Fingerprint, Ownership, Role, unique_name};
 use crate::scratch::Scratch;
 use crate::source::{Layout, Shard, Source};
-use crate::time::Second;
 
 const POLL: Duration = Duration::from_millis(100);
 /// How often the primaries are looked up, unless a follower has lost its own.
 const LAYOUT_PERIOD: Duration = Duration::from_secs(1);
-/// How often the archive is checked for the claim of another process.
-const CLAIM_PERIOD: Duration = Duration::from_secs(5);
-/// A waiting process takes over when the newest point has not advanced for this time.
+/// How often the archive is checked for the claim of another process while the backups on the primaries stay the same.
+const CLAIM_PERIOD: Duration = Duration::from_secs(600);
+/// A waiting process takes over when a segment is overdue by this time. It doubles with each such takeover, because the store may
+/// be slow for all.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(30);
-/// It also does when no backup has been connected to the primaries for this time, because their backlogs are short.
+/// It also does when the other has not been connected to the primaries for this time, because their backlogs are short.
 const VACANCY_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time for the last segments after a signal. The next start fetches the rest from the backlog.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -44,6 +47,8 @@ pub(crate) struct Options<'a> {
     pub(crate) keep: Option<Duration>,
     /// The time between two snapshots of a shard.
     pub(crate) interval: Duration,
+    /// The time between two segments with writes.
+    pub(crate) period: Duration,
     /// The address for metrics.
     pub(crate) listen: Option<&'a str>,
     pub(crate) scratch: &'a Scratch,
@@ -54,7 +59,11 @@ struct State {
     /// Each with the time at which the lookup began that has found it. Empty when the followers are to end.
     shards: BTreeMap<String, (Shard, Instant)>,
     marks: Fingerprint,
+    /// The names of the backups on the primaries.
+    backups: Vec<Option<u32>>,
     is_layout_requested: bool,
+    /// Whether something has happened that may come with a new claim.
+    is_claim_in_doubt: bool,
     last_write: Option<Instant>,
 }
 
@@ -65,7 +74,10 @@ pub(super) struct Shared<'a> {
     pub(super) scratch: &'a Scratch,
     pub(super) health: &'a Health,
     pub(super) owner: u64,
+    /// See [`Ownership::follower_number`].
+    pub(super) number: u32,
     pub(super) interval: Duration,
+    pub(super) period: Duration,
     state: Mutex<State>,
     changed: Condvar,
 }
@@ -98,18 +110,28 @@ impl Shared<'_> {
         self.state().is_layout_requested = true;
     }
 
+    pub(super) fn doubt_claim(&self) {
+        self.state().is_claim_in_doubt = true;
+    }
+
     pub(super) fn note_write(&self) {
         self.state().last_write = Some(Instant::now());
     }
 
     /// A point of a cluster needs the logs of all shards, so those without writes must keep up with the others.
     pub(super) fn has_recent_write(&self) -> bool {
-        self.state().last_write.is_some_and(|at| at.elapsed() < 2 * LAYOUT_PERIOD)
+        self.state().last_write.is_some_and(|at| at.elapsed() < self.period + LAYOUT_PERIOD)
     }
 
     fn publish(&self, layout: Layout, began: Instant) {
         let mut state = self.state();
+        let backups = Vec::from_iter(
+            layout.shards.iter().flat_map(|shard| &shard.info.backups).map(|backup| backup.name),
+        );
+        state.is_claim_in_doubt |= backups != state.backups;
+        state.backups = backups;
         if layout.missing.is_empty() {
+            state.is_claim_in_doubt |= state.marks != layout.marks;
             state.shards.clear();
             state.marks = layout.marks;
         }
@@ -141,9 +163,8 @@ pub(crate) fn run(source: &mut Source, archive: &Archive, options: &Options<'_>)
         })?;
     }
     let process = Process { archive, options, health: &health, stop: &stop, name: unique_name()? };
-    let mut claim =
-        archive.claim(&layout.marks, Role { follower: Some(&process.name), adopts: options.adopts })?;
-    claim.require_for(&layout.marks, archive)?;
+    let role = Role { follower: Some(&process.name), adopts: options.adopts };
+    let mut claim = archive.begin(&layout.marks, role, options.keep)?;
     let raised = stop.clone();
     signals::on_stop(move || {
         raised.store(true, Ordering::Relaxed);
@@ -152,12 +173,11 @@ pub(crate) fn run(source: &mut Source, archive: &Archive, options: &Options<'_>)
         std::process::exit(0);
     })?;
     log(format_args!("backing up {} to {}", layout.name, archive.store.location));
+    let mut patience = TAKEOVER_TIMEOUT;
     loop {
-        process.follow(source, claim);
-        match process.stand_by(source) {
-            Some(next) => claim = next,
-            None => break,
-        }
+        let successor = process.follow(source, claim);
+        let Some(next) = process.stand_by(source, successor, &mut patience) else { break };
+        claim = next;
     }
     log("stopped");
     Ok(())
@@ -168,19 +188,35 @@ impl Process<'_> {
         self.stop.load(Ordering::Relaxed)
     }
 
-    /// Follows the log until a signal, or the claim of another process.
-    fn follow(&self, source: &mut Source, claim: Ownership) {
+    /// Follows the log until a signal, or the claim of another process. Returns the last claim that it has read.
+    fn follow(&self, source: &mut Source, claim: Ownership) -> Ownership {
         let (Process { archive, health, options, .. }, account) = (self, source.account().clone());
         let state = Mutex::new(State { marks: claim.marks.clone(), ..State::default() });
-        let Options { scratch, interval, .. } = **options;
-        let (owner, changed) = (claim.owner, Condvar::new());
-        let shared = Shared { archive, account: &account, scratch, health, owner, interval, state, changed };
+        let Options { scratch, interval, period, .. } = **options;
+        let (owner, number, changed) = (claim.owner, claim.follower_number().unwrap_or(0), Condvar::new());
+        let shared = Shared {
+            archive,
+            account: &account,
+            scratch,
+            health,
+            owner,
+            number,
+            interval,
+            period,
+            state,
+            changed,
+        };
         let (claim, is_replaced) = (Mutex::new(claim), AtomicBool::new(false));
         let continues = || !self.is_stopped() && !is_replaced.load(Ordering::Relaxed);
         let claim = || claim.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut renewed = Instant::now();
         let renew_claim = || {
+            if !std::mem::take(&mut shared.state().is_claim_in_doubt) && renewed.elapsed() < CLAIM_PERIOD {
+                return Ok(());
+            }
             let marks = shared.state().marks.clone();
-            let found = archive.claim(&marks, Role::default())?;
+            let found = archive.claim(&marks, Role::default()).inspect_err(|_| shared.doubt_claim())?;
+            renewed = Instant::now();
             is_replaced.store(found.follower.as_ref() != Some(&self.name), Ordering::Relaxed);
             *claim() = found;
             Ok(())
@@ -190,7 +226,7 @@ impl Process<'_> {
         health.set_active(true, newest);
         thread::scope(|scope| {
             // These wait for the store, which must not delay the search for a new primary.
-            scope.spawn(|| self.repeat(CLAIM_PERIOD, continues, renew_claim));
+            scope.spawn(|| self.repeat(LAYOUT_PERIOD, continues, renew_claim));
             scope.spawn(|| self.repeat(interval.min(RETENTION_PERIOD), continues, remove_old));
             let mut followers: BTreeMap<String, thread::ScopedJoinHandle<'_, ()>> = BTreeMap::new();
             while continues() {
@@ -232,64 +268,72 @@ impl Process<'_> {
             shared.changed.notify_all();
         });
         health.set_newest(MISSING, None);
+        claim().clone()
     }
 
-    /// Waits while another process follows the log. Returns the claim with which this one takes over; `None` after a signal.
-    fn stand_by(&self, source: &mut Source) -> Option<Ownership> {
+    /// Waits while the process in `claim` follows the log. Returns the claim with which this one takes over; `None` after a
+    /// signal.
+    fn stand_by(
+        &self,
+        source: &mut Source,
+        mut claim: Ownership,
+        patience: &mut Duration,
+    ) -> Option<Ownership> {
         if self.is_stopped() {
             return None;
         }
         log("another process has taken the archive; this one continues if that stops");
-        let (mut newest, mut since): (Option<Second>, Instant) = (None, Instant::now());
-        let taken = Mutex::new(None);
-        let taken = || taken.lock().unwrap_or_else(PoisonError::into_inner);
-        self.health.set_active(false, None);
-        let (mut listed, mut occupied) = (since, since);
-        self.repeat(
-            LAYOUT_PERIOD,
-            || !self.is_stopped() && taken().is_none(),
-            || {
-                if listed.elapsed() >= CLAIM_PERIOD {
-                    listed = Instant::now();
-                    let catalog = self.archive.catalog()?;
-                    self.health.recall_gaps(&catalog);
-                    let found = catalog.newest().map(|cover| cover.second);
-                    self.health.set_active(false, found);
-                    if std::mem::replace(&mut newest, found) != found {
-                        since = Instant::now();
-                    }
+        let (Process { archive, health, options, .. }, taken) = (self, Cell::new(false));
+        let usual = options.period.max(Duration::from_secs(IDLE_SECONDS.unsigned_abs()));
+        let (mut watch, mut listed): (Watch, Option<Instant>) = (Watch::default(), None);
+        health.set_active(false, None);
+        let step = || {
+            let layout = source.layout().inspect_err(|_| watch = Watch::default())?;
+            let activity = watch.observe(&layout.shards, claim.follower_number(), Instant::now());
+            health.set_active(false, watch.newest());
+            let why = match activity {
+                Activity::Absent(time) if time >= VACANCY_TIMEOUT => "no backup reads the log",
+                Activity::Connected { unchanged } if unchanged >= usual + *patience => {
+                    "the archive has stopped growing"
                 }
-                let layout = source.layout();
-                if !layout
-                    .as_ref()
-                    .is_ok_and(|layout| layout.shards.iter().all(|shard| !shard.info.has_backup))
-                {
-                    occupied = Instant::now();
+                _ if listed.is_some_and(|at| at.elapsed() < CLAIM_PERIOD) => return Ok(()),
+                _ => {
+                    listed = Some(Instant::now());
+                    let catalog = archive.catalog()?;
+                    health.recall_gaps(&catalog);
+                    health.set_active(false, catalog.newest().map(|cover| cover.second));
+                    return Ok(());
                 }
-                let is_vacant = occupied.elapsed() >= VACANCY_TIMEOUT;
-                if is_vacant || since.elapsed() >= TAKEOVER_TIMEOUT {
-                    let marks = layout?.marks;
-                    let claim =
-                        self.archive.claim(&marks, Role { follower: Some(&self.name), adopts: false })?;
-                    claim.require_for(&marks, self.archive)?;
-                    let why =
-                        if is_vacant { "no backup reads the log" } else { "the archive has stopped growing" };
-                    log(format_args!("taking over, because {why}"));
-                    *taken() = Some(claim);
-                }
-                Ok(())
-            },
-        );
-        taken().take()
+            };
+            // A third process may have been faster.
+            if let Some(last) = archive
+                .last_claim()?
+                .filter(|last| last.follower != claim.follower && last.follower.as_ref() != Some(&self.name))
+            {
+                (claim, watch) = (last, Watch::default());
+                return Ok(());
+            }
+            let own = archive.claim(&layout.marks, Role { follower: Some(&self.name), adopts: false })?;
+            own.require_for(&layout.marks, archive)?;
+            log(format_args!("taking over, because {why}"));
+            if matches!(activity, Activity::Connected { .. }) {
+                *patience = RETENTION_PERIOD.min(2 * *patience);
+            }
+            claim = own;
+            taken.set(true);
+            Ok(())
+        };
+        self.repeat(LAYOUT_PERIOD, || !self.is_stopped() && !taken.get(), step);
+        taken.get().then_some(claim)
     }
 
-    /// Takes a step after each period, for as long as `continues` holds.
+    /// Takes a step now and after each period, for as long as `continues` holds.
     fn repeat(&self, period: Duration, continues: impl Fn() -> bool, mut step: impl FnMut() -> Result<()>) {
-        let mut last = Instant::now();
+        let mut due = Instant::now();
         while continues() {
-            if last.elapsed() >= period {
+            if Instant::now() >= due {
                 step().unwrap_or_else(|error| self.health.fail(&error));
-                last = Instant::now();
+                due = Instant::now() + period;
             }
             sleep(POLL);
         }

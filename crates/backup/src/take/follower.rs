@@ -15,10 +15,11 @@ use tanist_types::LogPos;
 use super::follow::Shared;
 use super::health::log;
 use super::schedule::Snapshots;
-use super::segmenter::{Cut, Fed, Segmenter};
+use super::segmenter::{Cut, Fed, Segmenter, Urgency};
 use super::snapshot::{Fetch, connect, donors};
 use super::writer::Writer;
-use crate::archive::{Gap, Manifest, Trailer, unique_name};
+use crate::archive::{Gap, Manifest, Timeline, Trailer, unique_name};
+use crate::settings::Settings;
 use crate::source::Shard;
 use crate::time::Second;
 
@@ -40,8 +41,8 @@ struct Start {
     next: Trailer,
     /// The snapshot at its beginning, if it is new.
     fetch: Option<Fetch>,
-    /// Its newest snapshot, if it has one.
-    snapshot: Option<Manifest>,
+    /// The snapshots that it has.
+    stored: Vec<Manifest>,
 }
 
 /// Why a timeline is no longer followed.
@@ -83,7 +84,10 @@ impl Follower<'_> {
             gap = gap.filter(|_| newest.is_none());
             match end {
                 End::Stopped => break,
-                End::Overtaken => may_continue = true,
+                End::Overtaken => {
+                    self.shared.doubt_claim();
+                    may_continue = true;
+                }
                 End::Broken(cause) => {
                     if let Some(since) = newest {
                         let name = shard.name();
@@ -114,8 +118,11 @@ impl Follower<'_> {
         let catalog = self.shared.archive.catalog_of(|shard| shard == self.id)?;
         self.shared.health.recall_gaps(&catalog);
         let timeline = catalog.open_timeline(self.shared.owner, &self.id);
+        let since = timeline.map_or(Second(i64::MIN), Timeline::end);
+        if let Some(damage) = catalog.damage_after(since).find(|damage| damage.is_unreadable) {
+            bail!("{}", damage.text);
+        }
         let Some(timeline) = timeline else { return Ok(None) };
-        let since = *timeline.seconds().end();
         self.shared.health.set_newest(&self.id, Some(since));
         let Some(tail) = timeline.tail.clone().filter(|_| !timeline.is_damaged) else {
             let cause = "the end of the archived log is damaged".to_owned();
@@ -125,8 +132,8 @@ impl Follower<'_> {
             *gap = Some(Gap { since, cause });
             return Ok(None);
         };
-        let next = Trailer { number: tail.number + 1, start: tail.end, ..tail };
-        Ok(Some(Start { next, fetch: None, snapshot: Some(timeline.last().clone()) }))
+        let next = Trailer { number: tail.last_number() + 1, merged_to: None, start: tail.end, ..tail };
+        Ok(Some(Start { next, fetch: None, stored: timeline.snapshots.clone() }))
     }
 
     fn begin(&self, shard: &Shard, asks_replica: bool) -> Result<Start> {
@@ -134,13 +141,12 @@ impl Follower<'_> {
         let Position { id: replication_id, offset } = fetch.position.clone();
         let next = Trailer {
             timeline: unique_name()?,
-            number: 0,
             start: offset,
             end: offset,
             replication_id,
-            timestamp: None,
+            ..Trailer::default()
         };
-        Ok(Start { next, fetch: Some(fetch), snapshot: None })
+        Ok(Start { next, fetch: Some(fetch), stored: Vec::new() })
     }
 
     pub(super) fn fetch(&self, shard: &Shard, asks_replica: bool) -> Result<Fetch> {
@@ -151,10 +157,11 @@ impl Follower<'_> {
 
     /// Follows one timeline. Also returns the last second to which it leads, if it has a snapshot.
     fn follow(&self, start: Start, gap: Option<&Gap>) -> (End, Option<Second>) {
-        let Start { next, fetch, snapshot } = start;
+        let Start { next, fetch, stored: known } = start;
         let Shared { archive, health, .. } = self.shared;
-        let (writer, has_snapshot) = (Writer::default(), AtomicBool::new(snapshot.is_some()));
-        let (timeline, mut segmenter) = (next.timeline.clone(), Segmenter::new(next));
+        let (writer, has_snapshot) = (Writer::new(&next), AtomicBool::new(!known.is_empty()));
+        let (timeline, mut segmenter) =
+            (next.timeline.clone(), Segmenter::new(next, self.shared.period.as_secs() as i64));
         let stored = |trailer: &Trailer| {
             if has_snapshot.load(Ordering::Relaxed) {
                 health.set_newest(&self.id, trailer.second());
@@ -164,7 +171,7 @@ impl Follower<'_> {
             Snapshots { follower: self, writer: &writer, timeline: &timeline, has_snapshot: &has_snapshot };
         let end = thread::scope(|scope| {
             scope.spawn(|| writer.run(archive, health, stored));
-            scope.spawn(|| snapshots.run(fetch, snapshot, gap));
+            scope.spawn(|| snapshots.run(fetch, known, gap));
             let end = self.read_log(&mut segmenter, &writer);
             writer.close();
             end
@@ -208,6 +215,10 @@ impl Follower<'_> {
         let (Shared { health, account, .. }, primary) = (self.shared, &shard.primary);
         let mut link = connect(account, primary, REPLY_TIMEOUT)?;
         observe(&mut link, primary)?;
+        // Earlier releases lack this option.
+        link.client().call(&["REPLCONF", Observer::NAME, &self.shared.number.to_string()])?;
+        let (settings, renames) = Settings::of(link.client())?;
+        segmenter.add_settings(settings.databases(), renames);
         let Trailer { replication_id, end, .. } = segmenter.end();
         let request = PsyncRequest::From {
             id: replication_id.parse().ok().context("invalid replication id")?,
@@ -225,7 +236,7 @@ impl Follower<'_> {
         };
         link.client().set_timeout(Some(POLL))?;
         let [mut received, mut acknowledged, mut checked] = [Instant::now(); 3];
-        let mut is_urgent = true;
+        let mut urgency = Urgency::AtOnce;
         loop {
             match link.input().fill_buf() {
                 Ok([]) => bail!("{primary} has closed the connection"),
@@ -236,7 +247,7 @@ impl Follower<'_> {
                         log(format_args!("following the log of {} on {primary}", shard.name()));
                     }
                     let (length, emit) = (bytes.len(), |cut: Cut<'_>| writer.push(cut, health));
-                    match segmenter.feed(bytes, is_urgent, emit)? {
+                    match segmenter.feed(bytes, urgency, emit)? {
                         Fed::Nothing => {}
                         Fed::Writes => self.shared.note_write(),
                         Fed::Untimed => {
@@ -256,8 +267,9 @@ impl Follower<'_> {
                 }
             }
             if checked.elapsed() >= POLL {
-                (checked, is_urgent) =
-                    (Instant::now(), writer.is_awaited() || self.shared.has_recent_write());
+                let usual = if self.shared.has_recent_write() { Urgency::Usual } else { Urgency::None };
+                (checked, urgency) =
+                    (Instant::now(), if writer.is_awaited() { Urgency::AtOnce } else { usual });
                 let is_current = self.shared.shard(&self.id).is_some_and(|now| now.primary == *primary);
                 if !is_current || !writer.is_open() || health.counts().waiting_bytes > MAX_WAITING {
                     return Ok(None);
@@ -265,7 +277,8 @@ impl Follower<'_> {
             }
             if acknowledged.elapsed() >= ACK_PERIOD {
                 let mut ack = Vec::new();
-                put_ack(&mut ack, Ack { applied: LogPos(segmenter.end().end), ..Ack::default() });
+                // A waiting process reads this in `INFO`, and need not ask the store.
+                put_ack(&mut ack, Ack { applied: LogPos(writer.next().1), ..Ack::default() });
                 link.send(&ack)?;
                 acknowledged = Instant::now();
             }

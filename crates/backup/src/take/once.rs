@@ -17,19 +17,19 @@ use crate::time::Second;
 /// Time within which the last writes in a snapshot must be committed.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Takes the backup. Returns its manifests, which all have the same second.
+/// Takes the backup. Returns its manifests, which all have the same second. `keep` is for a store that is full.
 pub(crate) fn take(
     source: &mut Source,
     archive: &Archive,
     adopts: bool,
+    keep: Option<Duration>,
     scratch: &Scratch,
 ) -> Result<Vec<Manifest>> {
     const MOVING: &str = "slots have moved or a primary was replaced, so the snapshots do not fit together. Try again \
                           afterwards; `tanist backup --follow` continues through that";
     let mut layout = source.layout()?.whole()?;
     ensure!(!layout.is_moving, MOVING);
-    let claim = archive.claim(&layout.marks, Role { follower: None, adopts })?;
-    claim.require_for(&layout.marks, archive)?;
+    let claim = archive.begin(&layout.marks, Role { follower: None, adopts }, keep)?;
 
     let account = source.account();
     let spooled = side_by_side(&mut layout.shards, |shard| spool(shard, account, scratch));
@@ -52,9 +52,14 @@ pub(crate) fn take(
         let slots: Option<Slots> = shard.slots.clone();
         Ok(Manifest { owner, timeline, shard: shard.id.clone(), second, file, log: None, slots, gap: None })
     };
-    let manifests: Vec<Manifest> = layout.shards.iter().zip(&spooled).map(manifest).collect::<Result<_>>()?;
-    manifests.iter().try_for_each(|manifest| archive.add(manifest))?;
-    Ok(manifests)
+    archive.making_room(keep, &layout.marks, || {
+        let mut manifests = Vec::new();
+        for pair in layout.shards.iter().zip(&spooled) {
+            let uploaded: Result<Manifest> = manifest(pair);
+            manifests.push(uploaded.inspect_err(|_| archive.discard(&manifests))?);
+        }
+        archive.add(&manifests).map(|()| manifests)
+    })
 }
 
 fn spool(shard: &Shard, account: &Account, scratch: &Scratch) -> Result<Spooled> {

@@ -1,4 +1,5 @@
-//! Adds a snapshot to a timeline after each interval, and when the archive has lost a part of it.
+//! Adds a snapshot to a timeline after each interval, and when the archive has lost a part of it. In between, it merges the
+//! segments, so that none is merged while a snapshot may begin in it.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
@@ -12,13 +13,17 @@ use super::follower::{Follower, POLL, SNAPSHOT_PAUSES};
 use super::health::log;
 use super::snapshot::Fetch;
 use super::writer::Writer;
-use crate::archive::{Gap, LogStart, Manifest, Slots};
+use crate::archive::{Gap, LogStart, Manifest, Merger, Slots};
 use crate::progress::keys;
 use crate::source::Shard;
 use crate::time::Second;
 
-/// How often the archive is checked for the objects of the newest point.
-const AUDIT_PERIOD: Duration = Duration::from_secs(60);
+/// The archive is checked for the objects of the newest point after this many segments.
+const AUDITED: u64 = 60;
+/// The pause after a merge has failed.
+const MERGE_PAUSE: Duration = Duration::from_secs(60);
+/// The same if the store refuses to delete.
+const REFUSAL_PAUSE: Duration = Duration::from_secs(3600);
 
 /// Adds the snapshots of one timeline.
 pub(super) struct Snapshots<'a> {
@@ -29,22 +34,32 @@ pub(super) struct Snapshots<'a> {
 }
 
 impl Snapshots<'_> {
-    pub(super) fn run(&self, mut first: Option<Fetch>, mut newest: Option<Manifest>, mut gap: Option<&Gap>) {
+    /// `snapshots` are those that the timeline has already.
+    pub(super) fn run(&self, mut first: Option<Fetch>, mut snapshots: Vec<Manifest>, mut gap: Option<&Gap>) {
         let Follower { shared, id } = self.follower;
+        let oldest = snapshots.first().and_then(|oldest| oldest.log).map_or(0, |log| log.segment);
+        let (mut merger, mut merge_due) =
+            (Merger::new(shared.archive, self.timeline, oldest), Instant::now());
+        let mut newest = snapshots.pop();
         let wait = newest
             .as_ref()
             .map_or(Duration::ZERO, |newest| shared.interval.saturating_sub(newest.second.age()));
         let (mut due, mut pause, mut asks_replica) = (Instant::now() + wait, SNAPSHOT_PAUSES[0], true);
-        let mut audit = Instant::now();
+        let mut audit = 0;
         while let Some(shard) = shared.shard(id).filter(|_| self.writer.is_open()) {
-            if Instant::now() >= audit {
-                if newest.take_if(|newest| self.is_lost(newest)).is_some() {
+            let (next, _) = self.writer.next();
+            if next >= audit {
+                if newest.take_if(|newest| self.is_lost(newest, next)).is_some() {
                     due = Instant::now();
                 }
-                audit = Instant::now() + AUDIT_PERIOD;
+                audit = next + AUDITED;
             }
             if Instant::now() < due {
-                sleep(POLL);
+                if Instant::now() >= merge_due && merger.has_work(next) {
+                    merge_due = Instant::now() + self.merge(&mut merger);
+                } else {
+                    sleep(POLL);
+                }
                 continue;
             }
             let fetch = first.take().map_or_else(|| self.follower.fetch(&shard, asks_replica), Ok);
@@ -63,10 +78,22 @@ impl Snapshots<'_> {
         }
     }
 
+    /// Takes one step. Returns the pause before the next one.
+    fn merge(&self, merger: &mut Merger<'_>) -> Duration {
+        if let Err(error) = merger.require_deletions() {
+            log(format_args!(
+                "the segments of the log are not merged, because that needs deletions: {error:#}"
+            ));
+            return REFUSAL_PAUSE;
+        }
+        let failure = merger.step().inspect_err(|error| self.follower.shared.health.fail(error));
+        failure.map_or(MERGE_PAUSE, |()| Duration::ZERO)
+    }
+
     /// Checks whether another program has removed an object that the newest point needs, and reports that as a gap.
-    fn is_lost(&self, newest: &Manifest) -> bool {
+    fn is_lost(&self, newest: &Manifest, next: u64) -> bool {
         let Shared { archive, health, .. } = self.follower.shared;
-        let missing = archive.first_missing(newest).inspect_err(|error| health.fail(error));
+        let missing = archive.first_missing(newest, next).inspect_err(|error| health.fail(error));
         let Ok(Some(path)) = missing else { return false };
         health.note_gap(format_args!("{path} was removed, so the backup has a gap until its next snapshot"));
         true
@@ -88,7 +115,7 @@ impl Snapshots<'_> {
             slots,
             gap: gap.cloned(),
         };
-        shared.archive.add(&manifest)?;
+        shared.archive.add(std::slice::from_ref(&manifest))?;
         if !self.has_snapshot.swap(true, Ordering::Relaxed) {
             shared.health.set_newest(id, Some(manifest.second));
         }

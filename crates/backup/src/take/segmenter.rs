@@ -5,21 +5,31 @@ use std::ops::ControlFlow;
 use anyhow::Result;
 use tanist_replication::Timestamp;
 
-use crate::archive::Trailer;
-use crate::log::{Command, Kind, Scanner};
+use crate::archive::{Flush, Index, Trailer};
+use crate::log::{Command, Kind, Renames, Scanner};
 use crate::time::Second;
 
 /// A segment ends after the entry with which it reaches this size, in bytes.
 const MAX_SIZE: usize = 8 << 20;
-/// Seconds after which a segment without writes ends.
-const IDLE_SECONDS: i64 = 10;
+/// Segments without writes get longer and longer, up to this many seconds.
+pub(crate) const IDLE_SECONDS: i64 = 30;
 
-/// A complete segment.
+/// How soon the next timestamp is needed in the store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Urgency {
+    None,
+    /// Another shard has writes, whose points need this one too.
+    Usual,
+    /// A snapshot waits for it.
+    AtOnce,
+}
+
+/// A complete segment, which has no number yet.
 pub(super) struct Cut<'a> {
     pub(super) trailer: &'a Trailer,
     pub(super) entries: &'a [u8],
     /// The timestamps that begin a second, each with its offset. The first one of a primary can be in the middle of a
-    /// second, so one counts only after an earlier one.
+    /// second, so one counts only after another one.
     pub(super) times: Vec<(u64, Timestamp)>,
 }
 
@@ -49,11 +59,56 @@ struct Open {
     has_writes: bool,
     /// The last second of the previous segment.
     since: Option<Second>,
+    /// That of the last segment with writes, or else of the first one.
+    active: Option<Second>,
+    /// The seconds after which a segment with writes ends.
+    period: i64,
+    /// What the incomplete entry will add to the index: its flushes, and the database that it selects.
+    entry: (Vec<Flush>, Option<u32>),
 }
 
 impl Open {
     fn length(&self) -> usize {
         (self.trailer.end - self.trailer.start) as usize
+    }
+
+    fn index(&mut self) -> &mut Index {
+        let since = self.trailer.end;
+        self.trailer.index.get_or_insert_with(|| Index { since, ..Index::default() })
+    }
+
+    /// Adds a timestamp. Returns whether the segment ends with it.
+    fn add_time(&mut self, offset: u64, time: Timestamp, urgency: Urgency) -> bool {
+        let (previous, second) = (self.trailer.second(), Second(time.second));
+        self.trailer.timestamp = Some(time.to_string());
+        if let Some(previous) = previous.filter(|previous| *previous != second) {
+            self.index().clock.note(offset, previous, second);
+            self.times.push((offset, time));
+        }
+        let Some((since, active)) = self.since.zip(self.active) else { return true };
+        let length = match urgency {
+            Urgency::AtOnce => 0,
+            Urgency::None if !self.has_writes => {
+                (since.0.saturating_sub(active.0) + 1).min(IDLE_SECONDS).max(self.period)
+            }
+            Urgency::None | Urgency::Usual => self.period,
+        };
+        !(0..length).contains(&second.0.saturating_sub(since.0))
+    }
+
+    fn add_flush(&mut self, command: &Command<'_>) {
+        let (offset, database) = (self.trailer.end, self.entry.1.or(self.index().database));
+        let flush = |second| Flush { offset, second, database, command: command.shown() };
+        self.entry.0.extend(self.trailer.second().map(flush));
+    }
+
+    fn end_entry(&mut self, end: u64) {
+        if self.entry.1.is_some() || !self.entry.0.is_empty() {
+            let ((flushes, database), index) = (std::mem::take(&mut self.entry), self.index());
+            index.database = database.or(index.database);
+            flushes.into_iter().for_each(|flush| index.note_flush(flush));
+        }
+        self.trailer.end = end;
     }
 
     /// Ends it, and returns its length. `bytes` begin with it.
@@ -64,17 +119,19 @@ impl Open {
             entries: &bytes[..length],
             times: std::mem::take(&mut self.times),
         })?;
-        (self.trailer.number, self.trailer.start) = (self.trailer.number + 1, self.trailer.end);
-        (self.has_writes, self.since) = (false, self.trailer.second());
+        (self.trailer.start, self.since) = (self.trailer.end, self.trailer.second());
+        self.active = self.active.filter(|_| !self.has_writes).or(self.since);
+        self.has_writes = false;
         Ok(length)
     }
 }
 
 impl Segmenter {
-    /// Begins with the segment that this trailer describes, which is still empty.
-    pub(super) fn new(trailer: Trailer) -> Segmenter {
-        let open = Open { since: None, trailer, times: Vec::new(), has_writes: false };
-        Segmenter { scanner: Scanner::default(), buffer: Vec::new(), parsed: 0, open }
+    /// Begins with the segment that this trailer describes, which is still empty. One with writes ends after `period` seconds.
+    pub(super) fn new(trailer: Trailer, period: i64) -> Segmenter {
+        let (times, entry) = Default::default();
+        let mut open = Open { since: None, active: None, trailer, times, has_writes: false, period, entry };
+        Segmenter { scanner: Scanner::new(&open.index().renames), buffer: Vec::new(), parsed: 0, open }
     }
 
     /// Describes the log up to its last whole entry.
@@ -86,11 +143,19 @@ impl Segmenter {
         self.open.trailer.replication_id = id;
     }
 
-    /// Adds bytes of the log, and passes on the segments that end in them. With `is_urgent`, each second ends one.
+    /// Records the settings of the primary before a connection. It has applied the entries of its predecessors with them.
+    pub(super) fn add_settings(&mut self, databases: u32, renames: Renames) {
+        let index = self.open.index();
+        index.databases = index.databases.max(databases);
+        index.renames.extend(renames);
+        self.scanner = Scanner::new(&index.renames);
+    }
+
+    /// Adds bytes of the log, and passes on the segments that end in them.
     pub(super) fn feed(
         &mut self,
         bytes: &[u8],
-        is_urgent: bool,
+        urgency: Urgency,
         mut emit: impl FnMut(Cut<'_>) -> Result<()>,
     ) -> Result<Fed> {
         self.buffer.extend_from_slice(bytes);
@@ -100,24 +165,18 @@ impl Segmenter {
             let offset = open.trailer.start + (at - begin) as u64;
             at += command.bytes.len();
             let mut is_due = false;
+            if command.is_flush() {
+                open.add_flush(&command);
+            }
             match command.kind {
                 Kind::Write => (open.has_writes, has_writes) = (true, true),
-                Kind::Time(time) => {
-                    let is_old = open.since.is_none_or(|since| {
-                        !(0..IDLE_SECONDS).contains(&time.second.saturating_sub(since.0))
-                    });
-                    is_due = open.has_writes || is_urgent || is_old;
-                    let previous = open.trailer.second();
-                    open.trailer.timestamp = Some(time.to_string());
-                    open.times.extend(
-                        previous.is_some_and(|previous| previous.0 < time.second).then_some((offset, time)),
-                    );
-                }
+                Kind::Time(time) => is_due = open.add_time(offset, time, urgency),
+                Kind::Select(database) => open.entry.1 = Some(database),
                 Kind::Untimed if open.trailer.timestamp.is_some() => return Ok(ControlFlow::Break(())),
-                Kind::Select(_) | Kind::Bracket | Kind::Untimed | Kind::Note => {}
+                Kind::Bracket | Kind::Untimed | Kind::Note => {}
             }
             if command.ends_entry {
-                open.trailer.end = offset + command.bytes.len() as u64;
+                open.end_entry(offset + command.bytes.len() as u64);
                 if is_due || open.length() >= MAX_SIZE {
                     begin += open.cut(&buffer[begin..], &mut emit)?;
                 }
@@ -142,7 +201,8 @@ impl Segmenter {
         if self.open.length() > 0 {
             self.open.cut(&self.buffer, &mut emit)?;
         }
-        (self.scanner, self.buffer, self.parsed) = Default::default();
+        (self.open.entry, self.buffer, self.parsed) = Default::default();
+        self.scanner = Scanner::new(&self.open.index().renames);
         Ok(())
     }
 }
@@ -154,27 +214,64 @@ mod tests {
 
     #[test]
     fn timeline_ends_where_its_timestamps_were_interrupted() {
-        let mut segmenter = Segmenter::new(Trailer::default());
-        let mut feed = |lines: &[&str]| segmenter.feed(&of_lines(lines), false, |_| Ok(())).unwrap();
+        let mut segmenter = Segmenter::new(Trailer::default(), 1);
+        let mut feed = |lines: &[&str]| segmenter.feed(&of_lines(lines), Urgency::None, |_| Ok(())).unwrap();
         assert_eq!(feed(&["SET a 1", "PING TANIST-UNTIMED", "PING TANIST-TIME:1"]), Fed::Writes);
         assert_eq!(feed(&["SET a 2", "PING TANIST-UNTIMED", "PING TANIST-TIME:9"]), Fed::Untimed);
         assert_eq!(segmenter.end().second(), Some(Second(1)));
     }
 
     #[test]
+    fn segments_last_for_the_period_and_grow_while_nothing_is_written() {
+        let ends = |period, written: i64| {
+            let (mut segmenter, mut ends) = (Segmenter::new(Trailer::default(), period), Vec::new());
+            for second in 0..100 {
+                let time = format!("PING TANIST-TIME:{second}");
+                let lines = [&*time, if second < written { "SET a 1" } else { "PING" }];
+                let emit = |cut: Cut<'_>| {
+                    ends.extend(cut.trailer.second().map(|second| second.0));
+                    Ok(())
+                };
+                segmenter.feed(&of_lines(&lines), Urgency::None, emit).unwrap();
+            }
+            ends
+        };
+        assert_eq!(ends(1, 2), [0, 1, 2, 3, 5, 9, 17, 33, 63, 93]);
+        assert_eq!(ends(20, 50), [0, 20, 40, 60, 80]);
+    }
+
+    #[test]
+    fn index_has_the_flushes_of_whole_entries_only() {
+        let mut segmenter = Segmenter::new(Trailer::default(), 1);
+        let (first, cut_off) =
+            (["PING TANIST-TIME:7", "FLUSHDB", "SELECT 2"], ["MULTI", "FLUSHDB", "SELECT 3", "FLUSHDB"]);
+        for lines in [&first[..], &cut_off, &[&cut_off[..], &["EXEC"]].concat()] {
+            segmenter.feed(&of_lines(lines), Urgency::None, |_| Ok(())).unwrap();
+            segmenter.interrupt(|_| Ok(())).unwrap();
+        }
+        let flushes = segmenter.end().index.iter().flat_map(|index| &index.flushes);
+        let [one, other] = [&first[..1], &first].map(|lines| of_lines(lines).len() as u64);
+        assert!(flushes.map(|flush| (flush.offset, flush.database)).eq([
+            (one, None),
+            (other, Some(2)),
+            (other, Some(3))
+        ]));
+    }
+
+    #[test]
     fn segments_end_after_a_second_with_writes_and_never_within_a_transaction() {
         let segments: [&[&str]; 4] = [
             &["PING TANIST-TIME:1"],
-            &["PING TANIST-TIME:2", "PUBLISH c m", "PING TANIST-TIME:3", "SET a 1", "PING TANIST-TIME:4"],
-            &["PING TANIST-TIME:4", "PING TANIST-TIME:13", "PING TANIST-TIME:14"],
+            &["PING TANIST-TIME:1", "PUBLISH c m", "PING TANIST-TIME:3"],
+            &["PING TANIST-TIME:4", "SET a 1", "PING TANIST-TIME:14"],
             &["MULTI", "SET a 2", "EXEC"],
         ];
         let log = of_lines(&[&segments.concat()[..], &["MULTI", "SET a 3"]].concat());
         for size in 1..=log.len() {
-            let mut segmenter = Segmenter::new(Trailer { start: 100, end: 100, ..Trailer::default() });
+            let mut segmenter = Segmenter::new(Trailer { start: 100, end: 100, ..Trailer::default() }, 1);
             let (mut found, mut seconds, mut end) = (Vec::new(), Vec::new(), 100);
             let mut emit = |cut: Cut<'_>| {
-                assert_eq!((cut.trailer.number, cut.trailer.start), (found.len() as u64, end));
+                assert_eq!(cut.trailer.start, end);
                 for (offset, time) in &cut.times {
                     assert!(
                         log[*offset as usize - 100..]
@@ -186,10 +283,10 @@ mod tests {
                 found.push(cut.entries.to_vec());
                 Ok(())
             };
-            log.chunks(size).for_each(|piece| _ = segmenter.feed(piece, false, &mut emit).unwrap());
+            log.chunks(size).for_each(|piece| _ = segmenter.feed(piece, Urgency::None, &mut emit).unwrap());
             segmenter.interrupt(&mut emit).unwrap();
             assert_eq!(found, segments.map(of_lines), "pieces of {size}");
-            assert_eq!(seconds, [2, 3, 4, 13, 14]);
+            assert_eq!(seconds, [3, 4, 14]);
             assert_eq!(
                 (segmenter.end().end, segmenter.end().second()),
                 (100 + found.concat().len() as u64, Some(Second(14)))

@@ -18,6 +18,7 @@ use tanist_types::SlotSet;
 use crate::archive::{Archive, COMPRESSION, SnapshotFile};
 use crate::progress::{self, Unit};
 use crate::scratch::Scratch;
+use crate::settings::Settings;
 use crate::source::Shard;
 use crate::time::Second;
 
@@ -28,7 +29,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) struct Fetch {
     link: Link,
     address: String,
-    databases: u32,
+    settings: Settings,
     pub(super) position: Position,
 }
 
@@ -43,6 +44,7 @@ pub(super) struct Contents {
     pub(super) covered: Option<SlotSet>,
     keys: u64,
     databases: u32,
+    settings: Settings,
 }
 
 /// A complete snapshot in a temporary file.
@@ -82,8 +84,7 @@ impl Fetch {
     pub(super) fn begin(account: &Account, address: &str) -> Result<Fetch> {
         let attempt = || {
             let mut link = connect(account, address, TIMEOUT)?;
-            let mut count = |name: &str| link.client().setting(name).map(|text| text.parse().unwrap_or(0));
-            let databases = count("databases")?.max(count("cluster-databases")?);
+            let (settings, _) = Settings::of(link.client())?;
             // Redis before 6.2 lacks an option. It then sends the log too, which is not read.
             link.client().call(&["REPLCONF", "capa", "eof", "capa", "psync2"])?;
             link.client().call(&["REPLCONF", "rdb-only", "1"])?;
@@ -94,7 +95,7 @@ impl Fetch {
             match link.psync(PsyncRequest::Full)?.reply()? {
                 PsyncReply::FullSync { id, pos, .. } => {
                     let position = Position { id: id.to_string(), offset: pos.0 };
-                    Ok(Fetch { link, address: address.to_owned(), databases, position })
+                    Ok(Fetch { link, address: address.to_owned(), settings, position })
                 }
                 PsyncReply::NotNow(why) | PsyncReply::Refused(why) => {
                     bail!("{}", why.trim_start_matches('-'))
@@ -114,7 +115,8 @@ impl Fetch {
             |bytes: &[u8]| encoder.write_all(bytes).context("cannot write a temporary file; see --scratch");
         let mut contents =
             self.receive(store).with_context(|| format!("the snapshot of {address} has failed"))?;
-        contents.databases = contents.databases.max(self.databases);
+        (contents.databases, contents.settings) =
+            (contents.databases.max(self.settings.databases()), self.settings);
         let Hashed { file, hash, bytes } = encoder.finish()?;
         let (file, sha256) = (file.into_inner()?, data_encoding::HEXLOWER.encode(&hash.finalize()));
         Ok(Spooled { address, position: self.position, contents, file, bytes, sha256 })
@@ -169,8 +171,15 @@ impl Spooled {
         let (name, bytes) = (SnapshotFile::new_name()?, self.bytes);
         let bar = progress::bar(format!("writing to {}", archive.store.location), Unit::Bytes, Some(bytes));
         archive.store.write_large(&name, &self.file, bytes, &bar)?;
-        let Contents { keys, databases, .. } = self.contents;
-        Ok(SnapshotFile { name, bytes, sha256: self.sha256.clone(), keys, databases })
+        let Contents { keys, databases, ref settings, .. } = self.contents;
+        Ok(SnapshotFile {
+            name,
+            bytes,
+            sha256: self.sha256.clone(),
+            keys,
+            databases,
+            settings: settings.clone(),
+        })
     }
 }
 

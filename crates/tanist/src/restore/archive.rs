@@ -53,7 +53,7 @@ impl FromArchive {
         if !is_new {
             discard(dir)?;
         }
-        Up::for_a_look(dir, recovery.databases())?.execute_with(|first_node| {
+        Up::for_a_look(dir, recovery.directives())?.execute_with(|first_node| {
             fs::write(&mark, "")?;
             recovery.install(first_node)
         })?;

@@ -95,7 +95,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Up {
     /// Returns the options for one node with one sentinel, on free ports.
-    pub(crate) fn for_a_look(dir: &Path, databases: u32) -> Result<Up> {
+    pub(crate) fn for_a_look(dir: &Path, directive: Vec<String>) -> Result<Up> {
         let port = ports::free_block(2)?;
         Ok(Up {
             dir: dir.to_owned(),
@@ -103,7 +103,7 @@ impl Up {
             sentinels: Some(1),
             port: Some(port),
             sentinel_port: Some(port + 1),
-            directive: vec![format!("databases {databases}")],
+            directive,
             detach: true,
             ..Up::default()
         })

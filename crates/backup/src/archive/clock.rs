@@ -1,0 +1,197 @@
+//! Finds the places in a log that a second can mean, when the clock of its primaries has jumped.
+//!
+//! The jumps divide a log into *runs*, in each of which the timestamps only grow. A run whose jump the next one undoes was
+//! written with a wrong clock.
+
+use std::ops::{Range, RangeInclusive};
+
+use serde::{Deserialize, Serialize};
+
+use crate::time::Second;
+
+/// A shorter step forward is an ordinary pause, as in a failover.
+const MIN_LEAP: i64 = 5;
+/// The sizes of two jumps are known to one second each.
+const TOLERANCE: u64 = 2;
+const MAX_JUMPS: usize = 64;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Jump {
+    /// That of the timestamp `to`.
+    offset: u64,
+    from: Second,
+    to: Second,
+}
+
+impl Jump {
+    fn shift(self) -> i64 {
+        self.to.0.saturating_sub(self.from.0).saturating_sub(1)
+    }
+
+    fn is_forward(self) -> bool {
+        self.to > self.from
+    }
+
+    fn is_undone_by(self, next: Jump) -> bool {
+        self.is_forward() != next.is_forward()
+            && self.shift().saturating_add(next.shift()).unsigned_abs() <= TOLERANCE
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Clock {
+    jumps: Vec<Jump>,
+    /// The seconds that earlier jumps have touched, which are no longer listed.
+    unclear: Option<RangeInclusive<Second>>,
+}
+
+/// A place that a second can mean: the first timestamp within `offsets` that is not before `second`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Reading {
+    pub(crate) offsets: Range<u64>,
+    pub(crate) second: Second,
+    /// Whether `second` was derived from the size of a jump.
+    pub(crate) is_estimate: bool,
+    /// The seconds of its run.
+    pub(crate) run: RangeInclusive<Second>,
+}
+
+impl Clock {
+    /// Records that the timestamp `to` at this offset follows the timestamp `from`.
+    pub(crate) fn note(&mut self, offset: u64, from: Second, to: Second) {
+        let jump = Jump { offset, from, to };
+        if to >= from && jump.shift() < MIN_LEAP {
+            return;
+        }
+        // A step forward that neither undoes a jump nor is undone was a pause.
+        let undoes = matches!(self.jumps[..], [.., first, last] if first.is_undone_by(last));
+        if jump.is_forward() && !undoes {
+            self.jumps.pop_if(|last| last.is_forward());
+        }
+        self.jumps.push(jump);
+        if self.jumps.len() > MAX_JUMPS {
+            let Jump { from, to, .. } = self.jumps.remove(0);
+            let (first, last) = self.unclear.take().map_or((from, from), RangeInclusive::into_inner);
+            self.unclear = Some(first.min(from).min(to)..=last.max(from).max(to));
+        }
+    }
+
+    /// Returns whether the jumps around this second are no longer known.
+    pub(crate) fn is_unclear(&self, second: Second) -> bool {
+        self.unclear.as_ref().is_some_and(|seconds| seconds.contains(&second))
+    }
+
+    /// Returns all seconds that a part of the log can have, from those at its beginning and its end.
+    pub(crate) fn span(&self, offsets: Range<u64>, first: Second, last: Second) -> RangeInclusive<Second> {
+        let jumps = self.jumps.iter().filter(|jump| offsets.contains(&jump.offset));
+        let is_unlisted = self.jumps.first().is_some_and(|jump| offsets.start < jump.offset);
+        let unlisted = self.unclear.iter().filter(|_| is_unlisted).flat_map(|it| [*it.start(), *it.end()]);
+        let seconds = jumps.flat_map(|jump| [jump.from, jump.to]).chain(unlisted);
+        let (min, max) =
+            seconds.fold((first.min(last), first.max(last)), |(min, max), it| (min.min(it), max.max(it)));
+        min..=max
+    }
+
+    /// Returns the earliest second that the log has shown after it had reached `since`.
+    pub(crate) fn earliest_after(&self, since: Second) -> Second {
+        self.jumps.iter().filter(|jump| jump.from >= since).map(|jump| jump.to).fold(since, Second::min)
+    }
+
+    /// Returns the meanings of `second`, in the order of the log. That begins with `first` at the offset `start`, and ends with
+    /// `last`.
+    pub(crate) fn readings(
+        &self,
+        (start, first): (u64, Second),
+        last: Second,
+        second: Second,
+    ) -> Vec<Reading> {
+        let jumps = Vec::from_iter(self.jumps.iter().copied().filter(|jump| jump.offset > start));
+        let (mut readings, mut follows_wrong_run) = (Vec::new(), false);
+        for run in 0..=jumps.len() {
+            let (entry, exit) = (run.checked_sub(1).map(|at| jumps[at]), jumps.get(run).copied());
+            let offsets = entry.map_or(0, |jump| jump.offset)..exit.map_or(u64::MAX, |jump| jump.offset);
+            let (low, high) = (entry.map_or(first, |jump| jump.to), exit.map_or(last, |jump| jump.from));
+            let wrong =
+                entry.zip(exit).filter(|(entry, exit)| entry.is_undone_by(*exit) && !follows_wrong_run);
+            let pause = entry.filter(|jump| jump.is_forward() && wrong.is_none() && !follows_wrong_run);
+            let reading = |second, is_estimate| Reading {
+                offsets: offsets.clone(),
+                second,
+                is_estimate,
+                run: low..=high,
+            };
+            if (pause.map_or(low, |jump| jump.from.plus(1))..=high).contains(&second) {
+                readings.push(reading(second, false));
+            }
+            if let Some((entry, _)) = wrong.filter(|(entry, exit)| entry.from < second && second <= exit.to) {
+                readings.push(reading(second.plus(entry.shift()).min(high), true));
+            }
+            follows_wrong_run = wrong.is_some();
+        }
+        readings
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// Returns the clock of a log whose timestamps have their indexes as offsets.
+    fn clock(times: &[i64]) -> Clock {
+        let mut clock = Clock::default();
+        (1..times.len()).for_each(|at| clock.note(at as u64, Second(times[at - 1]), Second(times[at])));
+        clock
+    }
+
+    /// Returns the offsets that a second can mean, and whether each is an estimate.
+    fn places(times: &[i64], second: i64) -> Vec<(usize, bool)> {
+        let readings =
+            clock(times).readings((0, Second(times[0])), Second(times[times.len() - 1]), Second(second));
+        let place = |reading: Reading| {
+            let is_stop =
+                |at: &usize| reading.offsets.contains(&(*at as u64)) && times[*at] >= reading.second.0;
+            ((0..times.len()).find(is_stop).unwrap(), reading.is_estimate)
+        };
+        readings.into_iter().map(place).collect()
+    }
+
+    #[test]
+    fn second_after_a_wrong_clock_is_exact_and_one_during_it_is_an_estimate() {
+        for wrong in [3602, -98] {
+            let times = [0, 1, wrong, wrong + 1, 4, 5, 6];
+            assert_eq!(
+                [1, 2, 3, 5].map(|second| places(&times, second)),
+                [[(1, false)], [(2, true)], [(3, true)], [(5, false)]]
+            );
+            assert_eq!((places(&times, wrong + 1), places(&times, 7)), (vec![(3, false)], vec![]));
+        }
+    }
+
+    #[test]
+    fn second_that_is_repeated_has_two_places_and_a_pause_has_one() {
+        assert_eq!(places(&[10, 11, 12, 11, 12, 13], 12), [(2, false), (4, false)]);
+        assert_eq!(
+            [15, 45].map(|second| places(&[10, 30, 31, 60, 60, 61], second)),
+            [[(1, false)], [(3, false)]]
+        );
+    }
+
+    #[test]
+    fn forgotten_jumps_leave_their_seconds_unclear() {
+        let times = Vec::from_iter((0..=MAX_JUMPS as i64).flat_map(|i| [4 * i + 1, 4 * i]));
+        assert_eq!([0, 1, 4].map(|second| clock(&times).is_unclear(Second(second))), [true, true, false]);
+    }
+
+    proptest! {
+        #[test]
+        fn each_timestamp_is_among_the_places_of_its_second(steps in proptest::collection::vec(prop_oneof![Just(1), -9..9_i64], 1..30)) {
+            let times = Vec::from_iter(steps.iter().scan(0, |time, step| { *time += step; Some(*time) }));
+            for at in (0..times.len()).filter(|at| *at == 0 || times[at - 1] != times[*at]) {
+                prop_assert!(places(&times, times[at]).contains(&(at, false)), "{times:?} {at}");
+            }
+        }
+    }
+}

@@ -1,0 +1,177 @@
+"""Tests backups with stores that are slow or lack features, and restores with wrong clocks, holes, large values and other settings."""
+
+import os
+import re
+import threading
+import time
+
+import pytest
+
+from tests.lab.pages import Sections
+from tests.lab.processes import run, wait
+from tests.lab.resp import Link, call
+
+from .bucket import ARCHIVE, Bucket
+from .places import Backups, Clock, time_text
+
+pytestmark = pytest.mark.site(kind=Backups)
+FILL = {
+    "zset": "for i = 1, 100000 do redis.call('ZADD', KEYS[1], i / 3, 'member:' .. i) end",
+    "set": "for i = 1, 100000 do redis.call('SADD', KEYS[1], 'a member:' .. i) end",
+    "hash": "for i = 1, 100000 do redis.call('HSET', KEYS[1], 'field:' .. i, i) end redis.call('HEXPIRE', KEYS[1], 9999, 'FIELDS', 1, 'field:7')",
+    "list": "for i = 1, 20000 do redis.call('RPUSH', KEYS[1], i .. string.rep('x', 1000)) end redis.call('EXPIRE', KEYS[1], 9999)",
+    "string": "redis.call('SETRANGE', KEYS[1], 20000000, 'end') redis.call('SETRANGE', KEYS[1], 0, 'start')",
+    "stream": "for i = 1, 20000 do redis.call('XADD', KEYS[1], i, 'f', string.rep('x', 1000)) end "
+    "redis.call('XGROUP', 'CREATE', KEYS[1], 'g', 0) redis.call('XREADGROUP', 'GROUP', 'g', 'c', 'COUNT', 3, 'STREAMS', KEYS[1], '>')",
+}
+
+
+def follow(site, archive, node, *options):
+    backup = site.backup(archive, "--url", node, *options)
+    site.await_point(archive, 1)
+    return backup
+
+
+def await_node(site, archive, node):
+    """Waits until the archive has the writes so far, by the clock of the node."""
+    site.await_point(archive, int(call(node.port, "TIME")[0]) + 1)
+
+
+def count_until(node, condition):
+    """Writes in each second of a fast clock. Returns the count."""
+    link, deadline = Link(node.port), time.monotonic() + 120
+    while (count := link.call("INCR", "count")) and not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.005)
+    return count
+
+
+@pytest.mark.needs("faketime", "zstd", "redis-server")
+def test_merged_log_has_the_same_points_also_for_the_script_of_the_manual(site):
+    archive, node = site.directory / "archive", Clock(site.directory, "+0 x50").node(site)
+    backup = follow(site, archive, node, "--snapshot-every", "5s")
+    early = count_until(node, lambda: len(list(archive.glob("log/*/*/*.zst"))) > 50)
+    time.sleep(0.05)
+    second = int(call(node.port, "TIME")[0])
+    count = count_until(node, lambda: len(list(archive.glob("log/*/*/*-*.zst"))) > 3)
+    await_node(site, archive, node)
+    backup.stop()
+    assert not list(archive.glob("log/*/*/00000000[0-8]?.aof.zst")) and not site.listing(archive)["damage"]
+    assert "all its points" in site.tanist("backup", "verify", archive, "--all")
+    site.tanist("restore", archive, "--at", second, "--yes", "--url", node)
+    assert call(node.port, "GET", "count") == early
+    for manifest in sorted(archive.glob("snapshots/*.json"))[1:]:
+        manifest.unlink()
+    run("bash", "-c", Sections("reference/archive.md").blocks("Without Tanist", 1)[0], cwd=archive)
+    peer = site.node("appendonly yes", f"dir {archive}", command=["redis-server"])
+    assert call(peer.port, "GET", "count") == count
+
+
+@pytest.mark.needs("faketime")
+def test_log_is_not_merged_if_the_store_refuses_deletions(site):
+    bucket, node = Bucket(), Clock(site.directory, "+0 x50").node(site)
+    bucket.may_delete = False
+    backup = follow(site, ARCHIVE, node)
+    count_until(node, lambda: "are not merged" in backup.log())
+    assert not [name for name in bucket.segments() if re.search(r"\d-\d+\.aof", name)]
+    bucket.has_conditions = False
+    for _ in range(2):
+        assert "lacks conditional writes" in site.tanist("backup", "--to", ARCHIVE, "--url", node, status=2)
+
+
+@pytest.mark.needs("faketime")
+def test_second_that_occurs_twice_needs_a_choice(site):
+    archive, clock = site.directory / "archive", Clock(site.directory)
+    node = clock.node(site)
+    follow(site, archive, node)
+    call(node.port, "SET", "pass", 1)
+    second = int(time.time()) + 1
+    site.await_point(archive, second)
+    clock.set("-8")
+    wait("the jump", lambda: int(call(node.port, "TIME")[0]) < second)
+    call(node.port, "SET", "pass", 2)
+    wait("the second again", lambda: call(node.port, "INCR", "other") and int(call(node.port, "TIME")[0]) > second + 1)
+    found = site.report("backup", "search", archive, "--key", "pass")["writes"]
+    assert [write["command"] for write in found] == ["SET pass 1", "SET pass 2"]
+    restore = ["restore", archive, "--at", time_text(second), "--keys", "pass", "--yes", "--url", site.node('save ""', port=7001)]
+    assert "--choice 2" in site.tanist(*restore, status=2)
+    for choice in ("1", "2"):
+        site.tanist(*restore, "--choice", choice)
+        assert call(7001, "GET", "pass") == choice.encode()
+
+
+def test_renamed_flush_of_one_database_is_undone_behind_old_damage(site):
+    archive, node = site.directory / "archive", site.node("rename-command FLUSHDB wipe", "rename-command SET put", "user default on nopass ~* &* +@all -config")
+    backup, link = follow(site, archive, node, "--snapshot-every", "4s"), Link(node.port)
+    wait("three snapshots", lambda: link.call("INCR", "count") and len(list(archive.glob("snapshots/*.json"))) > 2)
+    for line in ["SELECT 1", "put order paid", "wipe", "SELECT 2", *["put page x", "wipe"] * 20]:
+        assert link.call(*line.split()) == b"OK"
+    await_node(site, archive, node)
+    backup.kill()
+    sorted(archive.glob("snapshots/*.json"))[0].write_text("damaged")
+    assert "1 fault" in site.tanist("backup", "verify", archive, "--all", status=2)
+    [second] = re.findall(r'"segment": (\d+)', sorted(archive.glob("snapshots/*.json"))[1].read_text())
+    sorted(archive.glob("log/*/*/*.zst"))[int(second) + 1].unlink()
+    assert "has a hole" in site.tanist("backup", "list", archive, status=1)
+    site.tanist("restore", archive, "--before", "FLUSHDB", "--keys", "*", "--db", 1, "--yes", "--url", node)
+    assert [link.call("SELECT", 1), link.call("GET", "order")] == [b"OK", b"paid"]
+    sorted(archive.glob("snapshots/*.zst"))[-1].write_text("damaged")
+    site.tanist("backup", "verify", archive, "--all", status=2)
+
+
+def test_large_values_arrive_in_pieces_and_appear_whole(site):
+    node = site.node('save ""', "enable-debug-command yes")
+    for kind, script in FILL.items():
+        call(node.port, "EVAL", script, 1, kind)
+    before, pending = call(node.port, "DEBUG", "DIGEST"), call(node.port, "XPENDING", "stream", "g")
+    site.tanist("backup", "--to", "archive", "--url", node)
+    call(node.port, "FLUSHALL")
+    changes = node.field("rdb_changes_since_last_save"), int(node.field("total_net_input_bytes")) + 20_000
+    site.tanist("restore", "archive", "--dry-run", "--url", node)
+    assert node.field("rdb_changes_since_last_save") == changes[0] and int(node.field("total_net_input_bytes")) < changes[1]
+    sizes, done = set(), threading.Event()
+
+    def watch():
+        while not done.wait(0.005):
+            sizes.add(call(node.port, "ZCARD", "zset"))
+
+    threading.Thread(target=watch, daemon=True).start()
+    site.tanist("restore", "archive", "--yes", "--url", node)
+    done.set()
+    assert sizes == {b"0", b"100000"} and b"cmdstat_rename:calls=6," in call(node.port, "INFO", "commandstats")
+    assert (call(node.port, "DEBUG", "DIGEST"), call(node.port, "XPENDING", "stream", "g")) == (before, pending)
+    for denied in ("-rename", "-zadd"):
+        call(node.port, "ACL", "SETUSER", "limited", "on", "nopass", "~*", "&*", "+@all", denied)
+        call(node.port, "DEL", "zset")
+        assert "sent whole" in site.tanist("restore", "archive", "--keys", "zset", "--yes", "--url", f"redis://limited:x@{node}")
+        assert call(node.port, "DEBUG", "DIGEST") == before
+
+
+def test_slow_store_gets_fewer_segments_and_renewed_keys(site):
+    bucket, node, keys = Bucket(), site.node('save ""'), site.directory / "credentials"
+    os.environ |= {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": "", "AWS_SHARED_CREDENTIALS_FILE": str(keys)}
+    keys.write_text("[default]\naws_access_key_id=test\naws_secret_access_key=test")
+    backup = follow(site, ARCHIVE, node)
+    keys.write_text("[default]\naws_access_key_id=renewed\naws_secret_access_key=test")
+    bucket.key, bucket.delay, before, end = "renewed", 3, len(bucket.segments()), time.monotonic() + 15
+    count_until(node, lambda: time.monotonic() > end)
+    wait("the rest", lambda: backup.metric("tanist_backup_waiting_bytes") == 0)
+    assert len(bucket.segments()) - before < 12
+    bucket.delay = 0
+    await_node(site, ARCHIVE, node)
+    assert ": 1 key." in site.tanist("backup", "verify", ARCHIVE)
+
+
+def test_waiting_backup_asks_no_store_and_takes_over_from_one_that_stores_nothing(site):
+    bucket, node, keys = Bucket(), site.node('save ""'), site.directory / "credentials"
+    waiting = follow(site, ARCHIVE, node)
+    os.environ |= {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": "", "AWS_SHARED_CREDENTIALS_FILE": str(keys)}
+    keys.write_text("[default]\naws_access_key_id=test\naws_secret_access_key=test")
+    site.backup(ARCHIVE, "--url", node)
+    wait("the first one to wait", lambda: "another process has taken" in waiting.log())
+    time.sleep(5)
+    listings, end = bucket.requests["LIST"], time.monotonic() + 10
+    count_until(node, lambda: time.monotonic() > end)
+    assert bucket.requests["LIST"] == listings and waiting.metric("tanist_backup_newest_point_age_seconds") < 10
+    keys.write_text("[default]\naws_access_key_id=wrong\naws_secret_access_key=test")
+    wait("the takeover", lambda: "because the archive has stopped growing" in waiting.log())
