@@ -140,11 +140,24 @@ def test_large_values_arrive_in_pieces_and_appear_whole(site):
     done.set()
     assert sizes == {b"0", b"100000"} and b"cmdstat_rename:calls=6," in call(node.port, "INFO", "commandstats")
     assert (call(node.port, "DEBUG", "DIGEST"), call(node.port, "XPENDING", "stream", "g")) == (before, pending)
+    call(node.port, "CONFIG", "SET", "maxmemory", int(node.field("used_memory")) + 10_000_000)
+    assert "maxmemory is" in site.tanist("restore", "archive", "--keys", "string", "--yes", "--url", node, status=2)
+    call(node.port, "CONFIG", "SET", "maxmemory", 0)
     for denied in ("-rename", "-zadd"):
         call(node.port, "ACL", "SETUSER", "limited", "on", "nopass", "~*", "&*", "+@all", denied)
         call(node.port, "DEL", "zset")
         assert "sent whole" in site.tanist("restore", "archive", "--keys", "zset", "--yes", "--url", f"redis://limited:x@{node}")
         assert call(node.port, "DEBUG", "DIGEST") == before
+
+
+def test_large_hash_whose_fields_have_expired_is_left_out(site):
+    node, fields = site.node('save ""'), range(2000)
+    call(node.port, "HSETEX", "hash", "EX", 5, "FIELDS", len(fields), *(word for field in fields for word in (field, "x" * 1000)))
+    assert "1 key" in site.tanist("backup", "--to", "archive", "--url", node)
+    wait("the expiry", lambda: call(node.port, "HLEN", "hash") == b"0")
+    call(node.port, "SET", "hash", "later")
+    site.tanist("restore", "archive", "--yes", "--url", node)
+    assert call(node.port, "DBSIZE") == b"0"
 
 
 def test_slow_store_gets_fewer_segments_and_renewed_keys(site):

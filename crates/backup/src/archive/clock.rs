@@ -11,6 +11,8 @@ use crate::time::Second;
 
 /// A shorter step forward is an ordinary pause, as in a failover.
 const MIN_LEAP: i64 = 5;
+/// A longer step forward is more likely an error of the clock than a pause.
+const MAX_PAUSE: i64 = 60;
 /// The sizes of two jumps are known to one second each.
 const TOLERANCE: u64 = 2;
 const MAX_JUMPS: usize = 64;
@@ -51,10 +53,19 @@ pub(crate) struct Clock {
 pub(crate) struct Reading {
     pub(crate) offsets: Range<u64>,
     pub(crate) second: Second,
-    /// Whether `second` was derived from the size of a jump.
-    pub(crate) is_estimate: bool,
+    pub(crate) certainty: Certainty,
     /// The seconds of its run.
     pub(crate) run: RangeInclusive<Second>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Certainty {
+    /// The clock has shown that second, or the log has paused during it.
+    Exact,
+    /// The clock was wrong, and the place was derived from the size of its jump.
+    Estimate,
+    /// The clock has skipped that second, and may have been wrong before or afterwards.
+    Skipped,
 }
 
 impl Clock {
@@ -64,17 +75,35 @@ impl Clock {
         if to >= from && jump.shift() < MIN_LEAP {
             return;
         }
-        // A step forward that neither undoes a jump nor is undone was a pause.
-        let undoes = matches!(self.jumps[..], [.., first, last] if first.is_undone_by(last));
-        if jump.is_forward() && !undoes {
-            self.jumps.pop_if(|last| last.is_forward());
+        // The steps forward between a jump and its correction were pauses.
+        let since = self.jumps.iter().rposition(|it| it.is_undone_by(jump) || !it.is_forward());
+        if let Some(at) = since.filter(|at| self.jumps[*at].is_undone_by(jump)) {
+            self.jumps.truncate(at + 1);
         }
         self.jumps.push(jump);
-        if self.jumps.len() > MAX_JUMPS {
+        // The latest steps are forgotten last, because the next jump may undo one.
+        let is_pause = |at: &usize| {
+            self.is_pause(*at) && !self.jumps[..*at].last().is_some_and(|it| it.is_undone_by(self.jumps[*at]))
+        };
+        if let Some(at) = (0..MAX_JUMPS / 2).filter(|_| self.jumps.len() > MAX_JUMPS).find(is_pause) {
+            self.jumps.remove(at);
+        } else if self.jumps.len() > MAX_JUMPS {
             let Jump { from, to, .. } = self.jumps.remove(0);
             let (first, last) = self.unclear.take().map_or((from, from), RangeInclusive::into_inner);
             self.unclear = Some(first.min(from).min(to)..=last.max(from).max(to));
         }
+    }
+
+    /// Returns whether nothing suggests that the jump with this index was an error of the clock: it is a short step forward, and no
+    /// later step back can be a part of its correction.
+    fn is_pause(&self, at: usize) -> bool {
+        let may_correct = |pair: &[Jump]| pair[1].shift() < -MIN_LEAP && !pair[0].is_undone_by(pair[1]);
+        let jump = self.jumps[at];
+        let is_undone = self.jumps.get(at + 1).is_some_and(|next| jump.is_undone_by(*next));
+        jump.is_forward()
+            && jump.shift() <= MAX_PAUSE
+            && !is_undone
+            && !self.jumps[at..].windows(2).any(may_correct)
     }
 
     /// Returns whether the jumps around this second are no longer known.
@@ -106,28 +135,36 @@ impl Clock {
         last: Second,
         second: Second,
     ) -> Vec<Reading> {
-        let jumps = Vec::from_iter(self.jumps.iter().copied().filter(|jump| jump.offset > start));
         let (mut readings, mut follows_wrong_run) = (Vec::new(), false);
-        for run in 0..=jumps.len() {
-            let (entry, exit) = (run.checked_sub(1).map(|at| jumps[at]), jumps.get(run).copied());
-            let offsets = entry.map_or(0, |jump| jump.offset)..exit.map_or(u64::MAX, |jump| jump.offset);
-            let (low, high) = (entry.map_or(first, |jump| jump.to), exit.map_or(last, |jump| jump.from));
+        for run in 0..=self.jumps.len() {
+            let (entry, exit) = (run.checked_sub(1).map(|at| self.jumps[at]), self.jumps.get(run).copied());
             let wrong =
                 entry.zip(exit).filter(|(entry, exit)| entry.is_undone_by(*exit) && !follows_wrong_run);
-            let pause = entry.filter(|jump| jump.is_forward() && wrong.is_none() && !follows_wrong_run);
-            let reading = |second, is_estimate| Reading {
-                offsets: offsets.clone(),
-                second,
-                is_estimate,
-                run: low..=high,
+            let is_corrected = std::mem::replace(&mut follows_wrong_run, wrong.is_some());
+            let offsets = entry.map_or(0, |jump| jump.offset)..exit.map_or(u64::MAX, |jump| jump.offset);
+            // Retention has removed the log before `start`.
+            if offsets.end <= start {
+                continue;
+            }
+            let entry = entry.filter(|jump| jump.offset > start);
+            let (low, high) = (entry.map_or(first, |jump| jump.to), exit.map_or(last, |jump| jump.from));
+            let mut add = |second, certainty| {
+                readings.push(Reading { offsets: offsets.clone(), second, certainty, run: low..=high })
             };
-            if (pause.map_or(low, |jump| jump.from.plus(1))..=high).contains(&second) {
-                readings.push(reading(second, false));
+            if (low..=high).contains(&second) {
+                add(second, Certainty::Exact);
+            } else if entry.is_some_and(|jump| jump.from < second && second < jump.to)
+                && wrong.is_none()
+                && !is_corrected
+            {
+                add(second, if self.is_pause(run - 1) { Certainty::Exact } else { Certainty::Skipped });
             }
-            if let Some((entry, _)) = wrong.filter(|(entry, exit)| entry.from < second && second <= exit.to) {
-                readings.push(reading(second.plus(entry.shift()).min(high), true));
+            if let Some((jump, _)) = wrong.filter(|(entry, exit)| entry.from < second && second <= exit.to) {
+                let shown = second.plus(jump.shift()).min(high);
+                if entry.is_some() || shown >= low {
+                    add(shown, Certainty::Estimate);
+                }
             }
-            follows_wrong_run = wrong.is_some();
         }
         readings
     }
@@ -146,14 +183,14 @@ mod tests {
         clock
     }
 
-    /// Returns the offsets that a second can mean, and whether each is an estimate.
+    /// Returns the offsets that a second can mean, and whether each is in doubt.
     fn places(times: &[i64], second: i64) -> Vec<(usize, bool)> {
         let readings =
             clock(times).readings((0, Second(times[0])), Second(times[times.len() - 1]), Second(second));
         let place = |reading: Reading| {
             let is_stop =
                 |at: &usize| reading.offsets.contains(&(*at as u64)) && times[*at] >= reading.second.0;
-            ((0..times.len()).find(is_stop).unwrap(), reading.is_estimate)
+            ((0..times.len()).find(is_stop).unwrap(), reading.certainty != Certainty::Exact)
         };
         readings.into_iter().map(place).collect()
     }
@@ -177,6 +214,22 @@ mod tests {
             [15, 45].map(|second| places(&[10, 30, 31, 60, 60, 61], second)),
             [[(1, false)], [(3, false)]]
         );
+    }
+
+    #[test]
+    fn pause_or_correction_in_steps_does_not_hide_a_wrong_clock() {
+        assert_eq!(places(&[0, 51, 52, 60, 61, 12, 13], 10), [(3, true)]);
+        assert_eq!(places(&[0, 51, 52, 33, 34, 5, 6], 2), [(1, true)]);
+        assert_eq!(places(&[0, 1000, 1001], 500), [(1, true)]);
+        let kept =
+            |second| clock(&[0, -99, -98, 3, 4]).readings((2, Second(-98)), Second(4), Second(second)).len();
+        assert_eq!([-50, 1, 2, 4].map(kept), [0, 0, 1, 1]);
+    }
+
+    #[test]
+    fn many_pauses_leave_no_second_unclear() {
+        let times = Vec::from_iter((0..3 * MAX_JUMPS as i64).map(|i| 10 * i));
+        assert_eq!((clock(&times).unclear, places(&times, 15)), (None, vec![(2, false)]));
     }
 
     #[test]

@@ -32,8 +32,8 @@ impl Catalog {
         let mut surplus = Surplus::default();
         for timeline in &self.timelines {
             let name = &*timeline.first().timeline;
-            // A snapshot that was taken with a clock behind must not displace the ones before it.
-            let base = timeline.snapshots.iter().take_while(|snapshot| snapshot.second <= horizon).last();
+            // The second of a snapshot may be from a wrong clock, so its position counts.
+            let base = timeline.readings(horizon).first().and_then(|earliest| timeline.base(earliest));
             if *timeline.span().end() < horizon {
                 surplus.snapshots.extend(&timeline.snapshots);
                 surplus.logs.extend(timeline.has_log().then_some((name, u64::MAX)));
@@ -146,10 +146,20 @@ mod tests {
     }
 
     #[test]
-    fn snapshot_with_a_clock_behind_displaces_none() {
-        let catalog =
-            Catalog { timelines: vec![timeline("a", None, &[10, 30, 5], Some(40))], damage: Vec::new() };
-        assert!(catalog.surplus(Second(20)).snapshots.is_empty());
+    fn snapshot_with_a_wrong_clock_neither_displaces_others_nor_stays() {
+        for shift in [-1000, 1000] {
+            let mut timeline = timeline("a", None, &[10, 25, 40], Some(50));
+            timeline.snapshots[1].second = Second(25 + shift);
+            let mut index = crate::archive::Index::default();
+            index.clock.note(21, Second(20), Second(21 + shift));
+            index.clock.note(30, Second(29 + shift), Second(30));
+            timeline.tail.iter_mut().for_each(|tail| (tail.end, tail.index) = (51, Some(index.clone())));
+            let catalog = Catalog { timelines: vec![timeline], damage: Vec::new() };
+            assert_eq!(
+                [15, 23, 35, 45].map(|horizon| catalog.surplus(Second(horizon)).snapshots.len()),
+                [0, 0, 1, 2]
+            );
+        }
     }
 
     proptest! {

@@ -3,7 +3,7 @@
 use anyhow::{Result, bail};
 
 use super::search::{Found, Place, Query, Reach, last_day, search};
-use crate::archive::{Archive, Catalog, MAX_SKEW, Manifest, Reading, Timeline};
+use crate::archive::{Archive, Catalog, Certainty, MAX_SKEW, Manifest, Reading, Timeline};
 use crate::time::Second;
 
 /// Number of flushes that a message lists for each shard.
@@ -55,16 +55,19 @@ pub(super) fn of_second<'a>(
     }
     let line = |(at, (_, reading)): (usize, &(&Timeline, Reading))| {
         let (from, to) = (reading.run.start(), reading.run.end());
-        let kind = if reading.is_estimate {
-            "within two seconds of that time, while a wrong clock"
-        } else {
-            "when the clock"
+        let second = reading.second;
+        let place = match reading.certainty {
+            Certainty::Exact => format!("when the clock showed {second}"),
+            Certainty::Estimate => {
+                format!("within two seconds of that time, when a wrong clock showed {second}")
+            }
+            Certainty::Skipped => "when the clock skipped that time".to_owned(),
         };
-        format!("\n  --choice {}  {kind} showed {}, on its way from {from} to {to}", at + 1, reading.second)
+        format!("\n  --choice {}  {place}, in the log from {from} to {to}", at + 1)
     };
     match (&all[..], choice) {
         ([], _) => bail!("the archive lacks {second}"),
-        ([(_, only)], None) if !only.is_estimate => Ok(all.swap_remove(0)),
+        ([(_, only)], None) if only.certainty == Certainty::Exact => Ok(all.swap_remove(0)),
         (_, Some(choice)) => Ok(all.swap_remove(choice.min(all.len()) - 1)),
         (_, None) => bail!(
             "the clock{of_shard} has jumped around {second}. Add one of these options, which are in the order of the log:{}",

@@ -87,9 +87,12 @@ impl<'a> Load<'a> {
             .then(|| self.replaced_memory(account))
             .transpose()?;
         for (index, shard) in self.layout.shards.iter().enumerate() {
-            let stays =
-                replaced.as_ref().map_or(0, |all| shard.info.counted_memory().saturating_sub(all[index]));
-            let (memory, limit) = (self.memory(&self.needs[index]) + stays, shard.info.max_memory);
+            // A value is built before the former one is freed.
+            let freed = |replaced: u64| replaced.saturating_sub(self.memory(self.needs[index].heaviest));
+            let stays = replaced
+                .as_ref()
+                .map_or(0, |all| shard.info.counted_memory().saturating_sub(freed(all[index])));
+            let (memory, limit) = (self.memory(self.needs[index].bytes) + stays, shard.info.max_memory);
             ensure!(
                 limit == 0 || memory <= limit,
                 "{}: its keys need about {}, and maxmemory is {}",
@@ -108,15 +111,15 @@ impl<'a> Load<'a> {
         nodes.iter_mut().map(Pipeline::measured).collect()
     }
 
-    /// Returns the bytes of memory that the keys of one shard take.
-    fn memory(&self, needs: &Needs) -> u64 {
-        (self.data.memory as f64 * needs.bytes as f64 / self.rest.bytes.max(1) as f64) as u64
+    /// Returns the bytes of memory that keys with payloads of this size take.
+    fn memory(&self, bytes: u64) -> u64 {
+        (self.data.memory as f64 * bytes as f64 / self.rest.bytes.max(1) as f64) as u64
     }
 
     /// Whether a shard could reach `maxmemory` while it has values of both states. It would then refuse to replace any.
     fn is_tight(&self, shard: usize) -> bool {
         let info = &self.layout.shards[shard].info;
-        info.max_memory > 0 && info.counted_memory() + self.memory(&self.needs[shard]) > info.max_memory
+        info.max_memory > 0 && info.counted_memory() + self.memory(self.needs[shard].bytes) > info.max_memory
     }
 
     fn must_empty(&self, shard: usize) -> bool {

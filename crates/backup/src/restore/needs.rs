@@ -57,6 +57,8 @@ impl Key {
 #[derive(Clone, Default)]
 pub(super) struct Needs {
     pub(super) bytes: u64,
+    /// The size of the largest payload.
+    pub(super) heaviest: u64,
     /// The highest database.
     database: u32,
     /// The size of the largest string, or of the largest payload that is sent whole.
@@ -72,7 +74,8 @@ pub(super) struct Needs {
 impl Needs {
     pub(super) fn add(&mut self, key: &Key) {
         self.bytes += (key.name.len() + key.payload.len()) as u64;
-        self.database = self.database.max(key.database);
+        (self.database, self.heaviest) =
+            (self.database.max(key.database), self.heaviest.max(key.payload.len() as u64));
         if !key.is_large() || key.kind() == TypeCode::STRING {
             self.largest = self.largest.max(key.payload.len() as u64);
         }
@@ -174,6 +177,11 @@ fn write_in_pieces(key: &Key, name: &[u8], node: &mut Pipeline) -> Result<()> {
     if key.expiry != "0" {
         node.send(&[b"PEXPIREAT", &key.name, key.expiry.as_bytes()])?;
     }
-    node.send(&[b"EXEC"])?;
-    node.finish()
+    // A hash is gone if all its fields have expired.
+    let is_gone =
+        |refusal: &Refusal| EXPIRING.contains(&key.kind()) && refusal.0.starts_with("ERR no such key");
+    match node.send(&[b"EXEC"]).and_then(|()| node.finish()) {
+        Err(error) if error.downcast_ref().is_some_and(is_gone) => Ok(()),
+        result => result,
+    }
 }

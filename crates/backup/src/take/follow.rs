@@ -34,6 +34,8 @@ const CLAIM_PERIOD: Duration = Duration::from_secs(600);
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(30);
 /// It also does when the other has not been connected to the primaries for this time, because their backlogs are short.
 const VACANCY_TIMEOUT: Duration = Duration::from_secs(2);
+/// Before it connects, a process needs the store for up to this many times as long as it takes to read a claim.
+const START_REQUESTS: u32 = 10;
 /// Time for the last segments after a signal. The next start fetches the rest from the backlog.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest time between two removals of old backups.
@@ -305,12 +307,16 @@ impl Process<'_> {
                     return Ok(());
                 }
             };
+            let (asked, last) = (Instant::now(), archive.last_claim()?);
             // A third process may have been faster.
-            if let Some(last) = archive
-                .last_claim()?
+            if let Some(last) = last
                 .filter(|last| last.follower != claim.follower && last.follower.as_ref() != Some(&self.name))
             {
                 (claim, watch) = (last, Watch::default());
+                return Ok(());
+            }
+            if matches!(activity, Activity::Absent(time) if time < VACANCY_TIMEOUT + START_REQUESTS * asked.elapsed())
+            {
                 return Ok(());
             }
             let own = archive.claim(&layout.marks, Role { follower: Some(&self.name), adopts: false })?;
