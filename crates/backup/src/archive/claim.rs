@@ -89,6 +89,8 @@ impl Archive {
         role: Role<'_>,
         keep: Option<Duration>,
     ) -> Result<Ownership> {
+        // Some stores would create a mistyped bucket at the first write.
+        self.last_claim()?;
         let claim = self
             .making_room(keep, marks, || self.require_conditions().and_then(|()| self.claim(marks, role)))?;
         claim.require_for(marks, self).map(|()| claim)
