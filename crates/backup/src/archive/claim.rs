@@ -120,6 +120,23 @@ impl Archive {
         Document::decode(&bytes).with_context(|| format!("cannot read {path}")).map(Some)
     }
 
+    /// Replaces the follower in the claim `last`. Returns `None` if another claim has followed it meanwhile.
+    pub(crate) fn take_over(
+        &self,
+        last: &Ownership,
+        marks: &Fingerprint,
+        follower: &str,
+    ) -> Result<Option<Ownership>> {
+        last.require_for(marks, self)?;
+        let new = Ownership {
+            number: last.number + 1,
+            owner: last.owner,
+            marks: marks.clone(),
+            follower: Some(follower.into()),
+        };
+        Ok(self.store.write_new(&new.name(), &Document::encode(&new))?.then_some(new))
+    }
+
     /// Records that the archive belongs to the deployment with this fingerprint, unless it has that already. Returns the claim in
     /// effect, which is that of another deployment if this one may not take the archive.
     pub(crate) fn claim(&self, marks: &Fingerprint, role: Role<'_>) -> Result<Ownership> {
@@ -177,6 +194,14 @@ mod tests {
         ] {
             assert_eq!(marks(now).continues(&marks(earlier)), is_same, "{earlier} {now}");
         }
+    }
+
+    #[test]
+    fn only_one_of_two_waiting_processes_takes_over() {
+        let ((archive, _dir), marks) = (temporary(), marks("g/r/a"));
+        let last = archive.claim(&marks, Role { follower: Some("one"), adopts: false }).unwrap();
+        let [two, three] = ["two", "three"].map(|name| archive.take_over(&last, &marks, name).unwrap());
+        assert!(two.is_some() && three.is_none() && archive.last_claim().unwrap() == two);
     }
 
     #[test]

@@ -307,20 +307,17 @@ impl Process<'_> {
                     return Ok(());
                 }
             };
-            let (asked, last) = (Instant::now(), archive.last_claim()?);
+            let (asked, last) = (Instant::now(), archive.last_claim()?.unwrap_or_else(|| claim.clone()));
             // A third process may have been faster.
-            if let Some(last) = last
-                .filter(|last| last.follower != claim.follower && last.follower.as_ref() != Some(&self.name))
-            {
+            if last.follower != claim.follower && last.follower.as_ref() != Some(&self.name) {
                 (claim, watch) = (last, Watch::default());
                 return Ok(());
             }
-            if matches!(activity, Activity::Absent(time) if time < VACANCY_TIMEOUT + START_REQUESTS * asked.elapsed())
-            {
+            let start = VACANCY_TIMEOUT + START_REQUESTS * asked.elapsed();
+            if !watch.has_started() && matches!(activity, Activity::Absent(time) if time < start) {
                 return Ok(());
             }
-            let own = archive.claim(&layout.marks, Role { follower: Some(&self.name), adopts: false })?;
-            own.require_for(&layout.marks, archive)?;
+            let Some(own) = archive.take_over(&last, &layout.marks, &self.name)? else { return Ok(()) };
             log(format_args!("taking over, because {why}"));
             if matches!(activity, Activity::Connected { .. }) {
                 *patience = RETENTION_PERIOD.min(2 * *patience);

@@ -33,6 +33,7 @@ struct Progress {
 pub(super) struct Watch {
     shards: BTreeMap<String, Progress>,
     absent_since: Option<Instant>,
+    has_started: bool,
 }
 
 impl Watch {
@@ -48,12 +49,19 @@ impl Watch {
             is_connected |= stored.is_some();
             let new =
                 || Progress { id: end.id.clone(), stored: (0, now), samples: VecDeque::new(), newest: None };
-            self.shards.entry(id.clone()).or_insert_with(new).advance(end.offset, stored.unwrap_or(0), now);
+            let log = self.shards.entry(id.clone()).or_insert_with(new);
+            self.has_started |= log.stored.0 > 0 && stored > Some(log.stored.0);
+            log.advance(end.offset, stored.unwrap_or(0), now);
         }
         self.absent_since = self.absent_since.or(Some(now)).filter(|_| !is_connected);
         let oldest = self.shards.values().map(|log| log.stored.1).min().unwrap_or(now);
         self.absent_since
             .map_or(Activity::Connected { unchanged: now - oldest }, |since| Activity::Absent(now - since))
+    }
+
+    /// Returns whether the active process was seen to store a segment. Until then, it may still be reading the archive.
+    pub(super) fn has_started(&self) -> bool {
+        self.has_started
     }
 
     /// Returns the second up to which all logs are stored, once that is known.
