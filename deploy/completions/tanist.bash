@@ -145,7 +145,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__backup)
-            opts="-u -h --to --follow --keep --snapshot-every --listen --adopt --scratch --url --node --sentinel --cluster --dir --name --user --sentinel-user --tls --cacert --cert --key --any-host --help list search verify"
+            opts="-u -h --to --follow --keep --snapshot-every --log-every --listen --adopt --scratch --url --node --sentinel --cluster --dir --name --user --sentinel-user --tls --cacert --cert --key --any-host --help list search verify"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -160,6 +160,10 @@ _tanist() {
                     return 0
                     ;;
                 --snapshot-every)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --log-every)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -275,7 +279,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__backup__subcmd__verify)
-            opts="-h --at --before --scratch --help"
+            opts="-h --all --at --before --choice --scratch --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -286,6 +290,10 @@ _tanist() {
                     return 0
                     ;;
                 --before)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --choice)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1457,7 +1465,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__restore)
-            opts="-u -h --config --ignore-slots --new-group --replace-group --at --before --keys --db --partial --yes --dry-run --set-aside --scratch --into --url --node --sentinel --cluster --dir --name --user --sentinel-user --tls --cacert --cert --key --any-host --help"
+            opts="-u -h --config --ignore-slots --new-group --replace-group --at --before --choice --keys --db --partial --yes --dry-run --set-aside --scratch --into --url --node --sentinel --cluster --dir --name --user --sentinel-user --tls --cacert --cert --key --any-host --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1472,6 +1480,10 @@ _tanist() {
                     return 0
                     ;;
                 --before)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --choice)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

@@ -392,6 +392,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand check" -s h -l help -d 'Pr
 complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l to -d 'The archive: a directory, or s3://BUCKET/PREFIX' -r
 complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l keep -d 'Remove what is only needed for points that are this much older than the newest one, such as 14d [default: keep all]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l snapshot-every -d 'The time between two snapshots; a restore replays the log since the last one [default: 6h]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l log-every -d 'The time between two uploads of the log; a longer one saves requests, and loses more with the whole group [default: 1s]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l listen -d 'Serve /metrics over HTTP at this address, such as 0.0.0.0:9124' -r
 complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -l scratch -d 'Directory for temporary files, which can be as large as the data [default: TMPDIR, or /var/tmp]' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand backup; and not __fish_seen_subcommand_from list search verify" -s u -l node -l url -d 'Any node or sentinel, as HOST:PORT or as a URL such as rediss://USER:PASSWORD@HOST:PORT' -r
@@ -423,11 +424,14 @@ complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_su
 complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from search" -s h -l help -d 'Print help'
 complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from verify" -l at -d 'The data as it was when this second began, such as \'2027-01-05 14:31:07\'; local time unless it ends in Z or an offset [default: the newest point]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from verify" -l before -d 'The data just before the last command with this name, or before a place that `tanist backup search` has printed' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from verify" -l choice -d 'Which place a time means if a clock has jumped; the command lists them when it needs this' -r
 complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from verify" -l scratch -d 'Directory for temporary files, which can be as large as the data [default: TMPDIR, or /var/tmp]' -r -F
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from verify" -l all -d 'Check all points: load each snapshot with its log up to the next one'
 complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from verify" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l config -d 'The configuration file of a stopped node' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l at -d 'The data as it was when this second began, such as \'2027-01-05 14:31:07\'; local time unless it ends in Z or an offset [default: the newest point]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l before -d 'The data just before the last command with this name, or before a place that `tanist backup search` has printed' -r
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l choice -d 'Which place a time means if a clock has jumped; the command lists them when it needs this' -r
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l keys -d 'Bring back only the keys that match this pattern of SCAN, and delete none; can be repeated' -r
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l db -d 'Apply --keys only to this database [default: all]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l set-aside -d 'The archive that gets the present data first [default: a new directory before-restore-TIME]' -r

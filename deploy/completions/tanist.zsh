@@ -515,6 +515,7 @@ _arguments "${_arguments_options[@]}" : \
 '--to=[The archive\: a directory, or s3\://BUCKET/PREFIX]:ARCHIVE:_default' \
 '--keep=[Remove what is only needed for points that are this much older than the newest one, such as 14d \[default\: keep all\]]:TIME:_default' \
 '--snapshot-every=[The time between two snapshots; a restore replays the log since the last one \[default\: 6h\]]:TIME:_default' \
+'--log-every=[The time between two uploads of the log; a longer one saves requests, and loses more with the whole group \[default\: 1s\]]:TIME:_default' \
 '--listen=[Serve /metrics over HTTP at this address, such as 0.0.0.0\:9124]:ADDRESS:_default' \
 '--scratch=[Directory for temporary files, which can be as large as the data \[default\: TMPDIR, or /var/tmp\]]:DIR:_files' \
 '-u+[Any node or sentinel, as HOST\:PORT or as a URL such as rediss\://USER\:PASSWORD@HOST\:PORT]:ADDRESS:_default' \
@@ -569,8 +570,10 @@ _arguments "${_arguments_options[@]}" : \
 (verify)
 _arguments "${_arguments_options[@]}" : \
 '--at=[The data as it was when this second began, such as '\''2027-01-05 14\:31\:07'\''; local time unless it ends in Z or an offset \[default\: the newest point\]]:TIME:_default' \
-'--before=[The data just before the last command with this name, or before a place that \`tanist backup search\` has printed]:COMMAND:_default' \
+'(--at)--before=[The data just before the last command with this name, or before a place that \`tanist backup search\` has printed]:COMMAND:_default' \
+'--choice=[Which place a time means if a clock has jumped; the command lists them when it needs this]:N:_default' \
 '--scratch=[Directory for temporary files, which can be as large as the data \[default\: TMPDIR, or /var/tmp\]]:DIR:_files' \
+'(--at --before --choice)--all[Check all points\: load each snapshot with its log up to the next one]' \
 '-h[Print help (see more with '\''--help'\'')]' \
 '--help[Print help (see more with '\''--help'\'')]' \
 ':archive -- A directory, or s3\://BUCKET/PREFIX:_default' \
@@ -584,7 +587,8 @@ esac
 _arguments "${_arguments_options[@]}" : \
 '--config=[The configuration file of a stopped node]:FILE:_files' \
 '--at=[The data as it was when this second began, such as '\''2027-01-05 14\:31\:07'\''; local time unless it ends in Z or an offset \[default\: the newest point\]]:TIME:_default' \
-'--before=[The data just before the last command with this name, or before a place that \`tanist backup search\` has printed]:COMMAND:_default' \
+'(--at)--before=[The data just before the last command with this name, or before a place that \`tanist backup search\` has printed]:COMMAND:_default' \
+'--choice=[Which place a time means if a clock has jumped; the command lists them when it needs this]:N:_default' \
 '*--keys=[Bring back only the keys that match this pattern of SCAN, and delete none; can be repeated]:PATTERN:_default' \
 '--db=[Apply --keys only to this database \[default\: all\]]:NUMBER:_default' \
 '--set-aside=[The archive that gets the present data first \[default\: a new directory before-restore-TIME\]]:ARCHIVE:_default' \
