@@ -139,7 +139,10 @@ impl CommandTable {
 
     fn add(&mut self, command: &'static Command, name: &str, parent: Option<CommandIndex>) -> CommandIndex {
         let index = CommandIndex(self.rows.len() as u16);
-        let timed = !command.complexity.starts_with("O(1)");
+        let timed = command
+            .complexity
+            .strip_prefix("O(1)")
+            .is_none_or(|rest| rest.replace("O(1)", "").contains("O("));
         let (first_key, element, places) = (command.first_key(), command.element, command.order_prefetch);
         self.rows.push(Row {
             command,

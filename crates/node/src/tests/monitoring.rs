@@ -25,6 +25,16 @@ fn slowlog_redacts_secrets_and_truncates_arguments() {
 }
 
 #[test]
+fn slowlog_has_commands_whose_work_only_begins_in_constant_time() {
+    let (mut w, c) = World::new().with_client();
+    w.watch_step = std::time::Duration::from_millis(20);
+    for line in ["DUMP k", "SCAN 0 COUNT 1000000", "XADD s MAXLEN 0 1-1 f v"] {
+        w.run(c, line);
+        assert!(w.run(c, "SLOWLOG GET 1").contains(line), "{line}");
+    }
+}
+
+#[test]
 fn slowlog_redacts_user_names() {
     let (mut w, c) = World::new().with_client();
     w.run(c, "CONFIG SET slowlog-log-slower-than 0");
