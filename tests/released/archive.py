@@ -10,6 +10,7 @@ These releases are named after their commits:
     3cfcae8    a group of three with append-only files and quorum commit, after a failover
     d5c4a2f    a group of two with witnesses and replicated users, and a resharded cluster
     e783a17    version 0.2.0: a group of three with an id, its archive across a failover, and a cluster
+    eb7fbd5    an archive of format 2 across a failover, with merged segments
 """
 
 import hashlib
