@@ -17,12 +17,14 @@ class Flaky(http.server.ThreadingHTTPServer):
     """Each fault is a pattern for `METHOD PATH`, a status and an error code, and is used once. Status 0 loses the reply.
 
     Besides, each request takes `delay` seconds more, fails with the probability `failures`, and is refused if it matches `denied`.
+    With `year`, listings show that one for all objects.
     """
 
     def __init__(self, faults: list[tuple[str, int, str]]) -> None:
         super().__init__(("127.0.0.1", PORT), Handler)
         self.faults, self.lock = faults, threading.Lock()
         self.delay, self.failures, self.denied = 0.0, 0.0, "none"
+        self.year: int | None = None
         self.passed: collections.Counter[str] = collections.Counter()
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -57,6 +59,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
                 self.connection.close()
                 return
             status, headers, body = reply.status, reply.getheaders(), reply.read()
+            if self.server.year:
+                body = re.sub(rb"(?<=<LastModified>)\d{4}", b"%d" % self.server.year, body)
         self.send_response_only(status)
         for name, value in headers:
             if name.lower() != "transfer-encoding":

@@ -4,10 +4,10 @@ import contextlib
 import datetime
 import json
 import os
-import pathlib
 import signal
 import urllib.request
 
+from tests.lab.faults import faketime_library
 from tests.lab.processes import run, wait
 from tests.lab.site import Site
 
@@ -83,8 +83,7 @@ class Clock:
     def __init__(self, directory, setting="+0"):
         self.file = directory / "clock"
         self.set(setting)
-        [library] = pathlib.Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")
-        self.variables = {"LD_PRELOAD": str(library), "FAKETIME_TIMESTAMP_FILE": str(self.file)}
+        self.variables = {"LD_PRELOAD": faketime_library(), "FAKETIME_TIMESTAMP_FILE": str(self.file)}
         self.variables |= {"FAKETIME_CACHE_DURATION": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
 
     def set(self, setting):

@@ -80,10 +80,12 @@ def test_log_is_not_merged_if_the_store_refuses_deletions(site):
 
 
 @pytest.mark.needs("faketime")
-def test_second_that_occurs_twice_needs_a_choice(site):
+@pytest.mark.parametrize("writer", ["tanist", "previous"])
+def test_second_that_occurs_twice_needs_a_choice(site, request, writer):
     archive, clock = site.directory / "archive", Clock(site.directory)
     node = clock.node(site)
-    follow(site, archive, node)
+    site.start(site.directory / "backup", [request.getfixturevalue(writer), "backup", "--follow", "--to", archive, "--url", str(node)])
+    site.await_point(archive, 1)
     call(node.port, "SET", "pass", 1)
     second = int(time.time()) + 1
     site.await_point(archive, second)
@@ -91,6 +93,8 @@ def test_second_that_occurs_twice_needs_a_choice(site):
     wait("the jump", lambda: int(call(node.port, "TIME")[0]) < second)
     call(node.port, "SET", "pass", 2)
     wait("the second again", lambda: call(node.port, "INCR", "other") and int(call(node.port, "TIME")[0]) > second + 1)
+    await_node(site, archive, node)
+    assert ("the clock has jumped from" in site.tanist("backup", "list", archive)) == (writer == "tanist")
     found = site.report("backup", "search", archive, "--key", "pass")["writes"]
     assert [write["command"] for write in found] == ["SET pass 1", "SET pass 2"]
     restore = ["restore", archive, "--at", time_text(second), "--keys", "pass", "--yes", "--url", site.node('save ""', port=7001)]
@@ -115,8 +119,19 @@ def test_renamed_flush_of_one_database_is_undone_behind_old_damage(site):
     assert "has a hole" in site.tanist("backup", "list", archive, status=1)
     site.tanist("restore", archive, "--before", "FLUSHDB", "--keys", "*", "--db", 1, "--yes", "--url", node)
     assert [link.call("SELECT", 1), link.call("GET", "order")] == [b"OK", b"paid"]
-    sorted(archive.glob("snapshots/*.zst"))[-1].write_text("damaged")
-    site.tanist("backup", "verify", archive, "--all", status=2)
+
+
+def test_damaged_snapshot_is_replaced_by_the_one_before_it_and_the_log(site):
+    archive, node = site.directory / "archive", site.node('save ""')
+    backup = follow(site, archive, node, "--snapshot-every", "2s")
+    count = count_until(node, lambda: len(list(archive.glob("snapshots/*.json"))) > 1)
+    await_node(site, archive, node)
+    backup.stop()
+    sorted(archive.glob("snapshots/*.json"))[-1].with_suffix(".rdb.zst").write_text("damaged")
+    assert "1 fault" in site.tanist("backup", "verify", archive, "--all", status=2)
+    call(node.port, "FLUSHALL")
+    assert "the snapshot before it" in site.tanist("restore", archive, "--yes", "--url", node)
+    assert call(node.port, "GET", "count") == count
 
 
 def test_large_values_arrive_in_pieces_and_appear_whole(site):
@@ -150,9 +165,35 @@ def test_large_values_arrive_in_pieces_and_appear_whole(site):
         assert call(node.port, "DEBUG", "DIGEST") == before
 
 
+@pytest.mark.needs("redis-server")
+@pytest.mark.parametrize("kept", [0, 20_000])
+@pytest.mark.parametrize("command", [None, ["redis-server"]], ids=["tanist", "redis"])
+def test_many_pending_entries_arrive_in_pieces_also_those_of_deleted_entries(site, command, kept):
+    node = site.node('save ""', command=command)
+    call(node.port, "EVAL", "for i = 1, 40000 do redis.call('XADD', KEYS[1], i, 'f', i) end", 1, "s")
+    for group, consumer, count in [("g", "a", 100), ("g", "b", 39_000), ("h", "a", 25_000)]:
+        call(node.port, "XGROUP", "CREATE", "s", group, 0)
+        call(node.port, "XREADGROUP", "GROUP", group, consumer, "COUNT", count, "STREAMS", "s", ">")
+    for line in ["XCLAIM s g idle 0 7 RETRYCOUNT 9", "XACK s g 5 30001", f"XTRIM s MAXLEN {kept}", "XDEL s 30000"]:
+        call(node.port, *line.split())
+
+    def contents():
+        """Returns the words that describe the stream, without its layout and the times of its consumers."""
+        words = repr(call(node.port, "XINFO", "STREAM", "s", "FULL", "COUNT", 0))
+        return re.sub(r"(-time|radix-tree-\w+)', b'-?\d+", "", words).split()
+
+    before = contents()
+    site.tanist("backup", "--to", "archive", "--url", node)
+    call(node.port, "FLUSHALL")
+    call(node.port, "CONFIG", "RESETSTAT")
+    site.tanist("restore", "archive", "--yes", "--url", node)
+    assert b"cmdstat_xclaim:calls=64098," in call(node.port, "INFO", "commandstats")
+    assert [pair for pair in zip(contents(), before, strict=True) if pair[0] != pair[1]][:5] == []
+
+
 def test_large_hash_whose_fields_have_expired_is_left_out(site):
-    node, fields = site.node('save ""'), range(2000)
-    call(node.port, "HSETEX", "hash", "EX", 5, "FIELDS", len(fields), *(word for field in fields for word in (field, "x" * 1000)))
+    node, fields = site.node('save ""'), range(30_000)
+    call(node.port, "HSETEX", "hash", "EX", 5, "FIELDS", len(fields), *(word for field in fields for word in (field, "x" * 50)))
     assert "1 key" in site.tanist("backup", "--to", "archive", "--url", node)
     wait("the expiry", lambda: call(node.port, "HLEN", "hash") == b"0")
     call(node.port, "SET", "hash", "later")

@@ -118,10 +118,10 @@ def content(port):
 
 
 class Faults:
-    def __init__(self, site, store, clock, choices):
+    def __init__(self, site, store, clock, choices, may_delete):
         self.site, self.store, self.clock, self.choices = site, store, clock, choices
         self.proxy, self.wrong_seconds = Flaky([]), set()
-        self.proxy.denied = choices.choice(["none", "POST .*delete"])
+        self.proxy.denied = "none" if may_delete else "POST .*delete"
         site.callback(self.proxy.server_close)
         os.environ["AWS_ENDPOINT_URL"] = f"http://127.0.0.1:{PORT}"
         self.backup = self.start_backup()
@@ -233,7 +233,7 @@ def test_random_seconds_are_restored_exactly(site, seaweedfs, seed, options, is_
     lanes = [Lane(f"lane{i}", renames) for i in range(LANES)]
     with unittest.mock.patch.dict(os.environ, clock.variables):
         site.up_at("source", SOURCE, "--quorum-commit", *(f"--directive={line}" for line in lines), *["--shards", 3] * is_cluster)
-    faults = Faults(site, S3(site, seaweedfs), clock, choices)
+    faults = Faults(site, S3(site, seaweedfs), clock, choices, may_delete=seed % 2 == is_cluster)
     seconds = make_history(site, faults, is_cluster, lanes, choices)
     site.tanist("down", "--dir", "source")
     listing = site.listing(ARCHIVE)

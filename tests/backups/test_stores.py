@@ -210,6 +210,27 @@ def test_transient_failures_of_s3_are_repeated_and_leave_no_parts(site, seaweedf
     assert "120 keys" in site.tanist("backup", "verify", "s3://bucket/a")
 
 
+def test_retention_removes_the_parts_of_an_interrupted_upload(site, seaweedfs):
+    S3(site, seaweedfs)
+    site.up_at("group", 7000, *ALONE)
+    fill(7000, 120, 100_000)
+
+    def entries(directory):
+        return run(seaweedfs, "shell", "-master", "127.0.0.1:9333", input=f"fs.tree /buckets/bucket/{directory}\n")
+
+    backup = ["backup", "--to", "s3://bucket/a", "--dir", "group", "--keep", "7d"]
+    with Flaky([]) as proxy:
+        os.environ["AWS_ENDPOINT_URL"], proxy.denied = f"http://127.0.0.1:{PORT}", "(POST|DELETE) .*uploadId"
+        site.tanist(*backup, status=2)
+        proxy.denied = "none"
+        site.tanist(*backup)
+        assert ".part" in entries(".uploads") and entries("a").count(".upload") == 1
+        proxy.year = 2020
+        site.tanist(*backup)
+        proxy.shutdown()
+    assert ".part" not in entries(".uploads") and ".upload" not in entries("a")
+
+
 def test_full_target_is_emptied_first(site):
     site.up_at("group", 7000, *ALONE, "--directive", "repl-backlog-size 100kb")
     fill(7000, 200)

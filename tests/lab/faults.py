@@ -24,10 +24,14 @@ def start(*members):
         member.start()
 
 
+def faketime_library():
+    [library] = pathlib.Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")
+    return str(library)
+
+
 def clock_ahead(seconds):
     """Returns the words that make the following command see a later time. Needs faketime."""
-    [library] = pathlib.Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")
-    return ["env", f"LD_PRELOAD={library}", f"FAKETIME=+{seconds}", "DONT_FAKE_MONOTONIC=1"]
+    return ["env", f"LD_PRELOAD={faketime_library()}", f"FAKETIME=+{seconds}", "DONT_FAKE_MONOTONIC=1"]
 
 
 def firewall(*rules):

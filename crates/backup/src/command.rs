@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use clap::{Args, Subcommand};
 use tanist_admin::duration;
-use tanist_admin::output::{print_report, print_result, print_stderr};
+use tanist_admin::output::{print_report, print_result};
 use tanist_admin::target::{Directories, Fallback, TargetOptions};
 use tanist_advice::text::table;
 use tanist_advice::units::{Bytes, counted, parse_time};
@@ -14,7 +14,7 @@ use crate::archive::{Archive, Timeline};
 use crate::list::Report;
 use crate::progress::keys;
 use crate::restore::point::PointOptions;
-use crate::restore::search::{Findings, Found, Query, last_day, search};
+use crate::restore::search::{Found, Query, Unread, last_day, search};
 use crate::restore::verify;
 use crate::scratch::Scratch;
 use crate::source::Source;
@@ -197,13 +197,12 @@ impl Search {
             flushed: None,
             seconds: since..=*seconds.end(),
         };
-        let Findings { writes: found, unread } =
-            search(&archive, catalog.timelines.iter(), &query, self.limit as usize);
-        let gaps = unread.iter().map(|unread| format!("{:#}", unread.error));
-        for why in gaps.chain(catalog.damage_after(since).map(|damage| damage.text.clone())) {
-            print_stderr(format_args!("warning: a part of the log was not searched: {why}"));
-        }
-        ensure!(!found.is_empty() || unread.is_empty(), "the rest of the log has no such write");
+        let mut findings = search(&archive, catalog.timelines.iter(), &query, self.limit as usize);
+        let is_whole = findings.unread.is_empty();
+        let unread = |text: String| Unread { error: anyhow::Error::msg(text), until };
+        findings.unread.extend(catalog.damage_after(since).map(|damage| unread(damage.text.clone())));
+        let found = findings.warned();
+        ensure!(!found.is_empty() || is_whole, "the rest of the log has no such write");
         let text = || {
             let row = |one: &Found| {
                 [one.second.to_string(), one.place.to_string(), one.database.to_string(), one.command.clone()]

@@ -24,6 +24,8 @@ struct Range {
     shard: String,
     from: Second,
     to: Second,
+    /// The seconds before and after each jump of the clock between these two.
+    jumps: Vec<[Second; 2]>,
     has_log: bool,
     snapshots: usize,
     /// These two are of the newest snapshot.
@@ -61,6 +63,7 @@ impl Report {
                 shard: first.shard.clone(),
                 from,
                 to,
+                jumps: timeline.clock().errors_after(first.timed_from()).collect(),
                 has_log,
                 snapshots,
                 keys: file.keys,
@@ -126,11 +129,14 @@ impl Report {
                 .to_owned(),
         ];
         lines.retain(|_| !self.ranges.is_empty());
-        for (range, Gap { since, cause }) in
-            self.ranges.iter().filter_map(|range| Some((range, range.gap.as_ref()?)))
-        {
+        for range in &self.ranges {
             let of_shard =
                 if range.shard.is_empty() { String::new() } else { format!(" of shard {}", shard(range)) };
+            let jump = |[from, to]: &[Second; 2]| {
+                format!("note: the clock{of_shard} has jumped from {from} to {to}")
+            };
+            lines.extend(range.jumps.iter().map(jump));
+            let Some(Gap { since, cause }) = &range.gap else { continue };
             let mut line = format!(
                 "warning: the log{of_shard} has a gap between {since} and {}, because {cause}",
                 range.from

@@ -120,8 +120,6 @@ record! {
         members: Vec<QuorumMember> = |fields| Ok(members(fields)),
         /// The connections that receive its log or a snapshot.
         replicas: Vec<Replica> = |fields| Ok(replicas(fields)),
-        /// Whether `tanist backup --follow` reads its log.
-        has_backup: bool = |fields| Ok(!backups(fields).is_empty()),
         /// The backups that read its log.
         backups: Vec<Backup> = |fields| Ok(backups(fields)),
         /// The databases that have keys, by their numbers.

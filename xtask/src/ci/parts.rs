@@ -158,7 +158,7 @@ pub(super) const PARTS: &[Part] = &[
         listens("group", "$PYTEST tests/backups/test_history.py --tanist=$TESTED/tanist -k group"),
         listens("cluster", "$PYTEST tests/backups/test_history.py --tanist=$TESTED/tanist -k cluster"),
         listens("stores and peers", "$PYTEST tests/backups/test_stores.py --tanist=$TESTED/tanist"),
-        isolated("bad days", "$PYTEST tests/backups/test_bad_days.py --tanist=$TESTED/tanist -n3"),
+        isolated("bad days", "$PYTEST tests/backups/test_bad_days.py --tanist=$TESTED/tanist --previous=$BUILT/e783a17/tanist -n3"),
     ]),
     full("cluster", &[OPERATORS, HANGING_DISKS]),
     full("redis", &[

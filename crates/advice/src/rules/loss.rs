@@ -162,7 +162,7 @@ fn no_backup(case: &Case<'_>, found: &mut Found) {
     for (node, state) in case.running().filter(|(node, _)| node.is_primary && node.member.is_tanist()) {
         // Without requirements, a primary that evicts keys is a cache, unless it has a job queue.
         let is_store = case.needs.is_store() || !node.evicts() || state.queue.is_some();
-        if is_store && !state.info.has_backup {
+        if is_store && state.info.backups.is_empty() {
             let fix = Fix::Text(format!(
                 "If you take single backups on a schedule, or this is a cache, ignore this note. Otherwise keep \
                  `{command}` running. The package, the chart and the Compose files have a service for that."

@@ -181,6 +181,17 @@ pub(super) mod tests {
     }
 
     #[test]
+    fn bytes_that_are_missing_between_two_segments_are_damage() {
+        let (archive, _dir) = temporary();
+        write(&archive, 0, 0);
+        let (start, end) = (start(2).offset, start(3).offset);
+        let trailer = Trailer { timeline: "t".into(), number: 1, start, end, ..Trailer::default() };
+        archive.store.write_new(&trailer.name(), &trailer.encode(&entry(2)).unwrap()).unwrap();
+        let error = archive.log("t", LogStart::default(), 1).nth(1).unwrap().unwrap_err();
+        assert!(error.to_string().contains("does not continue"));
+    }
+
+    #[test]
     fn reader_continues_through_a_merge() {
         let (archive, _dir) = temporary();
         (0..50).for_each(|number| write(&archive, number, number));

@@ -94,6 +94,19 @@ impl Clock {
         }
     }
 
+    /// Takes the jumps up to this offset from another clock.
+    pub(crate) fn replace_until(&mut self, offset: u64, earlier: Clock) {
+        self.unclear = self.unclear.take().or(earlier.unclear);
+        let later = std::mem::replace(&mut self.jumps, earlier.jumps);
+        later.into_iter().filter(|it| it.offset > offset).for_each(|it| self.note(it.offset, it.from, it.to));
+    }
+
+    /// Returns the seconds before and after each jump that follows this offset and is no pause.
+    pub(crate) fn errors_after(&self, offset: u64) -> impl Iterator<Item = [Second; 2]> {
+        let is_error = move |(at, jump): &(usize, &Jump)| jump.offset > offset && !self.is_pause(*at);
+        self.jumps.iter().enumerate().filter(is_error).map(|(_, jump)| [jump.from, jump.to])
+    }
+
     /// Returns whether nothing suggests that the jump with this index was an error of the clock: it is a short step forward, and no
     /// later step back can be a part of its correction.
     fn is_pause(&self, at: usize) -> bool {

@@ -131,9 +131,13 @@ impl Archive {
 
     /// Deletes the snapshots of a backup that has failed. If that fails too, retention does it later.
     pub(crate) fn discard(&self, manifests: &[Manifest]) {
-        if self.store.delete(manifests.iter().map(Manifest::name).collect()).is_ok() {
-            _ = self.store.delete(manifests.iter().map(|manifest| manifest.file.name.clone()).collect());
-        }
+        _ = self.remove(&Vec::from_iter(manifests));
+    }
+
+    /// Deletes snapshots. The manifests go first, so that an interruption leaves none whose data is missing.
+    pub(super) fn remove(&self, manifests: &[&Manifest]) -> Result<()> {
+        self.store.delete(manifests.iter().map(|manifest| manifest.name()).collect())?;
+        self.store.delete(manifests.iter().map(|manifest| manifest.file.name.clone()).collect())
     }
 }
 

@@ -28,7 +28,7 @@ use twox_hash::XxHash3_64;
 use crate::store::{Location, Store};
 pub(crate) use catalog::{Catalog, Cover, MAX_SKEW, Timeline};
 pub(crate) use claim::{Fingerprint, Ownership, Role};
-pub(crate) use clock::{Certainty, Reading};
+pub(crate) use clock::{Certainty, Clock, Reading};
 pub(crate) use index::{Flush, Index};
 pub(crate) use manifest::{Gap, LogStart, Manifest, Slots, SnapshotFile};
 pub(crate) use merge::Merger;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 
 use super::{Archive, Catalog, Fingerprint, Manifest, Segment, claim, manifest, segment};
+use crate::store::{Object, upload_of};
 use crate::time::Second;
 
 /// An object to which no manifest refers may belong to a backup that is running, for this long.
@@ -51,17 +52,16 @@ impl Archive {
     pub(crate) fn remove_old(&self, keep: Duration) -> Result<usize> {
         let catalog = self.catalog()?;
         if let Some(damage) = catalog.damage.first() {
-            bail!("old backups are kept, because {}. Delete that object to continue", damage.text);
+            let remedy = if damage.is_unreadable { "" } else { ". Delete that object to continue" };
+            bail!("old backups are kept, because {}{remedy}", damage.text);
         }
-        self.remove_leftovers(&catalog, Second::now().minus(MAX_UPLOAD_TIME))?;
-        let Some(horizon) = catalog.horizon(keep, Second::now()) else { return Ok(0) };
-        let Surplus { snapshots, logs } = catalog.surplus(horizon);
-        // The manifests go first, so that an interruption leaves none whose data is missing.
-        self.store.delete(snapshots.iter().map(|snapshot| snapshot.name()).collect())?;
-        self.store.delete(snapshots.iter().map(|snapshot| snapshot.file.name.clone()).collect())?;
+        let horizon = catalog.horizon(keep, Second::now());
+        let Surplus { snapshots, logs } = horizon.map(|horizon| catalog.surplus(horizon)).unwrap_or_default();
+        self.remove(&snapshots)?;
         for (timeline, first_kept) in logs {
             self.remove_segments(timeline, first_kept)?;
         }
+        self.remove_leftovers(&catalog, Second::now().minus(MAX_UPLOAD_TIME))?;
         Ok(snapshots.len())
     }
 
@@ -81,7 +81,8 @@ impl Archive {
             let size = || self.store.list(manifest::DIRECTORY).map(|all| all.len()).ok();
             let Some(keep) = keep.filter(|_| is_own()) else { return Err(error) };
             let before = size();
-            if self.remove_old(keep).is_ok() && size() < before { step() } else { Err(error) }
+            _ = self.remove_old(keep);
+            if size().zip(before).is_some_and(|(now, before)| now < before) { step() } else { Err(error) }
         })
     }
 
@@ -106,9 +107,10 @@ impl Archive {
             .flat_map(|one| [one.file.name.clone(), format!("{}/{}", segment::DIRECTORY, one.timeline)]);
         let used: BTreeSet<String> = used.collect();
         let mut left = self.store.list(manifest::DIRECTORY)?;
-        left.retain(|object| {
-            manifest::is_snapshot(&object.name) && !used.contains(&object.name) && object.written < before
-        });
+        left.retain(|object| !used.contains(&object.name) && object.written < before);
+        let is_marker = |object: &mut Object| upload_of(&object.name).is_some_and(manifest::is_snapshot);
+        let markers = Vec::from_iter(left.extract_if(.., is_marker));
+        left.retain(|object| manifest::is_snapshot(&object.name));
         for dir in self.store.directories(segment::DIRECTORY)?.iter().filter(|dir| !used.contains(*dir)) {
             let mut log = self.store.list(dir)?;
             log.retain(|object| Segment::numbers(&object.name).is_some());
@@ -121,7 +123,8 @@ impl Archive {
         let claims =
             self.store.list(claim::DIRECTORY)?.into_iter().filter(|object| claim::is_claim(&object.name));
         left.extend(claims.rev().skip(KEPT_CLAIMS));
-        self.store.delete(left.into_iter().map(|object| object.name).collect())
+        self.store.delete(left.into_iter().map(|object| object.name).collect())?;
+        markers.iter().try_for_each(|marker| self.store.abort_upload(&marker.name))
     }
 }
 

@@ -55,6 +55,11 @@ impl Trailer {
         self.time().map(|time| Second(time.second))
     }
 
+    /// Returns its index, which begins at its end if it has had none.
+    pub(crate) fn index_mut(&mut self) -> &mut Index {
+        self.index.get_or_insert_with(|| Index { since: self.end, ..Index::default() })
+    }
+
     pub(crate) fn last_number(&self) -> u64 {
         self.merged_to.unwrap_or(self.number)
     }

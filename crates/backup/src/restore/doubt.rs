@@ -19,7 +19,7 @@ pub(super) fn of_flushes(
 ) -> Option<String> {
     let Reach::AllShards(name) = left_out[0].reach else { return None };
     let query = Query { commands: &[name.to_owned()], keys: &[], flushed, seconds: last_day(catalog) };
-    let all = search(archive, catalog.timelines.iter(), &query, MAX_LISTED * left_out.len()).writes;
+    let all = search(archive, catalog.timelines.iter(), &query, MAX_LISTED * left_out.len()).warned();
     let line =
         |one: &Found| format!("\n  --before {}  at {} in database {}", one.place, one.second, one.database);
     let (name, lines) = (name.to_uppercase(), String::from_iter(all.iter().map(line)));

@@ -7,6 +7,7 @@ mod data;
 mod doubt;
 mod load;
 mod needs;
+mod old_clock;
 mod pipeline;
 pub(crate) mod point;
 pub(crate) mod replay;

@@ -22,10 +22,10 @@ use crate::log::Scanner;
 use crate::settings::Settings;
 use crate::source::Shard;
 
-/// A node decodes about this many bytes of a payload in 30 ms, if they are the elements of a table.
-const MAX_TABLE: usize = 1 << 20;
-/// The same for the other encodings, which it copies in blocks.
-const MAX_BLOCKS: usize = 16 << 20;
+/// A payload is sent whole up to the first size, and up to the second one if it has at most [`MAX_PARTS`]. A node decodes each part
+/// separately, and copies the bytes within one.
+const MAX_WHOLE: (usize, usize) = (1 << 20, 16 << 20);
+const MAX_PARTS: usize = 20_000;
 /// The encodings of hashes with fields that expire. Redis and Valkey each read only their own.
 const EXPIRING: [TypeCode; 2] = [TypeCode::HASH_EXPIRING, TypeCode::HASH_METADATA];
 /// Number of names that are tried to find one in a certain slot.
@@ -37,11 +37,8 @@ impl Key {
     }
 
     fn is_large(&self) -> bool {
-        let is_table = [TypeCode::SET, TypeCode::HASH, TypeCode::ZSET_2]
-            .iter()
-            .chain(&EXPIRING)
-            .any(|kind| *kind == self.kind());
-        self.payload.len() > if is_table { MAX_TABLE } else { MAX_BLOCKS }
+        let size = self.payload.len();
+        size > MAX_WHOLE.1 || size > MAX_WHOLE.0 && payloads::count_parts(&self.payload) > MAX_PARTS
     }
 
     /// Returns another name in its slot. It is the same in each run, so a repeated restore removes what the last one has left.
@@ -97,7 +94,7 @@ impl Needs {
             let selected = node.request(&["SELECT", &self.database.to_string()]);
             selected.with_context(|| format!("it has no database {}", self.database))?;
         }
-        let limit = Settings::of(&mut node)?.0.get("proto-max-bulk-len").unwrap_or(512 << 20);
+        let limit = Settings::of(&mut node)?.0.get("proto-max-bulk-len").unwrap_or(u64::MAX);
         ensure!(
             self.largest <= limit,
             "a value has {}; raise proto-max-bulk-len and client-query-buffer-limit",
@@ -124,7 +121,7 @@ impl Needs {
         node.select(key.database)?;
         if let Some(name) = key.is_large().then(|| key.other_name(shard)).flatten() {
             node.finish()?;
-            let Err(error) = write_in_pieces(key, &name, node) else { return Ok(()) };
+            let Err(error) = write_in_pieces(key, &name, shard, node) else { return Ok(()) };
             // It would take memory until the next attempt.
             _ = node.request(&[b"UNLINK", &name]);
             if !error.downcast_ref().is_some_and(Refusal::is_denial) {
@@ -162,7 +159,7 @@ fn reads(node: &mut Client, name: &[u8], version: RdbVersion) -> Result<bool> {
 }
 
 /// Builds the value of a key under another name, and then replaces the key.
-fn write_in_pieces(key: &Key, name: &[u8], node: &mut Pipeline) -> Result<()> {
+fn write_in_pieces(key: &Key, name: &[u8], shard: &Shard, node: &mut Pipeline) -> Result<()> {
     node.request(&[b"UNLINK", name])?;
     let commands = payloads::as_commands(name, &key.payload, seed()?).map_err(|why| anyhow!("{why}"))?;
     let send = |command: crate::log::Command<'_>| {
@@ -170,6 +167,11 @@ fn write_in_pieces(key: &Key, name: &[u8], node: &mut Pipeline) -> Result<()> {
     };
     _ = Scanner::default().scan(&commands, send)?;
     node.finish()?;
+    // After an eviction, the value could lack its first pieces.
+    ensure!(
+        node.client.describe()?.evicted_keys == shard.info.evicted_keys,
+        "keys were evicted meanwhile. Raise maxmemory"
+    );
     node.request(&[b"MULTI"])?;
     // `RENAME` alone would free the former value while the other clients wait.
     node.send(&[b"UNLINK", &key.name])?;

@@ -9,9 +9,9 @@ use tanist_admin::output::print_stderr;
 use tanist_replication::HeldSlots;
 use tanist_types::SlotSet;
 
-use super::doubt;
 use super::replay::{Part, Stop};
 use super::search::{Found, Place, Query, Reach, last_day, search};
+use super::{doubt, old_clock};
 use crate::archive::{Archive, Catalog, Cover, MAX_SKEW, Timeline};
 use crate::list;
 use crate::take::segmenter::IDLE_SECONDS;
@@ -58,6 +58,9 @@ impl PointOptions {
         if catalog.timelines.is_empty() {
             let why = catalog.damage.first().map(|damage| format!(": {}", damage.text));
             bail!("{} has no backup{}", archive.store.location, why.unwrap_or_default());
+        }
+        if let Some(second) = self.at {
+            catalog.timelines.iter_mut().for_each(|timeline| old_clock::add_jumps(archive, timeline, second));
         }
         let mut failure: Option<anyhow::Error> = None;
         loop {
@@ -267,8 +270,7 @@ impl Finder<'_> {
         let mut found = vec![last];
         for timeline in self.catalog.timelines.iter().filter(|timeline| timeline.first().slots.is_some()) {
             if found.iter().all(|one| one.shard != timeline.first().shard) {
-                // What cannot be read before the flush fails its part.
-                let all = search(self.archive, [timeline].into_iter(), &query, usize::MAX).writes;
+                let all = search(self.archive, [timeline].into_iter(), &query, usize::MAX).warned();
                 found.extend(all.into_iter().rev().max_by_key(|one| one.second));
             }
         }

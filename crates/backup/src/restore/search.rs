@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use serde::Serialize;
+use tanist_admin::output::print_stderr;
 use tanist_commands::command::Command as Description;
 use tanist_commands::{FAMILIES, keys, optional};
 use tanist_resp::Args;
@@ -18,7 +19,7 @@ use crate::archive::{Archive, Catalog, Flush, Manifest, Timeline};
 use crate::log::{Command, FLUSHES, Kind};
 use crate::time::Second;
 
-/// How far a search looks back, unless it is told otherwise.
+/// How far a search looks back by default.
 const SEARCHED: Duration = Duration::from_secs(24 * 3600);
 /// Commands that can change any key without naming it.
 const FOR_ALL_KEYS: [&str; 3] = ["flushall", "flushdb", "swapdb"];
@@ -209,6 +210,16 @@ pub(crate) struct Findings {
     /// Those of a shard are in the order of its log, whatever their seconds are.
     pub(crate) writes: Vec<Found>,
     pub(crate) unread: Vec<Unread>,
+}
+
+impl Findings {
+    /// Prints a warning for each part that was not read. Returns the writes.
+    pub(crate) fn warned(self) -> Vec<Found> {
+        for Unread { error, .. } in self.unread {
+            print_stderr(format_args!("warning: a part of the log was not searched: {error:#}"));
+        }
+        self.writes
+    }
 }
 
 /// Returns the last `limit` writes that a query selects in these timelines, oldest first.

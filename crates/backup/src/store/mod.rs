@@ -5,6 +5,7 @@
 mod directory;
 mod location;
 mod s3;
+mod transport;
 mod upload;
 
 use std::collections::VecDeque;
@@ -19,6 +20,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::local::LocalFileSystem;
+use object_store::multipart::MultipartStore;
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
 use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutMode};
@@ -27,6 +29,7 @@ use tokio::task::JoinHandle;
 
 use crate::time::Second;
 pub use location::Location;
+pub(crate) use upload::upload_of;
 
 /// The size of the pieces in which large objects are read.
 const PIECE: u64 = 8 << 20;
@@ -34,10 +37,6 @@ const PIECE: u64 = 8 << 20;
 const PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(1)];
 /// Limits of the reads that run ahead of the caller: their number, and their bytes.
 const READ_AHEAD: (usize, u64) = (32, 64 << 20);
-/// A write may take this long, and one more second for each [`SLOWEST_LINK`] bytes. The library cannot tell how far an upload is,
-/// but it closes a connection on which nothing moves for 30 seconds.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(120);
-const SLOWEST_LINK: u64 = 1000;
 
 /// An object in a listing.
 pub(crate) struct Object {
@@ -63,8 +62,8 @@ impl Read {
 #[derive(Clone)]
 pub(crate) struct Store {
     objects: Arc<dyn ObjectStore>,
-    /// The same objects, through connections that allow for long uploads.
-    uploads: Arc<dyn ObjectStore>,
+    /// The same objects, if they are in S3.
+    multipart: Option<Arc<dyn MultipartStore>>,
     pub(crate) location: Location,
 }
 
@@ -103,16 +102,6 @@ fn repeated<T, F: Future<Output = object_store::Result<T>>>(
     runtime().block_on(write())
 }
 
-/// Limits the time of a write of this many bytes.
-async fn in_time<T>(
-    bytes: u64,
-    write: impl Future<Output = object_store::Result<T>>,
-) -> object_store::Result<T> {
-    let limit = WRITE_TIMEOUT + Duration::from_secs(bytes / SLOWEST_LINK);
-    let result = tokio::time::timeout(limit, write).await;
-    result.unwrap_or_else(|late| Err(Error::Generic { store: "upload", source: late.into() }))
-}
-
 /// Requests that run ahead of their reader, each with its expected bytes. They end when this is dropped.
 #[derive(Default)]
 struct Running(VecDeque<(JoinHandle<Result<Option<Bytes>>>, u64)>);
@@ -126,20 +115,18 @@ impl Drop for Running {
 impl Store {
     /// Opens a store. A directory must exist.
     pub(crate) fn open(location: &Location) -> Result<Store> {
-        let [objects, uploads]: [Arc<dyn ObjectStore>; 2] = match location {
+        let (objects, multipart): (Arc<dyn ObjectStore>, Option<Arc<dyn MultipartStore>>) = match location {
             Location::Directory(path) => {
                 std::fs::read_dir(path).with_context(|| format!("cannot read the directory {location}"))?;
-                let files =
-                    LocalFileSystem::new_with_prefix(path)?.with_fsync(true).with_automatic_cleanup(true);
-                let files = Arc::new(files);
-                [files.clone(), files]
+                let files = LocalFileSystem::new_with_prefix(path)?;
+                (Arc::new(files.with_fsync(true).with_automatic_cleanup(true)), None)
             }
             Location::S3 { bucket, prefix } => {
-                let prefix = Path::parse(prefix)?;
-                s3::open(bucket)?.map(|client| Arc::new(PrefixStore::new(client, prefix.clone())) as _)
+                let s3 = Arc::new(PrefixStore::new(s3::open(bucket)?, Path::parse(prefix)?));
+                (s3.clone(), Some(s3))
             }
         };
-        Ok(Store { objects, uploads, location: location.clone() })
+        Ok(Store { objects, multipart, location: location.clone() })
     }
 
     /// Like [`Store::open`], and creates a missing directory, which only this user can read.
@@ -220,8 +207,8 @@ impl Store {
     pub(crate) fn write_or_read(&self, name: &str, bytes: &Bytes) -> Result<Option<Bytes>> {
         let path = Path::from(name);
         let write = || async {
-            let put = self.uploads.put_opts(&path, bytes.clone().into(), PutMode::Create.into());
-            let result = match (in_time(bytes.len() as u64, put).await, &self.location) {
+            let put = self.objects.put_opts(&path, bytes.clone().into(), PutMode::Create.into());
+            let result = match (put.await, &self.location) {
                 // The library needs hard links.
                 (Err(Error::Generic { .. }), Location::Directory(root)) => {
                     directory::write_new(&root.join(name), bytes)
@@ -271,7 +258,7 @@ impl Store {
         Ok(all)
     }
 
-    /// Deletes the temporary files of writes that were interrupted. S3 needs a lifecycle rule for that.
+    /// Deletes the temporary files of writes that were interrupted. S3 has none.
     pub(crate) fn delete_unfinished(&self) -> Result<()> {
         let Location::Directory(root) = &self.location else { return Ok(()) };
         directory::delete_unfinished(root).with_context(|| format!("cannot clean up {}", self.location))

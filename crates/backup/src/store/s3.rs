@@ -8,10 +8,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use futures_util::future::{BoxFuture, ready};
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key, AwsCredential};
-use object_store::{Certificate, ClientOptions, CredentialProvider, RetryConfig};
+use object_store::{ClientOptions, CredentialProvider, RetryConfig};
 
-/// Time limit for the first and each further byte of a reply, except to an upload.
-const READ_TIMEOUT: Duration = Duration::from_secs(120);
+use super::transport::Connector;
+
+/// A request ends when nothing has moved for this long.
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(120);
 /// How often the keys of a profile are read again.
 const RENEWAL_PERIOD: Duration = Duration::from_secs(2);
 /// The library repeats a request after a network error, throttling or a status of 5xx, with growing random pauses.
@@ -24,37 +26,32 @@ fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().map(|value| value.trim().to_owned()).filter(|value| !value.is_empty())
 }
 
-/// Returns a client for requests without a large body, and one for uploads, which has no time limit.
-pub(super) fn open(bucket: &str) -> Result<[AmazonS3; 2]> {
+pub(super) fn open(bucket: &str) -> Result<AmazonS3> {
     let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     let variables = variables.filter_map(|name| Some((name.to_ascii_lowercase(), variable(&name)?)));
     let variables: Settings = variables.filter(|(name, _)| name.starts_with("aws_")).collect();
     let profile = profile()?;
-    let mut options = ClientOptions::new().with_timeout_disabled();
-    if let Some(path) = variables.get("aws_ca_bundle").or(profile.get("ca_bundle")) {
-        let bundle =
-            std::fs::read(path).with_context(|| format!("cannot read the certificates in {path}"))?;
-        options = Certificate::from_pem_bundle(&bundle)?
-            .into_iter()
-            .fold(options, ClientOptions::with_root_certificate);
-    }
-    let retry = RetryConfig { max_retries: RETRIES, ..RetryConfig::default() };
-    let renewed = keys_of(&profile).filter(|_| !has_login(&variables));
-    let renewed = renewed.map(|keys| Arc::new(ProfileKeys(Mutex::new((keys, Instant::now())))));
-    let client = |options: ClientOptions| {
-        let builder = AmazonS3Builder::new().with_client_options(options).with_retry(retry.clone());
-        let mut builder = configure(builder, bucket, &variables, &profile)?;
-        if let Some(keys) = &renewed {
-            builder = builder.with_credentials(keys.clone());
-        }
-        builder.build().map_err(|error| match tanist_runtime::tls::client(&Default::default()) {
-            Ok(_) => anyhow!("cannot use S3: {error}"),
-            Err(_) => anyhow!(
-                "cannot use S3 without the certificates of this system; install ca-certificates ({error})"
-            ),
-        })
+    let read = |path: &String| {
+        std::fs::read(path).with_context(|| format!("cannot read the certificates in {path}"))
     };
-    Ok([client(options.clone().with_read_timeout(READ_TIMEOUT))?, client(options)?])
+    let authorities = variables.get("aws_ca_bundle").or(profile.get("ca_bundle")).map(read).transpose()?;
+    let builder = AmazonS3Builder::new()
+        .with_client_options(ClientOptions::new().with_timeout_disabled())
+        .with_http_connector(Connector {
+            authorities: authorities.unwrap_or_default(),
+            silence: SILENCE_TIMEOUT,
+        })
+        .with_retry(RetryConfig { max_retries: RETRIES, ..RetryConfig::default() });
+    let mut builder = configure(builder, bucket, &variables, &profile)?;
+    if let Some(keys) = keys_of(&profile).filter(|_| !has_login(&variables)) {
+        builder = builder.with_credentials(Arc::new(ProfileKeys(Mutex::new((keys, Instant::now())))));
+    }
+    builder.build().map_err(|error| match tanist_runtime::tls::client(&Default::default()) {
+        Ok(_) => anyhow!("cannot use S3: {error}"),
+        Err(_) => anyhow!(
+            "cannot use S3 without the certificates of this system; install ca-certificates ({error})"
+        ),
+    })
 }
 
 /// The keys of the profile, and when they were read. Another program may renew them in its file.
@@ -129,7 +126,7 @@ fn configure(
 }
 
 /// Accepts the same words as the library.
-fn is_true(value: Option<&String>) -> bool {
+pub(super) fn is_true(value: Option<&String>) -> bool {
     value.is_some_and(|value| {
         ["1", "true", "on", "yes", "y"].iter().any(|word| value.eq_ignore_ascii_case(word))
     })

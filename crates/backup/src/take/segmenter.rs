@@ -73,8 +73,7 @@ impl Open {
     }
 
     fn index(&mut self) -> &mut Index {
-        let since = self.trailer.end;
-        self.trailer.index.get_or_insert_with(|| Index { since, ..Index::default() })
+        self.trailer.index_mut()
     }
 
     /// Adds a timestamp. Returns whether the segment ends with it.

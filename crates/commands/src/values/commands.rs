@@ -65,13 +65,15 @@ impl CommandEncoder {
             SnapshotPart::Begin(head) => {
                 self.begin(head.key, head.expiry);
                 if let CollectionInfo::Stream(stream) = head.outline {
-                    self.put_groups(stream, out);
+                    put_groups(&self.key, stream, out);
                 }
             }
             SnapshotPart::Piece(piece) => self.put_piece(piece, out),
             SnapshotPart::End(outline) => {
-                if let CollectionInfo::Stream(stream) = outline {
-                    self.put_stream_ids(stream, out);
+                if let CollectionInfo::Stream(stream) = outline
+                    && !stream.is_empty()
+                {
+                    put_stream_ids(&self.key, stream, out);
                 }
                 self.end(out);
             }
@@ -125,9 +127,11 @@ impl CommandEncoder {
                 });
             }
             ValueRef::Stream(stream) => {
-                self.put_groups(stream, out);
-                stream.iter().for_each(|entry| self.put_stream_entry(&entry, out));
-                self.put_stream_ids(stream, out);
+                put_groups(&self.key, stream, out);
+                stream.iter().for_each(|entry| put_stream_entry(&self.key, &entry, out));
+                if !stream.is_empty() {
+                    put_stream_ids(key, stream, out);
+                }
             }
         }
         self.end(out);
@@ -154,7 +158,7 @@ impl CommandEncoder {
                 pack.iter().for_each(|element| self.add("RPUSH", &[element], out));
             }
             Piece::StreamNode(base, pack) => {
-                stream_node_entries(base, pack).for_each(|entry| self.put_stream_entry(&entry, out));
+                stream_node_entries(base, pack).for_each(|entry| put_stream_entry(&self.key, &entry, out));
             }
         }
     }
@@ -215,56 +219,53 @@ impl CommandEncoder {
         // A single element can be much larger.
         pending.args.shrink_to(2 * MAX_COMMAND);
     }
+}
 
-    /// Creates the stream, if it has consumer groups, producers or no entries.
-    fn put_groups(&self, stream: &Stream, out: &mut Vec<u8>) {
-        if stream.groups().is_empty() && stream.producers().is_none() && !stream.is_empty() {
-            return;
-        }
-        let mut payload = Vec::new();
-        stream::dump_without_entries(stream, RdbVersion::V11, &mut payload);
-        encode_command(out, &[b"RESTORE", &self.key, b"0", &payload]);
-        if stream.extras() != StreamExtras::None {
-            payload.clear();
-            stream::dump_without_entries(stream, RdbVersion::V14, &mut payload);
-            encode_command(out, &optional(&[b"RESTORE", &self.key, b"0", &payload, b"REPLACE"]));
-        }
+/// Creates the stream, if it has consumer groups, producers or no entries.
+pub(super) fn put_groups(key: &[u8], stream: &Stream, out: &mut Vec<u8>) {
+    if stream.groups().is_empty() && stream.producers().is_none() && !stream.is_empty() {
+        return;
     }
+    let mut payload = Vec::new();
+    stream::dump_without_entries(stream, RdbVersion::V11, &mut payload);
+    encode_command(out, &[b"RESTORE", key, b"0", &payload]);
+    if stream.extras() != StreamExtras::None {
+        payload.clear();
+        stream::dump_without_entries(stream, RdbVersion::V14, &mut payload);
+        encode_command(out, &optional(&[b"RESTORE", key, b"0", &payload, b"REPLACE"]));
+    }
+}
 
-    fn put_stream_entry(&self, entry: &StreamEntry<'_>, out: &mut Vec<u8>) {
-        let fields = entry.fields();
-        encode_command_header(out, 3 + 2 * fields.len());
-        for arg in [b"XADD", &self.key[..], entry.id.to_string().as_bytes()] {
-            encode_argument(out, arg);
-        }
-        for (field, value) in fields {
-            encode_argument(out, field.as_bytes(&mut itoa::Buffer::new()));
-            encode_argument(out, value.as_bytes(&mut itoa::Buffer::new()));
-        }
+pub(super) fn put_stream_entry(key: &[u8], entry: &StreamEntry<'_>, out: &mut Vec<u8>) {
+    let fields = entry.fields();
+    encode_command_header(out, 3 + 2 * fields.len());
+    for arg in [b"XADD", key, entry.id.to_string().as_bytes()] {
+        encode_argument(out, arg);
     }
+    for (field, value) in fields {
+        encode_argument(out, field.as_bytes(&mut itoa::Buffer::new()));
+        encode_argument(out, value.as_bytes(&mut itoa::Buffer::new()));
+    }
+}
 
-    /// Sets the ids and counters of a stream after its entries were added.
-    fn put_stream_ids(&self, stream: &Stream, out: &mut Vec<u8>) {
-        if stream.is_empty() {
-            return;
-        }
-        let meta = stream.meta();
-        // Redis 7.0 allows a last id below deleted ones, but `XSETID` of later servers does not.
-        let last = meta.last.max(meta.max_deleted).to_string();
-        let (max_deleted, mut added) = (meta.max_deleted.to_string(), itoa::Buffer::new());
-        encode_command(
-            out,
-            &[
-                b"XSETID",
-                &self.key,
-                last.as_bytes(),
-                b"ENTRIESADDED",
-                added.format(meta.added.max(meta.len)).as_bytes(),
-                b"MAXDELETEDID",
-                max_deleted.as_bytes(),
-            ],
-        );
-    }
+/// Sets the ids and counters of a stream after its entries were added.
+pub(super) fn put_stream_ids(key: &[u8], stream: &Stream, out: &mut Vec<u8>) {
+    let meta = stream.meta();
+    // Redis 7.0 allows a last id below deleted ones, but `XSETID` of later servers does not.
+    let last = meta.last.max(meta.max_deleted).to_string();
+    let (max_deleted, mut added) = (meta.max_deleted.to_string(), itoa::Buffer::new());
+    encode_command(
+        out,
+        &[
+            b"XSETID",
+            key,
+            last.as_bytes(),
+            b"ENTRIESADDED",
+            added.format(meta.added.max(meta.len)).as_bytes(),
+            b"MAXDELETEDID",
+            max_deleted.as_bytes(),
+        ],
+    );
 }
 
 fn put_string(key: &[u8], text: StrRef<'_>, expiry: Option<UnixMs>, out: &mut Vec<u8>) {

@@ -6,6 +6,7 @@ pub mod digest;
 pub(crate) mod hash;
 mod list;
 pub mod payloads;
+mod pending;
 pub mod pieces;
 mod set;
 mod sorted_set;

@@ -1,7 +1,7 @@
 //! Gives a `DUMP` payload another form, for a server that cannot take it as it is.
 
 use super::commands::CommandEncoder;
-use super::{Builder, Malformed, dump_for};
+use super::{Builder, Malformed, dump_for, pending};
 use tanist_keyspace::collections::Seed;
 use tanist_keyspace::{EncodingPolicy, Object, ValueRef};
 use tanist_rdb::{Part, Payload, RdbVersion, Str};
@@ -41,10 +41,18 @@ fn with_value<R>(payload: &[u8], seed: u64, visit: impl FnOnce(ValueRef<'_>) -> 
 /// If the payload is invalid.
 pub fn as_commands(key: &[u8], payload: &[u8], seed: u64) -> Result<Vec<u8>, Malformed> {
     let mut out = Vec::new();
-    with_value(payload, seed, |value| {
-        CommandEncoder::dividing_strings(STRING_PIECE).put_value(key, value, None, &mut out)
+    with_value(payload, seed, |value| match value {
+        ValueRef::Stream(stream) if pending::has_many(stream) => pending::put_stream(key, stream, &mut out),
+        _ => CommandEncoder::dividing_strings(STRING_PIECE).put_value(key, value, None, &mut out),
     })?;
     Ok(out)
+}
+
+/// Returns the number of parts of a payload: its elements, or its blocks and pending entries.
+#[must_use]
+pub fn count_parts(payload: &[u8]) -> usize {
+    let Ok(mut payload) = Payload::open(payload, u64::MAX) else { return 0 };
+    std::iter::from_fn(|| payload.next_part().ok()?.map(drop)).count()
 }
 
 /// Returns the payload of a collection in the encoding of this version. It lacks what that version cannot store.
