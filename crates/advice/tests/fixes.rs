@@ -225,7 +225,15 @@ fn primary_of_a_tanist_store_without_a_backup_gets_a_note() {
     assert_eq!([None, Some("store"), Some("cache")].map(|usage| noted(&cluster, usage)), [3, 3, 0]);
 
     let mut primaries = cluster.nodes.iter_mut().filter(|node| node.is_primary);
-    primaries.next().unwrap().state.as_mut().unwrap().info.backups.push(tanist_observation::Backup { name: None, offset: 0 });
+    primaries
+        .next()
+        .unwrap()
+        .state
+        .as_mut()
+        .unwrap()
+        .info
+        .backups
+        .push(tanist_observation::Backup { name: None, offset: 0 });
     primaries.next().unwrap().member.program = Program::Redis;
     let evicting = Arc::make_mut(&mut primaries.next().unwrap().config);
     evicting.set("maxmemory", &["1gb"]).unwrap();

@@ -240,6 +240,8 @@ words! {
         LostState = "lost_state",
         /// It has closed the connection on purpose.
         Closed = "closed_by_node",
+        /// The next command needs a socket of its own, and has not run. The proxy resumes the session outside of its shared link.
+        SharedLink = "shared_link",
     }
 }
 

@@ -57,6 +57,7 @@ fn of_rejection(why: Rejection) -> Reason {
         Rejection::LostState => {
             "the new primary does not accept its login or its settings, or lacks messages or keyspace events for it"
         }
+        Rejection::SharedLink => "the node needs a connection of its own for it",
         Rejection::Closed => "the node has closed it, as for CLIENT KILL, `timeout` or a buffer limit",
     };
     Reason { label: why.word(), cause }

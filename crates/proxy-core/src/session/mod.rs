@@ -309,7 +309,7 @@ impl Session {
     /// If the session ends. Otherwise the shell connects again.
     pub fn disconnected(&mut self, why: Interruption, now: Mono) -> Result<(), End> {
         let link = std::mem::replace(&mut self.link, Link::None);
-        if link == Link::Attached {
+        if link == Link::Attached && why != Interruption::Rejected(Rejection::SharedLink) {
             self.requests.note_sent();
         }
         (self.for_node, self.changes) = Default::default();
@@ -318,7 +318,10 @@ impl Session {
         if self.input == Input::Ended && self.seen.is_some() {
             self.input = Input::Abandoned;
         }
-        let may_continue = matches!(why, Interruption::Lost | Interruption::Rejected(Rejection::Unavailable));
+        let may_continue = matches!(
+            why,
+            Interruption::Lost | Interruption::Rejected(Rejection::Unavailable | Rejection::SharedLink)
+        );
         let awaits_replies =
             may_continue && is_whole && self.requests.repeated() > 0 && now.since(since) < HOLD;
         match why {

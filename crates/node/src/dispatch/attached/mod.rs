@@ -45,7 +45,14 @@ impl Node {
             return true;
         }
         let awaits_script = self.scripting.is_suspended() && (is_restoring || is_subscribed || has_messages);
-        if !is_restoring && !awaits_script && command.is_some_and(needs_plain_connection) {
+        if !is_restoring
+            && !awaits_script
+            && let Some(command) = command.filter(|it| needs_plain_connection(it))
+        {
+            if command.full_name == "script|debug" && run.watch.debug_link().is_none() {
+                self.reject(session, Rejection::SharedLink, run.out);
+                return true;
+            }
             self.detach(session, Frame::Detached, run.out);
             // It runs when the frames have left, because a debugger writes to the connection itself.
             run.waits_for_replies = true;
