@@ -20,6 +20,7 @@ mod targets {
     mod cluster_bus;
     mod config_file;
     mod intset_bytes;
+    mod link_frames;
     mod node_commands;
     mod node_restore;
     mod node_session;

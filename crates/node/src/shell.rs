@@ -94,6 +94,12 @@ impl Node {
             || fits && !self.continues_soon(id) && has_room
     }
 
+    /// Returns the addresses of a client.
+    #[must_use]
+    pub fn peer(&self, id: SessionId) -> Option<&crate::Peer> {
+        self.clients.sessions.get(id).map(|session| &session.peer)
+    }
+
     /// Logs in a client as the first enabled user that its TLS certificate names. Without one it stays the default user.
     pub fn log_in_certified(&mut self, id: SessionId, names: &[String]) {
         if names.is_empty() {

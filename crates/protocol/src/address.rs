@@ -5,7 +5,7 @@ use std::fmt;
 use std::net::IpAddr;
 
 /// A host and a port.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Address {
     /// A host name or IP address, unresolved.
     pub host: String,

@@ -2,10 +2,12 @@
 
 use std::io;
 use std::os::fd::AsFd;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use rustix::net::{SendFlags, send};
+use tanist_link::Transport;
 use tanist_protocol::Address;
 use tanist_proxy_core::Discovery;
 use tanist_resp::{Batch, Limits};
@@ -17,6 +19,7 @@ use tokio::time::timeout;
 use crate::counts::Share;
 use crate::dialer::Dialer;
 use crate::reasons::TOO_MANY;
+use crate::workers::Worker;
 use crate::{Shared, plain, session};
 
 /// Idle time before the first probe of a connection. A lost client is dropped after twice as long.
@@ -25,29 +28,32 @@ const KEEPALIVE: Duration = Duration::from_secs(15);
 const NODE_KEEPALIVE: Duration = Duration::from_secs(6);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(crate) async fn serve_tcp(client: TcpStream, shared: Arc<Shared>) -> io::Result<()> {
-    let _counted = admit(&client, &shared)?;
+pub(crate) async fn serve_tcp(client: std::net::TcpStream, worker: Rc<Worker>) -> io::Result<()> {
+    let (client, shared) = (TcpStream::from_std(client)?, &*worker.shared);
+    let _counted = admit(&client, shared)?;
     let is_remote = !tanist_protocol::stays_on_host(client.peer_addr()?.ip());
     let entry = is_remote.then_some(client.local_addr()?.ip().to_canonical());
-    let client = accept(client, &shared).await?;
+    let client = accept(client, shared).await?;
     if let Stream::Tcp(socket) = &client
         && uses_tls(socket).await?
     {
-        let dialer = Dialer { connector: Connector { tls: None, ..connector(&shared) }, entry };
-        return Box::pin(plain::serve(client, Vec::new(), &dialer, &shared)).await;
+        let dialer = Dialer { connector: Connector { tls: None, ..connector(shared) }, entry };
+        return Box::pin(plain::serve(Transport::Socket(client), Vec::new(), &dialer, shared)).await;
     }
-    serve(client, &Dialer { connector: connector(&shared), entry }, &shared).await
+    serve(client, &Dialer { connector: connector(shared), entry }, &worker).await
 }
 
-pub(crate) async fn serve_unix(client: UnixStream, shared: Arc<Shared>) -> io::Result<()> {
-    let _counted = admit(&client, &shared)?;
-    serve(Stream::Unix(client), &Dialer { connector: connector(&shared), entry: None }, &shared).await
+pub(crate) async fn serve_unix(client: std::os::unix::net::UnixStream, worker: Rc<Worker>) -> io::Result<()> {
+    let _counted = admit(&client, &worker.shared)?;
+    let client = Stream::Unix(UnixStream::from_std(client)?);
+    serve(client, &Dialer { connector: connector(&worker.shared), entry: None }, &worker).await
 }
 
-async fn serve(mut client: Stream, dialer: &Dialer, shared: &Shared) -> io::Result<()> {
-    let (follower, mut first) = (&shared.follower, Vec::new());
+async fn serve(client: Stream, dialer: &Dialer, worker: &Worker) -> io::Result<()> {
+    let (shared, follower, mut first) = (&*worker.shared, &worker.shared.follower, Vec::new());
+    let mut client = Transport::Socket(client);
     if shared.keeps_sessions && follower.route.borrow().may_keep_sessions(follower.clock.mono()) {
-        let Some(unsent) = session::serve(&mut client, dialer, shared).await? else { return Ok(()) };
+        let Some(unsent) = session::serve(&mut client, dialer, worker).await? else { return Ok(()) };
         follower.record(|route| route.note_no_sessions(follower.clock.mono()));
         first = unsent;
     }

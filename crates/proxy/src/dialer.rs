@@ -3,10 +3,13 @@
 use std::io;
 use std::net::IpAddr;
 
+use tanist_link::{Origin, Transport};
 use tanist_protocol::{Address, stays_on_host};
 use tanist_runtime::connect;
 use tanist_runtime::stream::{Connector, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use crate::pool::Pool;
 
 pub(crate) struct Dialer {
     pub(crate) connector: Connector,
@@ -15,6 +18,15 @@ pub(crate) struct Dialer {
 }
 
 impl Dialer {
+    /// Opens a channel on the link to a node, or else a connection.
+    pub(crate) async fn open_shared(&self, node: &Address, pool: &Pool) -> io::Result<Transport> {
+        let origin = if self.entry.is_some() { Origin::Remote } else { Origin::Proxy };
+        match pool.open(node, &self.connector, origin).await? {
+            Some(channel) => Ok(Transport::Channel(channel)),
+            None => Box::pin(self.open(node)).await.map(Transport::Socket),
+        }
+    }
+
     /// Connects to a node. That trusts a loopback address, as in protected mode, so the connection of a remote client comes from `entry`.
     pub(crate) async fn open(&self, node: &Address) -> io::Result<Stream> {
         let (connector, host, port) = (&self.connector, node.host.as_str(), node.port);

@@ -1,36 +1,39 @@
 //! `tanist proxy`: the shell of `tanist-proxy-core`.
 //!
-//! Threads report the views of the sentinels (`follower`). Each client has a task (`clients`), which runs its `session`. If the
-//! client uses TLS with the node itself, or that keeps no sessions, the task only copies bytes (`plain`). The proxy has
-//! two `links` of its own to the primary.
+//! Threads report the views of the sentinels (`follower`). Each client has a task (`clients`) on one of the `workers`, which
+//! runs its `session` over a shared link from the `pool`. If the client uses TLS with the node itself, or that keeps no sessions,
+//! the task only copies bytes (`plain`). `control` has the connections of the proxy itself to the primary.
 
 #![forbid(unsafe_code)]
 
 mod clients;
+mod control;
 mod counts;
 mod dialer;
 mod follower;
-mod links;
 mod options;
 mod plain;
+mod pool;
 mod reasons;
 mod session;
+mod workers;
 
 use std::convert::Infallible;
 use std::fmt::Display;
 use std::io;
 use std::os::unix::fs::FileTypeExt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::{Resource, getrlimit};
 use rustls::ClientConfig;
 use tanist_config::ServerConfig;
+use tanist_link::Transport;
 use tanist_protocol::Address;
+use tanist_proxy_core::Suspects;
 use tanist_runtime::http::{self, Page};
 use tanist_runtime::signals::Signals;
-use tanist_runtime::stream::Stream;
 use tanist_runtime::{listen, tls};
 use tanist_topology::Endpoint;
 use tokio::io::{AsyncWriteExt, copy, sink};
@@ -41,8 +44,8 @@ use tokio::time::{sleep, timeout};
 use counts::Counts;
 use follower::Follower;
 pub use follower::Sentinels;
-use links::Links;
 pub use options::Options;
+use workers::Workers;
 
 /// The limit of open files is raised for this many clients.
 const MIN_CLIENTS: u32 = 10_000;
@@ -70,7 +73,7 @@ enum Phase {
 /// What all connections share.
 struct Shared {
     follower: Arc<Follower>,
-    links: Links,
+    suspects: Mutex<Suspects>,
     counts: Counts,
     /// Number of clients for which the limit of open files suffices.
     capacity: usize,
@@ -86,8 +89,7 @@ struct Shared {
 impl Options {
     /// Runs the proxy until the process ends.
     pub fn run(&self, sentinels: Sentinels, log: Log) -> Result<()> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        runtime.block_on(async {
+        workers::runtime()?.block_on(async {
             let mut signals = Signals::listen()?;
             let shared = self.serve(sentinels, log, &mut signals).await?;
             shared.phase.send_replace(Phase::Draining);
@@ -131,7 +133,7 @@ impl Options {
 
         let shared = Arc::new(Shared {
             follower: Follower::start(sentinels, log)?,
-            links: Links::default(),
+            suspects: Mutex::default(),
             counts: Counts::default(),
             capacity,
             keeps_sessions: !self.no_sessions,
@@ -144,14 +146,25 @@ impl Options {
             let shared = Arc::clone(&shared);
             http::serve(listener.into_std()?, http::Hosts::Any, move |path| shared.page(path))?;
         }
-        let (announced, linked) = (Address { host, port }, Arc::clone(&shared));
-        tokio::spawn(async move { links::run(&linked).await });
+        let (announced, watched) = (Address { host, port }, Arc::clone(&shared));
+        tokio::task::spawn_local(async move { control::watch(&watched).await });
+        let workers = Workers::start(self.threads, &shared).context("cannot start the threads")?;
+        let accept_tcp = async |port: &TcpListener| {
+            let client = port.accept().await?.0.into_std();
+            client.map(|client| workers.assign(|worker| clients::serve_tcp(client, worker)))
+        };
+        let accept_unix = async |socket: &UnixListener| {
+            let client = socket.accept().await?.0.into_std();
+            client.map(|client| workers.assign(|worker| clients::serve_unix(client, worker)))
+        };
+        let accept_discovery = async |port: &TcpListener| {
+            tokio::spawn(clients::serve_discovery(port.accept().await?.0, announced.clone(), shared.clone()));
+            Ok(())
+        };
         tokio::select! {
-            _ = accept_all(Some(tcp), log, async |port| Ok(clients::serve_tcp(port.accept().await?.0, shared.clone()))) => {}
-            _ = accept_all(unix, log, async |socket| Ok(clients::serve_unix(socket.accept().await?.0, shared.clone()))) => {}
-            _ = accept_all(discovery, log, async |port| {
-                Ok(clients::serve_discovery(port.accept().await?.0, announced.clone(), shared.clone()))
-            }) => {}
+            _ = accept_all(Some(tcp), log, accept_tcp) => {}
+            _ = accept_all(unix, log, accept_unix) => {}
+            _ = accept_all(discovery, log, accept_discovery) => {}
             _ = follow_certificate(&config, &shared.certificate) => {}
             _ = signals.stop_after(|| _ = shared.phase.send_replace(Phase::Leaving)) => {}
         }
@@ -168,6 +181,10 @@ impl Options {
 }
 
 impl Shared {
+    fn suspects(&self) -> MutexGuard<'_, Suspects> {
+        self.suspects.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Returns when the proxy begins to exit.
     async fn drain(&self) {
         drop(self.phase.subscribe().wait_for(|phase| *phase == Phase::Draining).await);
@@ -204,7 +221,7 @@ impl Shared {
 }
 
 /// Closes the connection of a client. Input for a socket that is gone would reset it, which drops the replies on their way.
-async fn close(client: &mut Stream) -> io::Result<()> {
+async fn close(client: &mut Transport) -> io::Result<()> {
     client.shutdown().await?;
     timeout(LINGER_TIMEOUT, copy(client, &mut sink())).await?.map(drop)
 }
@@ -226,19 +243,16 @@ fn listen_on_socket(config: &ServerConfig) -> Result<UnixListener> {
     Ok(UnixListener::from_std(listen::unix_of(config)?)?)
 }
 
-/// Spawns a task for each client of a listener.
-async fn accept_all<L, T>(
+/// Calls `accept` for each client of a listener.
+async fn accept_all<L>(
     listener: Option<L>,
     log: Log,
-    accept: impl AsyncFn(&L) -> io::Result<T>,
-) -> Infallible
-where
-    T: Future<Output = io::Result<()>> + Send + 'static,
-{
+    accept: impl AsyncFn(&L) -> io::Result<()>,
+) -> Infallible {
     let Some(listener) = listener else { return std::future::pending().await };
     let mut last_failure = None;
     loop {
-        let Err(error) = accept(&listener).await.map(tokio::spawn) else { continue };
+        let Err(error) = accept(&listener).await else { continue };
         if last_failure.replace(error.kind()) != Some(error.kind()) {
             log(&format_args!("cannot accept a client: {error}"));
         }

@@ -1,7 +1,7 @@
 //! The options of `tanist proxy`.
 
 use std::net::{IpAddr, Ipv4Addr};
-use std::num::ParseIntError;
+use std::num::{NonZeroU8, ParseIntError};
 
 use clap::Args;
 use tanist_config::ServerConfig;
@@ -34,6 +34,9 @@ pub struct Options {
     /// Port for /metrics and /health over HTTP
     #[arg(long, value_name = "PORT")]
     pub(crate) metrics_port: Option<u16>,
+    /// Number of threads that serve clients; each has its own link to the primary
+    #[arg(long, value_name = "N", default_value_t = NonZeroU8::MIN)]
+    pub(crate) threads: NonZeroU8,
     /// Only copy bytes: nodes log no replies, and a failover closes the connections
     #[arg(long)]
     pub(crate) no_sessions: bool,

@@ -4,6 +4,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use tanist_link::Transport;
 use tanist_protocol::Address;
 use tanist_proxy_core::{CHECK_TIMEOUT, Route};
 use tanist_runtime::stream::Stream;
@@ -24,7 +25,7 @@ const EAGER_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Serves a client until it or the primary closes the connection, or the primary changes. `first` is what was read of it already.
 pub(crate) async fn serve(
-    mut client: Stream,
+    mut client: Transport,
     first: Vec<u8>,
     dialer: &Dialer,
     shared: &Shared,
@@ -79,7 +80,7 @@ async fn await_admission(follower: &Follower) {
 }
 
 /// Copies in both directions. If the node ends the connection, the route records that before the client can connect again.
-async fn relay(client: &mut Stream, first: Vec<u8>, server: Stream, shared: &Shared) -> io::Result<()> {
+async fn relay(client: &mut Transport, first: Vec<u8>, server: Stream, shared: &Shared) -> io::Result<()> {
     let follower = &shared.follower;
     let ((mut from_client, mut to_client), (mut from_server, mut to_server)) = (split(client), split(server));
     let has_left = AtomicBool::new(false);

@@ -7,17 +7,18 @@ use std::pin::{Pin, pin};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use tanist_link::Transport;
 use tanist_protocol::Address;
-use tanist_protocol::session::Token;
+use tanist_protocol::session::{Rejection, Token};
 use tanist_proxy_core::{End, Interruption, Session};
-use tanist_runtime::stream::Stream;
 use tanist_types::Mono;
-use tokio::io::{AsyncWrite, AsyncWriteExt};
+use tokio::io::AsyncWriteExt;
 use tokio::sync::watch;
 use tokio::time::{Sleep, sleep, timeout};
 
 use crate::counts::Share;
 use crate::dialer::Dialer;
+use crate::workers::Worker;
 use crate::{Shared, close, reasons};
 
 /// With so many bytes in all sessions, those with more than [`SMALL`] and than their equal share stop keeping what is on its way.
@@ -44,8 +45,9 @@ const LOST: Break = Break::Node(Interruption::Lost);
 
 struct Relay<'a> {
     session: Session,
-    client: &'a mut Stream,
+    client: &'a mut Transport,
     shared: &'a Shared,
+    worker: &'a Worker,
     held: Share<'a>,
     buffered: Share<'a>,
     large: Share<'a>,
@@ -53,23 +55,36 @@ struct Relay<'a> {
     timer: Option<(Mono, Pin<Box<Sleep>>)>,
     /// Number of connections on which a node has served it.
     attachments: usize,
+    /// A node has found that it cannot use a shared link.
+    needs_socket: bool,
     /// The proxy is about to exit.
     is_draining: bool,
 }
 
 /// Serves a client until its session ends. If the primary keeps no sessions, returns the bytes that were read of the client.
 pub(crate) async fn serve(
-    client: &mut Stream,
+    client: &mut Transport,
     dialer: &Dialer,
-    shared: &Shared,
+    worker: &Worker,
 ) -> io::Result<Option<Vec<u8>>> {
-    let (mut token, counts) = ([0; 20], &shared.counts);
+    let (mut token, shared, counts) = ([0; 20], &*worker.shared, &worker.shared.counts);
     tanist_runtime::seed::fill(&mut token)?;
     let session = Session::new(Token::from_bytes(token), shared.follower.clock.mono());
     let (held, buffered, _counted) = (counts.held.enter(), counts.buffered.enter(), counts.sessions.enter());
     let (large, timer) = (counts.large.enter(), None);
-    let mut relay =
-        Relay { session, client, shared, held, buffered, large, timer, attachments: 0, is_draining: false };
+    let mut relay = Relay {
+        session,
+        client,
+        shared,
+        worker,
+        held,
+        buffered,
+        large,
+        timer,
+        attachments: 0,
+        needs_socket: false,
+        is_draining: false,
+    };
     let end = relay.run(dialer).await;
     if end == End::NeedsPlain {
         return Ok(Some(relay.session.unsent_requests().to_vec()));
@@ -83,8 +98,11 @@ pub(crate) async fn serve(
 impl Relay<'_> {
     /// Reports the end of the session to the primary and to the operator. Of many equal messages, only a few are printed.
     fn report(&self, end: End) {
-        let Shared { counts, follower, links, .. } = self.shared;
-        self.session.last_confirmation().into_iter().for_each(|last| links.confirm(last, false));
+        let Shared { counts, follower, .. } = self.shared;
+        self.session
+            .last_confirmation()
+            .into_iter()
+            .for_each(|last| self.worker.confirmations.confirm(last, false));
         if let Some((reason, count)) = reasons::of_end(end).map(|reason| (reason, counts.note_closed(reason)))
             && count.is_power_of_two()
         {
@@ -115,7 +133,10 @@ impl Relay<'_> {
             let was_served = self.session.deadline().is_none();
             let result = match ended {
                 Break::Client(end) => Err(end),
-                Break::Node(why) => self.session.disconnected(why, self.now()),
+                Break::Node(why) => {
+                    self.needs_socket |= why == Interruption::Rejected(Rejection::SharedLink);
+                    self.session.disconnected(why, self.now())
+                }
             };
             if let Err(end) = result {
                 return end;
@@ -133,12 +154,16 @@ impl Relay<'_> {
         address: Option<&Address>,
         pause: Duration,
     ) -> Result<(), Break> {
-        let shared = self.shared;
+        let (shared, pool) = (self.shared, (!self.needs_socket).then_some(&self.worker.pool));
+        let open = async |address: &Address| match pool {
+            Some(pool) => dialer.open_shared(address, pool).await,
+            None => Box::pin(dialer.open(address)).await.map(Transport::Socket),
+        };
         let dial = Box::pin(async {
             if !pause.is_zero() {
                 sleep(pause).await;
             }
-            timeout(DIAL_TIMEOUT, dialer.open(address?))
+            timeout(DIAL_TIMEOUT, open(address?))
                 .await
                 .ok()?
                 .inspect_err(|error| shared.note_failure(error))
@@ -166,7 +191,7 @@ impl Relay<'_> {
 
     async fn relay_during<T>(
         &mut self,
-        mut node: Option<&mut Stream>,
+        mut node: Option<&mut Transport>,
         work: impl Future<Output = T>,
     ) -> Result<T, Break> {
         let mut work = pin!(work);
@@ -178,7 +203,7 @@ impl Relay<'_> {
     }
 
     /// Moves bytes until all sockets would block.
-    fn transfer(&mut self, mut node: Option<&mut Stream>, cx: &mut Context<'_>) -> Result<(), Break> {
+    fn transfer(&mut self, mut node: Option<&mut Transport>, cx: &mut Context<'_>) -> Result<(), Break> {
         INPUT.with_borrow_mut(|input| {
             loop {
                 let mut has_moved = self.read_client(input, cx)?;
@@ -218,10 +243,10 @@ impl Relay<'_> {
             self.timer = (!left.is_zero()).then(|| (due, Box::pin(sleep(left))));
             if left.is_zero() {
                 // The first time, the connection for confirmations may only be opening.
-                if is_awaited && due > Mono::ZERO && !self.shared.links.can_confirm() {
+                if is_awaited && due > Mono::ZERO && !self.worker.confirmations.can_confirm() {
                     return Err(LOST);
                 }
-                self.shared.links.confirm(self.session.take_confirmation(self.now()), is_awaited);
+                self.worker.confirmations.confirm(self.session.take_confirmation(self.now()), is_awaited);
             }
         }
         Ok(())
@@ -246,7 +271,7 @@ impl Relay<'_> {
 
     fn exchange_with_node(
         &mut self,
-        node: &mut Stream,
+        node: &mut Transport,
         input: &mut [u8],
         cx: &mut Context<'_>,
     ) -> Result<bool, Break> {
@@ -254,7 +279,7 @@ impl Relay<'_> {
         self.session.wrote_to_node(*written.as_ref().unwrap_or(&0));
         if self.session.has_sent_all() {
             // A failure shows when reading.
-            let _ = Pin::new(&mut *node).poll_shutdown(cx);
+            let _ = node.poll_shutdown(cx);
         }
         // Also after a failed write, because the node may have sent the reason.
         let clock = self.shared.follower.clock;
@@ -271,7 +296,7 @@ impl Relay<'_> {
                 Err(LOST)
             }
             Poll::Ready(Ok(count)) => {
-                let suspects = self.shared.links.suspects();
+                let suspects = self.shared.suspects();
                 self.session
                     .node_sent(&input[..count], &suspects, self.now())
                     .map(|()| true)
@@ -291,7 +316,7 @@ pub(crate) async fn replacement(primary: &mut watch::Receiver<Option<Address>>, 
 }
 
 /// Writes as much as the socket accepts.
-fn write(stream: &mut Stream, bytes: &[u8], cx: &mut Context<'_>) -> io::Result<usize> {
+fn write(stream: &mut Transport, bytes: &[u8], cx: &mut Context<'_>) -> io::Result<usize> {
     let written = if bytes.is_empty() { Poll::Pending } else { stream.poll_write(cx, bytes)? };
     if stream.has_unsent() {
         let _ = stream.poll_flush(cx)?;

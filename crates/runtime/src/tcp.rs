@@ -31,6 +31,22 @@ pub fn configure(socket: &impl AsFd, keepalive: Duration) -> io::Result<()> {
     socket.set_tcp_nodelay(true)
 }
 
+/// Lets a socket accept no more output while it has this many bytes that have not left.
+///
+/// # Errors
+/// If it is no TCP socket.
+pub fn limit_unsent(socket: &impl AsFd, bytes: u32) -> io::Result<()> {
+    SockRef::from(socket).set_tcp_notsent_lowat(bytes)
+}
+
+/// Ends a connection whose peer accepts no output for this long. Without it, the kernel tries for a quarter of an hour.
+///
+/// # Errors
+/// If it is no TCP socket.
+pub fn limit_silence(socket: &impl AsFd, timeout: Duration) -> io::Result<()> {
+    SockRef::from(socket).set_tcp_user_timeout(Some(timeout))
+}
+
 /// A listener whose connections inherit their options from it, which saves five system calls for each.
 #[derive(Debug)]
 pub struct Acceptor {

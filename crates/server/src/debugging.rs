@@ -16,18 +16,30 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(5);
 /// Gives the node access to the clock and to the connection of the running batch.
 pub(crate) struct Link<'a> {
     shared: &'a SharedNode,
+    /// `None` for a channel of a shared link, which can neither block nor move.
+    socket: Option<Socket<'a>>,
+}
+
+struct Socket<'a> {
     stream: RefCell<&'a mut Stream>,
     successor: Cell<Option<Successor>>,
 }
 
 impl Link<'_> {
-    pub(crate) fn new<'a>(shared: &'a SharedNode, stream: &'a mut Stream) -> Link<'a> {
-        Link { shared, stream: RefCell::new(stream), successor: Cell::new(None) }
+    pub(crate) fn new<'a>(shared: &'a SharedNode, stream: Option<&'a mut Stream>) -> Link<'a> {
+        Link {
+            shared,
+            socket: stream.map(|stream| Socket { stream: RefCell::new(stream), successor: Cell::new(None) }),
+        }
     }
 
     /// Who uses the connection after this batch, if not its I/O thread.
     pub(crate) fn successor(&self) -> Option<Successor> {
-        self.successor.get()
+        self.socket.as_ref()?.successor.get()
+    }
+
+    fn pass_to(&self, successor: Option<Successor>) {
+        self.socket.iter().for_each(|socket| socket.successor.set(successor));
     }
 }
 
@@ -37,16 +49,16 @@ impl Stopwatch for Link<'_> {
     }
 
     fn debug_link(&self) -> Option<&dyn DebugLink> {
-        Some(self)
+        Some(self.socket.as_ref()?)
     }
 
     fn expect_heartbeats(&self) {
-        let earlier = self.successor.get().filter(|earlier| *earlier != Successor::Sentinels);
-        self.successor.set(earlier.or(Some(Successor::Heartbeats)));
+        let earlier = self.successor().filter(|earlier| *earlier != Successor::Sentinels);
+        self.pass_to(earlier.or(Some(Successor::Heartbeats)));
     }
 
     fn expect_orders(&self) {
-        self.successor.set(self.successor.get().or(Some(Successor::Sentinels)));
+        self.pass_to(self.successor().or(Some(Successor::Sentinels)));
     }
 
     fn must_give_way(&self) -> bool {
@@ -54,7 +66,7 @@ impl Stopwatch for Link<'_> {
     }
 
     fn expect_watcher(&self) {
-        self.successor.set(self.successor.get().or(Some(Successor::Watchers)));
+        self.pass_to(self.successor().or(Some(Successor::Watchers)));
     }
 
     fn note_running(&self, client: ClientId) {
@@ -62,7 +74,7 @@ impl Stopwatch for Link<'_> {
     }
 }
 
-impl DebugLink for Link<'_> {
+impl DebugLink for Socket<'_> {
     fn fork(&self) -> Result<Forked, String> {
         let ended = |pid| tracing::info!("The debugging session in process {pid} has ended");
         let stream = self.stream.borrow();

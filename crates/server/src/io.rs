@@ -5,7 +5,7 @@ use crate::connection::{Connection, Handle, Moving, Successor};
 use crate::mailbox::Mail;
 use crate::priority_lock::take_priority;
 use crate::reply_buffer::ReplyBuffer;
-use crate::shared_node::{SharedNode, ThreadIndex};
+use crate::shared_node::{NewSession, SharedNode, ThreadIndex};
 use crate::stream::Arrival;
 use crate::turn::{self, Turn};
 use crate::{accept, overload};
@@ -15,6 +15,7 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use tanist_link::Transport;
 use tanist_node::SessionId;
 use tanist_runtime::KernelTimer;
 use tanist_runtime::stream::Stream;
@@ -172,25 +173,33 @@ impl IoThread {
             let Ok((stream, peer)) = arrival.register() else {
                 return;
             };
-            let admission = io.shared.connect(io.thread, peer);
+            let admission = io.shared.connect(io.thread, peer, &[]);
             drop(place);
             match admission {
-                Ok(new_session) => {
-                    let session = new_session.session;
-                    let handle = Rc::new(Handle::default());
-                    io.handles.borrow_mut().insert(session, handle.clone());
-                    if stream.is_in_handshake() {
-                        io.handshakes.borrow_mut().push_back((Instant::now(), handle.clone()));
-                        io.handshake_began.notify_one();
-                    }
-                    let mut connection = Connection::new(io.clone(), stream, new_session, handle.clone());
-                    let successor = (&mut connection).await;
-                    io.pass_on(session, connection, successor, handle);
-                }
+                Ok(new_session) => io.serve_admitted(Transport::Socket(stream), new_session).await,
                 Err(error) if stream.is_in_handshake() => IoThread::refuse_with_tls(stream, error).await,
                 Err(error) => stream.write_best_effort(error.as_bytes()),
             }
         });
+    }
+
+    /// Gives a new connection its handle at once. The result serves it.
+    pub(crate) fn serve_admitted(
+        self: &Rc<Self>,
+        mut stream: Transport,
+        new_session: NewSession,
+    ) -> impl Future<Output = ()> + use<> {
+        let (io, session, handle) = (self.clone(), new_session.session, Rc::new(Handle::default()));
+        self.handles.borrow_mut().insert(session, handle.clone());
+        if stream.socket().is_some_and(|socket| socket.is_in_handshake()) {
+            self.handshakes.borrow_mut().push_back((Instant::now(), handle.clone()));
+            self.handshake_began.notify_one();
+        }
+        let mut connection = Connection::new(io.clone(), stream, new_session, handle.clone());
+        async move {
+            let successor = (&mut connection).await;
+            io.pass_on(session, connection, successor, handle);
+        }
     }
 
     /// Serves a connection of another thread. Its handle must exist at once, because its next mail may follow.
@@ -231,6 +240,10 @@ impl IoThread {
                 });
                 return;
             }
+            Some(Successor::Link) => {
+                tokio::task::spawn_local(self.clone().serve_link(connection.into_stream(), session, handle));
+                return;
+            }
             Some(to @ (Successor::Sentinels | Successor::Clients)) => {
                 return self.shared.move_connection(
                     (self.thread, session),
@@ -247,7 +260,7 @@ impl IoThread {
         self.remove(session);
     }
 
-    fn remove(&self, session: SessionId) {
+    pub(crate) fn remove(&self, session: SessionId) {
         self.handles.borrow_mut().remove(&session);
         self.shared.disconnect(self.thread, session);
     }
@@ -271,7 +284,8 @@ pub(crate) async fn run(io: Rc<IoThread>) {
         io.shared.mailbox(io.thread).woken().await;
         io.deliver();
         if io.stopped.get() {
-            // The connections send their last output.
+            // The connections send their last output, and then the links.
+            tokio::task::yield_now().await;
             return tokio::task::yield_now().await;
         }
     }

@@ -11,6 +11,7 @@
 //!   connections.
 //! - `accept`: new connections; `io`: one I/O thread; `connection`: one client connection; `stream`: its addresses;
 //!   `buffer`: its read buffer; `mailbox`: messages between threads; `debugging`: the script debugger's connection.
+//! - `links`: the connections of proxies, each of which carries many clients.
 //! - `priority_lock`: lets the threads for sentinels overtake those for clients; `overload`: how far these are behind.
 //! - `primary`, `primary_wire`: the connection to the primary; `migrate_io`: connections to other servers (`MIGRATE`).
 //! - `bus`: the connections to the other nodes of a cluster.
@@ -34,6 +35,7 @@ mod files;
 mod heartbeats;
 mod host;
 mod io;
+mod links;
 mod mailbox;
 mod memory;
 mod metrics;

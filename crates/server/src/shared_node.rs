@@ -236,11 +236,17 @@ impl SharedNode {
         }
     }
 
-    /// Registers a new connection. The error is the message to send before it is closed.
-    pub(crate) fn connect(&self, thread: ThreadIndex, peer: Peer) -> Result<NewSession, &'static str> {
+    /// Registers a new connection, whose certificate has these user names. The error is the message to send before it is closed.
+    pub(crate) fn connect(
+        &self,
+        thread: ThreadIndex,
+        peer: Peer,
+        certified: &[String],
+    ) -> Result<NewSession, &'static str> {
         let mut inner = self.lock();
         let now = self.clock.now();
         let session = inner.node.connect(now, peer)?;
+        inner.node.log_in_certified(session, certified);
         inner.owners.insert(session, thread);
         self.load[thread].fetch_add(1, Ordering::Relaxed);
         Ok(NewSession { session, must_authenticate: !inner.node.is_authenticated(session) })

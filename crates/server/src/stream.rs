@@ -45,7 +45,7 @@ impl Arrival {
 }
 
 /// Formats an address as Redis does: IPv4-mapped IPv6 as IPv4.
-fn format_addr(addr: SocketAddr) -> String {
+pub(crate) fn format_addr(addr: SocketAddr) -> String {
     SocketAddr::new(addr.ip().to_canonical(), addr.port()).to_string()
 }
 

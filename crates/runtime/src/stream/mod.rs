@@ -197,12 +197,6 @@ impl Stream {
             let _ = rustix::net::send(socket, message, rustix::net::SendFlags::NOSIGNAL);
         }
     }
-
-    /// Closes the sending side.
-    pub fn shutdown_write(&mut self) {
-        // The client may have disconnected.
-        let _ = AsyncWrite::poll_shutdown(Pin::new(self), &mut Context::from_waker(Waker::noop()));
-    }
 }
 
 impl AsyncRead for Stream {

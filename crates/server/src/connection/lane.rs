@@ -12,6 +12,7 @@ use crate::buffer::Buffer;
 use crate::io::IoThread;
 use crate::outbox::Outbox;
 use std::rc::Rc;
+use tanist_link::Transport;
 use tanist_node::{SentinelUse, SessionId};
 use tanist_runtime::stream::Stream;
 
@@ -23,6 +24,8 @@ const MAX_LOGIN_COMMANDS: u8 = 3;
 pub(super) enum Lane {
     /// All: it is on a thread for clients.
     Clients,
+    /// The same, and it may still become a shared link.
+    New,
     /// So many more commands of a login, one at a time.
     Login(u8),
     /// Those of a sentinel.
@@ -35,7 +38,7 @@ pub(super) enum Lane {
 impl Lane {
     /// That of a new connection on this thread.
     pub(super) fn of_new(io: &IoThread) -> Lane {
-        if io.serves_sentinels() { Lane::Login(MAX_LOGIN_COMMANDS) } else { Lane::Clients }
+        if io.serves_sentinels() { Lane::Login(MAX_LOGIN_COMMANDS) } else { Lane::New }
     }
 
     /// Maximum number of commands in a batch.
@@ -54,13 +57,22 @@ pub(crate) struct Moving {
     input: Input,
     output: Outbox,
     reported: BufferUsage,
-    is_on_detour: bool,
+    /// Its lane on a thread for clients.
+    among_clients: Lane,
 }
 
 impl Connection {
     /// Returns whether the parsed commands must wait until the connection has moved, and prepares that.
     #[cold]
     pub(super) fn leaves_lane(&mut self, buffer: &mut Buffer) -> bool {
+        if self.lane == Lane::New && !buffer.batch.is_empty() {
+            self.lane = Lane::Clients;
+            if buffer.waiting() == tanist_link::HELLO {
+                self.successor = Some(Successor::Link);
+                buffer.clear();
+                return true;
+            }
+        }
         let preparer = &self.io.shared.preparer;
         let mut uses =
             (0..buffer.batch.len()).map(|at| preparer.sentinel_use(buffer.batch.args(at, buffer.waiting())));
@@ -70,7 +82,7 @@ impl Connection {
         let is_small = buffer.of_last_command() <= MAX_STASHED;
         let stays = !is_recognised
             && match &mut self.lane {
-                Lane::Clients | Lane::Detour => true,
+                Lane::Clients | Lane::New | Lane::Detour => true,
                 Lane::Sentinels => is_small && uses.all(|it| it.is_some_and(may_overtake)),
                 Lane::Login(left) => {
                     is_small
@@ -99,32 +111,35 @@ impl Connection {
 
     /// Returns all that another thread needs. The caller has delivered the connection's mail.
     pub(crate) fn pack(self) -> Moving {
-        let is_on_detour = matches!(self.lane, Lane::Sentinels | Lane::Detour);
+        let among_clients = match self.lane {
+            Lane::Sentinels | Lane::Detour => Lane::Detour,
+            Lane::New | Lane::Login(_) => Lane::New,
+            Lane::Clients => Lane::Clients,
+        };
         let Connection { session, handle, stream, must_authenticate, input, output, reported, .. } = self;
         Moving {
             session,
             handle: handle.take(),
-            stream,
+            stream: super::own_socket(stream),
             must_authenticate,
             input,
             output,
             reported,
-            is_on_detour,
+            among_clients,
         }
     }
 
     /// Continues a connection on this thread. Returns it with its handle.
     pub(crate) fn unpack(io: Rc<IoThread>, moving: Moving) -> (Connection, Rc<Handle>) {
-        let Moving { session, handle, stream, must_authenticate, input, output, reported, is_on_detour } =
+        let Moving { session, handle, stream, must_authenticate, input, output, reported, among_clients } =
             moving;
-        let among_clients = if is_on_detour { Lane::Detour } else { Lane::Clients };
         let (handle, lane) =
             (Rc::new(handle), if io.serves_sentinels() { Lane::Sentinels } else { among_clients });
         let connection = Connection {
             io,
             handle: handle.clone(),
             session,
-            stream,
+            stream: Transport::Socket(stream),
             must_authenticate,
             input,
             output,
@@ -138,6 +153,6 @@ impl Connection {
 
     /// Registers the socket of an unpacked connection with this thread.
     pub(crate) fn register(&mut self) -> std::io::Result<()> {
-        self.stream.move_to_this_thread()
+        self.stream.socket().map_or(Ok(()), Stream::move_to_this_thread)
     }
 }

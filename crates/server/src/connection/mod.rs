@@ -21,6 +21,7 @@ use std::io::{self, IoSlice};
 use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::task::{Context, Poll};
+use tanist_link::Transport;
 use tanist_node::{Next, SessionId, StepEnd};
 use tanist_resp::{Inserts, Limits, ProtocolError};
 use tanist_runtime::listen::describe;
@@ -52,7 +53,7 @@ pub(crate) struct Connection {
     io: Rc<IoThread>,
     handle: Rc<Handle>,
     session: SessionId,
-    stream: Stream,
+    stream: Transport,
     must_authenticate: bool,
     input: Input,
     /// Output that the socket has not accepted yet.
@@ -74,6 +75,8 @@ pub(crate) enum Successor {
     Heartbeats,
     /// The thread for `TANIST WATCH`, likewise.
     Watchers,
+    /// A task that serves it as a shared link, likewise.
+    Link,
     /// The thread for sentinels, as soon as no batch is halted.
     Sentinels,
     /// A thread for clients, likewise.
@@ -126,7 +129,8 @@ impl Future for Connection {
             }
             Err(Closed) => {
                 if self.successor != Some(Successor::Debugger) {
-                    self.stream.shutdown_write();
+                    // The client may have disconnected.
+                    let _ = self.stream.poll_shutdown(cx);
                 }
                 Poll::Ready(None)
             }
@@ -137,13 +141,13 @@ impl Future for Connection {
 impl Connection {
     pub(crate) fn new(
         io: Rc<IoThread>,
-        stream: Stream,
+        mut stream: Transport,
         new_session: NewSession,
         handle: Rc<Handle>,
     ) -> Connection {
-        handle.in_handshake.set(stream.is_in_handshake());
+        handle.in_handshake.set(stream.socket().is_some_and(|socket| socket.is_in_handshake()));
         Connection {
-            lane: Lane::of_new(&io),
+            lane: if stream.socket().is_some() { Lane::of_new(&io) } else { Lane::Clients },
             io,
             handle,
             session: new_session.session,
@@ -188,14 +192,15 @@ impl Connection {
         }
     }
 
+    /// Returns the socket of a connection that has a successor.
     pub(crate) fn into_stream(self) -> Stream {
-        self.stream
+        own_socket(self.stream)
     }
 
     fn is_ready_for(&self, successor: Successor) -> bool {
         match successor {
             Successor::Debugger => false,
-            Successor::Heartbeats | Successor::Watchers => self.is_at_rest(),
+            Successor::Heartbeats | Successor::Watchers | Successor::Link => self.is_at_rest(),
             Successor::Sentinels | Successor::Clients => self.can_move(),
         }
     }
@@ -365,7 +370,12 @@ impl Connection {
         if self.handle.closing.get() == Closing::Flush && self.successor.is_none() {
             self.discard_input(cx);
         }
-        if self.handle.closing.get() != Closing::No && self.is_sent() { Err(Closed) } else { Ok(()) }
+        let is_done = self.handle.closing.get() != Closing::No && self.is_sent();
+        if is_done && (self.handle.is_aborted() || self.stream.poll_flush(cx).is_ready()) {
+            Err(Closed)
+        } else {
+            Ok(())
+        }
     }
 
     /// Empties the socket. Closing one with unread input resets the connection, which drops the replies on their way.
@@ -397,12 +407,10 @@ impl Connection {
         if let Poll::Ready(Err(error)) = read {
             tracing::debug!("Can't set up a client's connection: {}", describe(error));
         }
-        if self.stream.is_in_handshake() {
-            return;
-        }
+        let Some(socket) = self.stream.socket().filter(|socket| !socket.is_in_handshake()) else { return };
         self.handle.in_handshake.set(false);
         self.must_authenticate = self.io.shared.with_node(|node, _, _| {
-            let names = self.stream.certified_users(node.config().tls_auth_clients_user);
+            let names = socket.certified_users(node.config().tls_auth_clients_user);
             node.log_in_certified(self.session, &names);
             !node.is_authenticated(self.session)
         });
@@ -494,7 +502,7 @@ impl Connection {
     /// Runs a batch in the node.
     fn run_batch(&mut self, commands: Commands<'_>, from: usize, out: &mut Vec<u8>) -> Outcome {
         let Connection { io, handle, session, stream, must_authenticate, successor, output, lane, .. } = self;
-        let link = Link::new(&io.shared, stream);
+        let link = Link::new(&io.shared, stream.socket());
         let mut begin = 0;
         let (outcome, inserts) = io.shared.run_batch(|node, now, outs| {
             // Output that was sent to this connection earlier must precede the replies of this batch.
@@ -616,6 +624,13 @@ impl Connection {
         let input = tanist_node::Input::Buffered { session: self.session, unread, spare, unsent };
         self.io.shared.with_node(|node, now, outs| node.step(now, input, outs));
         self.io.deliver();
+    }
+}
+
+fn own_socket(stream: Transport) -> Stream {
+    match stream {
+        Transport::Socket(socket) => socket,
+        Transport::Channel(_) => unreachable!("a channel stays on the thread of its link"),
     }
 }
 
