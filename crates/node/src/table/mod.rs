@@ -224,7 +224,7 @@ impl CommandTable {
     }
 
     fn is_logged(&self, index: CommandIndex) -> bool {
-        matches!(self.get(index).name, "select" | "publish" | "spublish")
+        matches!(self.get(index).name, "select" | "publish" | "spublish" | "pfcount")
             || self.subs(index).chain([index]).any(|index| self.get(index).flags.has(Flags::WRITE))
     }
 
