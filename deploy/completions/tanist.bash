@@ -279,7 +279,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__backup__subcmd__verify)
-            opts="-h --all --at --before --choice --scratch --help"
+            opts="-h --all --at --before --choice --rename-command --scratch --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -294,6 +294,10 @@ _tanist() {
                     return 0
                     ;;
                 --choice)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --rename-command)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1363,7 +1367,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__proxy)
-            opts="-u -h --port --bind --unixsocket --unixsocketperm --sentinel-port --announce --metrics-port --no-sessions --server-cert --server-key --client-cacert --encrypt --url --node --sentinel --cluster --dir --name --user --sentinel-user --tls --cacert --cert --key --any-host --help"
+            opts="-u -h --port --bind --unixsocket --unixsocketperm --sentinel-port --announce --metrics-port --threads --no-sessions --server-cert --server-key --client-cacert --encrypt --url --node --sentinel --cluster --dir --name --user --sentinel-user --tls --cacert --cert --key --any-host --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1394,6 +1398,10 @@ _tanist() {
                     return 0
                     ;;
                 --metrics-port)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --threads)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1465,7 +1473,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__restore)
-            opts="-u -h --config --ignore-slots --new-group --replace-group --at --before --choice --keys --db --partial --yes --dry-run --set-aside --scratch --into --url --node --sentinel --cluster --dir --name --user --sentinel-user --tls --cacert --cert --key --any-host --help"
+            opts="-u -h --config --ignore-slots --new-group --replace-group --at --before --choice --rename-command --keys --db --partial --yes --dry-run --set-aside --scratch --into --url --node --sentinel --cluster --dir --name --user --sentinel-user --tls --cacert --cert --key --any-host --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1484,6 +1492,10 @@ _tanist() {
                     return 0
                     ;;
                 --choice)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --rename-command)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

@@ -425,6 +425,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_su
 complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from verify" -l at -d 'The data as it was when this second began, such as \'2027-01-05 14:31:07\'; local time unless it ends in Z or an offset [default: the newest point]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from verify" -l before -d 'The data just before the last command with this name, or before a place that `tanist backup search` has printed' -r
 complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from verify" -l choice -d 'Which place a time means if a clock has jumped; the command lists them when it needs this' -r
+complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from verify" -l rename-command -d 'A rename-command line of the source, for a log of version 0.2.0, which does not record them; can be repeated' -r
 complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from verify" -l scratch -d 'Directory for temporary files, which can be as large as the data [default: TMPDIR, or /var/tmp]' -r -F
 complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from verify" -l all -d 'Check all points: load each snapshot with its log up to the next one'
 complete -c tanist -n "__fish_tanist_using_subcommand backup; and __fish_seen_subcommand_from verify" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -432,6 +433,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand restore" -l config -d 'The
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l at -d 'The data as it was when this second began, such as \'2027-01-05 14:31:07\'; local time unless it ends in Z or an offset [default: the newest point]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l before -d 'The data just before the last command with this name, or before a place that `tanist backup search` has printed' -r
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l choice -d 'Which place a time means if a clock has jumped; the command lists them when it needs this' -r
+complete -c tanist -n "__fish_tanist_using_subcommand restore" -l rename-command -d 'A rename-command line of the source, for a log of version 0.2.0, which does not record them; can be repeated' -r
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l keys -d 'Bring back only the keys that match this pattern of SCAN, and delete none; can be repeated' -r
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l db -d 'Apply --keys only to this database [default: all]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand restore" -l set-aside -d 'The archive that gets the present data first [default: a new directory before-restore-TIME]' -r
@@ -500,6 +502,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l unixsocketperm -
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l sentinel-port -d 'Port on which clients that are configured for sentinels get the address of this proxy' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l announce -d 'The address that they get, as HOST or HOST:PORT [default: the host that they have reached]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l metrics-port -d 'Port for /metrics and /health over HTTP' -r
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l threads -d 'Number of threads that serve clients; each has its own link to the primary' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l server-cert -d 'Require TLS of clients, with this certificate. Without it, their TLS is passed through, and a failover closes it' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l server-key -d 'Key of that certificate' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l client-cacert -d 'Require certificates of clients, issued by these authorities' -r

@@ -572,6 +572,7 @@ _arguments "${_arguments_options[@]}" : \
 '--at=[The data as it was when this second began, such as '\''2027-01-05 14\:31\:07'\''; local time unless it ends in Z or an offset \[default\: the newest point\]]:TIME:_default' \
 '(--at)--before=[The data just before the last command with this name, or before a place that \`tanist backup search\` has printed]:COMMAND:_default' \
 '--choice=[Which place a time means if a clock has jumped; the command lists them when it needs this]:N:_default' \
+'*--rename-command=[A rename-command line of the source, for a log of version 0.2.0, which does not record them; can be repeated]:COMMAND:_default:COMMAND:_default' \
 '--scratch=[Directory for temporary files, which can be as large as the data \[default\: TMPDIR, or /var/tmp\]]:DIR:_files' \
 '(--at --before --choice)--all[Check all points\: load each snapshot with its log up to the next one]' \
 '-h[Print help (see more with '\''--help'\'')]' \
@@ -589,6 +590,7 @@ _arguments "${_arguments_options[@]}" : \
 '--at=[The data as it was when this second began, such as '\''2027-01-05 14\:31\:07'\''; local time unless it ends in Z or an offset \[default\: the newest point\]]:TIME:_default' \
 '(--at)--before=[The data just before the last command with this name, or before a place that \`tanist backup search\` has printed]:COMMAND:_default' \
 '--choice=[Which place a time means if a clock has jumped; the command lists them when it needs this]:N:_default' \
+'*--rename-command=[A rename-command line of the source, for a log of version 0.2.0, which does not record them; can be repeated]:COMMAND:_default:COMMAND:_default' \
 '*--keys=[Bring back only the keys that match this pattern of SCAN, and delete none; can be repeated]:PATTERN:_default' \
 '--db=[Apply --keys only to this database \[default\: all\]]:NUMBER:_default' \
 '--set-aside=[The archive that gets the present data first \[default\: a new directory before-restore-TIME\]]:ARCHIVE:_default' \
@@ -712,6 +714,7 @@ _arguments "${_arguments_options[@]}" : \
 '--sentinel-port=[Port on which clients that are configured for sentinels get the address of this proxy]:PORT:_default' \
 '--announce=[The address that they get, as HOST or HOST\:PORT \[default\: the host that they have reached\]]:ADDRESS:_default' \
 '--metrics-port=[Port for /metrics and /health over HTTP]:PORT:_default' \
+'--threads=[Number of threads that serve clients; each has its own link to the primary]:N:_default' \
 '--server-cert=[Require TLS of clients, with this certificate. Without it, their TLS is passed through, and a failover closes it]:FILE:_default' \
 '--server-key=[Key of that certificate]:FILE:_default' \
 '--client-cacert=[Require certificates of clients, issued by these authorities]:FILE:_default' \

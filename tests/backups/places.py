@@ -90,5 +90,5 @@ class Clock:
         self.file.with_suffix(".new").write_text(setting)
         self.file.with_suffix(".new").replace(self.file)
 
-    def node(self, site):
-        return site.node('save ""', command=["env", *(f"{name}={value}" for name, value in self.variables.items()), site.program, "server"])
+    def node(self, site, *lines):
+        return site.node('save ""', *lines, command=["env", *(f"{name}={value}" for name, value in self.variables.items()), site.program, "server"])

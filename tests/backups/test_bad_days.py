@@ -4,6 +4,7 @@ import os
 import re
 import threading
 import time
+import unittest.mock
 
 import pytest
 
@@ -52,7 +53,7 @@ def test_merged_log_has_the_same_points_also_for_the_script_of_the_manual(site):
     backup = follow(site, archive, node, "--snapshot-every", "5s")
     early = count_until(node, lambda: len(list(archive.glob("log/*/*/*.zst"))) > 50)
     time.sleep(0.05)
-    second = int(call(node.port, "TIME")[0])
+    second = int(call(node.port, "EVAL", "redis.call('SET', 'mark', 1) return redis.call('TIME')[1]", 0))
     count = count_until(node, lambda: len(list(archive.glob("log/*/*/*-*.zst"))) > 3)
     await_node(site, archive, node)
     backup.stop()
@@ -121,6 +122,67 @@ def test_renamed_flush_of_one_database_is_undone_behind_old_damage(site):
     assert [link.call("SELECT", 1), link.call("GET", "order")] == [b"OK", b"paid"]
 
 
+def test_flush_before_a_gap_is_not_taken_for_the_last_one(site):
+    archive, node = site.directory / "archive", site.node('save ""', "repl-backlog-size 100kb")
+    backup = follow(site, archive, node)
+    call(node.port, "FLUSHALL")
+    await_node(site, archive, node)
+    backup.stop()
+    for words in [["SET", "large", "x" * 1_000_000], ["FLUSHALL"], ["SET", "large", "x" * 1_000_000]]:
+        call(node.port, *words)
+    backup.start()
+    wait("a second timeline", lambda: len(site.listing(archive)["ranges"]) == 2)
+    assert "So a later FLUSHALL may be missing" in site.tanist("backup", "verify", archive, "--before", "FLUSHALL", status=2)
+    backup.stop()
+    sorted(archive.glob("snapshots/*.json"))[-1].unlink()
+    assert "has no snapshot" in site.tanist("backup", "verify", archive)
+
+
+@pytest.mark.needs("faketime")
+def test_flush_of_a_cluster_is_undone_although_one_clock_has_jumped(site):
+    archive, clock = site.directory / "archive", Clock(site.directory)
+    nodes = [site.node("cluster-enabled yes"), clock.node(site, "cluster-enabled yes")]
+    site.tanist("cluster", "create", *nodes, "--replicas", 0, "--yes")
+    follow(site, archive, nodes[0])
+    clock.set("+30")
+    wait("the jump", lambda: int(call(nodes[1].port, "TIME")[0]) > time.time() + 20)
+    for node in nodes:
+        assert b"OK" in [call(node.port, "SET", key, 1) for key in "ab"]
+    for node in nodes:
+        call(node.port, "FLUSHALL")
+    await_node(site, archive, nodes[0])
+    assert "has 2 keys" in site.tanist("restore", archive, "--before", "FLUSHALL", "--dry-run", "--url", site.node(port=7009))
+
+
+@pytest.mark.parametrize("writer", ["tanist", "previous"])
+def test_renamed_commands_are_replayed_also_from_a_log_that_lacks_their_names(site, request, writer):
+    archive, node = site.directory / "archive", site.node("rename-command PFCOUNT count", "rename-command SET put")
+    site.start(site.directory / "backup", [request.getfixturevalue(writer), "backup", "--follow", "--to", archive, "--url", str(node)])
+    site.await_point(archive, 1)
+    for line in ["PFADD seen a", "count seen", "put a 1"]:
+        call(node.port, *line.split())
+    await_node(site, archive, node)
+    names = ["--rename-command", "PFCOUNT", "count", "--rename-command", "SET", "put"] * (writer == "previous")
+    if names:
+        assert "add --rename-command" in site.tanist("restore", archive, "--into", "copy", status=2)
+    assert ": 2 keys." in site.tanist("backup", "verify", archive, *names)
+
+
+def test_plan_refuses_what_the_memory_or_the_limits_of_the_target_cannot_take(site):
+    source, target = site.node('save ""'), site.node('save ""', "maxmemory 6mb", "repl-backlog-size 16kb", "client-query-buffer-limit 1mb")
+    call(source.port, "EVAL", "for i = 1, 80000 do redis.call('ZADD', 'rank:' .. i % 40, i, i) end", 0)
+    call(source.port, "EVAL", "for i = 1, 3000 do redis.call('RPUSH', 'list', string.rep('x', 1000)) end", 0)
+    call(source.port, "SETRANGE", "string", 50_000_000, "x")
+    call(source.port, "RPUSH", "element", "x" * 1_500_000)
+    site.tanist("backup", "--to", "archive", "--url", source)
+    restore = ["restore", "archive", "--yes", "--url", target, "--keys"]
+    assert "client-query-buffer-limit" in site.tanist(*restore, "element", status=2)
+    assert "Restored 1 key" in site.tanist(*restore, "list")
+    assert "nothing was changed" in site.tanist(*restore, "rank:*", status=2)
+    call(target.port, "CONFIG", "SET", "repl-backlog-size", "10mb")
+    assert "replication backlog" in site.tanist("restore", "archive", "--yes", "--url", target, "--keys", "list", status=2)
+
+
 def test_damaged_snapshot_is_replaced_by_the_one_before_it_and_the_log(site):
     archive, node = site.directory / "archive", site.node('save ""')
     backup = follow(site, archive, node, "--snapshot-every", "2s")
@@ -158,7 +220,7 @@ def test_large_values_arrive_in_pieces_and_appear_whole(site):
     call(node.port, "CONFIG", "SET", "maxmemory", int(node.field("used_memory")) + 10_000_000)
     assert "maxmemory is" in site.tanist("restore", "archive", "--keys", "string", "--yes", "--url", node, status=2)
     call(node.port, "CONFIG", "SET", "maxmemory", 0)
-    for denied in ("-rename", "-zadd"):
+    for denied in ("-rename", "-zadd", "-exec"):
         call(node.port, "ACL", "SETUSER", "limited", "on", "nopass", "~*", "&*", "+@all", denied)
         call(node.port, "DEL", "zset")
         assert "sent whole" in site.tanist("restore", "archive", "--keys", "zset", "--yes", "--url", f"redis://limited:x@{node}")
@@ -191,6 +253,30 @@ def test_many_pending_entries_arrive_in_pieces_also_those_of_deleted_entries(sit
     assert [pair for pair in zip(contents(), before, strict=True) if pair[0] != pair[1]][:5] == []
 
 
+def test_large_value_that_loses_its_first_pieces_replaces_no_key(site):
+    node, done = site.node('save ""'), threading.Event()
+    call(node.port, "EVAL", "for i = 1, 1000000 do redis.call('SADD', KEYS[1], i) end", 1, "set")
+    site.tanist("backup", "--to", "archive", "--url", node)
+    call(node.port, "SET", "set", "present")
+
+    def delete_pieces():
+        while not done.wait(0.005) and call(node.port, "DEL", "none", *call(node.port, "KEYS", "*restoring*")) == b"0":
+            pass
+
+    threading.Thread(target=delete_pieces, daemon=True).start()
+    assert "evicted or deleted" in site.tanist("restore", "archive", "--yes", "--url", node, status=2)
+    done.set()
+    assert [call(node.port, "GET", "set"), call(node.port, "DBSIZE")] == [b"present", b"1"]
+
+
+@pytest.mark.needs("faketime")
+def test_host_whose_clock_is_ahead_restores_nothing(site):
+    node = site.node('save ""')
+    call(node.port, "SET", "session", 1, "EX", 3600)
+    site.tanist("backup", "--to", "archive", "--url", node)
+    assert "Correct the clock" in site.tanist("restore", "archive", "--yes", "--url", node, status=2, **Clock(site.directory, "+2h").variables)
+
+
 def test_large_hash_whose_fields_have_expired_is_left_out(site):
     node, fields = site.node('save ""'), range(30_000)
     call(node.port, "HSETEX", "hash", "EX", 5, "FIELDS", len(fields), *(word for field in fields for word in (field, "x" * 50)))
@@ -214,6 +300,21 @@ def test_slow_store_gets_fewer_segments_and_renewed_keys(site):
     bucket.delay = 0
     await_node(site, ARCHIVE, node)
     assert ": 1 key." in site.tanist("backup", "verify", ARCHIVE)
+
+
+@pytest.mark.needs("faketime")
+def test_replaced_backup_that_returns_after_a_merge_adds_no_snapshot(site):
+    bucket, node, keys = Bucket(), Clock(site.directory, "+0 x50").node(site), site.directory / "credentials"
+    keys.write_text("[default]\naws_access_key_id=test\naws_secret_access_key=test")
+    with unittest.mock.patch.dict(os.environ, AWS_ACCESS_KEY_ID="", AWS_SECRET_ACCESS_KEY="", AWS_SHARED_CREDENTIALS_FILE=str(keys)):
+        replaced = follow(site, ARCHIVE, node, "--snapshot-every", "6s")
+    keys.write_text("[default]\naws_access_key_id=expired\naws_secret_access_key=test")
+    count_until(node, lambda: "403" in replaced.log())
+    site.backup(ARCHIVE, "--url", node)
+    count_until(node, lambda: sum(bool(re.search(r"\d-\d+\.aof", name)) for name in bucket.segments()) > 3)
+    keys.write_text("[default]\naws_access_key_id=test\naws_secret_access_key=test")
+    count_until(node, lambda: "another process has taken" in replaced.log())
+    assert "all its points" in site.tanist("backup", "verify", ARCHIVE, "--all")
 
 
 def test_waiting_backup_asks_no_store_and_takes_over_from_one_that_stores_nothing(site):

@@ -11,6 +11,7 @@ import contextlib
 import itertools
 import os
 import random
+import re
 import threading
 import time
 import unittest.mock
@@ -207,10 +208,12 @@ def make_history(site, faults, is_cluster, lanes, choices):
 
 
 def check(site, lanes, second, is_clock_wrong):
-    """While the clock was wrong, the restore may offer an estimate instead."""
+    """While the clock was wrong, the restore may offer an estimate instead. An outage that no backup has seen needs a choice, too."""
     restore = ["restore", ARCHIVE, "--at", time_text(second), "--dir", "target", "--yes"]
-    is_estimate = is_clock_wrong and "--choice 1" in site.tanist(*restore, "--dry-run", status=None)
-    site.tanist(*restore, *["--choice", 1] * is_estimate)
+    kind = "within two seconds" if is_clock_wrong else "when the log skipped"
+    choice = re.findall(rf"--choice (\d)  {kind}", site.tanist(*restore, "--dry-run", status=None))[:1]
+    is_estimate = is_clock_wrong and bool(choice)
+    site.tanist(*restore, *(f"--choice={number}" for number in choice))
     data = {}
     for node in site.primaries("target"):
         data |= content(node["port"])

@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use serde::Serialize;
+use tanist_admin::output::print_stderr;
 use tanist_advice::text::table;
 use tanist_advice::units::{Bytes, count, time};
 
@@ -63,7 +64,7 @@ impl Report {
                 shard: first.shard.clone(),
                 from,
                 to,
-                jumps: timeline.clock().errors_after(first.timed_from()).collect(),
+                jumps: timeline.clock().jumps_after(first.timed_from()).collect(),
                 has_log,
                 snapshots,
                 keys: file.keys,
@@ -81,6 +82,10 @@ impl Report {
 
     /// Adds the segments that are missing within the logs.
     pub(crate) fn with_holes(mut self, archive: &Archive, catalog: &Catalog) -> Result<Report> {
+        archive
+            .log_without_snapshot(catalog)?
+            .iter()
+            .for_each(|text| print_stderr(format_args!("warning: {text}")));
         for timeline in &catalog.timelines {
             let Some((start, tail)) = timeline.first().log.zip(timeline.tail.as_ref()) else { continue };
             for (number, path) in archive.holes(&tail.timeline, start.segment..=tail.last_number())? {

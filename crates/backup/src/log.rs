@@ -20,6 +20,11 @@ pub(crate) const FLUSHES: [&str; 2] = ["flushall", "flushdb"];
 /// The original names of renamed commands, by the SHA-256 of their new names in lower case.
 pub(crate) type Renames = BTreeMap<String, String>;
 
+/// Returns the key of a new name in [`Renames`].
+pub(crate) fn hashed_name(name: &[u8]) -> String {
+    data_encoding::HEXLOWER.encode(&Sha256::digest(name.to_ascii_lowercase()))
+}
+
 /// What a command of a log is for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -103,9 +108,10 @@ impl Scanner {
                 if !self.renames.is_empty() {
                     let name = args.at(0);
                     if !self.originals.contains_key(name) {
-                        let hash = data_encoding::HEXLOWER.encode(&Sha256::digest(name.to_ascii_lowercase()));
-                        self.originals
-                            .insert(name.to_vec(), self.renames.get(&hash).map(|it| it.to_uppercase()));
+                        self.originals.insert(
+                            name.to_vec(),
+                            self.renames.get(&hashed_name(name)).map(|it| it.to_uppercase()),
+                        );
                     }
                     if let Some(original) = &self.originals[name] {
                         renamed.extend([original.as_bytes()].into_iter().chain(args.iter().skip(1)));

@@ -49,3 +49,18 @@ impl Settings {
         names.filter_map(|name| Some((name, *self.0.get(name)?)))
     }
 }
+
+/// Returns the lengths of the longest argument and of the longest command that a node accepts. One that it does not reveal to this
+/// user has no limit.
+pub(crate) fn limits(node: &mut Client) -> Result<[usize; 2]> {
+    const NAMES: [&str; 2] = ["proto-max-bulk-len", "client-query-buffer-limit"];
+    let mut all = BTreeMap::new();
+    for request in [
+        ["REPLCONF", Observer::SETTINGS].as_slice(),
+        &["CONFIG", "GET", NAMES[0]],
+        &["CONFIG", "GET", NAMES[1]],
+    ] {
+        all.extend(fields(&node.call(request)?));
+    }
+    Ok(NAMES.map(|name| all.get(name).and_then(|value| value.parse().ok()).unwrap_or(usize::MAX)))
+}

@@ -19,6 +19,9 @@ use crate::time::Second;
 /// The clocks of two hosts may differ by this many seconds.
 pub(crate) const MAX_SKEW: i64 = 5;
 
+/// A log is no longer needed when others have all data for this many seconds more, as after the removal of its shard.
+const ABANDONED: i64 = 60;
+
 /// The snapshots of one shard that an unbroken log connects, or a single one without a log.
 #[derive(Clone, Debug)]
 pub(crate) struct Timeline {
@@ -95,7 +98,16 @@ impl Timeline {
     /// Whether this timeline had ended when a later one began.
     pub(crate) fn is_replaced_by(&self, later: &Timeline) -> bool {
         let (own, its) = (self.first(), later.first());
-        own.owner != its.owner || own.shard == its.shard && (its.gap.is_some() || !self.has_log())
+        own.owner != its.owner
+            || own.shard == its.shard && (its.gap.is_some() || !self.has_log()) && !self.is_twin_of(later)
+    }
+
+    /// Whether both logs continue the same shard after the same gap. Processes that start together each begin one, and only one of
+    /// them continues, which need not be the last.
+    fn is_twin_of(&self, other: &Timeline) -> bool {
+        let key =
+            |first: &Manifest| (first.owner, first.log.is_some(), first.gap.as_ref().map(|gap| gap.since));
+        self.has_log() && self.first().shard == other.first().shard && key(self.first()) == key(other.first())
     }
 
     /// Returns the slots of which it has all keys at its end.
@@ -158,11 +170,21 @@ impl Catalog {
             .filter(move |damage| damage.until.is_none_or(|until| until.plus(MAX_SKEW) >= second))
     }
 
-    /// Returns the second at the end of each timeline, but none after the end of a timeline that has replaced it.
+    /// Returns the second at the end of each timeline, but none after the end of one that has continued after it.
     pub(crate) fn ends(&self) -> impl Iterator<Item = Second> {
-        self.timelines.iter().enumerate().map(|(at, timeline)| {
-            let later = self.timelines[at + 1..].iter().filter(|later| timeline.is_replaced_by(later));
-            later.map(Timeline::end).next_back().map_or(timeline.end(), |end| end.min(timeline.end()))
+        let logs = Vec::from_iter(self.timelines.iter().filter(|timeline| timeline.has_log()));
+        self.timelines.iter().enumerate().map(move |(at, timeline)| {
+            let (first, end) = (timeline.first(), timeline.end());
+            let later = self.timelines[at + 1..].iter().rfind(|later| timeline.is_replaced_by(later));
+            // A single backup has no place in a log. The clock was set back after it if a log has shown its second, and ends earlier.
+            let has_shown = |log: &&Timeline| {
+                !timeline.has_log() && log.first().shard == first.shard && log.span().contains(&end)
+            };
+            later
+                .into_iter()
+                .chain(logs.iter().copied().rfind(has_shown))
+                .map(Timeline::end)
+                .fold(end, Second::min)
         })
     }
 
@@ -203,10 +225,8 @@ impl Catalog {
         let is_own =
             |timeline: &&Timeline| timeline.first().owner == owner && timeline.first().shard == shard;
         let logs = Vec::from_iter(self.timelines.iter().filter(is_own).filter(|timeline| timeline.has_log()));
-        // Processes that start together each begin one after the same gap, and only one of them continues.
-        let since = |timeline: &Timeline| timeline.first().gap.as_ref().map(|gap| gap.since);
-        let last = since(logs.last()?);
-        logs.into_iter().filter(|timeline| since(timeline) == last).max_by_key(|timeline| timeline.end())
+        let last = *logs.last()?;
+        logs.into_iter().filter(|timeline| timeline.is_twin_of(last)).max_by_key(|timeline| timeline.end())
     }
 }
 
@@ -243,14 +263,29 @@ impl Archive {
             }
             catalog.timelines.push(timeline);
         }
+        let newest = catalog.newest().filter(|cover| cover.timelines[0].has_log()).map(|cover| cover.second);
         for (at, damage) in ends {
-            let next =
-                catalog.timelines[at + 1..].iter().find(|later| catalog.timelines[at].is_replaced_by(later));
-            catalog
-                .damage
-                .push(Damage { until: next.map(|next| next.first().second.plus(-MAX_SKEW - 1)), ..damage });
+            let (own, all) = (&catalog.timelines[at], &catalog.timelines);
+            let next = all[at + 1..].iter().find(|later| own.is_replaced_by(later));
+            let is_abandoned = newest > Some(own.end().plus(ABANDONED));
+            let until = next.map(|next| next.first().second.plus(-MAX_SKEW - 1));
+            let until = until.or((is_abandoned && !damage.is_unreadable).then(|| own.end()));
+            catalog.damage.push(Damage { until, ..damage });
         }
         Ok(catalog)
+    }
+
+    /// Returns a sentence about a log that is newer than all timelines of the catalog, and has no manifest.
+    pub(crate) fn log_without_snapshot(&self, catalog: &Catalog) -> Result<Option<String>> {
+        let last =
+            catalog.timelines.last().map(|last| format!("{}/{}", segment::DIRECTORY, last.first().timeline));
+        let newer = self.store.directories(segment::DIRECTORY)?.pop().filter(|dir| Some(dir) > last.as_ref());
+        Ok(newer.map(|dir| {
+            format!(
+                "the newest log, {}, has no snapshot: that is still being taken, has failed, or was removed",
+                self.path(&dir)
+            )
+        }))
     }
 
     /// Returns the numbers of the segments in which the logs of a timeline's snapshots begin.
@@ -413,6 +448,11 @@ pub(super) mod tests {
         let timelines = vec![timeline("a", None, &[1], Some(30)), timeline("b", None, &[2], Some(6))];
         let catalog = Catalog { timelines, damage: Vec::new() };
         assert_eq!(catalog.open_timeline(1, "").unwrap().first().timeline, "a");
+        let mut twins = catalog.timelines.clone();
+        twins
+            .iter_mut()
+            .for_each(|twin| twin.snapshots[0].gap = Some(Gap { since: Second(0), cause: String::new() }));
+        assert_eq!(newest(twins), Some((30, "a".into())));
         assert!(!crate::list::Report::of(&catalog).text().contains("gap"));
     }
 
@@ -423,6 +463,12 @@ pub(super) mod tests {
         let mut next = timeline("b", None, &[10], Some(20));
         next.snapshots[0].gap = Some(Gap { since: Second(3600), cause: String::new() });
         assert_eq!(newest(vec![timeline("a", None, &[1], Some(3600)), next]), Some((20, "b".into())));
+        let mut log = timeline("a", None, &[1], Some(20));
+        let tail = log.tail.as_mut().unwrap();
+        tail.end = 20;
+        tail.index_mut().clock.note(5, Second(4), Second(3599), 1);
+        tail.index_mut().clock.note(8, Second(3601), Second(8), 1);
+        assert_eq!(newest(vec![log, once("b", 3600)]), Some((20, "a".into())));
     }
 
     #[test]

@@ -96,7 +96,7 @@ impl Archive {
         claim.require_for(marks, self).map(|()| claim)
     }
 
-    /// Fails if the store lacks conditional writes. The object of this trial stays, so it needs no permission to delete.
+    /// Fails if the store lacks conditional writes, or its listings lack them. The object of this trial stays, so it needs no permission to delete.
     fn require_conditions(&self) -> Result<()> {
         let (name, bytes) = (format!("{DIRECTORY}/trial"), "A backup cannot replace this object.\n".into());
         let exists = || match self.store.write_or_read(&name, &bytes) {
@@ -107,6 +107,12 @@ impl Archive {
             exists()? || exists()?,
             "{} lacks conditional writes (If-None-Match), so two processes could damage the archive. Upgrade that store, or \
              use a directory",
+            self.store.location
+        );
+        ensure!(
+            self.store.list(DIRECTORY)?.iter().any(|object| object.name == name),
+            "{} does not list what was written to it, so that may be in another place. Check AWS_ENDPOINT_URL and \
+             AWS_VIRTUAL_HOSTED_STYLE_REQUEST",
             self.store.location
         );
         Ok(())

@@ -1,7 +1,7 @@
 //! Finds the places in a log that a second can mean, when the clock of its primaries has jumped.
 //!
 //! The jumps divide a log into *runs*, in each of which the timestamps only grow. A run whose jump the next one undoes was
-//! written with a wrong clock.
+//! written with a wrong clock. A pause, as in an outage, is no jump if the backup has seen it pass.
 
 use std::ops::{Range, RangeInclusive};
 
@@ -9,10 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::time::Second;
 
-/// A shorter step forward is an ordinary pause, as in a failover.
+/// A smaller jump forward is within the error of its measurement.
 const MIN_LEAP: i64 = 5;
-/// A longer step forward is more likely an error of the clock than a pause.
-const MAX_PAUSE: i64 = 60;
 /// The sizes of two jumps are known to one second each.
 const TOLERANCE: u64 = 2;
 const MAX_JUMPS: usize = 64;
@@ -23,11 +21,18 @@ struct Jump {
     offset: u64,
     from: Second,
     to: Second,
+    /// The seconds between the arrivals of both, or zero if that is not known.
+    #[serde(default)]
+    waited: i64,
 }
 
 impl Jump {
     fn shift(self) -> i64 {
-        self.to.0.saturating_sub(self.from.0).saturating_sub(1)
+        self.to.0.saturating_sub(self.from.0).saturating_sub(self.waited.max(1))
+    }
+
+    fn skips(self, second: Second) -> bool {
+        self.from < second && second < self.to
     }
 
     fn is_forward(self) -> bool {
@@ -64,14 +69,14 @@ pub(crate) enum Certainty {
     Exact,
     /// The clock was wrong, and the place was derived from the size of its jump.
     Estimate,
-    /// The clock has skipped that second, and may have been wrong before or afterwards.
+    /// The log has skipped that second. It may have paused, or its clock was wrong before or afterwards.
     Skipped,
 }
 
 impl Clock {
-    /// Records that the timestamp `to` at this offset follows the timestamp `from`.
-    pub(crate) fn note(&mut self, offset: u64, from: Second, to: Second) {
-        let jump = Jump { offset, from, to };
+    /// Records that the timestamp `to` at this offset follows the timestamp `from`, and has arrived `waited` seconds after it.
+    pub(crate) fn note(&mut self, offset: u64, from: Second, to: Second, waited: i64) {
+        let jump = Jump { offset, from, to, waited };
         if to >= from && jump.shift() < MIN_LEAP {
             return;
         }
@@ -81,13 +86,7 @@ impl Clock {
             self.jumps.truncate(at + 1);
         }
         self.jumps.push(jump);
-        // The latest steps are forgotten last, because the next jump may undo one.
-        let is_pause = |at: &usize| {
-            self.is_pause(*at) && !self.jumps[..*at].last().is_some_and(|it| it.is_undone_by(self.jumps[*at]))
-        };
-        if let Some(at) = (0..MAX_JUMPS / 2).filter(|_| self.jumps.len() > MAX_JUMPS).find(is_pause) {
-            self.jumps.remove(at);
-        } else if self.jumps.len() > MAX_JUMPS {
+        if self.jumps.len() > MAX_JUMPS {
             let Jump { from, to, .. } = self.jumps.remove(0);
             let (first, last) = self.unclear.take().map_or((from, from), RangeInclusive::into_inner);
             self.unclear = Some(first.min(from).min(to)..=last.max(from).max(to));
@@ -98,25 +97,20 @@ impl Clock {
     pub(crate) fn replace_until(&mut self, offset: u64, earlier: Clock) {
         self.unclear = self.unclear.take().or(earlier.unclear);
         let later = std::mem::replace(&mut self.jumps, earlier.jumps);
-        later.into_iter().filter(|it| it.offset > offset).for_each(|it| self.note(it.offset, it.from, it.to));
+        later
+            .into_iter()
+            .filter(|it| it.offset > offset)
+            .for_each(|it| self.note(it.offset, it.from, it.to, it.waited));
     }
 
-    /// Returns the seconds before and after each jump that follows this offset and is no pause.
-    pub(crate) fn errors_after(&self, offset: u64) -> impl Iterator<Item = [Second; 2]> {
-        let is_error = move |(at, jump): &(usize, &Jump)| jump.offset > offset && !self.is_pause(*at);
-        self.jumps.iter().enumerate().filter(is_error).map(|(_, jump)| [jump.from, jump.to])
+    /// Returns the seconds before and after each jump that follows this offset.
+    pub(crate) fn jumps_after(&self, offset: u64) -> impl Iterator<Item = [Second; 2]> {
+        self.jumps.iter().filter(move |jump| jump.offset > offset).map(|jump| [jump.from, jump.to])
     }
 
-    /// Returns whether nothing suggests that the jump with this index was an error of the clock: it is a short step forward, and no
-    /// later step back can be a part of its correction.
-    fn is_pause(&self, at: usize) -> bool {
-        let may_correct = |pair: &[Jump]| pair[1].shift() < -MIN_LEAP && !pair[0].is_undone_by(pair[1]);
-        let jump = self.jumps[at];
-        let is_undone = self.jumps.get(at + 1).is_some_and(|next| jump.is_undone_by(*next));
-        jump.is_forward()
-            && jump.shift() <= MAX_PAUSE
-            && !is_undone
-            && !self.jumps[at..].windows(2).any(may_correct)
+    /// Returns by how many seconds each jump has moved the clock.
+    pub(crate) fn shifts(&self) -> impl Iterator<Item = i64> {
+        self.jumps.iter().map(|jump| jump.shift())
     }
 
     /// Returns whether the jumps around this second are no longer known.
@@ -148,35 +142,45 @@ impl Clock {
         last: Second,
         second: Second,
     ) -> Vec<Reading> {
-        let (mut readings, mut follows_wrong_run) = (Vec::new(), false);
-        for run in 0..=self.jumps.len() {
+        // Whether each run was written with a wrong clock.
+        let mut is_wrong = vec![false; self.jumps.len() + 1];
+        for run in 1..self.jumps.len() {
+            is_wrong[run] = !is_wrong[run - 1] && self.jumps[run - 1].is_undone_by(self.jumps[run]);
+        }
+        // A jump that has skipped the second, and that no other one explains.
+        let leap = |at: usize| {
+            let jump = self.jumps.get(at).filter(|jump| jump.offset > start && jump.skips(second));
+            jump.filter(|_| !is_wrong[at] && !is_wrong[at + 1])
+        };
+        let mut readings = Vec::new();
+        for (run, is_wrong) in is_wrong.iter().enumerate() {
             let (entry, exit) = (run.checked_sub(1).map(|at| self.jumps[at]), self.jumps.get(run).copied());
-            let wrong =
-                entry.zip(exit).filter(|(entry, exit)| entry.is_undone_by(*exit) && !follows_wrong_run);
-            let is_corrected = std::mem::replace(&mut follows_wrong_run, wrong.is_some());
             let offsets = entry.map_or(0, |jump| jump.offset)..exit.map_or(u64::MAX, |jump| jump.offset);
             // Retention has removed the log before `start`.
             if offsets.end <= start {
                 continue;
             }
-            let entry = entry.filter(|jump| jump.offset > start);
-            let (low, high) = (entry.map_or(first, |jump| jump.to), exit.map_or(last, |jump| jump.from));
+            let low = entry.filter(|jump| jump.offset > start).map_or(first, |jump| jump.to);
+            let high = exit.map_or(last, |jump| jump.from);
             let mut add = |second, certainty| {
-                readings.push(Reading { offsets: offsets.clone(), second, certainty, run: low..=high })
-            };
-            if (low..=high).contains(&second) {
-                add(second, Certainty::Exact);
-            } else if entry.is_some_and(|jump| jump.from < second && second < jump.to)
-                && wrong.is_none()
-                && !is_corrected
-            {
-                add(second, if self.is_pause(run - 1) { Certainty::Exact } else { Certainty::Skipped });
-            }
-            if let Some((jump, _)) = wrong.filter(|(entry, exit)| entry.from < second && second <= exit.to) {
-                let shown = second.plus(jump.shift()).min(high);
-                if entry.is_some() || shown >= low {
-                    add(shown, Certainty::Estimate);
+                if certainty == Certainty::Skipped || (low..=high).contains(&second) {
+                    readings.push(Reading { offsets: offsets.clone(), second, certainty, run: low..=high });
                 }
+            };
+            add(second, Certainty::Exact);
+            if let Some(jump) = run.checked_sub(1).and_then(leap) {
+                add(second, Certainty::Skipped);
+                add(second.plus(jump.shift()), Certainty::Estimate);
+            }
+            if let Some(jump) = leap(run) {
+                add(second.plus(jump.shift().saturating_neg()), Certainty::Estimate);
+            }
+            if let Some((entry, exit)) = entry.zip(exit).filter(|_| *is_wrong)
+                && entry.from < second
+                && second <= exit.to
+            {
+                let shown = second.plus(entry.shift()).min(high);
+                add(if entry.offset > start { shown.max(low) } else { shown }, Certainty::Estimate);
             }
         }
         readings
@@ -192,7 +196,7 @@ mod tests {
     /// Returns the clock of a log whose timestamps have their indexes as offsets.
     fn clock(times: &[i64]) -> Clock {
         let mut clock = Clock::default();
-        (1..times.len()).for_each(|at| clock.note(at as u64, Second(times[at - 1]), Second(times[at])));
+        (1..times.len()).for_each(|at| clock.note(at as u64, Second(times[at - 1]), Second(times[at]), 1));
         clock
     }
 
@@ -221,28 +225,33 @@ mod tests {
     }
 
     #[test]
-    fn second_that_is_repeated_has_two_places_and_a_pause_has_one() {
+    fn second_that_is_repeated_has_two_places_and_one_that_is_skipped_has_three() {
         assert_eq!(places(&[10, 11, 12, 11, 12, 13], 12), [(2, false), (4, false)]);
-        assert_eq!(
-            [15, 45].map(|second| places(&[10, 30, 31, 60, 60, 61], second)),
-            [[(1, false)], [(3, false)]]
-        );
+        let times = Vec::from_iter((0..20).chain(30..50));
+        assert_eq!(places(&times, 25), [(15, true), (20, true), (25, true)]);
+    }
+
+    #[test]
+    fn time_that_the_backup_has_waited_is_no_part_of_a_jump() {
+        let mut clock = Clock::default();
+        for (offset, from, to, waited) in [(1, 10, 70, 59), (2, 100, 73, 3), (3, 90, 124, 4)] {
+            clock.note(offset, Second(from), Second(to), waited);
+        }
+        let found = |second| {
+            let readings = clock.readings((0, Second(0)), Second(200), Second(second));
+            Vec::from_iter(readings.iter().map(|reading| (reading.second.0, reading.certainty)))
+        };
+        assert_eq!([40, 110].map(found), [[(40, Certainty::Exact)], [(80, Certainty::Estimate)]]);
     }
 
     #[test]
     fn pause_or_correction_in_steps_does_not_hide_a_wrong_clock() {
         assert_eq!(places(&[0, 51, 52, 60, 61, 12, 13], 10), [(3, true)]);
-        assert_eq!(places(&[0, 51, 52, 33, 34, 5, 6], 2), [(1, true)]);
+        assert_eq!(places(&[0, 51, 52, 33, 34, 5, 6], 2), [(1, true), (2, true)]);
         assert_eq!(places(&[0, 1000, 1001], 500), [(1, true)]);
         let kept =
             |second| clock(&[0, -99, -98, 3, 4]).readings((2, Second(-98)), Second(4), Second(second)).len();
         assert_eq!([-50, 1, 2, 4].map(kept), [0, 0, 1, 1]);
-    }
-
-    #[test]
-    fn many_pauses_leave_no_second_unclear() {
-        let times = Vec::from_iter((0..3 * MAX_JUMPS as i64).map(|i| 10 * i));
-        assert_eq!((clock(&times).unclear, places(&times, 15)), (None, vec![(2, false)]));
     }
 
     #[test]

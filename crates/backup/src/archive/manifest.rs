@@ -95,8 +95,8 @@ impl SnapshotFile {
     const EXTENSION: &str = ".rdb.zst";
 
     /// Returns the name for a new one.
-    pub(crate) fn new_name() -> Result<String> {
-        Ok(format!("{DIRECTORY}/{}{}", super::unique_name()?, SnapshotFile::EXTENSION))
+    pub(crate) fn new_name(archive: &Archive) -> Result<String> {
+        Ok(format!("{DIRECTORY}/{}{}", archive.next_name()?, SnapshotFile::EXTENSION))
     }
 }
 

@@ -18,14 +18,18 @@ mod segment;
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use bytes::Bytes;
+use jiff::Timestamp;
+use jiff::civil::DateTime;
+use jiff::tz::TimeZone;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
 
-use crate::store::{Location, Store};
+use crate::store::{Location, Object, Store};
 pub(crate) use catalog::{Catalog, Cover, MAX_SKEW, Timeline};
 pub(crate) use claim::{Fingerprint, Ownership, Role};
 pub(crate) use clock::{Certainty, Clock, Reading};
@@ -39,6 +43,8 @@ pub(crate) use segment::{Trailer, compress};
 const VERSION: u32 = 2;
 /// The level of Zstandard. Higher ones save little, and cannot keep up with a node.
 pub(crate) const COMPRESSION: i32 = 1;
+/// The format of the time with which a name begins.
+const NAME_TIME: &str = "%Y%m%dT%H%M%S%3fZ";
 
 pub(crate) struct Archive {
     pub(crate) store: Store,
@@ -61,12 +67,26 @@ impl Archive {
     pub(crate) fn path(&self, name: &str) -> String {
         format!("{}/{name}", self.store.location)
     }
+
+    /// Returns a name for a timeline or a snapshot. It sorts after those of all snapshots, also if a clock was ahead for one.
+    pub(crate) fn next_name(&self) -> Result<String> {
+        let (all, now) = (self.store.list(manifest::DIRECTORY)?, Timestamp::now());
+        let time = |object: &Object| {
+            let civil =
+                DateTime::strptime(NAME_TIME, object.name.rsplit('/').next()?.split('-').next()?).ok()?;
+            TimeZone::UTC.to_timestamp(civil).ok()?.checked_add(Duration::from_millis(1)).ok()
+        };
+        name_at(all.iter().filter_map(time).fold(now, Timestamp::max))
+    }
 }
 
-/// Returns a name that no other process chooses, and that sorts by time.
+/// Returns a name that no other process chooses.
 pub(crate) fn unique_name() -> Result<String> {
-    let now = jiff::Timestamp::now();
-    Ok(format!("{}-{:08x}", now.strftime("%Y%m%dT%H%M%S%3fZ"), tanist_runtime::seed::seed()? as u32))
+    name_at(Timestamp::now())
+}
+
+fn name_at(time: Timestamp) -> Result<String> {
+    Ok(format!("{}-{:08x}", time.strftime(NAME_TIME), tanist_runtime::seed::seed()? as u32))
 }
 
 /// A JSON object of an archive.
@@ -125,6 +145,13 @@ pub(crate) fn temporary() -> (Archive, tempfile::TempDir) {
 mod tests {
     use super::*;
     use crate::time::Second;
+
+    #[test]
+    fn name_follows_one_whose_clock_was_ahead() {
+        let (archive, _dir) = temporary();
+        archive.store.write_new("snapshots/29990105T133107123Z-ffffffff.json", &"".into()).unwrap();
+        assert!(archive.next_name().unwrap().starts_with("29990105T133107124Z-"));
+    }
 
     #[test]
     fn changed_or_newer_document_is_refused() {

@@ -11,6 +11,8 @@ use crate::time::Second;
 
 /// An object to which no manifest refers may belong to a backup that is running, for this long.
 const MAX_UPLOAD_TIME: Duration = Duration::from_secs(24 * 3600);
+/// A time between two backups that is longer than this, and than the time to keep, may be the jump of a clock.
+const MAX_INTERVAL: Duration = Duration::from_secs(2 * 24 * 3600);
 /// Number of claims that stay, so that a process which has just listed them finds the last one.
 const KEPT_CLAIMS: usize = 20;
 
@@ -24,9 +26,39 @@ struct Surplus<'a> {
 
 impl Catalog {
     /// Returns the oldest second that must stay. It counts back from the newest point, so a backup that has stopped removes
-    /// nothing more, and from the clock of this host, in case that of a node is ahead.
+    /// nothing more, and from the clock of this host, in case that of a node is ahead. If both are ahead, the archive has a leap,
+    /// whose time does not count.
     fn horizon(&self, keep: Duration, now: Second) -> Option<Second> {
-        Some(self.newest()?.second.min(now).minus(keep))
+        let newest = self.newest()?.second.min(now);
+        let skip = |horizon: Second, [from, to]: [Second; 2]| match horizon < to && to <= newest {
+            true => horizon.plus(from.0.saturating_sub(to.0)),
+            false => horizon,
+        };
+        Some(self.leaps(keep.max(MAX_INTERVAL)).into_iter().rfold(newest.minus(keep), skip))
+    }
+
+    /// Returns the seconds around each jump of a clock forward, and around each time without a point that is longer than `pause`.
+    fn leaps(&self, pause: Duration) -> Vec<[Second; 2]> {
+        let (mut leaps, mut ranges) = (Vec::new(), Vec::new());
+        for timeline in &self.timelines {
+            leaps.extend(timeline.clock().jumps_after(0).filter(|[from, to]| from < to));
+            ranges.push([timeline.first().second, timeline.end()]);
+        }
+        ranges.sort();
+        let mut reached: Option<Second> = None;
+        for [start, end] in ranges {
+            leaps.extend(reached.filter(|last| *last < start.minus(pause)).map(|last| [last, start]));
+            reached = reached.max(Some(end));
+        }
+        // The shards of a cluster often share a clock, and its leap counts once.
+        leaps.sort();
+        leaps.dedup_by(|next, kept| {
+            next[0] < kept[1] && {
+                kept[1] = kept[1].max(next[1]);
+                true
+            }
+        });
+        leaps
     }
 
     fn surplus(&self, horizon: Second) -> Surplus<'_> {
@@ -154,14 +186,32 @@ mod tests {
             let mut timeline = timeline("a", None, &[10, 25, 40], Some(50));
             timeline.snapshots[1].second = Second(25 + shift);
             let mut index = crate::archive::Index::default();
-            index.clock.note(21, Second(20), Second(21 + shift));
-            index.clock.note(30, Second(29 + shift), Second(30));
+            index.clock.note(21, Second(20), Second(21 + shift), 1);
+            index.clock.note(30, Second(29 + shift), Second(30), 1);
             timeline.tail.iter_mut().for_each(|tail| (tail.end, tail.index) = (51, Some(index.clone())));
             let catalog = Catalog { timelines: vec![timeline], damage: Vec::new() };
             assert_eq!(
                 [15, 23, 35, 45].map(|horizon| catalog.surplus(Second(horizon)).snapshots.len()),
                 [0, 0, 1, 2]
             );
+        }
+    }
+
+    #[test]
+    fn clock_that_is_far_ahead_removes_no_history() {
+        const DAY: i64 = 24 * 3600;
+        let mut log = timeline("a", None, &[DAY, 2 * DAY, 32 * DAY + 1], Some(32 * DAY + 2));
+        log.tail.as_mut().unwrap().index_mut().clock.note(
+            2 * DAY as u64 + 1,
+            Second(2 * DAY),
+            Second(32 * DAY),
+            1,
+        );
+        let singles = [1, 2, 32].map(|day| timeline(&format!("{day:02}"), None, &[day * DAY], None));
+        for timelines in [vec![log], singles.into()] {
+            let catalog = Catalog { timelines, damage: Vec::new() };
+            let horizon = catalog.horizon(Duration::from_secs(14 * DAY as u64), Second(33 * DAY));
+            assert!(horizon.unwrap() < Second(0));
         }
     }
 

@@ -5,7 +5,9 @@ use std::fs::File;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
+use tanist_client::{Client, items};
+use tanist_observation::Info;
 use tanist_rdb::{Dumped, Dumps};
 use tanist_resp::encode_command;
 use tanist_text::glob;
@@ -40,7 +42,7 @@ pub(super) struct Data<'a> {
     pub(super) patterns: &'a [String],
     /// The only database that counts.
     database: Option<u32>,
-    /// The bytes of memory that the data has taken, with all keys of the parts.
+    /// The bytes of memory that the keys which count have taken. Without patterns, these are all keys of the parts.
     pub(super) memory: u64,
     /// Keys that have expired by then do not count. It is fixed, so that all passes have the same keys.
     now: UnixMs,
@@ -51,7 +53,7 @@ pub(super) struct Data<'a> {
 pub(super) struct Rest {
     /// The code of the function libraries; none if patterns select keys.
     pub(super) functions: BTreeSet<Vec<u8>>,
-    /// The size of all names and payloads in the snapshots.
+    /// The size of the names and payloads of the keys in [`Data::memory`].
     pub(super) bytes: u64,
 }
 
@@ -65,11 +67,41 @@ impl<'a> Data<'a> {
     ) -> Result<Data<'a>> {
         let mut data = Data { snapshots: Vec::new(), patterns, database, memory: 0, now: UnixMs(0) };
         for part in parts {
-            let (snapshot, memory) = part.replay(target)?;
+            let (snapshot, memory) = part.replay(target, |node, info| data.measure(part, node, info))?;
             data.snapshots.push((part, snapshot));
             data.memory += memory;
         }
         Ok(Data { now: UnixMs(jiff::Timestamp::now().as_millisecond()), ..data })
+    }
+
+    /// Returns the memory of a part on the node that has loaded it.
+    fn measure(&self, part: &Part, node: &mut Client, info: &Info) -> Result<u64> {
+        if self.patterns.is_empty() {
+            return Ok(info.used_memory.saturating_sub(info.overhead));
+        }
+        let mut memory = 0;
+        for database in info.databases.keys() {
+            node.request(&["SELECT", &database.to_string()])?;
+            let mut cursor = b"0".to_vec();
+            loop {
+                let reply = node.request(&[b"SCAN", &cursor[..], b"COUNT", b"1000"])?;
+                let [next, keys] = items(&reply) else { bail!("the reply to SCAN is invalid") };
+                let keys = items(keys)
+                    .iter()
+                    .filter_map(|key| key.as_bytes())
+                    .filter(|key| self.counts(part, *database, key));
+                let count = keys.map(|key| node.queue(&[b"MEMORY", b"USAGE", key])).count();
+                node.flush()?;
+                for _ in 0..count {
+                    memory += node.read()?.as_int().map_or(0, i64::unsigned_abs);
+                }
+                cursor = next.as_bytes().unwrap_or(b"0").to_vec();
+                if cursor == b"0" {
+                    break;
+                }
+            }
+        }
+        Ok(memory)
     }
 
     pub(super) fn for_each(&self, mut visit: impl FnMut(&Key) -> Result<()>) -> Result<Rest> {
@@ -90,8 +122,11 @@ impl<'a> Data<'a> {
                         }
                         Dumped::SelectDb(db) => database = db.0.into(),
                         Dumped::Key { name, payload, expiry } => {
-                            rest.bytes += (name.len() + payload.len()) as u64;
-                            if expiry.is_none_or(|at| at > self.now) && self.counts(part, database, &name) {
+                            let counts = self.counts(part, database, &name);
+                            if counts || self.patterns.is_empty() {
+                                rest.bytes += (name.len() + payload.len()) as u64;
+                            }
+                            if counts && expiry.is_none_or(|at| at > self.now) {
                                 visit(&Key {
                                     database,
                                     name,

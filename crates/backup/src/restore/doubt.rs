@@ -59,9 +59,9 @@ pub(super) fn of_second<'a>(
         let place = match reading.certainty {
             Certainty::Exact => format!("when the clock showed {second}"),
             Certainty::Estimate => {
-                format!("within two seconds of that time, when a wrong clock showed {second}")
+                format!("within two seconds of that time, if a wrong clock showed {second}")
             }
-            Certainty::Skipped => "when the clock skipped that time".to_owned(),
+            Certainty::Skipped => "when the log skipped that time, as in an outage".to_owned(),
         };
         format!("\n  --choice {}  {place}, in the log from {from} to {to}", at + 1)
     };

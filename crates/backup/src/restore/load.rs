@@ -89,13 +89,17 @@ impl<'a> Load<'a> {
         for (index, shard) in self.layout.shards.iter().enumerate() {
             // A value is built before the former one is freed.
             let freed = |replaced: u64| replaced.saturating_sub(self.memory(self.needs[index].heaviest));
-            let stays = replaced
-                .as_ref()
-                .map_or(0, |all| shard.info.counted_memory().saturating_sub(freed(all[index])));
-            let (memory, limit) = (self.memory(self.needs[index].bytes) + stays, shard.info.max_memory);
+            let stays = match &replaced {
+                Some(all) => shard.info.counted_memory().saturating_sub(freed(all[index])),
+                None if self.data.patterns.is_empty() => {
+                    shard.info.overhead.saturating_sub(shard.info.uncounted_memory.unwrap_or(0))
+                }
+                None => 0,
+            };
+            let (memory, limit) = (self.growth(index) + stays, shard.info.max_memory);
             ensure!(
                 limit == 0 || memory <= limit,
-                "{}: its keys need about {}, and maxmemory is {}",
+                "{}: its keys and its replication backlog need about {}, and maxmemory is {}",
                 refusal(shard),
                 Bytes(memory),
                 Bytes(limit)
@@ -116,10 +120,19 @@ impl<'a> Load<'a> {
         (self.data.memory as f64 * bytes as f64 / self.rest.bytes.max(1) as f64) as u64
     }
 
+    /// Returns the bytes of memory that the writes add to a shard: its keys, and their commands in its backlog. Setting its data aside
+    /// creates a backlog if it has none.
+    fn growth(&self, shard: usize) -> u64 {
+        let (info, needs) = (&self.layout.shards[shard].info, &self.needs[shard]);
+        let (size, length) = (info.backlog_size.unwrap_or(0), info.backlog_length.unwrap_or(0));
+        let free = if length > 0 || info.has_data() { size.saturating_sub(length) } else { 0 };
+        self.memory(needs.bytes) + needs.logged.min(free)
+    }
+
     /// Whether a shard could reach `maxmemory` while it has values of both states. It would then refuse to replace any.
     fn is_tight(&self, shard: usize) -> bool {
         let info = &self.layout.shards[shard].info;
-        info.max_memory > 0 && info.counted_memory() + self.memory(self.needs[shard].bytes) > info.max_memory
+        info.max_memory > 0 && info.counted_memory() + self.growth(shard) > info.max_memory
     }
 
     fn must_empty(&self, shard: usize) -> bool {

@@ -8,6 +8,7 @@ mod doubt;
 mod load;
 mod needs;
 mod old_clock;
+mod pieces;
 mod pipeline;
 pub(crate) mod point;
 pub(crate) mod replay;
@@ -41,7 +42,7 @@ const HEADING: &str = "From an archive";
 /// The options of a restore from an archive.
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = HEADING)]
-#[group(id = "recovery", multiple = true, args = ["at", "before", "choice", "keys", "db", "partial", "yes", "dry_run", "set_aside", "scratch"])]
+#[group(id = "recovery", multiple = true, args = ["at", "before", "choice", "rename_command", "keys", "db", "partial", "yes", "dry_run", "set_aside", "scratch"])]
 pub struct RecoveryOptions {
     #[command(flatten)]
     point: PointOptions,
@@ -134,7 +135,10 @@ impl Recovery<'_> {
         let parts = &self.point.parts;
         let databases =
             parts.iter().map(|part| i64::from(part.databases)).max().map(|count| ("databases", count));
-        let all = databases.into_iter().chain(parts[0].manifest.file.settings.directives());
+        let all = databases
+            .into_iter()
+            .chain(parts[0].manifest.file.settings.directives())
+            .chain([replay::ANY_LENGTH]);
         all.map(|(name, value)| format!("{name} {value}")).collect()
     }
 
@@ -144,7 +148,10 @@ impl Recovery<'_> {
     /// If a log cannot be applied, or the files cannot be written.
     pub fn install(&self, dir: &Path) -> Result<()> {
         match &self.point.parts[..] {
-            [part] if part.slots.is_none() && self.options.keys.is_empty() => part.move_to(dir),
+            [part] if part.slots.is_none() && self.options.keys.is_empty() => {
+                // The node in `dir` would skip a command that fails.
+                part.load(None).map(drop).and_then(|()| part.move_to(dir))
+            }
             parts => Data::of(parts, &self.options.keys, self.options.db, None)?.write_commands(dir),
         }
     }

@@ -1,52 +1,44 @@
 //! Checks that a primary can take the values of a restore, and sends each in a form that it can take.
 //!
-//! The checks change nothing: they read, or send commands that are invalid. A large value would block the primary, so it is built
-//! from short commands under another name, and then renamed.
+//! The checks change nothing: they read, or send commands that are invalid.
 
 use std::collections::BTreeSet;
-use std::ops::ControlFlow;
 use std::sync::Once;
+use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use tanist_admin::output::print_stderr;
 use tanist_advice::units::Bytes;
-use tanist_client::{Account, Client};
-use tanist_commands::values::payloads;
+use tanist_client::{Account, Client, items};
+use tanist_commands::values::payloads::{self, Shape};
 use tanist_rdb::{Crc64, RdbVersion, TypeCode};
 use tanist_runtime::seed::seed;
-use tanist_types::HashSlot;
 
 use super::data::Key;
+use super::pieces;
 use super::pipeline::{Pipeline, Refusal};
-use crate::log::Scanner;
-use crate::settings::Settings;
+use crate::settings;
 use crate::source::Shard;
+use crate::time::Second;
 
-/// A payload is sent whole up to the first size, and up to the second one if it has at most [`MAX_PARTS`]. A node decodes each part
-/// separately, and copies the bytes within one.
-const MAX_WHOLE: (usize, usize) = (1 << 20, 16 << 20);
-const MAX_PARTS: usize = 20_000;
+/// The limits of a payload that is sent whole: its bytes, and its parts, which a node decodes one by one.
+const MAX_WHOLE: (usize, usize) = (16 << 20, 20_000);
+/// A payload of up to this many bytes is sent whole without a look at its parts.
+const SMALL: usize = 64 << 10;
+/// The most bytes that a command needs besides a payload or an element, and its key.
+const OVERHEAD: u64 = 100;
+/// The clock of this host, by which the keys of a point expire, may be ahead of that of a primary by this time.
+const MAX_LEAD: Duration = Duration::from_secs(60);
 /// The encodings of hashes with fields that expire. Redis and Valkey each read only their own.
-const EXPIRING: [TypeCode; 2] = [TypeCode::HASH_EXPIRING, TypeCode::HASH_METADATA];
-/// Number of names that are tried to find one in a certain slot.
-const MAX_NAMES: u32 = 1_000_000;
+pub(super) const EXPIRING: [TypeCode; 2] = [TypeCode::HASH_EXPIRING, TypeCode::HASH_METADATA];
 
 impl Key {
-    fn kind(&self) -> TypeCode {
+    pub(super) fn kind(&self) -> TypeCode {
         TypeCode(self.payload[0])
     }
 
-    fn is_large(&self) -> bool {
-        let size = self.payload.len();
-        size > MAX_WHOLE.1 || size > MAX_WHOLE.0 && payloads::count_parts(&self.payload) > MAX_PARTS
-    }
-
-    /// Returns another name in its slot. It is the same in each run, so a repeated restore removes what the last one has left.
-    fn other_name(&self, shard: &Shard) -> Option<Vec<u8>> {
-        let mut names =
-            (0..MAX_NAMES).map(|i| [&self.name, format!(":tanist-restoring-{i}").as_bytes()].concat());
-        let slot = HashSlot::of(&self.name);
-        names.find(|name| shard.slots.is_none() || HashSlot::of(name) == slot)
+    fn shape(&self) -> Shape {
+        if self.payload.len() > SMALL { payloads::shape(&self.payload) } else { Shape::default() }
     }
 }
 
@@ -58,8 +50,14 @@ pub(super) struct Needs {
     pub(super) heaviest: u64,
     /// The highest database.
     database: u32,
-    /// The size of the largest string, or of the largest payload that is sent whole.
-    largest: u64,
+    /// The size of their commands.
+    pub(super) logged: u64,
+    /// The lengths of the longest string, and of the longest element of another value.
+    longest: [usize; 2],
+    /// The size of the longest command that the primary accepts.
+    limit: usize,
+    /// The error with which the primary refuses a transaction.
+    lacks_transactions: Option<String>,
     /// The codes of the encodings.
     kinds: BTreeSet<u8>,
     /// The name of the first key.
@@ -73,9 +71,9 @@ impl Needs {
         self.bytes += (key.name.len() + key.payload.len()) as u64;
         (self.database, self.heaviest) =
             (self.database.max(key.database), self.heaviest.max(key.payload.len() as u64));
-        if !key.is_large() || key.kind() == TypeCode::STRING {
-            self.largest = self.largest.max(key.payload.len() as u64);
-        }
+        self.logged += (key.name.len() + key.payload.len()) as u64 + OVERHEAD;
+        let longest = &mut self.longest[usize::from(key.kind() != TypeCode::STRING)];
+        *longest = key.shape().longest.max(*longest);
         self.kinds.insert(key.kind().0);
         self.example.get_or_insert_with(|| key.name.clone());
     }
@@ -90,15 +88,26 @@ impl Needs {
                 trial[1]
             );
         }
+        if let Some(second) =
+            items(&node.call(&["TIME"])?).first().and_then(|text| text.as_str()?.parse().ok())
+        {
+            ensure!(
+                Second(second).age() <= MAX_LEAD,
+                "its clock shows {}, and that of this host is ahead, so keys would be left out as expired. Correct the clock",
+                Second(second)
+            );
+        }
         if self.database > 0 {
             let selected = node.request(&["SELECT", &self.database.to_string()]);
             selected.with_context(|| format!("it has no database {}", self.database))?;
         }
-        let limit = Settings::of(&mut node)?.0.get("proto-max-bulk-len").unwrap_or(u64::MAX);
+        let [argument, command] = settings::limits(&mut node)?;
+        let [string, element] = self.longest;
+        self.limit = argument.min(command);
         ensure!(
-            self.largest <= limit,
-            "a value has {}; raise proto-max-bulk-len and client-query-buffer-limit",
-            Bytes(self.largest)
+            string <= argument && element <= self.limit,
+            "a string or an element has {}; raise proto-max-bulk-len and client-query-buffer-limit",
+            Bytes(string.max(element) as u64)
         );
         let Some(name) = &self.example else { return Ok(()) };
         self.conversion = None;
@@ -113,17 +122,22 @@ impl Needs {
                 }
             }
         }
+        // This comes last, because a refused `EXEC` leaves its transaction open.
+        let replies = [node.call(&["MULTI"])?, node.call(&["EXEC"])?];
+        self.lacks_transactions = replies.iter().find_map(Refusal::of).map(|refusal| refusal.0);
         Ok(())
     }
 
     /// Sends the commands that replace a key.
     pub(super) fn write(&self, key: &Key, shard: &Shard, node: &mut Pipeline) -> Result<()> {
         node.select(key.database)?;
-        if let Some(name) = key.is_large().then(|| key.other_name(shard)).flatten() {
-            node.finish()?;
-            let Err(error) = write_in_pieces(key, &name, shard, node) else { return Ok(()) };
-            // It would take memory until the next attempt.
-            _ = node.request(&[b"UNLINK", &name]);
+        let is_large = key.payload.len() > MAX_WHOLE.0.min(self.limit / 2) || key.shape().parts > MAX_WHOLE.1;
+        if is_large {
+            let written = match &self.lacks_transactions {
+                Some(why) => Err(Refusal(why.clone()).into()),
+                None => pieces::write(key, shard, node),
+            };
+            let Err(error) = written else { return Ok(()) };
             if !error.downcast_ref().is_some_and(Refusal::is_denial) {
                 return Err(error);
             }
@@ -156,34 +170,4 @@ fn reads(node: &mut Client, name: &[u8], version: RdbVersion) -> Result<bool> {
         ["ERR Bad data", "ERR DUMP payload", "OOM"].iter().any(|text| refusal.0.starts_with(text));
     ensure!(is_expected, "it refuses a value, or the command RESTORE: {refusal}");
     Ok(!refusal.0.starts_with("ERR DUMP payload"))
-}
-
-/// Builds the value of a key under another name, and then replaces the key.
-fn write_in_pieces(key: &Key, name: &[u8], shard: &Shard, node: &mut Pipeline) -> Result<()> {
-    node.request(&[b"UNLINK", name])?;
-    let commands = payloads::as_commands(name, &key.payload, seed()?).map_err(|why| anyhow!("{why}"))?;
-    let send = |command: crate::log::Command<'_>| {
-        node.send(&Vec::from_iter(command.args.iter())).map(ControlFlow::Continue)
-    };
-    _ = Scanner::default().scan(&commands, send)?;
-    node.finish()?;
-    // After an eviction, the value could lack its first pieces.
-    ensure!(
-        node.client.describe()?.evicted_keys == shard.info.evicted_keys,
-        "keys were evicted meanwhile. Raise maxmemory"
-    );
-    node.request(&[b"MULTI"])?;
-    // `RENAME` alone would free the former value while the other clients wait.
-    node.send(&[b"UNLINK", &key.name])?;
-    node.send(&[b"RENAME", name, &key.name])?;
-    if key.expiry != "0" {
-        node.send(&[b"PEXPIREAT", &key.name, key.expiry.as_bytes()])?;
-    }
-    // A hash is gone if all its fields have expired.
-    let is_gone =
-        |refusal: &Refusal| EXPIRING.contains(&key.kind()) && refusal.0.starts_with("ERR no such key");
-    match node.send(&[b"EXEC"]).and_then(|()| node.finish()) {
-        Err(error) if error.downcast_ref().is_some_and(is_gone) => Ok(()),
-        result => result,
-    }
 }

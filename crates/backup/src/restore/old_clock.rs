@@ -21,7 +21,7 @@ pub(super) fn add_jumps(archive: &Archive, timeline: &mut Timeline, second: Seco
     _ = walk(archive, timeline, base, u64::MAX, |command, at| {
         if let Kind::Time(time) = command.kind {
             let now = Second(time.second);
-            clock.note(at.entry, at.second.unwrap_or(now), now);
+            clock.note(at.entry, at.second.unwrap_or(now), now, 0);
             (beyond, end) = (if now > second { beyond + 1 } else { 0 }, at.entry);
         }
         Ok(if beyond < READ_BEYOND { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })

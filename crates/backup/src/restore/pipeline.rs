@@ -38,7 +38,7 @@ impl Refusal {
 
     /// Returns whether the user may not send the command, or the node lacks it.
     pub(super) fn is_denial(&self) -> bool {
-        self.0.starts_with("NOPERM") || self.0.starts_with("ERR unknown command")
+        self.0.contains("NOPERM") || self.0.starts_with("ERR unknown command")
     }
 }
 

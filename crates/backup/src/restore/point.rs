@@ -1,5 +1,6 @@
 //! Finds the snapshots and logs that lead to a point, and the shard from which each slot comes.
 
+use std::ops::RangeInclusive;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -14,6 +15,7 @@ use super::search::{Found, Place, Query, Reach, last_day, search};
 use super::{doubt, old_clock};
 use crate::archive::{Archive, Catalog, Cover, MAX_SKEW, Timeline};
 use crate::list;
+use crate::log::hashed_name;
 use crate::take::segmenter::IDLE_SECONDS;
 use crate::time::Second;
 
@@ -39,6 +41,9 @@ pub(crate) struct PointOptions {
     /// Which place a time means if a clock has jumped; the command lists them when it needs this
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..))]
     choice: Option<u8>,
+    /// A rename-command line of the source, for a log of version 0.2.0, which does not record them; can be repeated
+    #[arg(long, num_args = 2, value_names = ["COMMAND", "NEW_NAME"])]
+    rename_command: Vec<String>,
 }
 
 /// The files of a point.
@@ -58,6 +63,11 @@ impl PointOptions {
         if catalog.timelines.is_empty() {
             let why = catalog.damage.first().map(|damage| format!(": {}", damage.text));
             bail!("{} has no backup{}", archive.store.location, why.unwrap_or_default());
+        }
+        for tail in catalog.timelines.iter_mut().filter_map(|timeline| timeline.tail.as_mut()) {
+            for [original, name] in self.rename_command.as_chunks().0 {
+                tail.index_mut().renames.insert(hashed_name(name.as_bytes()), original.clone());
+            }
         }
         if let Some(second) = self.at {
             catalog.timelines.iter_mut().for_each(|timeline| old_clock::add_jumps(archive, timeline, second));
@@ -168,6 +178,10 @@ impl Finder<'_> {
             );
         }
         let cover = cover.context("the archive has no point with all shards of its cluster")?;
+        self.archive
+            .log_without_snapshot(self.catalog)?
+            .iter()
+            .for_each(|text| print_stderr(format_args!("warning: {text}")));
         let point = |second: Second, parts: Vec<Part>| Point {
             description: format!("the newest data, of {second}"),
             doubt: parts.iter().find_map(|part| doubt::of_newest(self.catalog, &part.manifest, second)),
@@ -196,7 +210,7 @@ impl Finder<'_> {
             None => self.last_command(command)?,
         };
         let found = match found.reach {
-            Reach::AllShards(name) => self.with_other_shards(found, name.to_owned()),
+            Reach::AllShards(name) => self.with_other_shards(found, name.to_owned())?,
             Reach::Shard | Reach::EndOfLog => vec![found],
         };
         let doubt = match Place::parse(command) {
@@ -249,8 +263,12 @@ impl Finder<'_> {
             .iter()
             .filter(|unread| unread.until >= since)
             .map(|unread| format!("{:#}", unread.error));
-        match (found, unread.chain(self.catalog.damage_after(since).map(|damage| damage.text.clone())).next())
-        {
+        let damage = self.catalog.damage_after(since).map(|damage| damage.text.clone());
+        let gaps = self.catalog.timelines.iter().filter_map(|timeline| timeline.first().gap.as_ref());
+        let gaps = gaps
+            .filter(|gap| gap.since >= since)
+            .map(|gap| format!("the log has a gap from {} on", gap.since));
+        match (found, unread.chain(damage).chain(gaps).next()) {
             (Some(found), None) => Ok(found),
             (Some(Found { place, second, .. }), Some(why)) => {
                 bail!("{why}. So a later {name} may be missing. --before {place} takes the one at {second}")
@@ -262,19 +280,28 @@ impl Finder<'_> {
         }
     }
 
-    /// Adds the commands of this name that the other shards of a cluster have got just before. Of several in one second, the
-    /// first one counts.
-    fn with_other_shards(&self, last: Found, name: String) -> Vec<Found> {
-        let seconds = last.second.plus(-MAX_SPREAD)..=last.second;
-        let query = Query { commands: &[name], keys: &[], flushed: Some(last.database), seconds };
-        let mut found = vec![last];
+    /// Adds the commands of this name that the other shards of a cluster have got just before, also if the clock of either has
+    /// jumped. Of several in one second, the first one counts.
+    fn with_other_shards(&self, last: Found, name: String) -> Result<Vec<Found>> {
+        let (own, second, flushed) =
+            (last.place.timeline(self.catalog)?.clock(), last.second, Some(last.database));
+        let (commands, mut found) = ([name], vec![last]);
         for timeline in self.catalog.timelines.iter().filter(|timeline| timeline.first().slots.is_some()) {
-            if found.iter().all(|one| one.shard != timeline.first().shard) {
+            let find = |seconds: RangeInclusive<Second>| {
+                let query = Query { commands: &commands, keys: &[], flushed, seconds };
                 let all = search(self.archive, [timeline].into_iter(), &query, usize::MAX).warned();
-                found.extend(all.into_iter().rev().max_by_key(|one| one.second));
+                all.into_iter().rev().max_by_key(|one| one.second)
+            };
+            if found.iter().all(|one| one.shard != timeline.first().shard) {
+                let shifts = Vec::from_iter(own.shifts().chain(timeline.clock().shifts()));
+                let shifted = shifts
+                    .iter()
+                    .flat_map(|shift| [second.plus(*shift), second.plus(shift.saturating_neg())]);
+                let windows = shifted.map(|second| second.plus(-MAX_SPREAD)..=second.plus(MAX_SKEW));
+                found.extend([second.plus(-MAX_SPREAD)..=second].into_iter().chain(windows).find_map(find));
             }
         }
-        found
+        Ok(found)
     }
 
     /// Adds parts until each slot has one. A slot comes from the `given` part that serves it, or else from the shard that serves

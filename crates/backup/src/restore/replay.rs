@@ -32,6 +32,8 @@ pub const END_WITH_PARENT: &str = "TANIST_END_WITH_PARENT";
 const FILES: &str = "appendonlydir";
 const BASE: &str = "appendonly.aof.1.base.rdb";
 const LOG: &str = "appendonly.aof.1.incr.aof";
+/// The directive for a node that replays a log. The source may have had any limit at any time.
+pub(super) const ANY_LENGTH: (&str, i64) = ("proto-max-bulk-len", 1 << 40);
 const DEFAULT_DATABASES: u32 = 16;
 /// The length of `REDIS0011` and the like.
 const MAGIC: usize = 9;
@@ -209,19 +211,26 @@ impl Part {
             ensure!(info.skipped_commands.unwrap_or(0) == 0, "a command has failed:\n{}", node.last_lines());
             Ok((node, info))
         };
-        load().with_context(|| format!("the backup{} cannot be loaded", self.manifest.of_shard()))
+        let is_old = self.manifest.log.is_some_and(|log| log.timed == 0);
+        let hint = if is_old { " (if its source had renamed commands, add --rename-command)" } else { "" };
+        load().with_context(|| format!("the backup{} cannot be loaded{hint}", self.manifest.of_shard()))
     }
 
-    /// Applies the log. Returns a snapshot with the result, and the memory that its data takes.
-    pub(super) fn replay(&self, target: Option<&Settings>) -> Result<(PathBuf, u64)> {
+    /// Applies the log. Returns a snapshot with the result, and the memory that `measure` has found on the node.
+    pub(super) fn replay(
+        &self,
+        target: Option<&Settings>,
+        measure: impl FnOnce(&mut Client, &Info) -> Result<u64>,
+    ) -> Result<(PathBuf, u64)> {
         let (node, info) = self.load(target)?;
+        let memory = measure(&mut node.connect()?, &info)?;
         let saved = node.connect()?.request(&["SAVE"]);
         saved.with_context(|| {
             format!("cannot write a temporary file; see --scratch:\n{}", node.last_lines())
         })?;
         drop(node);
         fs::remove_dir_all(self.dir.join(FILES))?;
-        Ok((self.dir.join("dump.rdb"), info.used_memory.saturating_sub(info.overhead)))
+        Ok((self.dir.join("dump.rdb"), memory))
     }
 }
 
@@ -246,8 +255,7 @@ impl Node {
             ])
             .args(["--databases", &databases.to_string()])
             .args(settings.directives().flat_map(|(name, value)| [format!("--{name}"), value.to_string()]))
-            // The source may have had any limit at any time.
-            .args(["--proto-max-bulk-len", "1024gb"])
+            .args([format!("--{}", ANY_LENGTH.0), ANY_LENGTH.1.to_string()])
             .env(END_WITH_PARENT, "1")
             .env_remove("NOTIFY_SOCKET")
             .current_dir(dir)

@@ -56,5 +56,10 @@ pub(crate) fn all(archive: &Archive, dir: &Path) -> Result<()> {
     }
     ensure!(failures == 0, "{location} has {}", counted(failures, "fault"));
     ensure!(!catalog.timelines.is_empty(), "{location} has no backup");
+    ensure!(catalog.newest().is_some(), "{location} has no point with all shards of its cluster");
+    archive
+        .log_without_snapshot(&catalog)?
+        .iter()
+        .for_each(|text| print_stderr(format_args!("warning: {text}")));
     Ok(print_result(format_args!("{location} can restore all its points."))?)
 }

@@ -166,6 +166,8 @@ pub(crate) fn run(source: &mut Source, archive: &Archive, options: &Options<'_>)
     }
     let process = Process { archive, options, health: &health, stop: &stop, name: unique_name()? };
     let role = Role { follower: Some(&process.name), adopts: options.adopts };
+    // The catalog takes requests for each shard. After the claim, another process would take that time for a failure.
+    health.set_active(false, archive.catalog().ok().and_then(|catalog| Some(catalog.newest()?.second)));
     let mut claim = archive.begin(&layout.marks, role, options.keep)?;
     let raised = stop.clone();
     signals::on_stop(move || {
@@ -224,8 +226,7 @@ impl Process<'_> {
             Ok(())
         };
         let remove_old = || options.keep.map_or(Ok(()), |keep| archive.remove_old(keep).map(drop));
-        let newest = archive.catalog().ok().and_then(|catalog| Some(catalog.newest()?.second));
-        health.set_active(true, newest);
+        health.set_active(true, None);
         thread::scope(|scope| {
             // These wait for the store, which must not delay the search for a new primary.
             scope.spawn(|| self.repeat(LAYOUT_PERIOD, continues, renew_claim));

@@ -18,7 +18,7 @@ use super::schedule::Snapshots;
 use super::segmenter::{Cut, Fed, Segmenter, Urgency};
 use super::snapshot::{Fetch, connect, donors};
 use super::writer::Writer;
-use crate::archive::{Gap, Manifest, Timeline, Trailer, unique_name};
+use crate::archive::{Gap, Manifest, Timeline, Trailer};
 use crate::settings::Settings;
 use crate::source::Shard;
 use crate::time::Second;
@@ -137,15 +137,9 @@ impl Follower<'_> {
     }
 
     fn begin(&self, shard: &Shard, asks_replica: bool) -> Result<Start> {
-        let fetch = self.fetch(shard, asks_replica)?;
+        let (timeline, fetch) = (self.shared.archive.next_name()?, self.fetch(shard, asks_replica)?);
         let Position { id: replication_id, offset } = fetch.position.clone();
-        let next = Trailer {
-            timeline: unique_name()?,
-            start: offset,
-            end: offset,
-            replication_id,
-            ..Trailer::default()
-        };
+        let next = Trailer { timeline, start: offset, end: offset, replication_id, ..Trailer::default() };
         Ok(Start { next, fetch: Some(fetch), stored: Vec::new() })
     }
 
@@ -247,7 +241,7 @@ impl Follower<'_> {
                         log(format_args!("following the log of {} on {primary}", shard.name()));
                     }
                     let (length, emit) = (bytes.len(), |cut: Cut<'_>| writer.push(cut, health));
-                    match segmenter.feed(bytes, urgency, emit)? {
+                    match segmenter.feed(bytes, (Instant::now(), urgency), emit)? {
                         Fed::Nothing => {}
                         Fed::Writes => self.shared.note_write(),
                         Fed::Untimed => {

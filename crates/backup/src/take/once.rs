@@ -9,7 +9,7 @@ use tanist_admin::output::print_stderr;
 use tanist_client::Account;
 
 use super::snapshot::{Fetch, Spooled, donors};
-use crate::archive::{Archive, Manifest, Role, Slots, unique_name};
+use crate::archive::{Archive, Manifest, Role, Slots};
 use crate::scratch::Scratch;
 use crate::source::{Shard, Source};
 use crate::time::Second;
@@ -46,7 +46,7 @@ pub(crate) fn take(
 
     let second =
         spooled.iter().filter_map(|snapshot| snapshot.contents.second).max().unwrap_or_else(Second::now);
-    let timeline = unique_name()?;
+    let timeline = archive.next_name()?;
     let manifest = |(shard, snapshot): (&Shard, &Spooled)| {
         let (owner, timeline, file) = (claim.owner, timeline.clone(), snapshot.upload(archive)?);
         let slots: Option<Slots> = shard.slots.clone();

@@ -115,6 +115,9 @@ impl Snapshots<'_> {
             slots,
             gap: gap.cloned(),
         };
+        // A process that was replaced long ago can write numbers that a merge has freed. They are not those of the log.
+        let found = shared.archive.log(self.timeline, start, start.segment).next().transpose();
+        found.inspect_err(|_| shared.archive.discard(std::slice::from_ref(&manifest)))?;
         shared.archive.add(std::slice::from_ref(&manifest))?;
         if !self.has_snapshot.swap(true, Ordering::Relaxed) {
             shared.health.set_newest(id, Some(manifest.second));

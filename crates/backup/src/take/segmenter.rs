@@ -1,6 +1,7 @@
 //! Cuts the log that arrives into segments of whole entries. No I/O.
 
 use std::ops::ControlFlow;
+use std::time::Instant;
 
 use anyhow::Result;
 use tanist_replication::Timestamp;
@@ -61,6 +62,8 @@ struct Open {
     since: Option<Second>,
     /// That of the last segment with writes, or else of the first one.
     active: Option<Second>,
+    /// When the last timestamp has arrived.
+    timed_at: Option<Instant>,
     /// The seconds after which a segment with writes ends.
     period: i64,
     /// What the incomplete entry will add to the index: its flushes, and the database that it selects.
@@ -77,15 +80,20 @@ impl Open {
     }
 
     /// Adds a timestamp. Returns whether the segment ends with it.
-    fn add_time(&mut self, offset: u64, time: Timestamp, urgency: Urgency) -> bool {
+    fn add_time(&mut self, offset: u64, time: Timestamp, (now, urgency): (Instant, Urgency)) -> bool {
+        let waited = self.timed_at.replace(now).map_or(0, |at| (now - at).as_secs_f32().round() as i64);
         let (previous, second) = (self.trailer.second(), Second(time.second));
         self.trailer.timestamp = Some(time.to_string());
         if let Some(previous) = previous.filter(|previous| *previous != second) {
-            self.index().clock.note(offset, previous, second);
+            self.index().clock.note(offset, previous, second, waited);
             self.times.push((offset, time));
         }
         let Some((since, active)) = self.since.zip(self.active) else { return true };
+        // `--before FLUSHALL` must not find an earlier one instead.
+        let start = self.trailer.start;
+        let has_flush = self.index().flushes.last().is_some_and(|flush| flush.offset >= start);
         let length = match urgency {
+            _ if has_flush => 0,
             Urgency::AtOnce => 0,
             Urgency::None if !self.has_writes => {
                 (since.0.saturating_sub(active.0) + 1).min(IDLE_SECONDS).max(self.period)
@@ -129,7 +137,16 @@ impl Segmenter {
     /// Begins with the segment that this trailer describes, which is still empty. One with writes ends after `period` seconds.
     pub(super) fn new(trailer: Trailer, period: i64) -> Segmenter {
         let (times, entry) = Default::default();
-        let mut open = Open { since: None, active: None, trailer, times, has_writes: false, period, entry };
+        let mut open = Open {
+            since: None,
+            active: None,
+            timed_at: None,
+            trailer,
+            times,
+            has_writes: false,
+            period,
+            entry,
+        };
         Segmenter { scanner: Scanner::new(&open.index().renames), buffer: Vec::new(), parsed: 0, open }
     }
 
@@ -150,11 +167,11 @@ impl Segmenter {
         self.scanner = Scanner::new(&index.renames);
     }
 
-    /// Adds bytes of the log, and passes on the segments that end in them.
+    /// Adds bytes of the log that have arrived `now`, and passes on the segments that end in them.
     pub(super) fn feed(
         &mut self,
         bytes: &[u8],
-        urgency: Urgency,
+        (now, urgency): (Instant, Urgency),
         mut emit: impl FnMut(Cut<'_>) -> Result<()>,
     ) -> Result<Fed> {
         self.buffer.extend_from_slice(bytes);
@@ -169,7 +186,7 @@ impl Segmenter {
             }
             match command.kind {
                 Kind::Write => (open.has_writes, has_writes) = (true, true),
-                Kind::Time(time) => is_due = open.add_time(offset, time, urgency),
+                Kind::Time(time) => is_due = open.add_time(offset, time, (now, urgency)),
                 Kind::Select(database) => open.entry.1 = Some(database),
                 Kind::Untimed if open.trailer.timestamp.is_some() => return Ok(ControlFlow::Break(())),
                 Kind::Bracket | Kind::Untimed | Kind::Note => {}
@@ -214,7 +231,9 @@ mod tests {
     #[test]
     fn timeline_ends_where_its_timestamps_were_interrupted() {
         let mut segmenter = Segmenter::new(Trailer::default(), 1);
-        let mut feed = |lines: &[&str]| segmenter.feed(&of_lines(lines), Urgency::None, |_| Ok(())).unwrap();
+        let mut feed = |lines: &[&str]| {
+            segmenter.feed(&of_lines(lines), (Instant::now(), Urgency::None), |_| Ok(())).unwrap()
+        };
         assert_eq!(feed(&["SET a 1", "PING TANIST-UNTIMED", "PING TANIST-TIME:1"]), Fed::Writes);
         assert_eq!(feed(&["SET a 2", "PING TANIST-UNTIMED", "PING TANIST-TIME:9"]), Fed::Untimed);
         assert_eq!(segmenter.end().second(), Some(Second(1)));
@@ -231,7 +250,7 @@ mod tests {
                     ends.extend(cut.trailer.second().map(|second| second.0));
                     Ok(())
                 };
-                segmenter.feed(&of_lines(&lines), Urgency::None, emit).unwrap();
+                segmenter.feed(&of_lines(&lines), (Instant::now(), Urgency::None), emit).unwrap();
             }
             ends
         };
@@ -240,12 +259,33 @@ mod tests {
     }
 
     #[test]
+    fn flush_ends_its_segment_early_and_a_pause_is_no_jump() {
+        let (mut segmenter, start, mut ends) =
+            (Segmenter::new(Trailer::default(), 600), Instant::now(), Vec::new());
+        for (elapsed, second, line) in
+            [(0, 0, "SET a 1"), (30, 30, "FLUSHALL"), (31, 31, "SET a 1"), (32, 62, "PING")]
+        {
+            let (lines, now) = (
+                [&*format!("PING TANIST-TIME:{second}"), line].map(str::to_owned),
+                start + std::time::Duration::from_secs(elapsed),
+            );
+            let emit = |cut: Cut<'_>| {
+                ends.extend(cut.trailer.second());
+                Ok(())
+            };
+            segmenter.feed(&of_lines(&[&lines[0], &lines[1]]), (now, Urgency::None), emit).unwrap();
+        }
+        let jumps = Vec::from_iter(segmenter.open.index().clock.jumps_after(0));
+        assert_eq!((ends, jumps), (vec![Second(0), Second(31)], vec![[Second(31), Second(62)]]));
+    }
+
+    #[test]
     fn index_has_the_flushes_of_whole_entries_only() {
         let mut segmenter = Segmenter::new(Trailer::default(), 1);
         let (first, cut_off) =
             (["PING TANIST-TIME:7", "FLUSHDB", "SELECT 2"], ["MULTI", "FLUSHDB", "SELECT 3", "FLUSHDB"]);
         for lines in [&first[..], &cut_off, &[&cut_off[..], &["EXEC"]].concat()] {
-            segmenter.feed(&of_lines(lines), Urgency::None, |_| Ok(())).unwrap();
+            segmenter.feed(&of_lines(lines), (Instant::now(), Urgency::None), |_| Ok(())).unwrap();
             segmenter.interrupt(|_| Ok(())).unwrap();
         }
         let flushes = segmenter.end().index.iter().flat_map(|index| &index.flushes);
@@ -282,7 +322,9 @@ mod tests {
                 found.push(cut.entries.to_vec());
                 Ok(())
             };
-            log.chunks(size).for_each(|piece| _ = segmenter.feed(piece, Urgency::None, &mut emit).unwrap());
+            log.chunks(size).for_each(|piece| {
+                _ = segmenter.feed(piece, (Instant::now(), Urgency::None), &mut emit).unwrap()
+            });
             segmenter.interrupt(&mut emit).unwrap();
             assert_eq!(found, segments.map(of_lines), "pieces of {size}");
             assert_eq!(seconds, [3, 4, 14]);

@@ -168,7 +168,7 @@ impl Contents {
 impl Spooled {
     /// Writes the file to the archive. It can be repeated.
     pub(super) fn upload(&self, archive: &Archive) -> Result<SnapshotFile> {
-        let (name, bytes) = (SnapshotFile::new_name()?, self.bytes);
+        let (name, bytes) = (SnapshotFile::new_name(archive)?, self.bytes);
         let bar = progress::bar(format!("writing to {}", archive.store.location), Unit::Bytes, Some(bytes));
         archive.store.write_large(&name, &self.file, bytes, &bar)?;
         let Contents { keys, databases, ref settings, .. } = self.contents;

@@ -7,8 +7,8 @@ use tanist_keyspace::{EncodingPolicy, Object, ValueRef};
 use tanist_rdb::{Part, Payload, RdbVersion, Str};
 
 const INVALID: Malformed = Malformed("invalid payload");
-/// The length of the pieces of a string.
-const STRING_PIECE: usize = 1 << 20;
+/// The length of the pieces of a string. No server has lower limits than 1 MB.
+const STRING_PIECE: usize = 512 << 10;
 
 fn with_value<R>(payload: &[u8], seed: u64, visit: impl FnOnce(ValueRef<'_>) -> R) -> Result<R, Malformed> {
     let (mut payload, policy) = (
@@ -48,11 +48,30 @@ pub fn as_commands(key: &[u8], payload: &[u8], seed: u64) -> Result<Vec<u8>, Mal
     Ok(out)
 }
 
-/// Returns the number of parts of a payload: its elements, or its blocks and pending entries.
+/// What decides whether a server can take a payload.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Shape {
+    /// The number of its elements, or of its blocks, consumers and pending entries.
+    pub parts: usize,
+    /// The length of the longest one, in bytes.
+    pub longest: usize,
+}
+
+/// Returns the shape of a payload, as far as that is valid.
 #[must_use]
-pub fn count_parts(payload: &[u8]) -> usize {
-    let Ok(mut payload) = Payload::open(payload, u64::MAX) else { return 0 };
-    std::iter::from_fn(|| payload.next_part().ok()?.map(drop)).count()
+pub fn shape(payload: &[u8]) -> Shape {
+    let (mut shape, mut payload) = (Shape::default(), Payload::open(payload, u64::MAX).ok());
+    let length = |text: Str<'_>| if let Str::Bytes(bytes) = text { bytes.len() } else { 0 };
+    while let Some(Ok(Some(part))) = payload.as_mut().map(Payload::next_part) {
+        let longest = match part {
+            Part::Element(text) | Part::Scored(text, _) => length(text),
+            Part::Pair(field, value) | Part::Expiring(field, value, _) => length(field).max(length(value)),
+            Part::Blob(bytes) | Part::Node(_, bytes) => bytes.len(),
+            _ => 0,
+        };
+        shape = Shape { parts: shape.parts + 1, longest: shape.longest.max(longest) };
+    }
+    shape
 }
 
 /// Returns the payload of a collection in the encoding of this version. It lacks what that version cannot store.

@@ -1,26 +1,27 @@
-//! Encodes a stream with many pending entries as short commands. Its consumers count as active when these run.
+//! Encodes a stream with many pending entries or consumers as short commands. Its consumers count as active when these run.
 
-use tanist_keyspace::collections::{Stream, StreamId};
+use tanist_keyspace::collections::{Group, Stream, StreamId};
 use tanist_resp::encode_command;
 
 use super::commands::{put_groups, put_stream_entry, put_stream_ids};
 
-/// Up to this many pending entries are sent in one payload, which keeps the times of the consumers.
-const MAX_IN_PAYLOAD: usize = 20_000;
+/// Up to this many of both are sent in one payload, which keeps the times of the consumers.
+const MAX_IN_PAYLOAD: usize = 10_000;
 
 pub(super) fn has_many(stream: &Stream) -> bool {
-    stream.groups().values().map(|group| group.pending_len()).sum::<usize>() > MAX_IN_PAYLOAD
+    stream.groups().values().map(|group| group.pending_len() + group.consumers().len()).sum::<usize>()
+        > MAX_IN_PAYLOAD
 }
 
-/// Returns an empty stream with the producers, groups and consumers of `stream`, and with the pending entries that have no consumer.
+/// Returns an empty stream with the producers and groups of `stream`, and with the pending entries that have no consumer.
 fn outline(stream: &Stream) -> Stream {
     let mut outline = Stream::default();
     if let Some(producers) = stream.producers() {
         *outline.producers_mut(producers.window()) = producers.clone();
     }
     for (name, group) in stream.groups() {
-        let mut copy = outline.groups_mut().get_or_insert(name, (**group).clone());
-        group.consumers().flat_map(|consumer| consumer.pending()).for_each(|id| _ = copy.acknowledge(*id));
+        let mut copy = outline.groups_mut().get_or_insert(name, Group::new(group.last, group.entries_read));
+        group.released().for_each(|id| copy.release(id, group.delivery(id).map_or(0, |it| it.count)));
     }
     outline
 }
@@ -31,6 +32,7 @@ pub(super) fn put_stream(key: &[u8], stream: &Stream, out: &mut Vec<u8>) {
     let mut claims: Vec<(StreamId, &[u8], &[u8])> = Vec::new();
     for (name, group) in stream.groups() {
         for consumer in group.consumers() {
+            encode_command(out, &[b"XGROUP", b"CREATECONSUMER", key, name, &consumer.name]);
             claims.extend(consumer.pending().iter().map(|id| (*id, &**name, &*consumer.name)));
         }
     }
