@@ -221,10 +221,16 @@ pub(super) static MEASUREMENTS: &[Measurement] = &[
         measure: Alone(quorum::quorum),
     },
     Measurement {
-        name: "proxy",
-        about: "CPU time per SET of tanist proxy, of HAProxy, and of the primary behind each, in µs",
+        name: "proxy-costs",
+        about: "CPU time per command of a primary, directly and behind twemproxy and tanist proxy, and of these proxies, in µs",
         rounds: 3,
-        measure: Alone(proxy::proxy),
+        measure: Alone(proxy::costs),
+    },
+    Measurement {
+        name: "proxy-delays",
+        about: "Latency of one client's GET beside another client, directly and through tanist proxy, in µs",
+        rounds: 3,
+        measure: Alone(proxy::delays),
     },
     Measurement {
         name: "types-p100",

@@ -176,7 +176,7 @@ pub(super) const PARTS: &[Part] = &[
     ]),
     full("applications", &[
         isolated("default settings", "$PYTEST tests/applications/test_faults.py::test_default_settings --tanist=$TESTED/tanist -n2"),
-        isolated("proxy", "$PYTEST tests/applications/test_proxy.py --tanist=$TESTED/tanist"),
+        isolated("proxy", "$PYTEST tests/applications/test_proxy.py tests/applications/test_links.py --tanist=$TESTED/tanist"),
         isolated("mixed faults", "$PYTEST tests/applications/test_faults.py::test_mixed_faults --tanist=$TESTED/tanist"),
         isolated("settings of the manual", "$PYTEST tests/applications/test_faults.py::test_settings_of_the_manual --tanist=$TESTED/tanist -n2"),
     ]),

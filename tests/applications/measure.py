@@ -1,0 +1,69 @@
+"""Measures how soon the clients of a proxy continue after a failover. It needs an idle machine."""
+
+import contextlib
+import os
+import pathlib
+import resource
+import signal
+import socket
+import ssl
+import statistics
+import time
+
+from tests.lab.namespaces import isolate
+from tests.lab.site import Site
+
+from .test_proxy import PATIENT, PROXY
+
+
+def connect(port, context):
+    client = socket.create_connection((PROXY[0], port), timeout=60)
+    return context.wrap_socket(client, server_hostname=PROXY[0]) if context else client
+
+
+def first_write(replicas):
+    """Returns the time at which one of them has acknowledged a write."""
+    while True:
+        for replica in replicas:
+            replica.sendall(b"SET probe 1\r\n")
+            if replica.recv(1000).startswith(b"+OK"):
+                return time.monotonic()
+        time.sleep(0.001)
+
+
+def resume(program, count, has_tls):
+    """Returns the seconds from the first write of the new primary until it has run a waiting `INCR` of each client."""
+    with Site(program) as site, contextlib.ExitStack() as stack:
+        group = site.up("group", *PATIENT, "--directive", f"maxclients {count + 100}", *["--tls"] * has_tls)
+        context = ssl.create_default_context(cafile=group / "tls/ca.crt") if has_tls else None
+        primary, *others = site.nodes_of("group")
+        replicas = [stack.enter_context(connect(node["port"], context)) for node in others]
+        clients = [stack.enter_context(connect(PROXY[1], context)) for _ in range(count)]
+        for client in clients:
+            client.sendall(b"PING\r\n")
+            assert client.recv(100) == b"+PONG\r\n"
+        os.kill(primary["pid"], signal.SIGSTOP)
+        for client in clients:
+            client.sendall(b"INCR n\r\n")
+        time.sleep(0.1)
+        os.kill(primary["pid"], signal.SIGKILL)
+        killed, began = time.monotonic(), first_write(replicas)
+        while not any(replica.sendall(b"GET n\r\n") or b"\n%d\r" % count in replica.recv(100) for replica in replicas):
+            time.sleep(0.002)
+        ended = time.monotonic()
+        assert sorted(int(client.recv(100)[1:]) for client in clients) == list(range(1, count + 1))
+        return began - killed, ended - began
+
+
+def measure_resumption(program: pathlib.Path, clients: int = 10_000, runs: int = 5):
+    """Measures how soon the clients of a proxy continue after the crash of a primary with quorum commit."""
+    isolate()
+    hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+    clients = min(clients, (hard - 100) // 2)
+    print(f"{clients} clients, with a hard limit of {hard} open files", flush=True)
+    for has_tls in (False, True):
+        results = [resume(program, clients, has_tls) for _ in range(runs)]
+        for name, seconds in zip(["the first write after the crash", "the last client after that write"], zip(*results, strict=True), strict=True):
+            middle, low, high = (1000 * value for value in (statistics.median(seconds), min(seconds), max(seconds)))
+            print(f"{'with' if has_tls else 'without'} TLS, {name}: {middle:.0f} ms ({low:.0f} to {high:.0f})", flush=True)
