@@ -21,14 +21,26 @@ def connect(port, context):
     return context.wrap_socket(client, server_hostname=PROXY[0]) if context else client
 
 
-def first_write(replicas):
-    """Returns the time at which one of them has acknowledged a write."""
-    while True:
-        for replica in replicas:
-            replica.sendall(b"SET probe 1\r\n")
-            if replica.recv(1000).startswith(b"+OK"):
-                return time.monotonic()
-        time.sleep(0.001)
+class Probe:
+    """A direct client of a node. It connects again after the sentinels have closed its connection."""
+
+    def __init__(self, port, context):
+        self.port, self.context, self.link = port, context, connect(port, context)
+
+    def replies(self, command, expected):
+        with contextlib.suppress(OSError):
+            self.link.sendall(command + b"\r\n")
+            if reply := self.link.recv(1000):
+                return expected in reply
+        self.link = connect(self.port, self.context)
+        return False
+
+
+def first_reply(probes, command, expected):
+    """Returns the first of them that has this reply, and the time."""
+    while not (found := next((probe for probe in probes if probe.replies(command, expected)), None)):
+        time.sleep(0.002)
+    return found, time.monotonic()
 
 
 def resume(program, count, has_tls):
@@ -37,7 +49,7 @@ def resume(program, count, has_tls):
         group = site.up("group", *PATIENT, "--directive", f"maxclients {count + 100}", *["--tls"] * has_tls)
         context = ssl.create_default_context(cafile=group / "tls/ca.crt") if has_tls else None
         primary, *others = site.nodes_of("group")
-        replicas = [stack.enter_context(connect(node["port"], context)) for node in others]
+        replicas = [Probe(node["port"], context) for node in others]
         clients = [stack.enter_context(connect(PROXY[1], context)) for _ in range(count)]
         for client in clients:
             client.sendall(b"PING\r\n")
@@ -47,10 +59,8 @@ def resume(program, count, has_tls):
             client.sendall(b"INCR n\r\n")
         time.sleep(0.1)
         os.kill(primary["pid"], signal.SIGKILL)
-        killed, began = time.monotonic(), first_write(replicas)
-        while not any(replica.sendall(b"GET n\r\n") or b"\n%d\r" % count in replica.recv(100) for replica in replicas):
-            time.sleep(0.002)
-        ended = time.monotonic()
+        killed, (successor, began) = time.monotonic(), first_reply(replicas, b"SET probe 1", b"+OK")
+        _, ended = first_reply([successor], b"GET n", b"\n%d\r" % count)
         assert sorted(int(client.recv(100)[1:]) for client in clients) == list(range(1, count + 1))
         return began - killed, ended - began
 

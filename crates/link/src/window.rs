@@ -3,11 +3,13 @@
 //! The link can therefore always be read, whichever client stalls. The window grows while a large transfer finds its reader
 //! waiting, so that the round trip does not limit it, and shrinks again when the reader is slower or the messages are small.
 
-use crate::frame::{MAX_DATA, Malformed};
+use crate::frame::Malformed;
 
 /// The window of a new channel, in bytes. Both ends depend on this value.
 pub(crate) const MIN_WINDOW: usize = 64 << 10;
 pub(crate) const MAX_WINDOW: usize = 1 << 20;
+/// A piece of this many bytes may belong to a large transfer, whose frames can arrive one packet at a time.
+const MIN_BULK: usize = 1024;
 
 #[derive(Debug)]
 pub(crate) struct Window {
@@ -28,7 +30,7 @@ impl Window {
     #[inline]
     pub(crate) fn note_received(&mut self, bytes: usize) -> Result<(), Malformed> {
         self.open = self.open.checked_sub(bytes).ok_or(Malformed("more data than it has allowed"))?;
-        self.is_bulk |= bytes >= MAX_DATA;
+        self.is_bulk |= bytes >= MIN_BULK;
         Ok(())
     }
 

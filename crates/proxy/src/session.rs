@@ -27,6 +27,9 @@ const SMALL: usize = 16 << 10;
 /// The pause between two attempts grows by a tenth, within these limits. A new primary ends it.
 pub(crate) const MIN_PAUSE: Duration = Duration::from_millis(3);
 pub(crate) const MAX_PAUSE: Duration = Duration::from_millis(500);
+/// The minimum pause after a failed connection, for each client that waits. Otherwise their attempts would keep the proxy busy when
+/// the next primary appears.
+const PAUSE_PER_CLIENT: Duration = Duration::from_micros(30);
 /// Time for one attempt to connect. The kernel would repeat it ever more rarely.
 pub(crate) const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -131,6 +134,11 @@ impl Relay<'_> {
                 () = replacement(&mut primary, address.as_ref()) => LOST,
             };
             let was_served = self.session.deadline().is_none();
+            let crowd = if matches!(ended, Break::Node(Interruption::Lost)) {
+                self.shared.counts.held.get() as u32
+            } else {
+                0
+            };
             let result = match ended {
                 Break::Client(end) => Err(end),
                 Break::Node(why) => {
@@ -143,7 +151,8 @@ impl Relay<'_> {
             }
             self.shared.follower.refresh();
             let is_new = was_served || *primary.borrow() != address;
-            pause = if is_new { Duration::ZERO } else { (pause + pause / 10).clamp(MIN_PAUSE, MAX_PAUSE) };
+            let next = (pause + pause / 10).max(crowd * PAUSE_PER_CLIENT).clamp(MIN_PAUSE, MAX_PAUSE);
+            pause = if is_new { Duration::ZERO } else { next };
         }
     }
 
