@@ -11,7 +11,6 @@ from tests.lab.processes import run, wait
 from tests.lab.resp import Link, call, encoded
 
 
-
 def proxied(site, *options):
     """Returns the primary of a group, and a proxy before it."""
     nodes = site.nodes('save ""', quorum_commit=True)

@@ -149,8 +149,11 @@ impl Recovery<'_> {
     pub fn install(&self, dir: &Path) -> Result<()> {
         match &self.point.parts[..] {
             [part] if part.slots.is_none() && self.options.keys.is_empty() => {
-                // The node in `dir` would skip a command that fails.
-                part.load(None).map(drop).and_then(|()| part.move_to(dir))
+                // The node in `dir` would only fail to start, without the cause.
+                if part.lacks_renames() {
+                    part.load(None)?;
+                }
+                part.move_to(dir)
             }
             parts => Data::of(parts, &self.options.keys, self.options.db, None)?.write_commands(dir),
         }

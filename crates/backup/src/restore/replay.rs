@@ -155,6 +155,11 @@ impl Part {
         Ok(Part { manifest, dir, databases: databases.max(DEFAULT_DATABASES), writes, held, slots: None })
     }
 
+    /// Returns whether its log has format 1, which does not record renamed commands.
+    pub(super) fn lacks_renames(&self) -> bool {
+        self.manifest.log.is_some_and(|log| log.timed == 0)
+    }
+
     fn base(&self) -> PathBuf {
         self.dir.join(FILES).join(BASE)
     }
@@ -211,8 +216,11 @@ impl Part {
             ensure!(info.skipped_commands.unwrap_or(0) == 0, "a command has failed:\n{}", node.last_lines());
             Ok((node, info))
         };
-        let is_old = self.manifest.log.is_some_and(|log| log.timed == 0);
-        let hint = if is_old { " (if its source had renamed commands, add --rename-command)" } else { "" };
+        let hint = if self.lacks_renames() {
+            " (if its source had renamed commands, add --rename-command)"
+        } else {
+            ""
+        };
         load().with_context(|| format!("the backup{} cannot be loaded{hint}", self.manifest.of_shard()))
     }
 
