@@ -25,6 +25,7 @@ mod targets {
     mod node_restore;
     mod node_session;
     mod pack_bytes;
+    mod proxy_cluster;
     mod proxy_session;
     mod rdb_restore;
     mod rdb_snapshot;

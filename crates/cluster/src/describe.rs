@@ -106,6 +106,17 @@ impl Cluster {
         self.map.records().map(|record| self.describe_node(record, viewer) + "\n").collect()
     }
 
+    /// Returns where a proxy reaches the nodes. It uses the IP address of one without the preferred kind of endpoint.
+    #[must_use]
+    pub fn endpoints(&self, viewer: Viewer) -> Vec<(NodeId, tanist_protocol::Address)> {
+        let endpoint = |Record { id, address, .. }: &Record| {
+            let hosts = [viewer.endpoint(address), viewer.ip(address)];
+            let host = hosts.into_iter().find(|host| !matches!(*host, "" | "?"))?.to_owned();
+            Some((*id, tanist_protocol::Address { host, port: viewer.port(address) }))
+        };
+        self.map.records().filter_map(endpoint).collect()
+    }
+
     /// Returns the lines of `CLUSTER REPLICAS`; `None` if the node is not a primary.
     #[must_use]
     pub fn describe_replicas(&self, primary: NodeId, viewer: Viewer) -> Option<Vec<String>> {

@@ -11,6 +11,15 @@ use std::time::Duration;
 use tanist_sentinel_core::{is_private_epoch, orphan_age};
 use tanist_types::{HashSlot, LogPos, Mono, NodeId, Now};
 
+/// Which clients a node serves.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Availability {
+    Down,
+    /// Only those of proxies, which return no partial results: `cluster-require-full-coverage` is on, and some slots are not served.
+    Incomplete,
+    Up,
+}
+
 /// Why a shard waits on purpose, and what ends the wait.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub(crate) enum Stalemate {
@@ -170,7 +179,7 @@ impl Health {
     }
 
     /// Marks the suspects that have failed. Returns whether enough owners of slots reply to serve clients.
-    pub(crate) fn evaluate(&mut self, map: &Map, requires_full_coverage: bool) -> bool {
+    pub(crate) fn evaluate(&mut self, map: &Map, requires_full_coverage: bool) -> Availability {
         let owners = map.sizes();
         let majority = owners.len() / 2 + 1;
         let own_vote = usize::from(owners.contains_key(&map.own.id));
@@ -182,7 +191,13 @@ impl Health {
         let replying = owners.keys().filter(|id| self.condition(**id) == Condition::Replying).count();
         let served: usize =
             owners.iter().filter(|(id, _)| self.condition(**id) != Condition::Failed).map(|(_, n)| n).sum();
-        replying >= majority && (served == HashSlot::COUNT || !requires_full_coverage)
+        if replying < majority {
+            Availability::Down
+        } else if served < HashSlot::COUNT && requires_full_coverage {
+            Availability::Incomplete
+        } else {
+            Availability::Up
+        }
     }
 
     /// Returns why the shard of this node cannot continue by itself.

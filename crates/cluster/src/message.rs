@@ -62,15 +62,19 @@ impl Purpose {
 pub enum Audience {
     /// All nodes.
     Cluster,
+    /// The same, and the sender is a primary whose log has the message too. Only the nodes of its shard deliver it as such.
+    ClusterAndLog,
     /// The nodes of the sender's shard, for a shard channel.
     Shard,
 }
 
 impl Audience {
-    pub(crate) fn command(self) -> &'static str {
+    /// Appends a message. Earlier versions ignore a fourth word.
+    pub(crate) fn encode(self, channel: &[u8], payload: &[u8], out: &mut Vec<u8>) {
         match self {
-            Audience::Cluster => "PUBLISH",
-            Audience::Shard => "SPUBLISH",
+            Audience::Cluster => encode_command(out, &[b"PUBLISH", channel, payload]),
+            Audience::ClusterAndLog => encode_command(out, &[b"PUBLISH", channel, payload, b"LOGGED"]),
+            Audience::Shard => encode_command(out, &[b"SPUBLISH", channel, payload]),
         }
     }
 }
@@ -207,7 +211,11 @@ impl Message {
             b"MOVE" => moves::parse_message(args)?,
             b"VOTES" => Message::Votes(parsed(word(1))?, word(2)?.to_vec()),
             name @ (b"PUBLISH" | b"SPUBLISH") => Message::Publish {
-                audience: if name == b"PUBLISH" { Audience::Cluster } else { Audience::Shard },
+                audience: match (name, word(3)) {
+                    (b"SPUBLISH", _) => Audience::Shard,
+                    (_, Some(b"LOGGED")) => Audience::ClusterAndLog,
+                    _ => Audience::Cluster,
+                },
                 channel: word(1)?.to_vec(),
                 payload: word(2)?.to_vec(),
             },
@@ -261,9 +269,7 @@ impl Message {
             Message::Transfer(transfer) => return transfer.encode(out),
             Message::Notice(notice) => return notice.encode(out),
             Message::Votes(shard, bytes) => ("VOTES", vec![shard.to_string()], vec![bytes]),
-            Message::Publish { audience, channel, payload } => {
-                (audience.command(), Vec::new(), vec![channel, payload])
-            }
+            Message::Publish { audience, channel, payload } => return audience.encode(channel, payload, out),
             Message::Unknown => return,
         };
         let words = [name.as_bytes()].into_iter().chain(texts.iter().map(String::as_bytes)).chain(bytes);

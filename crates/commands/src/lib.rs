@@ -41,6 +41,7 @@ mod string;
 
 pub use context::{Caller, Changes, Ctx, Environment, KeyStats};
 pub use generic::keys::{KeyFilter, scan_options};
+pub use scan_cursor::slot_of_cursor;
 pub use sorted_set::parse_double;
 
 use element_scan::reply_scan;

@@ -8,11 +8,16 @@
 //! | 50 to 52 | the number of the pass, from 1; some clients parse the cursor as a double, which has no more bits |
 //! | 48, 49 and 0 to 13 | the fingerprint |
 //! | 14 to 47 | the position, where earlier versions have it too |
+//!
+//! In a cluster, the keys are in the order of their slots, so the position begins with a slot. A proxy sends each call to the owner
+//! of that, and a scan that arrives from another node begins only that slot again.
 
 use crate::prelude::*;
-use tanist_keyspace::Keyspace;
+use tanist_keyspace::{Cursor, Db, Entry, Keyspace};
+use tanist_types::{HashSlot, SlotSet};
 
 const POSITION: u64 = (1 << 48) - (1 << 14);
+const SLOT_SHIFT: u32 = 48 - HashSlot::BITS;
 const PASS_SHIFT: u32 = 50;
 const FINGERPRINT: u64 = ((1 << PASS_SHIFT) - 1) & !POSITION;
 /// A client that sends each call to another replica would begin again forever.
@@ -24,6 +29,56 @@ const TOO_MANY_NODES: Error = Error::fixed(
     "ERR this scan has changed its node too often. Send all its calls to one node, or give the nodes the same hash-seed",
 );
 
+/// Returns the slot in which a scan of a whole cluster continues.
+#[must_use]
+pub fn slot_of_cursor(text: &[u8]) -> HashSlot {
+    let is_own = |number: &u64| (1..=MAX_PASSES).contains(&(number >> PASS_SHIFT));
+    parse_number(text).ok().filter(is_own).map_or(HashSlot::FIRST, slot_at)
+}
+
+fn slot_at(position: u64) -> HashSlot {
+    HashSlot::at(position << (u64::BITS - HashSlot::BITS - SLOT_SHIFT))
+}
+
+fn start_of(slot: HashSlot) -> u64 {
+    u64::from(slot.number()) << SLOT_SHIFT
+}
+
+/// Like [`Db::scan`], but it stops at the next slot that is not `served`.
+pub(crate) fn scan_served(
+    db: &Db,
+    served: &SlotSet,
+    mut position: u64,
+    count: usize,
+    visit: &mut dyn FnMut(Entry<'_>),
+) -> u64 {
+    let mut seen = 0;
+    while seen < count && served.contains(slot_at(position)) {
+        let slot = slot_at(position);
+        let Cursor(next) = db.scan_slot(slot, Cursor(position), count - seen, &mut |entry| {
+            seen += 1;
+            visit(entry);
+        });
+        match (next, slot.next()) {
+            (0, Some(slot)) => position = start_of(slot),
+            _ => return next,
+        }
+    }
+    position
+}
+
+/// Parses a cursor like C's `strtoul`: a plus sign is allowed. More than 64 bits is an error.
+fn parse_number(text: &[u8]) -> Result<u64, Error> {
+    std::str::from_utf8(text)
+        .ok()
+        .and_then(|digits| digits.parse().ok())
+        .ok_or(Error::fixed("ERR invalid cursor"))
+}
+
+fn fingerprint(data: &Keyspace) -> u64 {
+    data.hash(b"cursor").0 & FINGERPRINT
+}
+
 /// Where a scan continues on this node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ScanCursor {
@@ -33,13 +88,16 @@ pub(crate) struct ScanCursor {
 }
 
 impl ScanCursor {
-    /// Parses a cursor like C's `strtoul`: a plus sign is allowed. More than 64 bits is an error.
     pub(crate) fn parse(text: &[u8], data: &Keyspace) -> Result<ScanCursor, Error> {
-        let number = std::str::from_utf8(text).ok().and_then(|digits| digits.parse().ok());
-        ScanCursor::of(
-            number.ok_or(Error::fixed("ERR invalid cursor"))?,
-            data.hash(b"cursor").0 & FINGERPRINT,
-        )
+        ScanCursor::of(parse_number(text)?, fingerprint(data))
+    }
+
+    /// Parses the cursor of a scan of a whole cluster.
+    pub(crate) fn parse_routed(text: &[u8], data: &Keyspace) -> Result<ScanCursor, Error> {
+        let (number, fingerprint) = (parse_number(text)?, fingerprint(data));
+        let is_own = number >> PASS_SHIFT == 1 && number & FINGERPRINT == fingerprint;
+        let position = if is_own { number & POSITION } else { start_of(slot_of_cursor(text)) };
+        Ok(ScanCursor { position, pass: 1, fingerprint })
     }
 
     fn of(number: u64, fingerprint: u64) -> Result<ScanCursor, Error> {

@@ -51,6 +51,7 @@ pub(crate) struct ClusterState {
     pub(crate) unsaved: Vec<(SaveId, SessionId, Vec<u8>)>,
     /// The sessions whose reply is the result of a job.
     pub(crate) job_waiters: Vec<(JobId, SessionId)>,
+    pub(crate) map_waiters: MapWaiters,
     pub(crate) slot_loads: SlotLoads,
     pub(crate) outbox: Outbox,
     /// The nodes that may be members of quorum commit.
@@ -67,6 +68,60 @@ pub(crate) struct ClusterState {
     pub(crate) has_outdated_passwords: bool,
 }
 
+impl ClusterState {
+    /// Whether the cluster serves this session.
+    pub(crate) fn is_up_for(&self, session: &Session) -> bool {
+        self.core.is_up() || session.is_routed() && self.core.is_up_for_proxies()
+    }
+}
+
+/// The proxies that wait in `TANIST MAP` for a change.
+#[derive(Debug, Default)]
+pub(crate) struct MapWaiters {
+    all: Vec<MapWaiter>,
+    /// Whether the node served proxies when their reports were last compared, and the state of its map then.
+    compared: Option<(bool, SaveId)>,
+}
+
+#[derive(Debug)]
+pub(crate) struct MapWaiter {
+    pub(crate) session: SessionId,
+    pub(crate) viewer: Viewer,
+    /// That of the report which it has.
+    pub(crate) digest: u64,
+    pub(crate) until: Mono,
+}
+
+impl MapWaiters {
+    #[inline]
+    pub(crate) fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    pub(crate) fn sessions(&self) -> impl Iterator<Item = SessionId> {
+        self.all.iter().map(|waiter| waiter.session)
+    }
+
+    pub(crate) fn add(&mut self, waiter: MapWaiter) {
+        self.all.push(waiter);
+    }
+
+    /// Has their reports compared at the end of this step.
+    pub(crate) fn mark_outdated(&mut self) {
+        self.compared = None;
+    }
+
+    /// Removes and returns them if their reports may have changed.
+    pub(crate) fn take_if_outdated(&mut self, serves_proxies: bool, map: SaveId) -> Vec<MapWaiter> {
+        let now = Some((serves_proxies, map));
+        if std::mem::replace(&mut self.compared, now) == now {
+            Vec::new()
+        } else {
+            std::mem::take(&mut self.all)
+        }
+    }
+}
+
 /// Published messages for the other nodes. Like those for local subscribers, they must not reveal a write that can still be
 /// lost (rule A4).
 #[derive(Debug, Default)]
@@ -79,15 +134,21 @@ pub(crate) struct Outbox {
 struct Outgoing {
     /// The end of the entries that it may reveal; `None` while its transaction or script runs.
     needs: Option<LogPos>,
+    audience: Audience,
     channel: Box<[u8]>,
     payload: Box<[u8]>,
 }
 
 impl Outbox {
-    pub(crate) fn push(&mut self, channel: &[u8], payload: &[u8], needs: Option<LogPos>) {
+    pub(crate) fn push(&mut self, audience: Audience, channel: &[u8], payload: &[u8], needs: Option<LogPos>) {
         if self.bytes < MAX_OUTBOX {
             self.bytes += size_of::<Outgoing>() + channel.len() + payload.len();
-            self.messages.push_back(Outgoing { needs, channel: channel.into(), payload: payload.into() });
+            self.messages.push_back(Outgoing {
+                needs,
+                audience,
+                channel: channel.into(),
+                payload: payload.into(),
+            });
         }
     }
 
@@ -109,7 +170,7 @@ impl Outbox {
         let count = needs.take_while(|needs| *needs <= released).count();
         for message in self.messages.drain(..count) {
             self.bytes -= size_of::<Outgoing>() + message.channel.len() + message.payload.len();
-            core.publish(Audience::Cluster, &message.channel, &message.payload, now);
+            core.publish(message.audience, &message.channel, &message.payload, now);
         }
     }
 }

@@ -118,6 +118,7 @@ impl Ctx<'_> {
                 shutdown: &node.shutdown,
                 migration: &node.migration,
                 saving: &node.saving,
+                cluster: node.cluster.as_deref(),
                 skips_checksums: node.debug.skip_checksums,
             },
         };

@@ -5,6 +5,7 @@ use crate::clients::acl::AccessRequest;
 use crate::clients::blocking::Wait;
 use crate::clients::session::{DebugMode, ReplyMode, Session, Waiting};
 use crate::clients::tracking::ChangedBy;
+use crate::cluster::ClusterState;
 use crate::command::Command;
 use crate::log::Log;
 use crate::memory::expiry::{is_paused_for_expiry, may_expire};
@@ -18,7 +19,7 @@ use tanist_commands::Environment;
 use tanist_config::ServerConfig;
 use tanist_keyspace::SharedStr;
 use tanist_resp::Args;
-use tanist_types::DbIndex;
+use tanist_types::{DbIndex, SlotSet};
 
 /// The components that a data command can reach through [`Environment`]. Built for every call, so it must stay small.
 pub(crate) struct NodeEnvironment<'a> {
@@ -33,6 +34,7 @@ pub(crate) struct NodeEnvironment<'a> {
     pub(crate) shutdown: &'a Shutdowns,
     pub(crate) migration: &'a Migrations,
     pub(crate) saving: &'a Saving,
+    pub(crate) cluster: Option<&'a ClusterState>,
     pub(crate) skips_checksums: bool,
 }
 
@@ -76,6 +78,10 @@ impl Environment for NodeEnvironment<'_> {
         } else {
             out.extend_from_slice(string.bytes());
         }
+    }
+
+    fn routed_slots(&self) -> Option<SlotSet> {
+        self.cluster.filter(|_| self.session.is_routed()).map(|cluster| cluster.core.served_slots())
     }
 
     fn reply_limit(&self) -> usize {

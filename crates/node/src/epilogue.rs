@@ -50,6 +50,7 @@ impl Node {
             self.throttle_writers(now, outs);
         }
         self.output_removed_values(outs);
+        self.answer_map_waiters(now.mono, outs);
         self.send_relayed(before, now.mono, outs);
         self.clients.count_sent(outs, before, now.mono, &mut self.stats);
         self.follow_up(outs);

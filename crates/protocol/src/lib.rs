@@ -33,6 +33,7 @@ mod commit_point;
 mod hello;
 mod identity;
 pub mod info;
+pub mod map;
 mod partner;
 mod push;
 mod removals;

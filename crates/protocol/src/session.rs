@@ -6,7 +6,7 @@
 use std::str::FromStr;
 use std::time::Duration;
 use tanist_resp::{Args, encode_command};
-use tanist_types::{Id, LogPos, ReplId};
+use tanist_types::{Id, LogPos, ReplId, ShardId};
 
 /// Type parameter of [`Token`].
 #[derive(Debug)]
@@ -39,13 +39,15 @@ pub const HEADER: usize = 6;
 /// Length of the frame of a [`Checkpoint`].
 pub const CHECKPOINT: usize = HEADER + 10;
 
-/// `TANIST ATTACH token [received unanswered history position waited-ms]`: begins a session, or resumes it.
+/// `TANIST ATTACH token [received unanswered history position waited-ms] [shard]`: begins a session, or resumes it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Attach {
     /// The session.
     pub token: Token,
     /// `None` for a new session.
     pub resume: Option<Resume>,
+    /// In a cluster, the shard to which the session belongs. Only its primary accepts it.
+    pub shard: Option<ShardId>,
 }
 
 /// How far a session has come on earlier connections.
@@ -71,6 +73,7 @@ impl Attach {
             words.extend([received.to_string(), unanswered.to_string(), history.to_string()]);
             words.extend([position.0.to_string(), waited.as_millis().to_string()]);
         }
+        words.extend(self.shard.map(|shard| shard.to_string()));
         put_request(out, "ATTACH", &words);
     }
 
@@ -78,7 +81,7 @@ impl Attach {
     #[must_use]
     pub fn parse(args: Args<'_, '_>) -> Option<Attach> {
         let resume = match args.len() {
-            3 => None,
+            3 | 4 => None,
             _ => Some(Resume {
                 received: argument(args, 3).filter(|offset| *offset < u64::MAX / 2)?,
                 unanswered: argument(args, 4)?,
@@ -87,7 +90,30 @@ impl Attach {
                 waited: Duration::from_millis(argument(args, 7)?),
             }),
         };
-        Some(Attach { token: argument(args, 2)?, resume })
+        let shard = argument(args, if resume.is_some() { 8 } else { 3 });
+        (shard.is_some() || args.len() != 4).then_some(Attach { token: argument(args, 2)?, resume, shard })
+    }
+}
+
+/// `TANIST PROCEED blocked-ms`: ends the skipping of commands after [`Frame::Bounced`]. It counts as a command, and has no reply.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Proceed {
+    /// For how long the next command has been blocked on other shards.
+    pub blocked: Duration,
+}
+
+impl Proceed {
+    /// Appends the command.
+    pub fn put(&self, out: &mut Vec<u8>) {
+        put_request(out, "PROCEED", &[self.blocked.as_millis().to_string()]);
+    }
+
+    /// Parses the command. Returns `None` for any other.
+    #[inline]
+    #[must_use]
+    pub fn parse(args: Args<'_, '_>) -> Option<Proceed> {
+        require_name(args, b"PROCEED")?;
+        Some(Proceed { blocked: Duration::from_millis(argument(args, 2)?) })
     }
 }
 
@@ -219,10 +245,15 @@ pub enum Progress {
 pub struct Checkpoint {
     /// What the unit means for the commands that the proxy keeps.
     pub progress: Progress,
-    /// State that no command can restore. Only nodes interpret it.
+    /// State that no command can restore. Only nodes interpret it, apart from [`Checkpoint::AUTHENTICATED`].
     pub modes: u8,
     /// The stream reveals the log up to here. A subscriber has exactly the messages before it.
     pub position: LogPos,
+}
+
+impl Checkpoint {
+    /// The bit of the modes that is set if the client has logged in, or does not need to.
+    pub const AUTHENTICATED: u8 = 32;
 }
 
 words! {
@@ -263,6 +294,11 @@ pub enum Frame<'a> {
     Place(Place),
     /// A write waits until the proxy has confirmed this unit.
     Ask,
+    /// In a cluster: the command of this unit has not run, because of this error. The node then skips the commands before the
+    /// next [`Proceed`], each with an empty error.
+    Bounced(&'a [u8]),
+    /// In a cluster: the command of this unit concerns all keys, and has covered these slots. They are the text of a `SlotSet`.
+    Slots(&'a [u8]),
     /// Ends a unit.
     Checkpoint(Checkpoint),
     /// The reply to [`Attach`], after the stored units. It is not part of the stream.
@@ -301,6 +337,8 @@ impl<'a> Frame<'a> {
                 put_frame(out, b'p', [&position.0.to_le_bytes(), &number.to_le_bytes()]);
             }
             Frame::Ask => put_frame(out, b'q', []),
+            Frame::Bounced(error) => put_frame(out, b'm', [error]),
+            Frame::Slots(slots) => put_frame(out, b'o', [slots]),
             Frame::Attached { history, end, client } => {
                 let client = client.map(|id| id.0.to_le_bytes());
                 put_frame(
@@ -350,6 +388,8 @@ impl<'a> Frame<'a> {
             }
             b'p' => Frame::Place(Place { position: position(content)?, number: number(content, 1)? }),
             b'q' => Frame::Ask,
+            b'm' => Frame::Bounced(content),
+            b'o' => Frame::Slots(content),
             b'r' => Frame::Rejected(Rejection::parse(std::str::from_utf8(content).ok()?)?),
             b'x' => Frame::Detached,
             _ => return None,
@@ -373,7 +413,9 @@ mod tests {
         let checkpoint = Checkpoint { progress: Progress::Queued, modes: 5, position: LogPos(258) };
         let attached =
             |client| Frame::Attached { history: ReplId::from_bytes([b'i'; 20]), end: LogPos(1), client };
-        let frames: [(Frame<'_>, &[u8]); 10] = [
+        let frames: [(Frame<'_>, &[u8]); 12] = [
+            (Frame::Bounced(b"e"), b"m\x01\0\0\0\0e"),
+            (Frame::Slots(b"1-2"), b"o\x03\0\0\0\x001-2"),
             (Frame::Ask, b"q\0\0\0\0\0"),
             (
                 Frame::Place(Place { position: LogPos(1), number: 2 }),

@@ -30,6 +30,14 @@ pub(crate) struct Requests {
     state: BTreeMap<Vec<u8>, Vec<u8>>,
 }
 
+/// The commands that give another connection the same state.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Settings {
+    /// Empty if the client has not logged in.
+    pub(crate) login: Vec<u8>,
+    pub(crate) others: Vec<Vec<u8>>,
+}
+
 #[derive(Debug)]
 struct Blocked {
     replacement: Vec<u8>,
@@ -85,6 +93,18 @@ impl Requests {
         } else {
             self.state.insert(key, command);
         }
+    }
+
+    pub(crate) fn settings(&self) -> Settings {
+        Settings {
+            login: self.login.clone().unwrap_or_default(),
+            others: self.state.values().cloned().collect(),
+        }
+    }
+
+    /// Returns the command that replaces a blocked one, and since when that is blocked.
+    pub(crate) fn take_blocked(&mut self) -> Option<(Vec<u8>, Mono)> {
+        self.blocked.take().map(|blocked| (blocked.replacement, blocked.since))
     }
 
     pub(crate) fn note_blocked(&mut self, replacement: Vec<u8>, now: Mono) {

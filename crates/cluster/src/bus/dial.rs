@@ -8,7 +8,6 @@ use crate::settings::Settings;
 use bytes::Bytes;
 use std::net::IpAddr;
 use std::time::Duration;
-use tanist_resp::encode_command;
 use tanist_types::{Mono, NodeId, Now};
 
 /// The pause after a failed attempt begins with the minimum and doubles.
@@ -211,10 +210,10 @@ impl Bus {
         now: Now,
     ) {
         let mut bytes = Vec::new();
-        encode_command(&mut bytes, &[audience.command().as_bytes(), channel, payload]);
+        audience.encode(channel, payload, &mut bytes);
         let bytes = Bytes::from(bytes);
         let mut peers = std::mem::take(&mut self.peers);
-        let is_meant = |id: &NodeId| audience == Audience::Cluster || map.own_shard().nodes.contains(id);
+        let is_meant = |id: &NodeId| audience != Audience::Shard || map.own_shard().nodes.contains(id);
         for (id, peer) in peers.iter_mut().filter(|(id, peer)| peer.control.is_some() && is_meant(id)) {
             if let (None, Some(record)) = (peer.messages, map.others.get(id)) {
                 let to = (peer.known_host(&record.address), record.address.bus_port);

@@ -11,7 +11,7 @@ mod sentinels;
 
 use crate::bus::{Action, Bus, Level};
 
-use crate::health::{Contact, Health, Stalemate};
+use crate::health::{Availability, Contact, Health, Stalemate};
 use crate::map::Map;
 use crate::message::{Ability, Audience, Message};
 use crate::moves::Moves;
@@ -84,7 +84,7 @@ pub struct Cluster {
     witnesses_surplus: Option<Mono>,
     /// The primaries whose connections have just ended, and until when clients wait for their successors.
     lost_primaries: Vec<(NodeId, Mono)>,
-    is_up: bool,
+    availability: Availability,
     stalemate: Option<Stalemate>,
     /// When [`Cluster::tick`] was last called; `None` before [`Cluster::start`].
     last_tick: Option<Mono>,
@@ -135,7 +135,7 @@ impl Cluster {
             members_lag_since: None,
             witnesses_surplus: None,
             lost_primaries: Vec::new(),
-            is_up: false,
+            availability: Availability::Down,
             stalemate: None,
             last_tick: None,
         };
@@ -186,7 +186,14 @@ impl Cluster {
     #[inline]
     #[must_use]
     pub fn is_up(&self) -> bool {
-        self.is_up
+        self.availability == Availability::Up
+    }
+
+    /// Whether it serves the clients of proxies, which do not need all slots.
+    #[inline]
+    #[must_use]
+    pub fn is_up_for_proxies(&self) -> bool {
+        self.availability >= Availability::Incomplete
     }
 
     /// Returns where the keys of a slot are.
@@ -340,18 +347,19 @@ impl Cluster {
             }
             None => self.outdated = Outdated::default(),
         }
-        let has_owners = self.health.evaluate(&self.map, self.settings.requires_full_coverage);
+        let of_owners = self.health.evaluate(&self.map, self.settings.requires_full_coverage);
         let stalemate = self
             .health
             .stalemate(&self.map)
             .or(self.outdated.contains(self.map.own.id).then_some(Stalemate::Outdated));
-        let is_up =
-            has_owners && stalemate != Some(Stalemate::CutOff) && (knows_all || self.last_tick.is_some());
+        let is_connected = stalemate != Some(Stalemate::CutOff) && (knows_all || self.last_tick.is_some());
         let before = std::mem::replace(&mut self.stalemate, stalemate);
         if let Some(new) = self.stalemate.filter(|now| Some(*now) != before) {
             self.bus.log(Level::Warning, new.to_string());
         }
-        match (std::mem::replace(&mut self.is_up, is_up), is_up) {
+        let was_up = self.is_up();
+        self.availability = if is_connected { of_owners } else { Availability::Down };
+        match (was_up, self.is_up()) {
             (false, true) => self.bus.log(Level::Notice, "Cluster state changed: ok".to_owned()),
             (true, false) => {
                 self.bus.log(Level::Warning, "Cluster state changed: fail".to_owned());

@@ -89,6 +89,16 @@ impl Cluster {
         self.ledger().hidden().fold(SlotSet::new(), |all, slots| all.union(slots))
     }
 
+    /// Returns the slots whose keys the clients of this primary see.
+    #[must_use]
+    pub fn served_slots(&self) -> SlotSet {
+        let mapped = self.map.own_slots().without(&self.released_slots()).without(&self.hidden_slots());
+        match &self.moves.term.unclaimed {
+            Some((slots, _)) => mapped.union(slots),
+            None => mapped,
+        }
+    }
+
     /// Returns the slots that this shard has handed over, and whose keys it still keeps whole.
     #[must_use]
     pub fn released_slots(&self) -> SlotSet {

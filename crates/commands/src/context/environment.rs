@@ -28,6 +28,9 @@ pub trait Environment {
     /// Whether `RESTORE` accepts any checksum (`DEBUG SET-SKIP-CHECKSUM-VALIDATION`).
     fn skips_checksums(&self) -> bool;
 
+    /// Returns the slots that the node serves, if the caller is a proxy that sends each call to the owner of its slot.
+    fn routed_slots(&self) -> Option<tanist_types::SlotSet>;
+
     /// Number of reply bytes after which the caller is closed.
     fn reply_limit(&self) -> usize;
 

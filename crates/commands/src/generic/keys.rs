@@ -2,7 +2,7 @@
 
 use super::SUM_OF_SHARDS;
 use crate::prelude::*;
-use crate::scan_cursor::ScanCursor;
+use crate::scan_cursor::{ScanCursor, scan_served};
 use crate::values::type_name;
 use tanist_keyspace::Cursor;
 use tanist_text::glob;
@@ -129,7 +129,9 @@ impl KeyFilter<'_> {
 
 /// `SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]`. Deletes the expired keys that it finds.
 fn scan(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
-    let cursor = ScanCursor::parse(args.at(1), ctx.data)?;
+    let served = ctx.env.routed_slots().filter(|_| !ctx.caller.in_transaction);
+    let parse = if served.is_some() { ScanCursor::parse_routed } else { ScanCursor::parse };
+    let cursor = parse(args.at(1), ctx.data)?;
     let (filter, count) = scan_options(args, &mut |_, _| Err(Error::SYNTAX))?;
     let now = ctx.expiry_now();
     let mut reply = Reply::new(ctx.out, ctx.caller.proto);
@@ -148,7 +150,10 @@ fn scan(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             replied += usize::from(filter.reply(entry, now, &mut reply));
         }
     };
-    let next = cursor.advance(count, |position, count| db.scan(Cursor(position), count, &mut visit).0);
+    let next = cursor.advance(count, |position, count| match &served {
+        Some(served) => scan_served(db, served, position, count, &mut visit),
+        None => db.scan(Cursor(position), count, &mut visit).0,
+    });
     reply.finish_array(mark, replied);
     // The cursor precedes the keys in the reply, but is known only now.
     let mut head = Vec::new();

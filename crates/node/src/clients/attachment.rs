@@ -49,6 +49,16 @@ pub(crate) enum Stage {
     Leaving,
 }
 
+/// What a session belongs to.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Scope {
+    Group,
+    /// A shard of a cluster. Its proxy routes each command, and gets those back that belong elsewhere.
+    Shard,
+    /// The same, and a command has bounced. None runs until the proxy has confirmed that.
+    Skipping,
+}
+
 /// The next commands of a resumed session that may have reached a node before.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Repeated {
@@ -81,6 +91,7 @@ enum Confirmations {
 #[derive(Debug)]
 pub(crate) struct Attachment {
     pub(crate) key: SessionKey,
+    pub(crate) scope: Scope,
     pub(crate) stage: Stage,
     pub(crate) repeated: Repeated,
     confirmations: Confirmations,
@@ -105,9 +116,10 @@ impl Attachment {
     const OPEN_UNIT: u64 = u64::MAX;
 
     /// Continues a stream of which the proxy has `offset` bytes.
-    pub(crate) fn new(key: SessionKey, stage: Stage, offset: u64) -> Attachment {
+    pub(crate) fn new(key: SessionKey, scope: Scope, stage: Stage, offset: u64) -> Attachment {
         Attachment {
             key,
+            scope,
             stage,
             repeated: Repeated::default(),
             confirmations: Confirmations::Unsupported,

@@ -125,17 +125,21 @@ impl Clients {
         }
     }
 
-    /// Ends the subscriptions to the shard channels that have left this node, and sends `sunsubscribe` for each.
-    pub(crate) fn end_shard_subscriptions(&mut self, has_left: impl Fn(&[u8]) -> bool, outs: &mut Outputs) {
+    /// Ends the subscriptions to the shard channels that have left this node, and sends `sunsubscribe` for each. Returns them.
+    pub(crate) fn end_shard_subscriptions(
+        &mut self,
+        has_left: impl Fn(&[u8]) -> bool,
+        outs: &mut Outputs,
+    ) -> Vec<(SessionId, Box<[u8]>)> {
         let ended = self.sessions.others().flat_map(|s| s.shard_channels.iter().map(|name| (s.id, name)));
         let mut ended: Vec<_> =
             ended.filter(|(_, name)| has_left(name)).map(|(id, name)| (id, name.clone())).collect();
         // In order, so that equal inputs have equal outputs.
         ended.sort_unstable();
-        for (id, name) in ended {
-            let Some(session) = self.sessions.get_mut(id) else { continue };
-            session.shard_channels.remove(&name);
-            self.pubsub.shard_channels.remove(&name, id);
+        for (id, name) in &ended {
+            let Some(session) = self.sessions.get_mut(*id) else { continue };
+            session.shard_channels.remove(name);
+            self.pubsub.shard_channels.remove(name, *id);
             if !session.is_subscribed() {
                 session.kind = super::session::SessionKind::Normal;
             }
@@ -143,21 +147,41 @@ impl Clients {
             let mut reply = Reply::new(&mut bytes, session.proto);
             reply.push(3);
             reply.bulk(b"sunsubscribe");
-            reply.bulk(&name);
+            reply.bulk(name);
             reply.int(session.shard_channels.len() as i64);
-            outs.send(id, bytes);
+            session.send(bytes, outs);
         }
+        ended
     }
 
     /// Sends a message to all subscribers except the running session. Returns how many there were.
     pub(crate) fn publish(&self, channel: &[u8], payload: &[u8], outs: &mut Outputs) -> usize {
+        self.publish_to(|_| true, channel, payload, outs)
+    }
+
+    /// Like [`Clients::publish`], for some of the subscribers.
+    pub(crate) fn publish_to(
+        &self,
+        is_meant: fn(&Session) -> bool,
+        channel: &[u8],
+        payload: &[u8],
+        outs: &mut Outputs,
+    ) -> usize {
         let subscribers = self.pubsub.channels.of(channel);
-        let mut receivers =
-            self.send_to_all(subscribers, |proto| message(proto, "message", channel, payload), outs);
+        let mut receivers = self.send_to_all(
+            subscribers,
+            is_meant,
+            |proto| message(proto, "message", channel, payload),
+            outs,
+        );
         for (pattern, ids) in self.pubsub.patterns.iter() {
             if covers(pattern, channel) {
-                receivers +=
-                    self.send_to_all(ids, |proto| pattern_message(proto, pattern, channel, payload), outs);
+                receivers += self.send_to_all(
+                    ids,
+                    is_meant,
+                    |proto| pattern_message(proto, pattern, channel, payload),
+                    outs,
+                );
             }
         }
         receivers
@@ -167,6 +191,7 @@ impl Clients {
     pub(crate) fn publish_in_shard(&self, channel: &[u8], payload: &[u8], outs: &mut Outputs) -> usize {
         self.send_to_all(
             self.pubsub.shard_channels.of(channel),
+            |_| true,
             |proto| message(proto, "smessage", channel, payload),
             outs,
         )
@@ -177,13 +202,16 @@ impl Clients {
     pub(crate) fn send_to_all(
         &self,
         ids: &BTreeSet<SessionId>,
+        is_meant: fn(&Session) -> bool,
         encode: impl Fn(Proto) -> Vec<u8>,
         outs: &mut Outputs,
     ) -> usize {
         // Those that are about to be resumed get the message from the log.
         let resuming = ids.iter().rev().take_while(|id| id.0 >= SessionKey::FIRST_CLIENT_ID).count();
         let (mut encoded, mut receivers) = ([None, None], resuming);
-        for s in ids.iter().filter_map(|&id| self.sessions.get(id)).filter(|s| s.ending.is_none()) {
+        for s in
+            ids.iter().filter_map(|&id| self.sessions.get(id)).filter(|s| s.ending.is_none() && is_meant(s))
+        {
             let bytes = &mut encoded[usize::from(s.proto == Proto::Resp3)];
             s.send(bytes.get_or_insert_with(|| Bytes::from(encode(s.proto))).clone(), outs);
             receivers += 1;

@@ -1,7 +1,7 @@
 //! Sessions: the state of client connections.
 
 use crate::clients::acl::User;
-use crate::clients::attachment::Attachment;
+use crate::clients::attachment::{Attachment, Scope};
 use crate::clients::eviction::Counted;
 use crate::clients::grace::Grace;
 use crate::clients::held::HeldOutput;
@@ -295,6 +295,11 @@ impl Session {
             bytes if bytes.is_empty() => {}
             bytes => outs.send(self.id, bytes),
         }
+    }
+
+    /// Whether a proxy for a cluster routes its commands.
+    pub(crate) fn is_routed(&self) -> bool {
+        self.attachment.as_ref().is_some_and(|attachment| attachment.scope != Scope::Group)
     }
 
     pub(crate) fn close_after_reply(&mut self) {

@@ -7,6 +7,7 @@ use super::{
 };
 use crate::command::Command;
 use crate::context::{Handler, TableEntry};
+use crate::dispatch::STANDARD_TABLE;
 use crate::input::Identity;
 use crate::node::{Node, Seeds};
 use crate::table::{self, CommandTable};
@@ -65,10 +66,8 @@ impl Node {
         // Tests and the simulator create many thousands of nodes.
         static HANDLERS: LazyLock<Box<[Option<Handler>]>> =
             LazyLock::new(|| rows().into_iter().map(|(_, handler)| handler).collect());
-        static WITHOUT_RENAMES: LazyLock<Arc<CommandTable>> =
-            LazyLock::new(|| CommandTable::new(&commands(), &[]).into());
         let table = match &config.lists.renames[..] {
-            [] => Arc::clone(&WITHOUT_RENAMES),
+            [] => Arc::clone(&STANDARD_TABLE),
             renames => CommandTable::new(&commands(), renames).into(),
         };
         Node::with_commands(table, HANDLERS.clone(), config, identity, seeds, now)

@@ -216,11 +216,11 @@ fn publish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     }
     let mut receivers = ctx.session.own_messages(channel, payload);
     receivers += ctx.node.clients.publish(channel, payload, ctx.outs);
+    let audience = if !is_hello && relay(ctx, args) { Audience::ClusterAndLog } else { Audience::Cluster };
     if let Some(cluster) = &mut ctx.node.cluster {
-        cluster.outbox.push(channel, payload, (!ctx.in_transaction).then_some(ctx.session.last_write));
-    }
-    if !is_hello {
-        relay(ctx, args);
+        // A proxy repeats the command if its entry is lost, so the message must wait for that, too.
+        let needs_own_entry = ctx.in_transaction || ctx.session.is_routed();
+        cluster.outbox.push(audience, channel, payload, (!needs_own_entry).then_some(ctx.session.last_write));
     }
     ctx.reply().int(receivers as i64);
     Ok(())
@@ -250,11 +250,12 @@ fn spublish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     Ok(())
 }
 
-/// Logs the message for subscribers on replicas. It changes no data.
-fn relay(ctx: &mut Ctx<'_>, args: Args<'_, '_>) {
+/// Logs the message for subscribers on replicas. It changes no data. Returns whether it is logged.
+fn relay(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> bool {
     // Only the hello of a sentinel passes a pause, during which the offset must not change.
     let is_paused = ctx.node.clients.pause.is_some() && ctx.session.is_only_sentinel();
-    if ctx.node.log.records_changes() && !ctx.node.is_log_frozen() && !is_paused {
+    let is_logged = ctx.node.log.records_changes() && !ctx.node.is_log_frozen() && !is_paused;
+    if is_logged {
         ctx.node.log.rewritten = true;
         // Messages belong to no database, but Redis logs a `SELECT` of the sender's.
         ctx.node.log.effects.add(
@@ -263,6 +264,7 @@ fn relay(ctx: &mut Ctx<'_>, args: Args<'_, '_>) {
             &ctx.node.log.request,
         );
     }
+    is_logged
 }
 
 /// `PUBSUB CHANNELS [pattern]`

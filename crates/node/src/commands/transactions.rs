@@ -70,7 +70,7 @@ fn exec(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
         return Ok(());
     }
     ctx.reply().array(multi.queue.len());
-    ctx.session.last_exec = ctx.node.exec_start();
+    ctx.session.last_exec = ctx.node.exec_start(ctx.session);
     let mut run =
         QueueRun { now: ctx.now, session: ctx.session, out: ctx.out, outs: ctx.outs, watch: ctx.watch };
     ctx.node.run_queue(&mut run, multi.queue);

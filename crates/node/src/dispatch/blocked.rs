@@ -1,7 +1,7 @@
 //! Runs the commands of blocked clients again when a key is ready, and ends their waits by timeout, error or redirection
 //! (see `clients::blocking`).
 
-use super::{CallTraits, Run};
+use super::{CallTraits, Run, bounces};
 use crate::clients::blocking::{Turn, WaitedType};
 use crate::clients::session::SessionId;
 use crate::error::Error;
@@ -116,12 +116,13 @@ impl Node {
         now: Now,
         outs: &mut Outputs,
     ) -> bool {
-        let Some((session, cost)) = self.clients.begin_unblock(id) else { return false };
+        let Some((mut session, cost)) = self.clients.begin_unblock(id) else { return false };
         self.stats.total_commands += 1;
         let mut out = Vec::new();
         let mut reply = Reply::new(&mut out, session.proto);
         match error {
             None => reply.null_array(),
+            Some(error) if bounces(&session, error) => self.bounce(&mut session, error),
             Some(error) => {
                 reply.error(error.text());
                 self.stats.count_error(error.code());

@@ -1,5 +1,6 @@
 //! Starts cluster mode, and connects the map with the shell and with the clients of this node.
 
+use crate::clients::pubsub::Subscription;
 use crate::cluster::{self, ClusterState, Found, Outbox, VACANCY, VOTES_SUFFIX};
 use crate::input::BusEvent;
 use crate::node::Node;
@@ -95,6 +96,7 @@ impl Node {
             writing: SaveId::default(),
             unsaved: Vec::new(),
             job_waiters: Vec::new(),
+            map_waiters: Default::default(),
             slot_loads: Default::default(),
             outbox: Outbox::default(),
             mates: Default::default(),
@@ -280,6 +282,7 @@ impl Node {
         self.refresh_bus_passwords(now);
         let Some(cluster) = &mut self.cluster else { return };
         cluster.core.tick(now);
+        cluster.map_waiters.mark_outdated();
         if cluster.vacant_until.take_if(|until| *until <= now.mono).is_some() {
             outs.release_paused();
             self.reroute_blocked(now, outs);
@@ -320,9 +323,11 @@ impl Node {
             }
             outs.release_paused();
             self.reroute_blocked(now, outs);
+            self.cluster.iter_mut().for_each(|cluster| cluster.map_waiters.mark_outdated());
         }
     }
 
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn pass_on_actions(&mut self, now: Now, outs: &mut Outputs) -> Aftermath {
         let (config, mut aftermath) = (&self.config, Aftermath::Nothing);
         let Some(cluster) = &mut self.cluster else { return aftermath };
@@ -356,11 +361,21 @@ impl Node {
                 Action::Deliver { audience: Audience::Cluster, channel, payload } => {
                     _ = self.clients.publish(&channel, &payload, outs)
                 }
+                // PS28: this node has sessions only as the successor of the sender, and they have got the message from its log.
+                Action::Deliver { audience: Audience::ClusterAndLog, channel, payload } => {
+                    _ = self.clients.publish_to(|session| !session.is_routed(), &channel, &payload, outs)
+                }
                 Action::SlotsLost => {
-                    self.clients.end_shard_subscriptions(
-                        |name| !cluster.core.is_in_own_shard(HashSlot::of(name)),
-                        outs,
-                    );
+                    let has_left = |name: &[u8]| !cluster.core.is_in_own_shard(HashSlot::of(name));
+                    for (id, name) in self.clients.end_shard_subscriptions(has_left, outs) {
+                        if let Some(session) = self.clients.sessions.get_mut(id) {
+                            self.proxied.note_unsubscribed(
+                                session,
+                                (Subscription::Shard, &name),
+                                self.log.end(),
+                            );
+                        }
+                    }
                     aftermath = aftermath.max(Aftermath::Rerouted);
                 }
                 Action::Down | Action::Settled => aftermath = aftermath.max(Aftermath::Rerouted),

@@ -1,10 +1,24 @@
-//! Finds the command or subcommand of a request.
+//! Finds the command or subcommand of a request, for the node and for a proxy that routes it.
 
 use crate::command::{Command, Subcommands};
 use crate::error::Error;
 use crate::node::Node;
-use crate::table::CommandIndex;
+use crate::table::{CommandIndex, CommandTable};
+use std::sync::{Arc, LazyLock};
 use tanist_resp::Args;
+
+/// The table without `rename-command`. Tests and the simulator create many thousands of nodes.
+pub(crate) static STANDARD_TABLE: LazyLock<Arc<CommandTable>> =
+    LazyLock::new(|| CommandTable::new(&crate::commands::all::commands(), &[]).into());
+
+/// Returns the command or subcommand of a request, by its standard name.
+///
+/// # Errors
+/// The reply of a node to an unknown command, or to a wrong number of arguments.
+pub fn find_command(args: Args<'_, '_>) -> Result<&'static Command, Error> {
+    let (_, command) = resolve(&STANDARD_TABLE, args, STANDARD_TABLE.find(args.at(0)))?;
+    if command.accepts(args.len()) { Ok(command) } else { Err(Error::arity(command.full_name)) }
+}
 
 impl Node {
     /// Returns the command or subcommand, or the error for an unknown one.
@@ -14,19 +28,25 @@ impl Node {
         args: Args<'_, '_>,
         index: Option<CommandIndex>,
     ) -> Result<(CommandIndex, &'static Command), Error> {
-        let Some(mut index) = index else {
-            return Err(unknown_command(args));
-        };
-        let mut command = self.table.get(index);
-        if command.subcommands != Subcommands::None && args.len() > 1 {
-            index = self
-                .table
-                .find_sub(index, args.at(1))
-                .ok_or_else(|| unknown_subcommand(command, args.at(1)))?;
-            command = self.table.get(index);
-        }
-        Ok((index, command))
+        resolve(&self.table, args, index)
     }
+}
+
+#[inline]
+fn resolve(
+    table: &CommandTable,
+    args: Args<'_, '_>,
+    index: Option<CommandIndex>,
+) -> Result<(CommandIndex, &'static Command), Error> {
+    let Some(mut index) = index else {
+        return Err(unknown_command(args));
+    };
+    let mut command = table.get(index);
+    if command.subcommands != Subcommands::None && args.len() > 1 {
+        index = table.find_sub(index, args.at(1)).ok_or_else(|| unknown_subcommand(command, args.at(1)))?;
+        command = table.get(index);
+    }
+    Ok((index, command))
 }
 
 #[cold]

@@ -1,5 +1,6 @@
 //! Expiry and eviction: when they run, and what they may change then (see `memory`).
 
+use crate::clients::session::Session;
 use crate::clients::watch::ExecStart;
 use crate::context::Ctx;
 use crate::host::Allocator;
@@ -69,7 +70,7 @@ impl Node {
     }
 
     /// Returns what holds for the commands of a transaction that begins now.
-    pub(crate) fn exec_start(&self) -> ExecStart {
+    pub(crate) fn exec_start(&self, session: &Session) -> ExecStart {
         let cannot_evict =
             self.config.maxmemory_policy == MaxmemoryPolicy::NoEviction || self.memory.eviction.is_stuck;
         let lacks_memory = cannot_evict && self.is_short_of_memory();
@@ -77,7 +78,7 @@ impl Node {
             obstacle: self.obstacle(true),
             lacks_memory,
             hides_stranded: self.commit.stranded.is_some(),
-            is_cluster_down: self.cluster.as_ref().is_some_and(|cluster| !cluster.core.is_up()),
+            is_cluster_down: self.cluster.as_ref().is_some_and(|cluster| !cluster.is_up_for(session)),
         }
     }
 

@@ -46,6 +46,7 @@ use crate::error::Error;
 use crate::input::{BatchResult, Next, Stopwatch};
 use crate::node::Node;
 use crate::output::{Output, Outputs};
+use attached::bounces;
 use checks::{Conditions, Verdict};
 use queue::is_queued;
 use std::time::Duration;
@@ -53,6 +54,8 @@ use tanist_resp::{Args, Batch, Reply};
 use tanist_types::Now;
 
 pub(crate) use call_traits::CallTraits;
+pub(crate) use lookup::STANDARD_TABLE;
+pub use lookup::find_command;
 pub(crate) use preparation::Prepared;
 pub use preparation::{Preparation, Preparer};
 pub use priority::SentinelUse;
@@ -311,6 +314,7 @@ impl Node {
                     self.clients.delay(session, ticket);
                     return false;
                 }
+                Verdict::Refuse(error) if bounces(session, &error) => self.bounce(session, &error),
                 Verdict::Refuse(error) => {
                     self.stats.commands[index.slot()].rejected += 1;
                     let error = self.abort_exec(session, command, error);
@@ -378,6 +382,7 @@ impl Node {
         match self.resolve(args, self.table.find(args.at(0))) {
             Ok((index, command)) => match self.admit(run, session, args, (index, command), None) {
                 Verdict::Hold | Verdict::Close => return false,
+                Verdict::Refuse(error) if bounces(session, &error) => self.bounce(session, &error),
                 Verdict::Refuse(error) => {
                     self.stats.commands[index.slot()].rejected += 1;
                     self.refuse(run.out, session, &error);

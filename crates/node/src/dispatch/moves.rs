@@ -64,7 +64,19 @@ impl Node {
         }
     }
 
+    /// Makes the changes of this node entries of its log, also if it has neither replicas nor an append-only file.
+    pub(super) fn record_log(&mut self) {
+        if !self.log.backlog.active() {
+            self.keep_backlog();
+            // A backlog for no replica would count towards `maxmemory`, and evict keys.
+            self.log.free_backlog();
+        }
+    }
+
     /// Hides and freezes the slots that are being moved. Clients that have cached or watch their keys are notified.
+    ///
+    /// PS26: the records of sessions stay. They show that a command has run in this shard, whichever one has its slot by now.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn mask_slots(&mut self, outs: &mut Outputs) {
         let core = self.cluster.as_ref().map(|cluster| &cluster.core);
         let hidden = core.map(|core| core.hidden_slots()).unwrap_or_default();
@@ -136,15 +148,6 @@ struct NodeStore<'a> {
 }
 
 impl NodeStore<'_> {
-    /// Makes the changes of this node entries of its log, also if it has neither replicas nor an append-only file.
-    fn record_log(&mut self) {
-        if !self.node.log.backlog.active() {
-            self.node.keep_backlog();
-            // A backlog for no replica would count towards `maxmemory`, and evict keys.
-            self.node.log.free_backlog();
-        }
-    }
-
     /// Runs the complete commands at the beginning of `bytes`. Returns their length.
     fn apply(&mut self, incoming: &mut Incoming, slots: &SlotSet, bytes: &[u8]) -> Result<usize, String> {
         let (Incoming { applier, batch, .. }, mut at) = (incoming, 0);
@@ -256,7 +259,7 @@ impl Store for NodeStore<'_> {
     }
 
     fn append(&mut self, entry: &str) -> LogPos {
-        self.record_log();
+        self.node.record_log();
         let node = &mut *self.node;
         let mut bytes = Vec::new();
         encode_command(&mut bytes, &[b"PING", entry.as_bytes()]);
@@ -308,7 +311,7 @@ impl Store for NodeStore<'_> {
         if self.node.snapshot_running() || self.node.repl.replicas.links.snapshot_due().is_some() {
             return false;
         }
-        self.record_log();
+        self.node.record_log();
         let node = &mut *self.node;
         let pieces = PIECE_THRESHOLD / node.saving.scale;
         node.transfers.outgoing =

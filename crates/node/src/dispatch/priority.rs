@@ -39,7 +39,7 @@ impl Preparer {
             "config|rewrite" | "client|kill" | "client|pause" | "client|unpause" | "script|kill" => true,
             "publish" => args.get(1).is_some_and(is_channel),
             "subscribe" => args.iter().skip(1).all(is_channel),
-            "tanist|attach" | "tanist|confirm" | "tanist|watch" | "tanist|restore" => false,
+            "tanist|attach" | "tanist|confirm" | "tanist|watch" | "tanist|map" | "tanist|restore" => false,
             name => name.starts_with("tanist|"),
         };
         is_order.then_some(SentinelUse::Order)

@@ -4,6 +4,7 @@
 //! a script.
 
 use super::checks::Verdict;
+use super::queue::is_queued;
 use crate::clients::session::Session;
 use crate::cluster::{ClusterState, viewer};
 use crate::command::{Command, Family, Flags};
@@ -14,7 +15,7 @@ use crate::output::Outputs;
 use crate::scripting::Rules;
 use crate::table::{CommandIndex, Routing};
 use tanist_cluster::Route;
-use tanist_commands::parse_int;
+use tanist_commands::{parse_int, slot_of_cursor};
 use tanist_keyspace::KeyHash;
 use tanist_resp::Args;
 use tanist_types::{HashSlot, Now};
@@ -69,6 +70,7 @@ impl Node {
         let cluster = self.cluster.as_deref()?;
         let slot = match (self.table.routing(index), hash) {
             (Routing::Local, _) => return None,
+            (Routing::Cursor, _) => Ok(session.is_routed().then(|| slot_of_cursor(args.at(1)))),
             (Routing::OneKey, Some(hash)) => Ok(Some(HashSlot::at(hash.0))),
             (Routing::OneKey | Routing::Keys, _) => common_slot(command, args, None),
             (Routing::Map, _) => {
@@ -101,12 +103,16 @@ impl Node {
         command: &Command,
         args: Args<'_, '_>,
     ) -> Option<Verdict> {
+        // A proxy learns from `EXEC` whether its transaction belongs here, so one that is restored needs no slot either.
+        if session.is_routed() && session.multi.is_some() && is_queued(command) {
+            return None;
+        }
         // Clients wait for the end of `LOADING` without counting attempts.
         if self.is_loading() {
             return Some(Verdict::Refuse(Error::LOADING));
         }
         let down = match (command.family == Family::Pubsub, self.config.cluster_allow_reads_when_down) {
-            _ if cluster.core.is_up() => None,
+            _ if cluster.is_up_for(session) => None,
             (true, _) => (!self.config.cluster_allow_pubsubshard_when_down).then_some(DOWN),
             (false, true) => self.call_traits(session, command, args).may_write().then_some(READS_ONLY),
             (false, false) => Some(DOWN),
@@ -199,7 +205,7 @@ impl Node {
         let is_down = if rules.in_transaction {
             session.last_exec.is_cluster_down
         } else {
-            !rules.wrote && !cluster.core.is_up()
+            !rules.wrote && !cluster.is_up_for(session)
         };
         if is_down && !may_run && command.family != Family::Pubsub {
             return Some(Error::fixed("ERR Script attempted to execute a command while the cluster is down"));

@@ -20,7 +20,7 @@ use crate::clients::session::{Ending, Session, SessionId, Sessions};
 use arrivals::Arrivals;
 use publications::Publications;
 use std::collections::BTreeMap;
-use subscribers::Subscribers;
+use subscribers::{Subscribers, Topic};
 use tanist_config::NotifyFlags;
 use tanist_types::{LogPos, Mono};
 
@@ -69,6 +69,13 @@ impl Proxied {
         if self.attached.remove(&key).is_some() {
             self.subscribers.end_all(key, |_| false, pubsub, end);
         }
+    }
+
+    /// Records that the node itself has ended a subscription.
+    pub(crate) fn note_unsubscribed(&mut self, session: &mut Session, topic: Topic<'_>, end: LogPos) {
+        let Some(attachment) = &session.attachment else { return };
+        self.subscribers.end(attachment.key, topic, end);
+        state::note_subscription(session, topic, None);
     }
 
     /// Records that this node serves no sessions from now on. Returns their connections.

@@ -1,21 +1,22 @@
 //! Reports the state of a connection to its proxy, as the commands that restore it. They pass the usual checks, so a proxy gains no
 //! permission by them.
 
-use crate::clients::attachment::Stage;
+use crate::clients::attachment::{Scope, Stage};
 use crate::clients::session::{ReplyMode, Session};
 use crate::clients::tracking::{Mode, Tracking};
 use crate::command::{Command, Family, Flags};
 use crate::proxied::subscribers::Topic;
-use tanist_protocol::session::Frame;
+use tanist_protocol::session::{Checkpoint, Frame};
 use tanist_resp::{Args, encode_command};
 
 /// The bits of the modes in a checkpoint. The lowest two are an index in [`REPLY_MODES`].
 const WATCHES: u8 = 4;
 const ABORTED: u8 = 8;
 const CACHING: u8 = 16;
-pub(crate) const AUTHENTICATED: u8 = 32;
+pub(crate) const AUTHENTICATED: u8 = Checkpoint::AUTHENTICATED;
 /// The node has published keyspace events.
 pub(crate) const EVENTS: u8 = 64;
+const SKIPPING: u8 = 128;
 const REPLY_MODES: [ReplyMode; 4] = [ReplyMode::On, ReplyMode::Off, ReplyMode::SkipNext, ReplyMode::Skip];
 
 /// Returns the modes for a checkpoint.
@@ -26,12 +27,22 @@ pub(crate) fn modes(session: &Session, has_events: bool) -> u8 {
         | bit(WATCHES, session.watched_key_changed || !session.watched.is_empty())
         | bit(EVENTS, has_events)
         | bit(AUTHENTICATED, session.authenticated)
+        | bit(
+            SKIPPING,
+            session.attachment.as_ref().is_some_and(|attachment| attachment.scope == Scope::Skipping),
+        )
         | bit(ABORTED, session.multi.as_ref().is_some_and(|multi| multi.aborted))
         | bit(CACHING, session.tracking.as_ref().is_some_and(|tracking| tracking.caching))
 }
 
 /// Restores them. Watched keys may have changed meanwhile, so the next `EXEC` returns null.
 pub(crate) fn set_modes(session: &mut Session, modes: u8) {
+    if let Some(attachment) =
+        session.attachment.as_mut().filter(|attachment| attachment.scope == Scope::Shard)
+        && modes & SKIPPING != 0
+    {
+        attachment.scope = Scope::Skipping;
+    }
     session.reply_mode = REPLY_MODES[usize::from(modes) % REPLY_MODES.len()];
     session.watched_key_changed = modes & WATCHES != 0;
     session.multi.iter_mut().for_each(|multi| multi.aborted |= modes & ABORTED != 0);

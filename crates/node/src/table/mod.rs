@@ -76,6 +76,8 @@ pub(crate) enum Routing {
     /// Its first argument is its only key.
     OneKey,
     Keys,
+    /// It has no keys, but a proxy routes it by the slot of its cursor.
+    Cursor,
     /// It describes the map.
     Map,
     /// It saves or deletes all keys, and waits for a hand-over of slots that needs them.
@@ -95,6 +97,7 @@ impl Routing {
             ) => Routing::Restricted,
             ("cluster|slots" | "cluster|nodes" | "cluster|shards", _) => Routing::Map,
             ("save" | "bgsave" | "flushall" | "flushdb", _) => Routing::AllKeys,
+            ("scan", _) => Routing::Cursor,
             (_, []) => Routing::Local,
             (_, [KeySpec { begin: KeyBegin::Index(1), find: KeyFind::Range { last: 0, .. }, .. }]) => {
                 Routing::OneKey

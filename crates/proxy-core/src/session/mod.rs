@@ -3,19 +3,21 @@
 use crate::buffer::Buffer;
 use crate::confirmations::Confirmations;
 use crate::replies::Replies;
-use crate::requests::Requests;
+use crate::requests::{Requests, Settings};
 use crate::suspicion::{Probation, Suspects};
+use crate::units::{Outcome, Routed, Unit};
+use std::collections::VecDeque;
 use std::time::Duration;
 use tanist_protocol::session::{
     Attach, Checkpoint, ClientId, Confirm, Frame, Further, HEADER, HOLD, Place, Progress, Rejection, Resume,
     Token, put_confirmation,
 };
-use tanist_types::{LogPos, Mono, ReplId};
+use tanist_types::{LogPos, Mono, ReplId, ShardId};
 
 /// A client that has waited for so long may have given up. Its commands must not run after those of its next connection.
-const PATIENCE: Duration = Duration::from_millis(500);
+pub(crate) const PATIENCE: Duration = Duration::from_millis(500);
 /// With so many bytes that wait for one side, nothing more is read from the other.
-const MAX_WAITING: usize = 64 << 10;
+pub(crate) const MAX_WAITING: usize = 64 << 10;
 /// While commands are unanswered, so many bytes are read for a client that does not read, because a write may wait for that.
 /// One that cannot send either gets as much as the proxy has memory for.
 const MAX_READ_AHEAD: usize = 4 << 20;
@@ -83,12 +85,15 @@ enum Change {
     Blocked(Vec<u8>),
     Place(Place),
     Ask,
+    Bounced { is_skipped: bool },
+    Slots(Vec<u8>),
 }
 
 /// The state of one client. The shell connects to the primary, passes on what both sides send, and writes what the session has for them.
 #[derive(Debug)]
 pub struct Session {
     token: Token,
+    routed: Option<Routed>,
     link: Link,
     requests: Requests,
     replies: Replies,
@@ -117,6 +122,7 @@ impl Session {
     pub fn new(token: Token, now: Mono) -> Session {
         Session {
             token,
+            routed: None,
             link: Link::None,
             requests: Requests::new(),
             replies: Replies::default(),
@@ -133,6 +139,23 @@ impl Session {
             held_since: Some(now),
             input: Input::Open,
         }
+    }
+
+    /// Creates a session with one shard of a cluster. Its output is taken with [`Session::next_unit`].
+    pub(crate) fn with_shard(token: Token, shard: ShardId, now: Mono) -> Session {
+        Session { routed: Some(Routed { shard, units: VecDeque::new() }), ..Session::new(token, now) }
+    }
+
+    pub(crate) fn next_unit(&mut self) -> Option<Unit> {
+        self.routed.as_mut()?.units.pop_front()
+    }
+
+    pub(crate) fn settings(&self) -> Settings {
+        self.requests.settings()
+    }
+
+    pub(crate) fn is_blocked(&self) -> bool {
+        self.requests.is_blocked()
     }
 
     /// Handles bytes of the client.
@@ -178,7 +201,8 @@ impl Session {
         let waited = self.waited(now);
         let resume =
             self.seen.map(|(history, position)| Resume { received, unanswered, history, position, waited });
-        Attach { token: self.token, resume }.put(self.for_node.back());
+        let shard = self.routed.as_ref().map(|routed| routed.shard);
+        Attach { token: self.token, resume, shard }.put(self.for_node.back());
         self.link = Link::Attaching;
     }
 
@@ -210,6 +234,8 @@ impl Session {
                 Frame::Blocked(command) => self.changes.push(Change::Blocked(command.into())),
                 Frame::Place(place) => self.changes.push(Change::Place(place)),
                 Frame::Ask => self.changes.push(Change::Ask),
+                Frame::Bounced(error) => self.changes.push(Change::Bounced { is_skipped: error.is_empty() }),
+                Frame::Slots(slots) => self.changes.push(Change::Slots(slots.into())),
                 Frame::Checkpoint(checkpoint) => self.complete_unit(checkpoint, now),
                 Frame::Attached { history, end, client } if self.link == Link::Attaching => {
                     self.check_repetition(history, suspects, now).map_err(Interruption::Ended)?;
@@ -231,6 +257,9 @@ impl Session {
 
     fn complete_unit(&mut self, checkpoint: Checkpoint, now: Mono) {
         self.stream.add(self.replies.complete_unit(), now);
+        let is_answered = checkpoint.progress != Progress::None;
+        let mut outcome =
+            if is_answered { Outcome::Answered { slots: Vec::new() } } else { Outcome::Pending };
         for change in std::mem::take(&mut self.changes) {
             match change {
                 Change::State { key, command } => self.requests.set_state(key, command),
@@ -240,11 +269,25 @@ impl Session {
                 }
                 Change::Place(place) => self.requests.note_place(place),
                 Change::Ask => self.stream.set_awaited(true),
+                Change::Bounced { is_skipped } => {
+                    outcome = Outcome::Bounced { is_skipped, blocked: self.requests.take_blocked() }
+                }
+                Change::Slots(slots) => outcome = Outcome::Answered { slots },
             }
+        }
+        if let Some(routed) = &mut self.routed {
+            let (data, is_logged_in) =
+                (self.replies.released().to_vec(), checkpoint.modes & Checkpoint::AUTHENTICATED != 0);
+            self.replies.consume(data.len());
+            routed.units.push_back(Unit {
+                data,
+                outcome: if is_answered { outcome } else { Outcome::Pending },
+                is_logged_in,
+            });
         }
         self.requests.advance(checkpoint.progress);
         self.probation = self.probation.after_checkpoint(checkpoint.progress);
-        if checkpoint.progress != Progress::None {
+        if is_answered {
             self.answered_at = now;
             self.stream.set_awaited(false);
             self.abandoned += usize::from(self.input == Input::Abandoned);
@@ -339,6 +382,12 @@ impl Session {
     #[must_use]
     pub fn deadline(&self) -> Option<Mono> {
         self.held_since.map(|since| since + HOLD)
+    }
+
+    /// Returns whether it has been served before, and waits for a primary now.
+    #[must_use]
+    pub fn is_resuming(&self) -> bool {
+        self.seen.is_some() && self.held_since.is_some()
     }
 
     /// Returns when the shell must call [`Session::take_confirmation`].

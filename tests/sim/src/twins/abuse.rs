@@ -42,7 +42,7 @@ fn connect(twin: &mut Twin, attach: Option<Attach>) -> SessionId {
     let (id, mut bytes) = (twin.pair.connect(), Vec::new());
     if twin.path == Path::Proxied {
         attach
-            .unwrap_or_else(|| Attach { token: Token::random(&mut twin.chance), resume: None })
+            .unwrap_or_else(|| Attach { token: Token::random(&mut twin.chance), resume: None, shard: None })
             .put(&mut bytes);
     }
     twin.pair.send(id, &bytes);
@@ -90,7 +90,7 @@ fn forged_positions(twin: &mut Twin, client: Client) -> Result<(), String> {
     let end = |twin: &Twin| twin.pair.primary.node.node_status().log_end.pos;
     let (early, token) = (end(twin), Token::random(&mut twin.chance));
     twin.ask(client, "PUBLISH c earlier");
-    let id = connect(twin, Some(Attach { token, resume: None }));
+    let id = connect(twin, Some(Attach { token, resume: None, shard: None }));
     twin.pair.send(id, &subscribe);
     let Some(Frame::Attached { history, .. }) = Frame::parse(b'a', &twin.pair.receive(id)[HEADER..]) else {
         return require(false, "the node does not attach a session");
@@ -103,7 +103,8 @@ fn forged_positions(twin: &mut Twin, client: Client) -> Result<(), String> {
     let other_token = Token::random(&mut twin.chance);
     for (own, position) in [(token, inside), (token, early), (other_token, early)] {
         let resume = Some(Resume { received: 0, unanswered: 0, history, position, waited: Duration::ZERO });
-        let (id, mut bytes) = (connect(twin, Some(Attach { token: own, resume })), subscribe.clone());
+        let (id, mut bytes) =
+            (connect(twin, Some(Attach { token: own, resume, shard: None })), subscribe.clone());
         Continue { position, modes: 0, repeated: 0, blocked: Duration::ZERO, place: None }.put(&mut bytes);
         twin.pair.send(id, &bytes);
         let output = twin.pair.receive(id);

@@ -31,7 +31,7 @@ pub(super) const COMMANDS: &[TableEntry] = &[
 ];
 
 /// Returns the state of cluster mode, or the error without it.
-fn enabled(node: &Node) -> Result<&ClusterState, Error> {
+pub(super) fn enabled(node: &Node) -> Result<&ClusterState, Error> {
     node.cluster.as_deref().ok_or(DISABLED)
 }
 

@@ -66,7 +66,10 @@ pub(super) fn clients(from: &Source<'_>, f: &mut Fields) {
     let (input, output) = node.clients.buffers.recent.largest(from.now.mono);
     f.put("client_recent_max_input_buffer", input);
     f.put("client_recent_max_output_buffer", output);
-    f.put("blocked_clients", tally.blocked);
+    // Each proxy of a cluster always waits in `TANIST MAP`.
+    let waiters = node.cluster.iter().flat_map(|cluster| cluster.map_waiters.sessions());
+    let proxies = waiters.filter(|id| node.clients.sessions.get(*id).is_some()).count();
+    f.put("blocked_clients", tally.blocked.saturating_sub(proxies));
     f.put("tracking_clients", node.clients.tracking.clients);
     f.put("pubsub_clients", tally.subscribed);
     f.put("watching_clients", tally.watching);

@@ -92,6 +92,12 @@ pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("tanist|watch", 2, Family::Server, tanist::watch, &[TANIST, NO_AUTH])
         .since("7.2.0")
         .about("Reserves the connection for the ids of the sessions whose requests stall the node.", "O(1)"),
+    TableEntry::new("tanist|map", -2, Family::Server, tanist::map, &[CONTROL, NO_MULTI, ALLOW_BUSY, NO_DATA])
+        .since("7.2.0")
+        .about(
+            "Returns the slots of this node and the nodes of its cluster, for tanist proxy.",
+            "O(N + R) for N nodes and R ranges of slots",
+        ),
     TableEntry::new("tanist|login", 5, Family::Server, tanist::login, &[TANIST, NO_AUTH])
         .since("7.2.0")
         .about("Identifies a sentinel of this node's shard.", "O(1)"),

@@ -1,6 +1,7 @@
 //! `TANIST`: the election protocol between sentinels and this node.
 
 use crate::clients::acl::{User, surroundings};
+use crate::clients::session::ReplyMode;
 use crate::clients::session::Waiting;
 use crate::commands::prelude::*;
 use crate::replication::Source;
@@ -32,7 +33,7 @@ pub(super) fn help(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
             ("FORGET <host> <port>", "Do not ask this replica or sentinel for the role after a restart."),
             ("RESTORE", "Make this node the primary, and replace the data of its group with its own."),
             ("RESTORE FROM <host> <port>", "Copy the restored primary at this address, as a new node."),
-            ("ATTACH, CONFIRM, WATCH", "Only proxies send these."),
+            ("ATTACH, CONFIRM, MAP, WATCH", "Only proxies send these."),
             (
                 "DISMISS, FENCE, FOLLOW, HEARTBEAT, IDLE, LOCATE, LOGIN, PAUSE, POLICY, PREPARE, PROBE, PROMOTE, REMOVALS, RESUME, SEAL, WITNESS",
                 "Only sentinels send these.",
@@ -65,6 +66,18 @@ pub(super) fn watch(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     }
     ctx.watch.expect_watcher();
     ctx.reply().int(0);
+    Ok(())
+}
+
+/// `TANIST MAP [digest]`
+pub(super) fn map(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
+    crate::commands::cluster::enabled(ctx.node)?;
+    let known = args.get(2).and_then(|digest| str::from_utf8(digest).ok()?.parse().ok());
+    let may_wait = ctx.session.reply_mode == ReplyMode::On;
+    match ctx.node.request_map(ctx.session, known.filter(|_| may_wait), ctx.now.mono) {
+        Some(report) => ctx.reply().bulk_str(&report),
+        None => ctx.session.waiting = Some(Waiting::Busy),
+    }
     Ok(())
 }
 

@@ -1,12 +1,15 @@
 //! Runs the commands of sessions that a proxy has attached (`docs/internals/sessions.md`).
 //!
 //! `resume` begins and ends attachments, `units` turns their output into frames and records, and `confirmations` frees
-//! it. `subscriptions` logs those of sessions, and replays their messages.
+//! it. `subscriptions` logs those of sessions, and replays their messages. `shards` has what a cluster adds.
 
 mod confirmations;
 mod resume;
+mod shards;
 mod subscriptions;
 mod units;
+
+pub(super) use shards::bounces;
 
 use super::{Prepared, Run};
 use crate::clients::attachment::{Repeated, SessionKey, Stage};
@@ -80,8 +83,14 @@ impl Node {
         }
 
         session.attachment.iter_mut().for_each(|attachment| attachment.stage = Stage::Running);
+        if session.is_routed() && self.skip_until_proceed(run, session, args) {
+            return true;
+        }
         let start = run.out.len();
         let has_run = self.command(run, session, args, prepared);
+        if let Some(command) = command.filter(|_| has_run && session.is_routed()) {
+            self.end_routed_command(session, command);
+        }
         let Some(attachment) = session.attachment.as_deref_mut() else { return has_run };
         if !has_run {
             attachment.stage = Stage::Ready;

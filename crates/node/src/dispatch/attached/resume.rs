@@ -1,6 +1,6 @@
 //! Attaches a session to this node, restores its connection, and ends attachments.
 
-use crate::clients::attachment::{Attachment, Repeated, SessionKey, Stage};
+use crate::clients::attachment::{Attachment, Repeated, Scope, SessionKey, Stage};
 use crate::clients::session::Session;
 use crate::clients::tracking::InvalidKeys;
 use crate::command::{Command, Family};
@@ -36,7 +36,7 @@ impl Node {
         out: &mut Vec<u8>,
         outs: &mut Outputs,
     ) {
-        if let Err(why) = self.accepts_attachment(request.resume) {
+        if let Err(why) = self.accepts_attachment(request) {
             return self.reject(session, why, out);
         }
         let (key, end) = (SessionKey::of(request.token), self.log.end());
@@ -47,14 +47,17 @@ impl Node {
         // PS4: the next primary must come to the same result.
         self.observe_whole_log();
         self.proxied.records.begin_at(end);
+        let scope = if request.shard.is_some() { Scope::Shard } else { Scope::Group };
+        // `WAIT` must cover the writes on earlier connections, and those of the client's earlier sessions with this shard.
+        if request.resume.is_some() || scope == Scope::Shard {
+            session.last_write = end;
+        }
         let attachment = match request.resume.map(|resume| (resume, self.missed_output(key, &resume))) {
-            None => Attachment::new(key, Stage::Ready, 0),
+            None => Attachment::new(key, scope, Stage::Ready, 0),
             Some((_, Err(why))) => return self.reject(session, why, out),
             Some((resume, Ok(missed))) => {
                 out.extend_from_slice(&missed);
-                // `WAIT` must cover the writes on earlier connections.
-                session.last_write = end;
-                Attachment::new(key, Stage::Restoring, resume.received + missed.len() as u64)
+                Attachment::new(key, scope, Stage::Restoring, resume.received + missed.len() as u64)
             }
         };
         self.clients.sessions.rename(session, key.client_id());
@@ -64,10 +67,16 @@ impl Node {
         self.proxied.attached.insert(key, session.id);
     }
 
-    fn accepts_attachment(&self, resume: Option<Resume>) -> Result<(), Rejection> {
+    fn accepts_attachment(&self, Attach { resume, shard, .. }: Attach) -> Result<(), Rejection> {
         let is_alone = self.repl.election.durable().log.identity.is_none() || !self.log.backlog.active();
-        if self.cluster.is_some() || is_alone && !self.is_replica() && !self.is_loading() {
-            return Err(Rejection::Unsupported);
+        match (self.cluster.as_ref().map(|cluster| cluster.core.own().shard), shard) {
+            (None, None) if is_alone && !self.is_replica() && !self.is_loading() => {
+                return Err(Rejection::Unsupported);
+            }
+            (Some(_), None) => return Err(Rejection::Unsupported),
+            // The address may have passed to another node.
+            (own, _) if own != shard => return Err(Rejection::Unavailable),
+            _ => {}
         }
         // A suspended script may be the session's own, whose record is still to come.
         let must_wait = |resume: Resume| {
@@ -108,7 +117,12 @@ impl Node {
         let has_run = is_refused || self.command(run, session, args, prepared);
         let has_failed = run.out.get(start) == Some(&b'-') && session.multi.is_none();
         run.out.truncate(start);
-        if is_refused || has_failed {
+        let has_bounced =
+            session.attachment.as_ref().is_some_and(|attachment| attachment.scope == Scope::Skipping);
+        // A subscription bounces if its slot has left, and a queued command while the shard refuses writes.
+        if has_bounced && command.is_none_or(|command| command.full_name != "ssubscribe") {
+            self.reject(session, Rejection::Unavailable, run.out);
+        } else if is_refused || has_failed || has_bounced {
             self.reject(session, Rejection::LostState, run.out);
         }
         has_run

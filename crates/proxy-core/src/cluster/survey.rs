@@ -1,0 +1,194 @@
+//! Decides which nodes the proxy asks, and derives the map from their reports.
+//!
+//! Only a primary is believed about its shard. The highest epoch wins within a shard, and the latest report between two shards
+//! that claim one slot. A node counts only if another one has listed its id, because its address may have passed to another cluster.
+
+use super::map::{Map, Shard, Version};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use tanist_protocol::Address;
+use tanist_protocol::map::{Claim, Report};
+use tanist_protocol::session::HOLD;
+use tanist_types::{Mono, NodeId, ShardId, SlotSet};
+
+/// The nodes of a cluster, and their claims.
+#[derive(Debug)]
+pub struct Survey {
+    /// The addresses that the operator has given.
+    seeds: Vec<Address>,
+    nodes: BTreeMap<NodeId, Member>,
+    primaries: BTreeMap<ShardId, Primary>,
+    /// Number of the claims so far, and when the last one with slots has arrived.
+    claims: u64,
+    served_at: Option<Mono>,
+    map: Map,
+}
+
+#[derive(Debug)]
+struct Member {
+    address: Address,
+    /// When another node has last listed it, or it has claimed slots.
+    listed_at: Mono,
+}
+
+#[derive(Debug)]
+struct Primary {
+    id: NodeId,
+    address: Address,
+    claim: Claim,
+    /// The number of that claim.
+    number: u64,
+    /// Since when it has not replied, or has not been a working primary.
+    silent_since: Option<Mono>,
+}
+
+impl Survey {
+    /// Creates a survey that begins with the nodes at these addresses.
+    #[must_use]
+    pub fn new(seeds: Vec<Address>) -> Survey {
+        let (nodes, primaries, map) = Default::default();
+        Survey { seeds, nodes, primaries, claims: 0, served_at: None, map }
+    }
+
+    /// Returns the current map.
+    #[must_use]
+    pub fn map(&self) -> &Map {
+        &self.map
+    }
+
+    /// Returns the addresses that the shell must ask. One may occur twice.
+    pub fn addresses(&self) -> impl Iterator<Item = &Address> {
+        self.seeds.iter().chain(self.nodes.values().map(|node| &node.address))
+    }
+
+    /// Records the report of the node at an address.
+    pub fn report(&mut self, from: &Address, Report { id, claim, nodes }: Report, now: Mono) {
+        // At the start, and when the cluster has been replaced, there is no node that could list it.
+        let is_first = self.served_at.is_none_or(|at| now.since(at) > HOLD) && self.seeds.contains(from);
+        if !is_first && !self.nodes.contains_key(&id) {
+            return self.disconnected(from, now);
+        }
+        // A seed may be a name that leads to any node. A node that has met no other has no address of its own.
+        let address = nodes.iter().find(|(node, _)| *node == id).map_or(from, |(_, own)| own).clone();
+        let has_slots = claim.as_ref().is_some_and(|claim| !claim.slots.is_empty());
+        for (node, address) in nodes.into_iter().filter(|(node, _)| *node != id) {
+            self.nodes.insert(node, Member { address, listed_at: now });
+        }
+        if has_slots {
+            self.served_at = Some(now);
+            self.nodes.insert(id, Member { address: address.clone(), listed_at: now });
+            self.nodes.retain(|_, node| now.since(node.listed_at) <= HOLD);
+        }
+        self.note_silent(|primary| primary.id == id, now);
+        if let Some(claim) = claim.filter(|claim| self.is_current(claim, now)) {
+            self.claims += 1;
+            self.primaries
+                .insert(claim.shard, Primary { id, address, claim, number: self.claims, silent_since: None });
+        }
+        self.update_map();
+    }
+
+    /// Records that the node at an address does not reply.
+    pub fn disconnected(&mut self, from: &Address, now: Mono) {
+        self.note_silent(|primary| primary.address == *from, now);
+        self.update_map();
+    }
+
+    fn note_silent(&mut self, is_meant: impl Fn(&Primary) -> bool, now: Mono) {
+        for primary in self.primaries.values_mut().filter(|primary| is_meant(primary)) {
+            primary.silent_since.get_or_insert(now);
+        }
+    }
+
+    /// Returns whether a claim is not that of a replaced primary. An epoch can be lower after a restore of the whole shard.
+    fn is_current(&self, claim: &Claim, now: Mono) -> bool {
+        self.primaries.get(&claim.shard).is_none_or(|known| {
+            claim.epoch >= known.claim.epoch
+                || known.silent_since.is_some_and(|since| now.since(since) > HOLD)
+        })
+    }
+
+    fn update_map(&mut self) {
+        self.primaries.retain(|_, primary| self.nodes.contains_key(&primary.id));
+        let mut latest_first = Vec::from_iter(self.primaries.values());
+        latest_first.sort_unstable_by_key(|primary| Reverse(primary.number));
+        let (mut map, mut taken) = (Map::default(), SlotSet::new());
+        for Primary { address, claim, silent_since, .. } in latest_first {
+            let slots = claim.slots.without(&taken);
+            map.ranges.extend(slots.ranges().map(|range| (range, claim.shard)));
+            let shard = Shard {
+                primary: address.clone(),
+                is_serving: silent_since.is_none(),
+                has_slots: !slots.is_empty(),
+            };
+            map.shards.insert(claim.shard, shard);
+            taken = taken.union(&slots);
+        }
+        map.ranges.sort_unstable_by_key(|(range, _)| range.first);
+        map.version = Version(self.map.version.0 + u64::from(map.ranges != self.map.ranges));
+        self.map = map;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tanist_types::{Epoch, HashSlot};
+
+    fn address(node: u8) -> Address {
+        Address { host: format!("n{node}"), port: 1 }
+    }
+
+    fn shard(number: u8) -> ShardId {
+        ShardId::from_bytes([number; 20])
+    }
+
+    /// Lets a node report its shard, epoch and slots, and these nodes.
+    fn report(
+        survey: &mut Survey,
+        node: u8,
+        (own, epoch, slots): (u8, u64, &str),
+        listed: &[u8],
+        second: u64,
+    ) {
+        let claim =
+            SlotSet::parse(slots).map(|slots| Claim { shard: shard(own), epoch: Epoch(epoch), slots });
+        let id = |node| NodeId::from_bytes([node; 20]);
+        let nodes = listed.iter().map(|node| (id(*node), address(*node))).collect();
+        survey.report(
+            &address(node),
+            Report { id: id(node), claim, nodes },
+            Mono::from_millis(1000 * second),
+        );
+    }
+
+    #[test]
+    fn highest_epoch_wins_in_a_shard_and_latest_claim_between_shards() {
+        let (mut survey, all) = (Survey::new(vec![address(1)]), [1, 2, 3]);
+        report(&mut survey, 1, (7, 1, "0-99"), &all, 0);
+        report(&mut survey, 2, (7, 2, "0-99"), &all, 0);
+        let version = survey.map().version;
+        report(&mut survey, 1, (7, 1, "0-99"), &all, 1);
+        assert_eq!((survey.map().primary(shard(7)), survey.map().version), (Some(&address(2)), version));
+        report(&mut survey, 3, (8, 0, "0,100-16383"), &all, 1);
+        assert_eq!(survey.map().owner(HashSlot::FIRST), Some(shard(8)));
+        assert!(survey.map().is_complete() && survey.map().version != version);
+        report(&mut survey, 2, (7, 2, "no claim"), &all, 2);
+        assert!(!survey.map().is_serving(shard(7)) && survey.map().is_complete());
+    }
+
+    #[test]
+    fn replaced_nodes_are_forgotten_and_their_addresses_not_trusted() {
+        let mut survey = Survey::new(vec![address(1)]);
+        report(&mut survey, 1, (7, 1, "0-16383"), &[1, 2, 3], 0);
+        for second in [10, 35, 60] {
+            report(&mut survey, 3, (7, 2, "0-16383"), &[3, 4], second);
+        }
+        assert_eq!(Vec::from_iter(survey.addresses().cloned()), [1, 3, 4].map(address));
+        report(&mut survey, 1, (9, 9, "0-16383"), &[1], 61);
+        assert_eq!(Vec::from_iter(survey.map().owners()), [shard(7)]);
+        // The cluster is gone, and the operator has created another one at the given address.
+        report(&mut survey, 1, (9, 9, "0-16383"), &[1], 91);
+        assert_eq!(Vec::from_iter(survey.map().owners()), [shard(9)]);
+    }
+}
