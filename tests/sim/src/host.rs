@@ -8,6 +8,7 @@ use crate::net::{ConnId, DOMAIN, HostId, Net, Side};
 use crate::node::NodeProcess;
 use crate::plan::DiskPlan;
 use crate::proxied::ProxyProcess;
+use crate::proxied::cluster::ClusterProxy;
 use crate::queue::Queue;
 use crate::sentinel::SentinelProcess;
 use crate::threads::Thread;
@@ -144,6 +145,7 @@ pub(crate) enum Process {
     Sentinel(Box<SentinelProcess>),
     Client(Box<Client>),
     Proxy(Box<ProxyProcess>),
+    ClusterProxy(Box<ClusterProxy>),
 }
 
 impl Process {
@@ -153,6 +155,7 @@ impl Process {
             Process::Sentinel(p) => p.handle(input, ctx),
             Process::Client(p) => p.handle(input, ctx),
             Process::Proxy(p) => p.handle(input, ctx),
+            Process::ClusterProxy(p) => p.handle(input, ctx),
         }
     }
 
@@ -163,6 +166,7 @@ impl Process {
             Process::Sentinel(p) => p.deadline(),
             Process::Client(p) => p.deadline(),
             Process::Proxy(p) => p.deadline(),
+            Process::ClusterProxy(p) => p.deadline(),
         }
     }
 }

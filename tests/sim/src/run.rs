@@ -422,6 +422,7 @@ impl World {
             match &mut host.process {
                 Some(Process::Client(c)) => c.stopped = are_stopped,
                 Some(Process::Proxy(p)) => p.stopped = are_stopped,
+                Some(Process::ClusterProxy(p)) => p.stopped = are_stopped,
                 _ => {}
             }
         }
@@ -431,6 +432,7 @@ impl World {
         self.hosts.all().all(|h| match &h.process {
             Some(Process::Client(c)) => !c.is_busy(),
             Some(Process::Proxy(p)) => !p.is_busy(),
+            Some(Process::ClusterProxy(p)) => !p.is_busy(),
             _ => true,
         })
     }

@@ -365,8 +365,10 @@ impl World {
     }
 
     pub(crate) fn writes_of_clients(&self) -> Vec<u64> {
-        let written = |process: &Process| {
-            if let Process::Client(client) = process { Some(client.written) } else { None }
+        let written = |process: &Process| match process {
+            Process::Client(client) => Some(client.written),
+            Process::ClusterProxy(proxy) => Some(proxy.replies),
+            _ => None,
         };
         self.hosts.all().filter_map(|host| written(host.process.as_ref()?)).collect()
     }

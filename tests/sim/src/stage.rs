@@ -86,6 +86,8 @@ pub enum Stage {
     OrderedStarts,
     /// Applications use proxies, and check each reply, while nodes fail and connections break.
     Proxies,
+    /// The same in a cluster, whose slots move all the time.
+    ClusterProxies,
     /// The same commands run directly and through a proxy with faults, and clients abuse its protocol.
     Sessions,
     /// A group with quorum commit has a standby, and all of them crash, hang and are isolated.
@@ -141,6 +143,7 @@ impl Stage {
             | Stage::Advice
             | Stage::Removals
             | Stage::Sessions
+            | Stage::ClusterProxies
             | Stage::Proxies => {
                 vec![Kill, Pause, Isolate, Split, Pair, OneWay, Reset, Switchover, Force]
             }
@@ -297,6 +300,7 @@ impl Stage {
                 crate::mixups::plan(&mut plan);
             }
             Stage::Proxies => crate::proxied::plan(&mut plan),
+            Stage::ClusterProxies => crate::proxied::cluster::plan(&mut plan),
             Stage::Sessions => plan.has_twins = true,
             Stage::Standby => crate::standby::plan(&mut plan),
             Stage::Rejoins => crate::rejoins::plan(&mut plan),

@@ -16,6 +16,7 @@ use crate::node::{NodeProcess, VOTES_FILE};
 use crate::oracle::Oracle;
 use crate::plan::{FaultKind, MAX_LAG, Plan};
 use crate::proxied::ProxyProcess;
+use crate::proxied::cluster::ClusterProxy;
 use crate::queue::Queue;
 use crate::sentinel::{SentinelProcess, vote_in_file, witness_in};
 use crate::shards::Shards;
@@ -466,6 +467,9 @@ impl World {
                 &mut host.rng,
                 now,
             ))),
+            _ if plan.has_proxies && plan.shards > 0 => {
+                Process::ClusterProxy(Box::new(ClusterProxy::new(index, plan)))
+            }
             _ if plan.has_proxies => Process::Proxy(Box::new(ProxyProcess::new(plan))),
             _ => {
                 let sentinels = (index % plan.groups..plan.sentinels).step_by(plan.groups);

@@ -42,6 +42,7 @@ fn seeds_pass_on_every_stage() {
         Stage::Mixups,
         Stage::OrderedStarts,
         Stage::Proxies,
+        Stage::ClusterProxies,
         Stage::Sessions,
         Stage::Standby,
         Stage::Rejoins,

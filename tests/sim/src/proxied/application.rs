@@ -1,8 +1,9 @@
 //! An application that relies on each command taking effect once, and so knows each reply in advance (W39).
 //!
 //! Its first connection writes in pipelines. The second one pops what that has pushed, and the third receives what it has published.
+//! In a cluster, the first one also writes, reads and lists keys in several slots.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use tanist_resp::{Decoder, Value, encode_command};
 use tanist_types::Rng;
 
@@ -15,6 +16,32 @@ pub(super) const CONNECTIONS: usize = 3;
 const MAX_PIPELINE: usize = 12;
 /// Stands for any integer in an expected reply.
 const ANY_NUMBER: &str = "#";
+/// Stand for a reply with all keys of a [`Spread`] in any order, and for a page of its scan.
+const ALL_KEYS: &str = "#keys";
+const PAGE: &str = "#page";
+
+/// One key in each of several slots. All have the same value.
+#[derive(Default)]
+struct Spread {
+    keys: BTreeSet<String>,
+    pattern: String,
+    value: u64,
+    /// The cursor of the scan, unless a page is on its way, and the keys that it has found.
+    cursor: Option<String>,
+    found: BTreeSet<String>,
+}
+
+impl Spread {
+    /// Handles a page of the scan. Returns whether that has skipped no key.
+    fn add_page(&mut self, page: &str) -> bool {
+        let mut words = page.split_whitespace().map(str::to_owned);
+        self.cursor = words.next().filter(|cursor| cursor.parse::<u64>().is_ok());
+        self.found.extend(words);
+        self.cursor
+            .as_ref()
+            .is_some_and(|cursor| cursor != "0" || std::mem::take(&mut self.found) == self.keys)
+    }
+}
 
 #[derive(Default)]
 struct Connection {
@@ -31,10 +58,27 @@ pub(super) struct Application {
     pushed: u64,
     published: u64,
     is_subscribed: bool,
+    /// It has no keys in a group.
+    spread: Spread,
 }
 
 impl Application {
     pub(super) fn new(name: String) -> Application {
+        Application::begin(name, "SELECT 1")
+    }
+
+    /// Creates one that has its keys in the slot of the first hash tag, and a further key in that of each.
+    pub(super) fn in_cluster(name: &str, tags: &[String]) -> Application {
+        let mut new = Application::begin(format!("{}{name}", tags[0]), "CLIENT SETNAME @");
+        let keys = tags.iter().map(|tag| format!("{tag}{name}k")).collect();
+        new.spread =
+            Spread { keys, pattern: format!("*{name}k"), cursor: Some("0".into()), ..Spread::default() };
+        new.write_spread();
+        new.send(SUBSCRIBER, "SSUBSCRIBE @", "ssubscribe @ 1");
+        new
+    }
+
+    fn begin(name: String, setting: &str) -> Application {
         let mut new = Application {
             name,
             connections: Default::default(),
@@ -42,9 +86,10 @@ impl Application {
             pushed: 0,
             published: 0,
             is_subscribed: false,
+            spread: Spread::default(),
         };
-        new.send(WRITER, "SELECT 1", "OK");
-        new.send(CONSUMER, "SELECT 1", "OK");
+        new.send(WRITER, setting, "OK");
+        new.send(CONSUMER, setting, "OK");
         new.send(CONSUMER, "BLPOP @q 0", "@q 1");
         new.send(SUBSCRIBER, "SUBSCRIBE @", "subscribe @ 1");
         new
@@ -63,7 +108,7 @@ impl Application {
             if self.connections[WRITER].expected.len() >= MAX_PIPELINE {
                 return;
             }
-            match rng.below(7) {
+            match rng.below(if self.spread.keys.is_empty() { 7 } else { 11 }) {
                 0 => self.increment("INCR @n"),
                 1 => self.increment("EVAL return(redis.call('INCR',KEYS[1])) 1 @n"),
                 2 => {
@@ -83,9 +128,38 @@ impl Application {
                         .expected
                         .push_back(format!("message {} {}", self.name, self.published));
                 }
+                7 => self.write_spread(),
+                8 => {
+                    let Spread { keys, value, .. } = &self.spread;
+                    let values = vec![value.to_string(); keys.len()].join(" ");
+                    self.send(
+                        WRITER,
+                        &keys.iter().fold("MGET".to_owned(), |line, key| line + " " + key),
+                        &values,
+                    );
+                }
+                9 if rng.chance(1, 4) => {
+                    self.send(WRITER, &format!("KEYS {}", self.spread.pattern), ALL_KEYS)
+                }
+                10 => {
+                    if let Some(cursor) = self.spread.cursor.take() {
+                        self.send(
+                            WRITER,
+                            &format!("SCAN {cursor} MATCH {} COUNT 2", self.spread.pattern),
+                            PAGE,
+                        );
+                    }
+                }
                 _ => self.send(WRITER, "GET @n", &self.counter.to_string()),
             }
         }
+    }
+
+    fn write_spread(&mut self) {
+        self.spread.value += 1;
+        let pairs: String =
+            self.spread.keys.iter().map(|key| format!(" {key} {}", self.spread.value)).collect();
+        self.send(WRITER, &format!("MSET{pairs}"), "OK");
     }
 
     fn increment(&mut self, line: &str) {
@@ -106,10 +180,20 @@ impl Application {
         own.decoder.feed(bytes);
         while let Some(reply) = own.decoder.next().map_err(|error| format!("an invalid reply: {error:?}"))? {
             let (found, expected) = (text(&reply), own.expected.pop_front().unwrap_or_default());
-            if found != expected && !(expected == ANY_NUMBER && matches!(reply, Value::Int(_))) {
+            let is_right = match &expected[..] {
+                ANY_NUMBER => matches!(reply, Value::Int(_)),
+                ALL_KEYS => {
+                    let mut keys = Vec::from_iter(found.split(' '));
+                    keys.sort_unstable();
+                    keys.iter().eq(&self.spread.keys)
+                }
+                PAGE => self.spread.add_page(&found),
+                _ => found == expected,
+            };
+            if !is_right {
                 return Err(format!("'{found}' instead of '{expected}'"));
             }
-            self.is_subscribed |= connection == SUBSCRIBER;
+            self.is_subscribed |= connection == SUBSCRIBER && own.expected.is_empty();
             count += 1;
         }
         Ok(count)

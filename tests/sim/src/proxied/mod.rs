@@ -3,6 +3,7 @@
 //! W40: with quorum commit no connection of the application is closed. In other plans it then begins anew with other keys.
 
 mod application;
+pub(crate) mod cluster;
 
 use crate::client::GROUP;
 use crate::clock::ms;
