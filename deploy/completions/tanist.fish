@@ -500,7 +500,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l bind -d 'Address
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l unixsocket -d 'Also listen on this Unix socket' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l unixsocketperm -d 'Permissions of that socket, such as 660 [default: by the umask]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l sentinel-port -d 'Port on which clients that are configured for sentinels get the address of this proxy' -r
-complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l announce -d 'The address that they get, as HOST or HOST:PORT [default: the host that they have reached]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l announce -d 'The address that they get, or that cluster libraries get, as HOST or HOST:PORT [default: the host that they have reached]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l metrics-port -d 'Port for /metrics and /health over HTTP' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l threads -d 'Number of threads that serve clients; each has its own link to the primary' -r
 complete -c tanist -n "__fish_tanist_using_subcommand proxy" -l server-cert -d 'Require TLS of clients, with this certificate. Without it, their TLS is passed through, and a failover closes it' -r

@@ -37,7 +37,7 @@ _arguments "${_arguments_options[@]}" : \
 '--dir=[Directory for data, configuration and logs; created if missing]:DIR:_files' \
 '--port=[Port of the first node; the others follow \[default in a new group\: 6379\]]:PORT:_default' \
 '--sentinel-port=[Port of the first sentinel; the others follow \[default in a new group\: 26379\]]:SENTINEL_PORT:_default' \
-'(--shards)--proxy-port=[Port of the proxy \[default\: its last one, or 6378 with the default --port, or any free one\]]:PROXY_PORT:_default' \
+'--proxy-port=[Port of the proxy \[default\: its last one, or 6378 with the default --port, or any free one\]]:PROXY_PORT:_default' \
 '--name=[Name that clients send to the sentinels \[default in a new group\: tanist\]]:NAME:_default' \
 '--down-after=[How long a node must be unreachable before the sentinels consider it down; a bare number means milliseconds \[default in a new group\: 1s\]]:TIME:_default' \
 '*--directive=[Directive for every node, '\''NAME VALUE'\''; can be repeated]:LINE:_default' \
@@ -391,7 +391,7 @@ _arguments "${_arguments_options[@]}" : \
 '--json[Print the report as JSON]' \
 '--accept-loss[With --dir\: also cause a fault that deletes the group'\''s own data, such as an outage without append-only files]' \
 '--coordinated[Send SENTINEL FAILOVER with COORDINATED, for Valkey; Tanist'\''s failover is always coordinated]' \
-'(-u --node --sentinel --cluster --shards)--proxy[Let as many clients again write through tanist proxy, and report their errors and duplicates]' \
+'(-u --node --sentinel --cluster)--proxy[Let as many clients again write through tanist proxy, and report their errors and duplicates]' \
 '--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
 '--proxies[For cut-off\: connect the hosts through local proxies, also as root]' \
@@ -712,7 +712,7 @@ _arguments "${_arguments_options[@]}" : \
 '--unixsocket=[Also listen on this Unix socket]:FILE:_default' \
 '--unixsocketperm=[Permissions of that socket, such as 660 \[default\: by the umask\]]:MODE:_default' \
 '--sentinel-port=[Port on which clients that are configured for sentinels get the address of this proxy]:PORT:_default' \
-'--announce=[The address that they get, as HOST or HOST\:PORT \[default\: the host that they have reached\]]:ADDRESS:_default' \
+'--announce=[The address that they get, or that cluster libraries get, as HOST or HOST\:PORT \[default\: the host that they have reached\]]:ADDRESS:_default' \
 '--metrics-port=[Port for /metrics and /health over HTTP]:PORT:_default' \
 '--threads=[Number of threads that serve clients; each has its own link to the primary]:N:_default' \
 '--server-cert=[Require TLS of clients, with this certificate. Without it, their TLS is passed through, and a failover closes it]:FILE:_default' \

@@ -192,7 +192,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "No sentinel names a primary to the proxy {{ $labels.instance }}"
+          summary: "The proxy {{ $labels.instance }} lacks a primary"
           runbook_url: https://github.com/tanist/tanist/blob/main/docs/operate/monitoring.md#proxywithoutprimary
       - alert: ProxyClosesConnections
         # A node closes connections on purpose, for example idle ones, and would do so without a proxy too.

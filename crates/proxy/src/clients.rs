@@ -1,6 +1,7 @@
 //! Decides how each new connection is served.
 
 use std::io;
+use std::net::{IpAddr, Ipv4Addr};
 use std::os::fd::AsFd;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -9,6 +10,7 @@ use std::time::Duration;
 use rustix::net::{SendFlags, send};
 use tanist_link::Transport;
 use tanist_protocol::Address;
+use tanist_protocol::session::Rejection;
 use tanist_proxy_core::Discovery;
 use tanist_resp::{Batch, Limits};
 use tanist_runtime::stream::{Connector, Stream};
@@ -18,9 +20,9 @@ use tokio::time::timeout;
 
 use crate::counts::Share;
 use crate::dialer::Dialer;
-use crate::reasons::TOO_MANY;
+use crate::reasons::{self, TOO_MANY};
 use crate::workers::Worker;
-use crate::{Shared, plain, session};
+use crate::{Shared, cluster, plain, session};
 
 /// Idle time before the first probe of a connection. A lost client is dropped after twice as long.
 const KEEPALIVE: Duration = Duration::from_secs(15);
@@ -32,26 +34,40 @@ pub(crate) async fn serve_tcp(client: std::net::TcpStream, worker: Rc<Worker>) -
     let (client, shared) = (TcpStream::from_std(client)?, &*worker.shared);
     let _counted = admit(&client, shared)?;
     let is_remote = !tanist_protocol::stays_on_host(client.peer_addr()?.ip());
-    let entry = is_remote.then_some(client.local_addr()?.ip().to_canonical());
+    let host = client.local_addr()?.ip().to_canonical();
+    let entry = is_remote.then_some(host);
     let client = accept(client, shared).await?;
     if let Stream::Tcp(socket) = &client
         && uses_tls(socket).await?
     {
+        if shared.cluster.is_some() {
+            return refuse_tls(shared);
+        }
         let dialer = Dialer { connector: Connector { tls: None, ..connector(shared) }, entry };
         return Box::pin(plain::serve(Transport::Socket(client), Vec::new(), &dialer, shared)).await;
     }
-    serve(client, &Dialer { connector: connector(shared), entry }, &worker).await
+    serve(client, host, &Dialer { connector: connector(shared), entry }, &worker).await
 }
 
 pub(crate) async fn serve_unix(client: std::os::unix::net::UnixStream, worker: Rc<Worker>) -> io::Result<()> {
     let _counted = admit(&client, &worker.shared)?;
     let client = Stream::Unix(UnixStream::from_std(client)?);
-    serve(client, &Dialer { connector: connector(&worker.shared), entry: None }, &worker).await
+    serve(
+        client,
+        Ipv4Addr::LOCALHOST.into(),
+        &Dialer { connector: connector(&worker.shared), entry: None },
+        &worker,
+    )
+    .await
 }
 
-async fn serve(client: Stream, dialer: &Dialer, worker: &Worker) -> io::Result<()> {
+/// Serves a client that has reached the proxy at this host.
+async fn serve(client: Stream, host: IpAddr, dialer: &Dialer, worker: &Rc<Worker>) -> io::Result<()> {
     let (shared, follower, mut first) = (&*worker.shared, &worker.shared.follower, Vec::new());
     let mut client = Transport::Socket(client);
+    if let Some(cluster) = &shared.cluster {
+        return Box::pin(cluster::serve(client, host.to_string(), cluster, dialer, worker)).await;
+    }
     if shared.keeps_sessions && follower.route.borrow().may_keep_sessions(follower.clock.mono()) {
         let Some(unsent) = session::serve(&mut client, dialer, worker).await? else { return Ok(()) };
         follower.record(|route| route.note_no_sessions(follower.clock.mono()));
@@ -99,6 +115,16 @@ fn admit(client: impl AsFd, shared: &Shared) -> io::Result<Share<'_>> {
     }
     send(client, b"-ERR max number of clients reached\r\n", SendFlags::NOSIGNAL)?;
     Err(io::ErrorKind::ConnectionRefused.into())
+}
+
+/// The proxy of a cluster must read each command.
+fn refuse_tls(shared: &Shared) -> io::Result<()> {
+    if shared.counts.note_closed(reasons::of_rejection(Rejection::Unsupported)).is_power_of_two() {
+        shared
+            .follower
+            .log("refused a client that uses TLS. For a cluster, that needs --server-cert and --server-key");
+    }
+    Err(io::ErrorKind::Unsupported.into())
 }
 
 async fn accept(client: TcpStream, shared: &Shared) -> io::Result<Stream> {

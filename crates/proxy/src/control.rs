@@ -4,21 +4,23 @@
 use std::cell::RefCell;
 use std::convert::Infallible;
 use std::io;
+use std::sync::Mutex;
 use std::time::Duration;
 
 use tanist_link::Transport;
 use tanist_protocol::Address;
 use tanist_protocol::session::{Confirm, WATCH};
+use tanist_proxy_core::Suspects;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use crate::Shared;
 use crate::clients::connector;
 use crate::counts::Count;
 use crate::dialer::Dialer;
 use crate::session::{DIAL_TIMEOUT, MAX_PAUSE, MIN_PAUSE, replacement};
 use crate::workers::Worker;
+use crate::{Shared, lock};
 
 /// A confirmation for which no write waits is sent together with those of this time.
 const BATCH_TIME: Duration = Duration::from_millis(10);
@@ -66,13 +68,14 @@ impl Confirmations {
 
 /// Sends the confirmations of a thread to whichever node is the primary. Their channel also keeps the link of that thread open.
 pub(crate) async fn confirm(worker: &Worker) -> Infallible {
-    follow(&worker.shared, async |node| send_confirmations(node, worker).await, || {}).await
+    follow(&worker.shared, async |node| send_confirmations(node, worker, &worker.confirmations).await, || {})
+        .await
 }
 
 /// Reads the reports of whichever node is the primary.
 pub(crate) async fn watch(shared: &Shared) -> Infallible {
     let disconnected = || shared.suspects().disconnected(shared.follower.clock.mono());
-    follow(shared, async |node| read_reports(node, shared).await, disconnected).await
+    follow(shared, async |node| read_reports(node, shared, &shared.suspects).await, disconnected).await
 }
 
 /// Keeps a connection to each primary in turn, and calls `left` after each.
@@ -99,7 +102,7 @@ async fn follow(
 
 /// Opens a connection again whenever it has ended, so that the clients do not take all of `maxclients` meanwhile. The sessions
 /// report why a node cannot be reached.
-async fn keep<F: Future<Output = io::Result<Infallible>>>(
+pub(crate) async fn keep<F: Future<Output = io::Result<Infallible>>>(
     shared: &Shared,
     serve: impl Fn() -> F,
 ) -> Infallible {
@@ -113,21 +116,29 @@ async fn keep<F: Future<Output = io::Result<Infallible>>>(
 }
 
 /// A server that does not know the command replies with an error. Its connection stays open too, and ends when it is upgraded.
-async fn read_reports(node: &Address, shared: &Shared) -> io::Result<Infallible> {
+pub(crate) async fn read_reports(
+    node: &Address,
+    shared: &Shared,
+    suspects: &Mutex<Suspects>,
+) -> io::Result<Infallible> {
     let (mut stream, mut input) =
         (timeout(DIAL_TIMEOUT, connector(shared).connect(&node.host, node.port)).await??, [0; 256]);
     stream.write_all(WATCH).await?;
     stream.flush().await?;
     loop {
         let (read, now) = (read_some(&mut stream, &mut input).await, shared.follower.clock.mono());
-        let mut suspects = shared.suspects();
+        let mut suspects = lock(suspects);
         let count = read.inspect_err(|_| suspects.disconnected(now))?;
         suspects.node_sent(&input[..count], now);
     }
 }
 
-async fn send_confirmations(node: &Address, worker: &Worker) -> io::Result<Infallible> {
-    let (Worker { shared, confirmations, pool }, mut input) = (worker, [0; 256]);
+pub(crate) async fn send_confirmations(
+    node: &Address,
+    worker: &Worker,
+    confirmations: &Confirmations,
+) -> io::Result<Infallible> {
+    let (Worker { shared, pool, .. }, mut input) = (worker, [0; 256]);
     let dialer = Dialer { connector: connector(shared), entry: None };
     let mut stream = timeout(DIAL_TIMEOUT, dialer.open_shared(node, pool)).await??;
     let _counted = confirmations.open.enter();
@@ -160,6 +171,6 @@ async fn exchange(stream: &mut Transport, batch: &[Confirm]) -> io::Result<()> {
     Ok(())
 }
 
-async fn read_some(stream: &mut (impl AsyncRead + Unpin), input: &mut [u8]) -> io::Result<usize> {
+pub(crate) async fn read_some(stream: &mut (impl AsyncRead + Unpin), input: &mut [u8]) -> io::Result<usize> {
     Some(stream.read(input).await?).filter(|count| *count > 0).ok_or(io::ErrorKind::UnexpectedEof.into())
 }

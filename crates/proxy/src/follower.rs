@@ -43,6 +43,17 @@ pub struct Sentinels {
     pub current_password: fn() -> Option<String>,
 }
 
+impl Sentinels {
+    pub(crate) fn none() -> Sentinels {
+        Sentinels {
+            addresses: Vec::new(),
+            name: None,
+            account: Account::default(),
+            current_password: || None,
+        }
+    }
+}
+
 /// What the threads and the connections share.
 pub(crate) struct Follower {
     pub(crate) route: watch::Sender<Route>,

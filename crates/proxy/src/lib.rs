@@ -3,10 +3,13 @@
 //! Threads report the views of the sentinels (`follower`). Each client has a task (`clients`) on one of the `workers`, which
 //! runs its `session` over a shared link from the `pool`. If the client uses TLS with the node itself, or that keeps no sessions,
 //! the task only copies bytes (`plain`). `control` has the connections of the proxy itself to the primary.
+//!
+//! For a `cluster`, the nodes take the place of the sentinels, and each client has a session with several primaries.
 
 #![forbid(unsafe_code)]
 
 mod clients;
+mod cluster;
 mod control;
 mod counts;
 mod dialer;
@@ -41,6 +44,8 @@ use tokio::net::{TcpListener, TcpSocket, UnixListener};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
+use cluster::Cluster;
+pub use cluster::Nodes;
 use counts::Counts;
 use follower::Follower;
 pub use follower::Sentinels;
@@ -61,6 +66,15 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Prints a log message.
 pub type Log = fn(&dyn Display);
 
+/// What the proxy serves.
+#[derive(Debug)]
+pub enum Backend {
+    /// The group of these sentinels.
+    Group(Sentinels),
+    /// The cluster of these nodes.
+    Cluster(Nodes),
+}
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
     Serving,
@@ -72,7 +86,9 @@ enum Phase {
 
 /// What all connections share.
 struct Shared {
+    /// For a cluster, it has no sentinels, and only keeps the clock and the log.
     follower: Arc<Follower>,
+    cluster: Option<Arc<Cluster>>,
     suspects: Mutex<Suspects>,
     counts: Counts,
     /// Number of clients for which the limit of open files suffices.
@@ -88,10 +104,10 @@ struct Shared {
 
 impl Options {
     /// Runs the proxy until the process ends.
-    pub fn run(&self, sentinels: Sentinels, log: Log) -> Result<()> {
+    pub fn run(&self, backend: Backend, log: Log) -> Result<()> {
         workers::runtime()?.block_on(async {
             let mut signals = Signals::listen()?;
-            let shared = self.serve(sentinels, log, &mut signals).await?;
+            let shared = self.serve(backend, log, &mut signals).await?;
             shared.phase.send_replace(Phase::Draining);
             let began = Instant::now();
             while shared.counts.sessions.get() + shared.counts.plain.get() > 0
@@ -104,7 +120,8 @@ impl Options {
     }
 
     /// Accepts clients until a signal arrives.
-    async fn serve(&self, sentinels: Sentinels, log: Log, signals: &mut Signals) -> Result<Arc<Shared>> {
+    async fn serve(&self, backend: Backend, log: Log, signals: &mut Signals) -> Result<Arc<Shared>> {
+        self.check(&backend)?;
         let encryption = tanist_client::tls().filter(|_| self.encrypt);
         ensure!(
             encryption.is_some() == self.encrypt,
@@ -131,8 +148,16 @@ impl Options {
         let unix = self.unixsocket.as_ref().map(|_| listen_on_socket(&config)).transpose()?;
         log(&format_args!("listening on {own}"));
 
+        let announced = Address { host, port };
+        let (sentinels, cluster) = match backend {
+            Backend::Group(sentinels) => (sentinels, None),
+            Backend::Cluster(nodes) => {
+                (Sentinels::none(), Some(Arc::new(Cluster::new(nodes, announced.clone())?)))
+            }
+        };
         let shared = Arc::new(Shared {
             follower: Follower::start(sentinels, log)?,
+            cluster,
             suspects: Mutex::default(),
             counts: Counts::default(),
             capacity,
@@ -146,8 +171,13 @@ impl Options {
             let shared = Arc::clone(&shared);
             http::serve(listener.into_std()?, http::Hosts::Any, move |path| shared.page(path))?;
         }
-        let (announced, watched) = (Address { host, port }, Arc::clone(&shared));
-        tokio::task::spawn_local(async move { control::watch(&watched).await });
+        let watched = Arc::clone(&shared);
+        tokio::task::spawn_local(async move {
+            match watched.cluster.clone() {
+                Some(cluster) => cluster::follow(cluster, watched).await,
+                None => control::watch(&watched).await,
+            }
+        });
         let workers = Workers::start(self.threads, &shared).context("cannot start the threads")?;
         let accept_tcp = async |port: &TcpListener| {
             let client = port.accept().await?.0.into_std();
@@ -182,7 +212,7 @@ impl Options {
 
 impl Shared {
     fn suspects(&self) -> MutexGuard<'_, Suspects> {
-        self.suspects.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.suspects)
     }
 
     /// Returns when the proxy begins to exit.
@@ -193,7 +223,7 @@ impl Shared {
     /// Prints why a connection to a node has failed, unless that is usual in a failover or was the last reason too.
     fn note_failure(&self, error: &io::Error) {
         use io::ErrorKind::{BrokenPipe, ConnectionRefused, ConnectionReset, UnexpectedEof};
-        let mut last = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = lock(&self.failure);
         if ![BrokenPipe, ConnectionRefused, ConnectionReset, UnexpectedEof].contains(&error.kind())
             && *last != reasons::of_failure(error)
         {
@@ -204,9 +234,12 @@ impl Shared {
 
     fn page(&self, path: &str) -> Option<Page> {
         let (route, now) = (self.follower.route.borrow(), self.follower.clock.mono());
-        let (has_primary, sentinels) = (route.is_confirmed(now), route.replying(now));
-        // A primary works without its sentinels, too.
-        let is_healthy = has_primary || self.counts.served.get() > 0;
+        let (is_named, sentinels) = (route.is_confirmed(now), route.replying(now));
+        let ((has_primary, is_healthy), fault) = match &self.cluster {
+            Some(cluster) => (cluster.health(), "no primary of the cluster reports its slots"),
+            // A primary works without its sentinels, too.
+            None => ((is_named, is_named || self.counts.served.get() > 0), "no sentinel names a primary"),
+        };
         match path {
             "/metrics" => {
                 Some(Page::metrics(tanist_metrics::proxy(&self.counts.read(has_primary, sentinels))))
@@ -214,10 +247,14 @@ impl Shared {
             "/health" if *self.phase.borrow() != Phase::Serving => {
                 Some(Page::health(Err("the proxy is stopping")))
             }
-            "/health" => Some(Page::health(is_healthy.then_some(()).ok_or("no sentinel names a primary"))),
+            "/health" => Some(Page::health(is_healthy.then_some(()).ok_or(fault))),
             _ => None,
         }
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Closes the connection of a client. Input for a socket that is gone would reset it, which drops the replies on their way.

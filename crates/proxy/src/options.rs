@@ -3,9 +3,12 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::num::{NonZeroU8, ParseIntError};
 
+use anyhow::{Result, ensure};
 use clap::Args;
 use tanist_config::ServerConfig;
 use tanist_config::choice::TlsAuthClients;
+
+use crate::Backend;
 
 /// Seconds between two checks for a renewed certificate.
 const RELOAD_SECONDS: u32 = 10;
@@ -28,8 +31,8 @@ pub struct Options {
     /// Port on which clients that are configured for sentinels get the address of this proxy
     #[arg(long, value_name = "PORT")]
     pub(crate) sentinel_port: Option<u16>,
-    /// The address that they get, as HOST or HOST:PORT [default: the host that they have reached]
-    #[arg(long, value_name = "ADDRESS", requires = "sentinel_port")]
+    /// The address that they get, or that cluster libraries get, as HOST or HOST:PORT [default: the host that they have reached]
+    #[arg(long, value_name = "ADDRESS")]
     pub(crate) announce: Option<String>,
     /// Port for /metrics and /health over HTTP
     #[arg(long, value_name = "PORT")]
@@ -55,6 +58,27 @@ pub struct Options {
 }
 
 impl Options {
+    /// Refuses the options that do not apply to this kind of backend.
+    pub(crate) fn check(&self, backend: &Backend) -> Result<()> {
+        if let Backend::Group(_) = backend {
+            ensure!(
+                self.announce.is_none() || self.sentinel_port.is_some(),
+                "for a group, --announce needs --sentinel-port"
+            );
+            return Ok(());
+        }
+        ensure!(self.sentinel_port.is_none(), "a cluster has no sentinels for clients; omit --sentinel-port");
+        ensure!(
+            !self.no_sessions,
+            "the proxy of a cluster routes each command in a session; omit --no-sessions"
+        );
+        ensure!(
+            self.encrypt || tanist_client::tls().is_none(),
+            "the proxy of a cluster cannot pass TLS through. Add --encrypt, and --server-cert for clients that use TLS"
+        );
+        Ok(())
+    }
+
     /// Returns the options for the Unix socket and for TLS as the directives of a server.
     pub(crate) fn as_server(&self) -> ServerConfig {
         ServerConfig {

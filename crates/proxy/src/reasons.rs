@@ -42,7 +42,7 @@ pub(crate) fn of_end(end: End) -> Option<Reason> {
     }
 }
 
-fn of_rejection(why: Rejection) -> Reason {
+pub(crate) fn of_rejection(why: Rejection) -> Reason {
     let cause = match why {
         Rejection::Unavailable => "the node is not the primary",
         Rejection::Unsupported => {

@@ -1,17 +1,18 @@
-//! `tanist proxy`: finds the sentinels of the target, and runs `tanist-proxy` with them.
+//! `tanist proxy`: finds the sentinels or the cluster nodes of the target, and runs `tanist-proxy` with them.
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use clap::Args;
 use tanist_admin::environment::Group;
 use tanist_admin::output::print_progress;
-use tanist_admin::target::{Directories, Fallback, Shape, TargetOptions};
-use tanist_proxy::{Options, Sentinels};
+use tanist_admin::target::{Directories, Fallback, Reached, Shape, Target, TargetOptions};
+use tanist_proxy::{Backend, Nodes, Options, Sentinels};
 use tanist_topology::Kind;
 
 /// Give applications one address, and keep their connections through failovers
 ///
 /// Without a target, the sentinels are taken from TANIST_SENTINELS, or the one on this host is asked.
-/// TANIST_SENTINEL_PASSWORD is their password, if clients need one.
+/// TANIST_SENTINEL_PASSWORD is their password, if clients need one. For a cluster, the proxy logs in to the nodes
+/// with TANIST_PASSWORD.
 #[derive(Args, Debug)]
 pub(crate) struct Proxy {
     #[command(flatten)]
@@ -23,23 +24,34 @@ pub(crate) struct Proxy {
 impl Proxy {
     /// Runs until the process ends.
     pub(crate) fn execute(&self, directories: &dyn Directories) -> Result<()> {
-        let mut target = self.target.find(Fallback::Service, directories)?;
-        ensure!(
-            target.shape != Shape::Cluster,
-            "a cluster has no single primary; its clients must support clusters"
-        );
-        if target.shape == Shape::Unknown {
-            let mut group = target.group()?;
-            target.members =
-                group.sentinels()?.into_iter().map(|address| (Kind::Sentinel, address)).collect();
-            target.name = Some(group.name);
-        }
-        let sentinels = Sentinels {
-            addresses: target.addresses(Kind::Sentinel).cloned().collect(),
-            name: target.name.or(target.preferred_name),
-            account: target.sentinel_account,
-            current_password: || Group::for_client().ok()?.sentinel_password,
-        };
-        self.options.run(sentinels, |message| print_progress(message))
+        let backend = backend(self.target.find(Fallback::Service, directories)?)?;
+        self.options.run(backend, |message| print_progress(message))
     }
+}
+
+fn backend(mut target: Target) -> Result<Backend> {
+    if target.shape == Shape::Unknown {
+        match target.connect()? {
+            Reached::Group(mut group) => {
+                target.members =
+                    group.sentinels()?.into_iter().map(|address| (Kind::Sentinel, address)).collect();
+                target.name = Some(group.name);
+            }
+            Reached::Cluster(_) => target.shape = Shape::Cluster,
+            Reached::Node(address) => return Err(Reached::lone(&address)),
+        }
+    }
+    if target.shape == Shape::Cluster {
+        return Ok(Backend::Cluster(Nodes {
+            addresses: target.addresses(Kind::Node).cloned().collect(),
+            account: target.node_account,
+            current_password: || Group::for_client().ok()?.password,
+        }));
+    }
+    Ok(Backend::Group(Sentinels {
+        addresses: target.addresses(Kind::Sentinel).cloned().collect(),
+        name: target.name.or(target.preferred_name),
+        account: target.sentinel_account,
+        current_password: || Group::for_client().ok()?.sentinel_password,
+    }))
 }

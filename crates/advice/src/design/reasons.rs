@@ -128,7 +128,7 @@ impl Brief<'_> {
         };
         let one_zone = || cheaper(counted(zones - 1, "zone"), Choices { zones: zones - 1, ..chosen.clone() });
         let kind = if shards > 1 {
-            format!("a cluster of {shards}, for clients that support clusters")
+            format!("a cluster of {shards}, for cluster libraries or through `tanist proxy`")
         } else {
             "one group".to_owned()
         };

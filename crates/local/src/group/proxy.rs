@@ -1,4 +1,4 @@
-//! Runs `tanist proxy` in front of a local group.
+//! Runs `tanist proxy` in front of a local group or cluster.
 
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt;
@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::{fs, io};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 use tanist_text::lossless;
 use tanist_topology::Kind;
@@ -55,22 +55,23 @@ impl Layout {
 
     fn proxy_command(&self, port: u16) -> io::Result<Command> {
         let mut command = Command::new(std::env::current_exe()?);
-        command.args([
-            "proxy",
-            "--bind",
-            "127.0.0.1",
-            "--port",
-            &port.to_string(),
-            &format!("--name={}", self.name),
-        ]);
+        command.args(["proxy", "--bind", "127.0.0.1", "--port", &port.to_string()]);
         // The variables of the caller may describe another group.
         let inherited = std::env::vars_os().map(|(name, _)| name).filter(|name| name != "TANIST_PROGRAM");
         inherited
             .filter(|name| name.as_encoded_bytes().starts_with(b"TANIST_"))
             .for_each(|name| _ = command.env_remove(name));
-        let sentinels: Vec<String> = self.sentinels().map(|sentinel| sentinel.addr().to_string()).collect();
-        command.env("TANIST_SENTINELS", sentinels.join(" "));
-        command.envs(self.password(Kind::Sentinel).map(|password| ("TANIST_SENTINEL_PASSWORD", password)));
+        if self.is_cluster() {
+            let nodes: Vec<String> = self.nodes().map(|node| node.addr().to_string()).collect();
+            command.args(["--cluster", &nodes.join(",")]).env_remove("REDISCLI_AUTH");
+            command.envs(self.password(Kind::Node).map(|password| ("TANIST_PASSWORD", password)));
+        } else {
+            let sentinels: Vec<String> =
+                self.sentinels().map(|sentinel| sentinel.addr().to_string()).collect();
+            command.arg(format!("--name={}", self.name)).env("TANIST_SENTINELS", sentinels.join(" "));
+            command
+                .envs(self.password(Kind::Sentinel).map(|password| ("TANIST_SENTINEL_PASSWORD", password)));
+        }
         if self.tls {
             let files = certificates::files(&PathBuf::from("..").join(TLS_DIR));
             command.args(["--tls", "--encrypt"]);
@@ -91,7 +92,6 @@ impl LocalGroup {
     /// Starts the proxy on this port, or with 0 on any, unless it runs there. It stops with the group. Returns its address.
     pub fn start_proxy(&mut self, port: u16) -> Result<SocketAddr> {
         let layout = &self.layout;
-        ensure!(!layout.is_cluster(), "the proxy serves groups, but not clusters");
         if let Some((_, address)) = layout.proxy().filter(|(_, address)| port == 0 || address.port() == port)
         {
             return Ok(address);

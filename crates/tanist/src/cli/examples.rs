@@ -185,7 +185,9 @@ tanist step-down --url redis://10.0.0.2",
     (
         "proxy",
         "# Serve the applications of this host on port 6380
-tanist proxy --bind 127.0.0.1 --sentinel 10.0.0.1,10.0.0.2,10.0.0.3",
+tanist proxy --bind 127.0.0.1 --sentinel 10.0.0.1,10.0.0.2,10.0.0.3
+# The same for a cluster
+tanist proxy --bind 127.0.0.1 --cluster 10.0.0.1,10.0.0.2,10.0.0.3",
     ),
     (
         "server",

@@ -76,7 +76,7 @@ pub(crate) struct Drill {
     #[arg(long)]
     coordinated: bool,
     /// Let as many clients again write through tanist proxy, and report their errors and duplicates
-    #[arg(long, conflicts_with_all = ["node", "sentinel", "cluster", "shards"])]
+    #[arg(long, conflicts_with_all = ["node", "sentinel", "cluster"])]
     proxy: bool,
     #[command(flatten)]
     target: TargetOptions,

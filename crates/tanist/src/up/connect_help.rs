@@ -21,7 +21,12 @@ pub(super) fn text(layout: &Layout, primary: SocketAddr, detached: bool) -> Stri
     } else {
         "Ctrl-C stops the group and keeps its data.".to_owned()
     };
-    format!("\n{connect}\ntest failover:  {drill}\n\n{stop}\n\n")
+    let scheme = if layout.tls { "rediss" } else { "redis" };
+    let proxy = layout
+        .proxy()
+        .map(|(_, address)| format!("applications:   {scheme}://{address}\n"))
+        .unwrap_or_default();
+    format!("\n{proxy}{connect}\ntest failover:  {drill}\n\n{stop}\n\n")
 }
 
 fn of_group(layout: &Layout, node: &str) -> String {
@@ -33,13 +38,8 @@ fn of_group(layout: &Layout, node: &str) -> String {
         Some(arguments) => format!(", sentinel_kwargs=dict({arguments})"),
         None => String::new(),
     };
-    let scheme = if layout.tls { "rediss" } else { "redis" };
-    let proxy = layout
-        .proxy()
-        .map(|(_, address)| format!("applications:   {scheme}://{address}\n"))
-        .unwrap_or_default();
     format!(
-        r#"{proxy}primary:        {node}
+        r#"primary:        {node}
 sentinels:      {sentinel} sentinel get-master-addr-by-name {quoted}
 Python client:  from redis.sentinel import Sentinel
                 s = Sentinel([{}]{sentinel_arguments})

@@ -56,7 +56,7 @@ pub(crate) struct Up {
     #[arg(long)]
     sentinel_port: Option<u16>,
     /// Port of the proxy [default: its last one, or 6378 with the default --port, or any free one]
-    #[arg(long, conflicts_with = "shards")]
+    #[arg(long)]
     proxy_port: Option<u16>,
     /// Name that clients send to the sentinels [default in a new group: tanist]
     #[arg(long)]
@@ -320,9 +320,6 @@ impl Up {
     fn start_proxy(&self, group: &mut LocalGroup) -> Result<()> {
         if let Some(port) = self.proxy_port {
             return group.start_proxy(port).map(drop);
-        }
-        if group.layout.is_cluster() {
-            return Ok(());
         }
         let has_default_ports = group.layout.nodes().any(|node| node.port == 6379);
         let usual = group.layout.proxy_port().or(has_default_ports.then_some(PROXY_PORT));

@@ -82,12 +82,16 @@ fn cluster_is_started_observed_drilled_and_started_again() {
 
     let watched = cluster.json("watch --json --for 1 --writers 1 --cluster NODE");
     assert!([0, 1].iter().all(|i| watched["shards"][i]["acknowledged"].as_u64() > Some(0)), "{watched}");
-    for drill in ["crash --dir cluster", "planned --cluster NODE"] {
+    for drill in ["crash --proxy --dir cluster", "planned --cluster NODE"] {
         cluster.expect("status --wait 60", 0, "");
         let run = cluster.json(&format!("drill {drill} --json --rate 50 --writers 2 --warm-up 100"))["runs"]
             [0]
         .take();
         assert!(run["old_primary"] != run["new_primary"] && run["writes"]["lost"] == 0, "{run}");
+        let seen = &run["proxy"];
+        let is_hidden =
+            seen["acked"] != 0 && ["errors", "duplicates", "lost"].iter().all(|name| seen[name] == 0);
+        assert!(is_hidden || !drill.contains("--proxy"), "{run}");
     }
     cluster.expect("drill crash --cluster NODE", 2, "crash cannot be used with --cluster");
 

@@ -1,0 +1,199 @@
+//! Asks all nodes of a cluster for their reports, each in a task of its own, so that a lost one delays nothing.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::io;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail};
+use tanist_client::Account;
+use tanist_protocol::Address;
+use tanist_protocol::map::{self, Report};
+use tanist_proxy_core::cluster::{Map, Survey};
+use tanist_resp::{Decoder, Value, encode_command};
+use tanist_runtime::stream::Stream;
+use tanist_topology::Endpoint;
+use tokio::io::AsyncWriteExt;
+use tokio::sync::{Notify, watch};
+use tokio::task::spawn_local;
+use tokio::time::{sleep, timeout};
+
+use crate::clients::connector;
+use crate::control::read_some;
+use crate::session::DIAL_TIMEOUT;
+use crate::{RETRY, Shared, lock, reasons};
+
+/// A node that sends no report for this long counts as lost.
+const REPORT_TIMEOUT: Duration = map::MAX_WAIT.saturating_mul(3);
+/// Pause after a node has replied with an error.
+const REFUSAL_PAUSE: Duration = Duration::from_secs(1);
+
+/// The nodes with which the proxy begins.
+#[derive(Debug)]
+pub struct Nodes {
+    /// Their addresses as `HOST:PORT`. The proxy finds the others of their cluster.
+    pub addresses: Vec<String>,
+    /// The login on them, which needs only `TANIST MAP`.
+    pub account: Account,
+    /// Reads their password again, whose file may have changed since the start.
+    pub current_password: fn() -> Option<String>,
+}
+
+/// What the clients of a cluster share.
+pub(crate) struct Cluster {
+    /// It is sent only when it has changed.
+    pub(crate) map: watch::Sender<Arc<Map>>,
+    /// The address of the proxy for cluster libraries. Without a host, each gets the one that it has reached.
+    pub(crate) announced: Address,
+    given: Nodes,
+    survey: Mutex<Survey>,
+    has_report: Notify,
+}
+
+impl Cluster {
+    pub(crate) fn new(given: Nodes, announced: Address) -> Result<Cluster> {
+        let seed =
+            |text: &String| Endpoint::parse(text, 0).map(|Endpoint { host, port }| Address { host, port });
+        let survey = Mutex::new(Survey::new(given.addresses.iter().map(seed).collect::<Result<_>>()?));
+        Ok(Cluster { map: watch::Sender::default(), announced, given, survey, has_report: Notify::new() })
+    }
+
+    /// Returns whether each slot has a working primary, and whether any has.
+    pub(crate) fn health(&self) -> (bool, bool) {
+        let map = self.map.borrow();
+        let mut works = map.owners().map(|shard| map.is_serving(shard));
+        (map.is_complete() && works.clone().all(|works| works), works.any(|works| works))
+    }
+
+    /// Changes the survey, and publishes its map.
+    fn update(&self, shared: &Shared, event: impl FnOnce(&mut Survey)) {
+        let mut survey = lock(&self.survey);
+        event(&mut survey);
+        self.has_report.notify_one();
+        let (old, new) = (self.map.borrow().clone(), survey.map());
+        if *old == *new {
+            return;
+        }
+        self.map.send_replace(Arc::new(new.clone()));
+        for (shard, primary) in
+            new.primaries().filter(|(shard, primary)| old.primary(*shard) != Some(primary))
+        {
+            let primary = Endpoint::new(&primary.host, primary.port);
+            shared.follower.log(format_args!("the primary of the shard {shard} is {primary}"));
+        }
+    }
+
+    fn addresses(&self) -> Vec<Address> {
+        lock(&self.survey).addresses().cloned().collect()
+    }
+}
+
+/// Keeps a task for each node of the survey.
+pub(crate) async fn follow(cluster: Arc<Cluster>, shared: Arc<Shared>) -> Infallible {
+    let mut tasks = BTreeMap::new();
+    loop {
+        let mut former = std::mem::take(&mut tasks);
+        for address in cluster.addresses() {
+            tasks.entry(address).or_insert_with_key(|address| {
+                former.remove(address).unwrap_or_else(|| {
+                    spawn_local(keep_asking(address.clone(), cluster.clone(), shared.clone()))
+                })
+            });
+        }
+        former.values().for_each(|task| task.abort());
+        cluster.has_report.notified().await;
+    }
+}
+
+/// Follows one node. Each new failure is printed once.
+async fn keep_asking(node: Address, cluster: Arc<Cluster>, shared: Arc<Shared>) -> Infallible {
+    let (mut account, mut reported) = (cluster.given.account.clone(), String::new());
+    loop {
+        let Err(error) = ask(&node, &account, &cluster, &shared).await;
+        cluster.update(&shared, |survey| survey.disconnected(&node, shared.follower.clock.mono()));
+        let (failure, pause) = match error.downcast_ref::<io::Error>() {
+            Some(cause) => (reasons::of_failure(cause), RETRY),
+            None => {
+                // The given password and the current one take turns, because the nodes may have either.
+                let given = &cluster.given.account.password;
+                account.password = (cluster.given.current_password)()
+                    .filter(|_| account.password == *given)
+                    .or(given.clone());
+                (error.to_string(), REFUSAL_PAUSE)
+            }
+        };
+        if failure != reported {
+            shared.follower.log(format_args!("node {}: {failure}", Endpoint::new(&node.host, node.port)));
+        }
+        reported = failure;
+        sleep(pause).await;
+    }
+}
+
+async fn ask(node: &Address, account: &Account, cluster: &Cluster, shared: &Shared) -> Result<Infallible> {
+    let dialed = timeout(DIAL_TIMEOUT, connector(shared).connect(&node.host, node.port)).await;
+    let mut connection = Connection { stream: dialed.map_err(io::Error::from)??, decoder: Decoder::new() };
+    // A node that needs no password refuses one, so a failed login counts only if the request fails too.
+    let mut login = None;
+    if account.user.is_some() || account.password.is_some() {
+        let (user, password) =
+            (account.user.as_deref().unwrap_or("default"), account.password.as_deref().unwrap_or_default());
+        login = Some(
+            connection.call(|out| encode_command(out, &["AUTH", user, password].map(str::as_bytes))).await?,
+        );
+    }
+    let mut last: Option<Value> = None;
+    loop {
+        let reply =
+            connection.call(|out| map::put_request(out, last.as_ref().and_then(Value::as_bytes))).await?;
+        if let Some(error) = reply.as_error() {
+            let is_login = error.starts_with(b"NOAUTH") || error.starts_with(b"NOPERM");
+            let error = login.as_ref().and_then(Value::as_error).filter(|_| is_login).unwrap_or(error);
+            bail!("{}", explain(&String::from_utf8_lossy(error)));
+        }
+        let report =
+            reply.as_bytes().and_then(Report::parse).context("its reply to TANIST MAP is malformed")?;
+        cluster.update(shared, |survey| survey.report(node, report, shared.follower.clock.mono()));
+        last = Some(reply);
+    }
+}
+
+/// Adds the remedy to an error of a node.
+fn explain(error: &str) -> String {
+    let remedy = match error.split(' ').next() {
+        _ if error.starts_with("ERR unknown") => {
+            return "it runs Redis, Valkey or Tanist 0.2.0, so the proxy cannot serve its slots. Upgrade it"
+                .to_owned();
+        }
+        _ if error.contains("cluster support disabled") => " For a group, name its sentinels with --sentinel",
+        Some("NOAUTH" | "WRONGPASS") => " Set TANIST_PASSWORD to the password of the nodes",
+        Some("NOPERM") => " The user of the proxy needs +tanist|map",
+        _ => "",
+    };
+    format!("{}.{remedy}", error.trim_end_matches('.'))
+}
+
+struct Connection {
+    stream: Stream,
+    decoder: Decoder,
+}
+
+impl Connection {
+    async fn call(&mut self, put_command: impl FnOnce(&mut Vec<u8>)) -> io::Result<Value> {
+        let (mut command, mut input) = (Vec::new(), [0; 4096]);
+        put_command(&mut command);
+        let exchange = async {
+            self.stream.write_all(&command).await?;
+            self.stream.flush().await?;
+            loop {
+                if let Some(reply) = self.decoder.next().map_err(io::Error::other)? {
+                    return Ok(reply);
+                }
+                let count = read_some(&mut self.stream, &mut input).await?;
+                self.decoder.feed(&input[..count]);
+            }
+        };
+        timeout(REPORT_TIMEOUT, exchange).await?
+    }
+}
