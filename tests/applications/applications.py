@@ -19,10 +19,10 @@ from tests.lab import ROOT
 from tests.lab.cache import node_packages, virtual_environment
 from tests.lab.pages import Sections
 
-from .deployments import CLIENT_HOST, GROUP_PATHS, TAG
+from .deployments import CLIENT_HOST, GROUP_PATHS, PROXIED_CLUSTER_PATHS, TAG
 from .outcomes import Observer
 
-PATHS = (*GROUP_PATHS, "cluster")
+PATHS = (*GROUP_PATHS, "cluster", *PROXIED_CLUSTER_PATHS)
 PROGRAMS = ROOT / "tests/applications/programs"
 PAGE = "start/connect.md"
 
@@ -38,9 +38,9 @@ class Application:
 
 
 APPLICATIONS = [
-    Application("bare", "socket", paths=("proxy",)),
+    Application("bare", "socket", paths=("proxy", "proxy-shards")),
     Application("redis-py", "redis-py"),
-    Application("redis-py-url", "redis-py", paths=("proxy",)),
+    Application("redis-py-url", "redis-py", paths=("proxy", "proxy-shards")),
     Application("redis-py-transaction", "redis-py", lists=("", ":copy")),
     Application("redis-py-lock", "redis-py"),
     Application("redis-py-evalsha", "redis-py"),
@@ -51,6 +51,7 @@ APPLICATIONS = [
     Application("ioredis-blpop", "ioredis", lists=()),
     Application("ioredis-pubsub", "ioredis", lists=()),
     Application("bullmq", "BullMQ", lists=()),
+    Application("django", "Django", lists=(), paths=("proxy-shards",)),
     Application("celery", "Celery", lists=(), paths=GROUP_PATHS),
     Application("sidekiq", "Sidekiq", lists=(), paths=GROUP_PATHS),
 ]
@@ -79,6 +80,9 @@ DEFAULTS = {
         "proxy": "const connection = { host: '127.0.0.1', port: 6380 };",
         "cluster": f"const connection = {NODE_CLUSTER};",
     },
+    "Django": {
+        "proxy": "from django.core.cache.backends.redis import RedisCache; cache = RedisCache('redis://127.0.0.1:6380', {})",
+    },
     "Celery": {
         "sentinel": f"import celery; app = celery.Celery(broker='{CELERY_SENTINELS}')\n"
         "app.conf.broker_transport_options = {'master_name': 'mymaster'}",
@@ -96,6 +100,10 @@ def connecting_code(library, path, hosts, is_tuned):
     if path == "proxy-sentinel":
         code = connecting_code(library, "sentinel", [CLIENT_HOST] * len(hosts), is_tuned=False)
         return code.replace(":26379", ":26379/2").replace("redis://mymaster", "redis://mymaster/2")
+    if path == "proxy-shards":
+        return DEFAULTS[library]["proxy"]
+    if path == "proxy-cluster":
+        return connecting_code(library, "cluster", [CLIENT_HOST] * len(hosts), is_tuned=False).replace("6379", "6380")
     code = DEFAULTS[library][path]
     if is_tuned and path != "proxy":
         code = [block.text for block in Sections(PAGE).unused if block.heading == library][path == "cluster"]
@@ -120,6 +128,8 @@ def commands(library, names):
             return {"all": [python, PROGRAMS / "redis_py.py", *names]}
         case "ioredis" | "BullMQ":
             return {"all": ["node", PROGRAMS / "node.cjs", *names]}
+        case "Django":
+            return {"all": [python, PROGRAMS / "django_cache.py"]}
         case "Celery":
             worker = [python, "-m", "celery", "--app", "celery_jobs", "worker", "--concurrency", 2]
             return {"caller": [python, PROGRAMS / "celery_jobs.py"], "worker": worker}

@@ -14,7 +14,7 @@ from tests.lab.processes import wait
 from tests.lab.site import SHIPPED_TIMEOUTS, Site
 
 from . import applications, promises
-from .deployments import FAILOVERS, MIXED, Cluster, Group, await_primary
+from .deployments import MIXED, Cluster, Group, ProxiedCluster, await_primary
 from .outcomes import LEGEND, Outcome, table
 
 pytestmark = [
@@ -72,7 +72,7 @@ def fail_over(deployment, fault, primary):
 def fail_over_repeatedly(group, count, seed):
     """Like `fail_over`, for a series that depends on the seed."""
     began = time.monotonic()
-    for fault in random.Random(seed).choices(FAILOVERS, k=count):
+    for fault in random.Random(seed).choices(group.series, k=count):
         primary = await_primary(group.nodes)
         fail_over(group, fault, primary)
         group.repair(fault, primary)
@@ -129,6 +129,10 @@ def test_default_settings(check, kind, fault):
 
 def test_mixed_faults(check):
     check(Group, MIXED, ["proxy", "proxy-sentinel"])
+
+
+def test_mixed_faults_and_moves(check):
+    check(ProxiedCluster, MIXED)
 
 
 @pytest.mark.parametrize("fault", ["freeze", pytest.param("freeze-host", marks=pytest.mark.extra), "lost"])

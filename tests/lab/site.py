@@ -128,13 +128,13 @@ class Site(contextlib.ExitStack):
         own += [f"sentinel {setting} {self.name} {value}" for setting, value in settings.items()]
         return self.server(command or [self.program, "sentinel"], (*own, *lines), SENTINEL_PORT, **options)
 
-    def proxy(self, sentinels, *options, program=None, port=None):
-        """Starts a proxy, and waits until it has found the primary."""
+    def proxy(self, members, *options, kind="sentinel", program=None, port=None, is_served=True):
+        """Starts a proxy for these sentinels, or nodes of the `kind` "cluster", and waits until it has found the primaries."""
         port, metrics_port = port or self.free_port(), self.free_port()
         command = [program or self.program, "proxy", "--bind=127.0.0.1", f"--port={port}", f"--metrics-port={metrics_port}"]
-        proxy = Member(self, [*command, f"--sentinel={','.join(map(str, sentinels))}", *options], port=port, metrics_port=metrics_port)
+        proxy = Member(self, [*command, f"--{kind}={','.join(map(str, members))}", *options], port=port, metrics_port=metrics_port)
         proxy.start()
-        wait("the proxy", lambda: proxy.metric("tanist_proxy_primary_known"))
+        wait("the proxy", lambda: proxy.metric("tanist_proxy_primary_known") == is_served)
         return proxy
 
     def backup(self, archive, *options):

@@ -529,6 +529,7 @@ ELSEWHERE = [
     ("tanist doctor", "tests/advice/test_doctor.py", '"doctor", *self.entry'),
     ("tanist backup --to ARCHIVE --follow", "tests/advice/test_doctor.py", "def start_backup"),
     ("tanist up --topology", "tests/advice/test_designs.py", '"--topology", out'),
+    ("tanist proxy", "tests/applications/test_cluster_proxy.py", 'kind="cluster"'),
     ("tanist cluster add", "crates/tanist/tests/commands/shards.rs", "cluster add {names}"),
     ("tanist cluster remove", "crates/tanist/tests/commands/shards.rs", "cluster remove {} --cluster NODE --yes"),
     ("CONFIG RESETSTAT", "tests/compat/test_redis_8.py", '"CONFIG", "RESETSTAT"'),

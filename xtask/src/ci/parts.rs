@@ -178,6 +178,8 @@ pub(super) const PARTS: &[Part] = &[
         isolated("default settings", "$PYTEST tests/applications/test_faults.py::test_default_settings --tanist=$TESTED/tanist -n2"),
         isolated("proxy", "$PYTEST tests/applications/test_proxy.py tests/applications/test_links.py --tanist=$TESTED/tanist"),
         isolated("mixed faults", "$PYTEST tests/applications/test_faults.py::test_mixed_faults --tanist=$TESTED/tanist"),
+        isolated("proxy of a cluster", "$PYTEST tests/applications/test_cluster_proxy.py --tanist=$TESTED/tanist --previous=$BUILT/e783a17/tanist"),
+        isolated("mixed faults and moves", "$PYTEST tests/applications/test_faults.py::test_mixed_faults_and_moves --tanist=$TESTED/tanist"),
         isolated("settings of the manual", "$PYTEST tests/applications/test_faults.py::test_settings_of_the_manual --tanist=$TESTED/tanist -n2"),
     ]),
     full("manual", &[
@@ -249,6 +251,7 @@ pub(super) const PARTS: &[Part] = &[
         computes("mixups", "$BUILT/debug/tanist-sim --seeds 100 --stage mixups"),
         computes("ordered starts", "$BUILT/debug/tanist-sim --seeds 40 --stage ordered-starts"),
         computes("proxies", "$BUILT/debug/tanist-sim --seeds 400 --stage proxies"),
+        computes("cluster proxies", "$BUILT/debug/tanist-sim --seeds 40 --stage cluster-proxies"),
         computes("sessions", "$BUILT/debug/tanist-sim --seeds 200 --stage sessions"),
         computes("slow disks", "$BUILT/debug/tanist-sim --seeds 100 --stage slow-disks"),
         computes("one node", "$BUILT/debug/tanist-sim --seeds 200 --stage lone-node"),
