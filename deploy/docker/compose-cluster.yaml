@@ -1,4 +1,4 @@
-# A cluster of three shards with two nodes each. The first node forms it.
+# A cluster of three shards with two nodes each, and a proxy that gives applications one address. The first node forms it.
 #
 #     TANIST_QUORUM_COMMIT=yes docker compose -f deploy/docker/compose-cluster.yaml up --detach --wait
 #
@@ -51,6 +51,12 @@ services:
     <<: *node
     hostname: node-6
     volumes: ["node-6:/data"]
+  proxy:
+    <<: *node
+    command: [tanist, proxy, --port, "6379", "--announce=127.0.0.1:${TANIST_PROXY_PORT:-6380}"]
+    ports: ["127.0.0.1:${TANIST_PROXY_PORT:-6380}:6379"]
+    healthcheck: {disable: true}
+    stop_grace_period: 15s
   # Runs only with COMPOSE_PROFILES=backup. By default, the archive is in its volume.
   backup:
     <<: *node

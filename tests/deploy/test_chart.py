@@ -64,6 +64,7 @@ CASES = [
         {"proxy": {"enabled": True, "imageTag": "own"}, "tls": {"enabled": True, "existingSecret": "certificates"}},
         ["kind: Deployment", '"tanist:own"', "--client-cacert="],
     ),
+    ({"proxy": {"enabled": True}, "cluster": {"enabled": True}}, ["- --port=6379\n            - --announce=r-tanist-proxy.ns:6379\n"]),
     (
         {"cluster": {"enabled": True, "shards": 4, "replicas": 0}, "tls": {"enabled": True, "existingSecret": "own"}},
         ["\n  replicas: 4\n", "\n    shards 4\n", "\n    node r-tanist-3.", "endpoint-type hostname", "kind: Job"],
@@ -172,7 +173,6 @@ REFUSED = [
     ({"backup": {"archive": "/data"}}, "backup.archive must be s3://BUCKET/PREFIX"),
     ({"backup": {"archive": "volume", "keep": 14}}, "backup.keep must be a time with a unit"),
     ({"quorumCommit": "maybe"}, "quorumCommit must be true or false"),
-    ({"proxy": {"enabled": True}, "cluster": {"enabled": True}}, "proxy.enabled needs a group"),
     ({"sentinel": {"masterSet": "my master"}}, "sentinel.masterSet must be a name"),
 ]
 

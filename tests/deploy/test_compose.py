@@ -73,6 +73,7 @@ def test_cluster():
     run(up)
     run(f"{CLUSTER} exec -T node-2 tanist status --cluster node-2 --wait 60")
     assert [run(f"redis-cli -c SET {key} {key}") for key in keys] == ["OK"] * len(keys)
+    assert run(f"redis-cli -p 6380 MGET {' '.join(keys)}").split() == list(keys)
     run(f"{CLUSTER} kill node-1")
     wait("a new primary", has_keys, timeout=30)
     run(f"{CLUSTER} down")

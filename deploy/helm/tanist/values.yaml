@@ -52,7 +52,7 @@ tls:
 # converts a running one. Setting it back does not turn quorum commit off; see docs/operate/quorum-commit.md
 quorumCommit: false
 
-# A cluster of shards instead of one group. It has no sentinels and no proxy, and replica.replicaCount has no effect
+# A cluster of shards instead of one group. It has no sentinels and no masterService, and replica.replicaCount has no effect
 cluster:
   enabled: false
   # A change of these two numbers moves slots and replicas while the cluster runs

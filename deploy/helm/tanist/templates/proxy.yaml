@@ -1,7 +1,4 @@
 {{- if include "tanist.on" (list $ "proxy.enabled") }}
-{{- if include "tanist.isCluster" . }}
-{{- fail "proxy.enabled needs a group: the proxy does not serve clusters" }}
-{{- end }}
 {{- $name := include "tanist.name" . }}
 {{- /* The services of the nodes must not select these pods. */}}
 {{- $selector := dict "app.kubernetes.io/name" "tanist-proxy" "app.kubernetes.io/instance" .Release.Name | toYaml }}
@@ -35,7 +32,9 @@ spec:
             - tanist
             - proxy
             - --port=6379
+            {{- if not (include "tanist.isCluster" .) }}
             - --sentinel-port=26379
+            {{- end }}
             - --announce={{ $name }}-proxy.{{ .Release.Namespace }}:{{ .Values.service.ports.redis }}
             - --metrics-port=9123
             {{- if include "tanist.on" (list $ "tls.enabled") }}
@@ -49,8 +48,10 @@ spec:
           ports:
             - name: redis
               containerPort: 6379
+            {{- if not (include "tanist.isCluster" .) }}
             - name: sentinel
               containerPort: 26379
+            {{- end }}
             - name: metrics
               containerPort: 9123
           readinessProbe:
@@ -79,9 +80,11 @@ spec:
     - name: tcp-redis
       port: {{ .Values.service.ports.redis }}
       targetPort: redis
+    {{- if not (include "tanist.isCluster" .) }}
     - name: tcp-sentinel
       port: {{ .Values.service.ports.sentinel }}
       targetPort: sentinel
+    {{- end }}
 {{- if include "tanist.on" (list $ "pdb.create") }}
 ---
 apiVersion: policy/v1
