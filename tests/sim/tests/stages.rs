@@ -83,7 +83,7 @@ fn seeds_pass_on_every_stage() {
         assert!(stage != Stage::Rejoins || outcome.tally.differences >= 10, "{:?}", outcome.tally);
         assert_eq!(
             outcome.tally.handovers > 20,
-            matches!(stage, Stage::Moves | Stage::MovesShort),
+            matches!(stage, Stage::Moves | Stage::MovesShort | Stage::ClusterProxies),
             "{stage:?}: {:?}",
             outcome.tally
         );
