@@ -68,6 +68,8 @@ def test_written_files_run_without_a_warning(site, requirements):
     *_, script = re.findall(r"```sh\n(.*?)```", (out / "README.md").read_text(), re.DOTALL)
     run("sh", "-ec", script, env={**os.environ, "PATH": f"{site.program.parent}:{os.environ['PATH']}"})
     assert_only_notes(site, "--node", "127.0.2.1", *requirements)
+    site.start(site.directory / "proxy", ["sh", "-ac", f"unset REDISCLI_AUTH; . {out}/proxy.env; exec {site.program} proxy $OPTIONS"])
+    wait("the proxy", lambda: run("redis-cli", "-p", "6380", "MSET", "a", "1", "b", "2", status=None).strip() == "OK", 60)
     site.kill_all()
     assert_only_notes(site, "--dir", site.up("up", "--topology", out / "topology.conf"), *requirements)
 

@@ -12,7 +12,7 @@ use crate::requirements::{Input, Usage};
 use crate::rules::MAX_HOST_SHARE;
 use crate::units::Bytes;
 
-/// The settings of a backup list at most this many members, through which it finds the others.
+/// The settings of a backup or a proxy list at most this many members, through which it finds the others.
 const MAX_LISTED: usize = 5;
 
 /// The section of the README for a store.
@@ -28,6 +28,18 @@ Then enable and start the service `tanist-backup`. With S3, do that on two hosts
 - Elsewhere, let a supervisor run `tanist backup --to ARCHIVE --follow` with the variables and options in `backup.env`.
 ";
 
+/// The section of the README about the proxy.
+const PROXY: &str = "
+## Connect applications
+
+A proxy gives applications one address, and hides failovers and moves of slots from them. Run one on each of their hosts, and \
+connect to `127.0.0.1:6380`. `operate/proxy.md` in the manual describes what it keeps.
+
+- With the package, copy `proxy.env` over `/etc/default/tanist-proxy`. Then enable and start the service `tanist-proxy`.
+- In Kubernetes, set `proxy.enabled` in `values.yaml`, and connect to the service whose name ends with `-proxy`.
+- Elsewhere, let a supervisor run `tanist proxy` with the variables and options in `proxy.env`.
+";
+
 impl Design {
     /// Returns the path and the text of each file. All members get this password; the chart makes its own.
     #[must_use]
@@ -40,6 +52,7 @@ impl Design {
             ("topology.conf".to_owned(), self.header() + &topology.file()),
             ("values.yaml".to_owned(), self.header() + &self.values()),
             ("README.md".to_owned(), self.instructions(&topology)),
+            ("proxy.env".to_owned(), self.header() + &proxy_settings(&topology, password)),
         ];
         for kind in [Kind::Node, Kind::Sentinel] {
             for (index, at) in topology.members(kind).iter().enumerate() {
@@ -161,6 +174,7 @@ impl Design {
                  app.kubernetes.io/name: tanist"
             );
         }
+        text += "proxy:\n  # Set this to true for one address that hides failovers from applications.\n  enabled: false\n";
         if self.has_backup() {
             _ = writeln!(
                 text,
@@ -211,7 +225,7 @@ impl Design {
              To replace a host by one with the same address, wait until the others have a primary, copy its directory again, and \
              start its members. Never repeat the step above, which can found a \
              second, empty deployment. In a cluster, first remove the former nodes with `tanist cluster remove`. Then add the new \
-             ones with `tanist cluster add --replicas {}`; without that option they could form new shards.\n{backup}",
+             ones with `tanist cluster add --replicas {}`; without that option they could form new shards.\n{PROXY}{backup}",
             self.report.summary, self.choices.replicas
         )
     }
@@ -219,14 +233,28 @@ impl Design {
 
 /// Returns the environment file of the service `tanist-backup`.
 fn backup_settings(topology: &Topology, password: &str) -> String {
-    let members = if topology.shards > 0 { &topology.nodes } else { &topology.sentinels };
-    let members = Vec::from_iter(members.iter().take(MAX_LISTED).map(address)).join(",");
+    let members = listed_members(topology);
     format!(
         "\n# s3://BUCKET/PREFIX, or a directory of the user tanist below /mnt, /srv or /var/backups.\nARCHIVE=\n\
          #AWS_ACCESS_KEY_ID=\n#AWS_SECRET_ACCESS_KEY=\n#AWS_REGION=\n\n\
          OPTIONS=\"--keep {BACKUP_DAYS}d\"\nTANIST_URL={members}\nTANIST_PASSWORD={}\n",
         quote_if_needed(password.as_bytes())
     )
+}
+
+/// Returns the environment file of the service `tanist-proxy`.
+fn proxy_settings(topology: &Topology, password: &str) -> String {
+    let (option, variable) = match topology.shards {
+        0 => ("--sentinel", "TANIST_SENTINEL_PASSWORD"),
+        _ => ("--cluster", "TANIST_PASSWORD"),
+    };
+    let (members, password) = (listed_members(topology), quote_if_needed(password.as_bytes()));
+    format!("\nOPTIONS=\"--bind 127.0.0.1 {option} {members}\"\n{variable}={password}\n")
+}
+
+fn listed_members(topology: &Topology) -> String {
+    let members = if topology.shards > 0 { &topology.nodes } else { &topology.sentinels };
+    Vec::from_iter(members.iter().take(MAX_LISTED).map(address)).join(",")
 }
 
 fn address(member: &Endpoint) -> String {
