@@ -28,12 +28,7 @@ def is_hidden(one):
 
 
 def is_undisturbed(one):
-    return not one.exceptions and (can_lose_messages(one) or not (one.duplicates or one.missing))
-
-
-def can_lose_messages(one):
-    """A new shard may get slot 0, and the manual states that its move can lose or repeat messages."""
-    return one.application.endswith("pubsub") and one.path in ("proxy-shards", "proxy-cluster")
+    return not (one.exceptions or one.duplicates or one.missing)
 
 
 def named(*applications):

@@ -143,6 +143,31 @@ def test_waiting_clients_follow_their_slots(site):
     assert run(watcher, "WATCH {a}k") + run(writer, "INCR {a}k") + run(watcher, "MULTI", "INCR {a}k", "EXEC")[2:] == [b"OK", b"2", NULL]
 
 
+def test_subscribers_get_each_message_once_while_shards_come_and_go(site):
+    cluster, stop = Cluster(site), threading.Event()
+    publisher, subscriber = cluster.proxy.connect(), cluster.proxy.connect()
+    assert [reply[2] for reply in run(subscriber, "SUBSCRIBE x", "PSUBSCRIBE y*", "SSUBSCRIBE {a}")] == [b"1", b"2", b"1"]
+
+    def exchange():
+        count = 0
+        while not stop.is_set():
+            assert [reply.isdigit() for reply in run(publisher, f"PUBLISH x {count}", f"PUBLISH y {count}", f"SPUBLISH {{a}} {count}")] == [True] * 3
+            assert sorted(next_value(subscriber)[-2:] for _ in range(3)) == [[name, b"%d" % count] for name in (b"x", b"y", b"{a}")]
+            count += 1
+        return count
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        exchanged = pool.submit(exchange)
+        try:
+            for tag in "cacac":
+                cluster.move(f"0,{SLOTS['{a}']}", cluster.owner("b" if tag == "a" else tag))
+            leaving, rest = cluster.shard_of(cluster.owner("c")), cluster.owner("b")
+            site.tanist("cluster", "remove", *leaving, "--cluster", rest, "--yes")
+        finally:
+            stop.set()
+    assert exchanged.result() > 0 and run(subscriber, "PING") == [[b"pong", b""]]
+
+
 def test_blocked_command_that_has_moved_ends_with_its_client(site):
     cluster = Cluster(site, replicas=0)
     source, target, link = cluster.owner("a"), cluster.owner("b"), cluster.proxy.connect()

@@ -8,7 +8,7 @@ import pytest
 
 from tests.lab import faults
 from tests.lab.processes import run, wait
-from tests.lab.resp import Link, call, encoded
+from tests.lab.resp import Link, call, encoded, value
 
 
 def proxied(site, *options):
@@ -59,6 +59,20 @@ def test_clients_that_block_or_do_not_read_stop_no_other(site):
     assert other.call("GET", "large").endswith(b"x") and other.call("RPUSH", "jobs", "a") == b"1"
     assert blocked.reply()[2] == b"$1\r\na\r\n" and len(blocked.reply()) > 1_000_000
     assert [len(stalled.reply()) > 30_000_000 for _ in range(3)] == [True] * 3
+
+
+def test_large_reads_keep_their_place_in_a_stream_that_resumes(site):
+    node, proxy = proxied(site)
+    client, shared = Link(proxy.port), b"s" * 200_000
+    assert [client.call("SET", "shared", shared), client.call("SETRANGE", "plain", 99_999, "p")] == [b"OK", b"100000"]
+    client.call("HELLO", 3)
+    client.call("SUBSCRIBE", "news")
+    for count in (b"1", b"2"):
+        client.send_all([["GET", "shared"], ["PUBLISH", "news", "x"], ["MGET", "shared", "plain", "shared"], ["INCR", "n"]], 20)
+        expected = [shared, b"1", [b"message", b"news", b"x"], [shared, bytes(99_999) + b"p", shared], count]
+        assert [value(client.reply()) for _ in expected] == expected
+        if count == b"1":
+            node.kill()
 
 
 @pytest.mark.parametrize("mode", ["YES", "SYNC"])

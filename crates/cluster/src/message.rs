@@ -62,7 +62,7 @@ impl Purpose {
 pub enum Audience {
     /// All nodes.
     Cluster,
-    /// The same, and the sender is a primary whose log has the message too. Only the nodes of its shard deliver it as such.
+    /// The same, and the sender has logged it for the clients of proxies, which get it only from that log.
     ClusterAndLog,
     /// The nodes of the sender's shard, for a shard channel.
     Shard,
@@ -73,7 +73,9 @@ impl Audience {
     pub(crate) fn encode(self, channel: &[u8], payload: &[u8], out: &mut Vec<u8>) {
         match self {
             Audience::Cluster => encode_command(out, &[b"PUBLISH", channel, payload]),
-            Audience::ClusterAndLog => encode_command(out, &[b"PUBLISH", channel, payload, b"LOGGED"]),
+            Audience::ClusterAndLog => {
+                encode_command(out, &[b"PUBLISH", channel, payload, b"LOGGED", b"SERVED"])
+            }
             Audience::Shard => encode_command(out, &[b"SPUBLISH", channel, payload]),
         }
     }
@@ -211,9 +213,9 @@ impl Message {
             b"MOVE" => moves::parse_message(args)?,
             b"VOTES" => Message::Votes(parsed(word(1))?, word(2)?.to_vec()),
             name @ (b"PUBLISH" | b"SPUBLISH") => Message::Publish {
-                audience: match (name, word(3)) {
+                audience: match (name, word(4)) {
                     (b"SPUBLISH", _) => Audience::Shard,
-                    (_, Some(b"LOGGED")) => Audience::ClusterAndLog,
+                    (_, Some(b"SERVED")) => Audience::ClusterAndLog,
                     _ => Audience::Cluster,
                 },
                 channel: word(1)?.to_vec(),

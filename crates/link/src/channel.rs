@@ -39,6 +39,7 @@ pub(crate) struct ChannelState {
 }
 
 impl Default for ChannelState {
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn default() -> ChannelState {
         let (input, window, peer, task) = Default::default();
         ChannelState { input, read: 0, window, credit: MIN_WINDOW, peer, is_queued: false, task }

@@ -17,6 +17,7 @@ pub use channel::Channel;
 pub use frame::{ACCEPTED, HELLO, Malformed, Origin};
 pub use link::{Link, Side};
 pub use transport::Transport;
+pub use window::MAX_WINDOW;
 
 #[cfg(test)]
 mod tests;

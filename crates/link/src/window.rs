@@ -1,4 +1,4 @@
-//! Decides how much a channel may receive before its reader has taken any of it.
+//! PS30: decides how much a channel may receive before its reader has taken any of it.
 //!
 //! The link can therefore always be read, whichever client stalls. The window grows while a large transfer finds its reader
 //! waiting, so that the round trip does not limit it, and shrinks again when the reader is slower or the messages are small.
@@ -7,7 +7,8 @@ use crate::frame::Malformed;
 
 /// The window of a new channel, in bytes. Both ends depend on this value.
 pub(crate) const MIN_WINDOW: usize = 64 << 10;
-pub(crate) const MAX_WINDOW: usize = 1 << 20;
+/// The most that a channel holds for its reader, in bytes.
+pub const MAX_WINDOW: usize = 1 << 20;
 /// A piece of this many bytes may belong to a large transfer, whose frames can arrive one packet at a time.
 const MIN_BULK: usize = 1024;
 
@@ -21,6 +22,7 @@ pub(crate) struct Window {
 }
 
 impl Default for Window {
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn default() -> Window {
         Window { size: MIN_WINDOW, open: MIN_WINDOW, is_bulk: false }
     }

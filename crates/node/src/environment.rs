@@ -72,7 +72,7 @@ impl Environment for NodeEnvironment<'_> {
         let replies = &mut self.clients.shared_replies;
         let is_plain = self.session.reply_mode == ReplyMode::On
             && self.session.debug == DebugMode::Off
-            && self.session.attachment.is_none();
+            && (self.session.attachment.is_none() || self.session.has_only_read());
         if replies.receiver == Some(self.session.id) && is_plain {
             replies.inserts.push(out, string.into());
         } else {

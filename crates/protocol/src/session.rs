@@ -6,7 +6,7 @@
 use std::str::FromStr;
 use std::time::Duration;
 use tanist_resp::{Args, encode_command};
-use tanist_types::{Id, LogPos, ReplId, ShardId};
+use tanist_types::{HashSlot, Id, LogPos, ReplId, ShardId};
 
 /// Type parameter of [`Token`].
 #[derive(Debug)]
@@ -16,6 +16,9 @@ pub type Token = Id<TokenKind>;
 
 /// For how long a proxy lets a client wait for a primary.
 pub const HOLD: Duration = Duration::from_secs(30);
+
+/// In a cluster, the owner of this slot serves all channels of proxies but shard channels. So its log has their messages.
+pub const CHANNEL_SLOT: HashSlot = HashSlot::FIRST;
 
 /// The number by which clients name a connection, as in `CLIENT ID`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -114,6 +117,33 @@ impl Proceed {
     pub fn parse(args: Args<'_, '_>) -> Option<Proceed> {
         require_name(args, b"PROCEED")?;
         Some(Proceed { blocked: Duration::from_millis(argument(args, 2)?) })
+    }
+}
+
+/// `TANIST INHERIT generation command name...`: runs a command that subscribes, and adds the messages since a hand-over to its reply.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Inherit {
+    /// That of the slot after the hand-over. The former owner adds it to the message that ends a subscription.
+    pub generation: u32,
+}
+
+impl Inherit {
+    /// The commands for channels, patterns and shard channels.
+    pub const COMMANDS: [&[u8]; 3] = [b"subscribe", b"psubscribe", b"ssubscribe"];
+
+    /// Appends the command.
+    pub fn put(&self, command: &[&[u8]], out: &mut Vec<u8>) {
+        let generation = self.generation.to_string();
+        encode_command(out, &[&[b"TANIST", &b"INHERIT"[..], generation.as_bytes()], command].concat());
+    }
+
+    /// Parses the command, and returns the one within it too. Returns `None` for any other.
+    #[inline]
+    #[must_use]
+    pub fn parse<'a, 'b>(args: Args<'a, 'b>) -> Option<(Inherit, Args<'a, 'b>)> {
+        require_name(args, b"INHERIT")?;
+        let inherit = Inherit { generation: argument(args, 2)? };
+        Inherit::COMMANDS.contains(&args.get(3)?).then(|| (inherit, args.skip(3)))
     }
 }
 
@@ -352,6 +382,11 @@ impl<'a> Frame<'a> {
         }
     }
 
+    /// Appends the header of [`Frame::Data`] with so many bytes.
+    pub fn put_data_header(length: usize, out: &mut Vec<u8>) {
+        put_header(out, Frame::DATA, length);
+    }
+
     /// Returns the kind and the length of the content. Returns `None` for anything but a frame, such as a reply in RESP.
     #[inline]
     #[must_use]
@@ -399,9 +434,13 @@ impl<'a> Frame<'a> {
 
 #[inline]
 fn put_frame<const N: usize>(out: &mut Vec<u8>, kind: u8, content: [&[u8]; N]) {
-    let length: usize = content.iter().map(|part| part.len()).sum();
-    out.extend_from_slice(&((length as u64) << 8 | u64::from(kind)).to_le_bytes()[..HEADER]);
+    put_header(out, kind, content.iter().map(|part| part.len()).sum());
     content.iter().for_each(|part| out.extend_from_slice(part));
+}
+
+#[inline]
+fn put_header(out: &mut Vec<u8>, kind: u8, length: usize) {
+    out.extend_from_slice(&((length as u64) << 8 | u64::from(kind)).to_le_bytes()[..HEADER]);
 }
 
 #[cfg(test)]

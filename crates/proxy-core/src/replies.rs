@@ -66,6 +66,11 @@ impl Replies {
         self.unit.length == 0 && self.unit.partial.is_empty()
     }
 
+    /// Returns the length of the current unit, as far as its headers show that, unless it is passed on already.
+    pub(crate) fn announced(&self) -> u64 {
+        if self.unit.is_torn { 0 } else { self.unit.length }
+    }
+
     /// Ends the unit, and returns its length.
     pub(crate) fn complete_unit(&mut self) -> u64 {
         self.released = self.output.len();

@@ -144,6 +144,10 @@ impl Requests {
         self.kept.len() + self.unanswered.len() * size_of::<u64>()
     }
 
+    pub(crate) fn announced(&self) -> u64 {
+        self.scanner.announced()
+    }
+
     /// Drops them. The session cannot be resumed until their commands are answered.
     pub(crate) fn shed(&mut self) {
         self.kept = Buffer::default();

@@ -17,8 +17,8 @@ enum Expected {
     Command,
     /// The length of the first of so many arguments.
     Length { arguments: u64 },
-    /// The rest of that argument, with its line end.
-    Argument { arguments: u64, bytes: u64 },
+    /// The rest of that argument, with its line end, and its whole length.
+    Argument { arguments: u64, bytes: u64, length: u64 },
     /// The input is malformed, or has a line above the limit.
     Nothing,
 }
@@ -33,12 +33,17 @@ impl Scanner {
         self.expects == Expected::Nothing
     }
 
+    /// Returns the length of the argument that is arriving.
+    pub(crate) fn announced(&self) -> u64 {
+        if let Expected::Argument { length, .. } = self.expects { length } else { 0 }
+    }
+
     /// Reads the next bytes, and calls `found` with the index after each command that ends in them.
     pub(crate) fn scan(&mut self, input: &[u8], mut found: impl FnMut(usize)) {
         let mut at = 0;
         while at < input.len() && !self.has_failed() {
             let (used, ends_command) = match self.expects {
-                Expected::Argument { arguments, bytes } => self.skip(arguments, bytes, input.len() - at),
+                Expected::Argument { arguments, bytes, .. } => self.skip(arguments, bytes, input.len() - at),
                 _ => self.read_line(&input[at..]),
             };
             at += used;
@@ -53,7 +58,7 @@ impl Scanner {
         self.expects = match (arguments - 1, bytes - used) {
             (0, 0) => Expected::Command,
             (arguments, 0) => Expected::Length { arguments },
-            (_, bytes) => Expected::Argument { arguments, bytes },
+            (_, bytes) => Expected::Argument { arguments, bytes, length: self.announced() },
         };
         (used as usize, self.expects == Expected::Command)
     }
@@ -89,7 +94,8 @@ fn after_line(expected: Expected, line: &[u8]) -> Option<(Expected, bool)> {
             (expected, Batch::new().parse(line, &Limits::default(), 1).ok()?.commands == 1)
         }
         (Expected::Length { arguments }, b'$') => {
-            (Expected::Argument { arguments, bytes: u64::try_from(number()?).ok()? + 2 }, false)
+            let length = u64::try_from(number()?).ok()?;
+            (Expected::Argument { arguments, bytes: length + 2, length }, false)
         }
         _ => return None,
     })

@@ -22,7 +22,7 @@ use crate::counts::Share;
 use crate::dialer::Dialer;
 use crate::reasons::{self, TOO_MANY};
 use crate::workers::Worker;
-use crate::{Shared, cluster, plain, session};
+use crate::{Served, Shared, cluster, plain, session};
 
 /// Idle time before the first probe of a connection. A lost client is dropped after twice as long.
 const KEEPALIVE: Duration = Duration::from_secs(15);
@@ -40,11 +40,10 @@ pub(crate) async fn serve_tcp(client: std::net::TcpStream, worker: Rc<Worker>) -
     if let Stream::Tcp(socket) = &client
         && uses_tls(socket).await?
     {
-        if shared.cluster.is_some() {
-            return refuse_tls(shared);
-        }
+        let Served::Group(follower) = &shared.served else { return refuse_tls(shared) };
         let dialer = Dialer { connector: Connector { tls: None, ..connector(shared) }, entry };
-        return Box::pin(plain::serve(Transport::Socket(client), Vec::new(), &dialer, shared)).await;
+        return Box::pin(plain::serve(Transport::Socket(client), Vec::new(), follower, &dialer, shared))
+            .await;
     }
     serve(client, host, &Dialer { connector: connector(shared), entry }, &worker).await
 }
@@ -63,17 +62,22 @@ pub(crate) async fn serve_unix(client: std::os::unix::net::UnixStream, worker: R
 
 /// Serves a client that has reached the proxy at this host.
 async fn serve(client: Stream, host: IpAddr, dialer: &Dialer, worker: &Rc<Worker>) -> io::Result<()> {
-    let (shared, follower, mut first) = (&*worker.shared, &worker.shared.follower, Vec::new());
+    let (shared, mut first) = (&*worker.shared, Vec::new());
     let mut client = Transport::Socket(client);
-    if let Some(cluster) = &shared.cluster {
-        return Box::pin(cluster::serve(client, host.to_string(), cluster, dialer, worker)).await;
-    }
+    let follower = match &shared.served {
+        Served::Group(follower) => follower,
+        Served::Cluster(cluster) => {
+            return Box::pin(cluster::serve(client, host.to_string(), cluster, dialer, worker)).await;
+        }
+    };
     if shared.keeps_sessions && follower.route.borrow().may_keep_sessions(follower.clock.mono()) {
-        let Some(unsent) = session::serve(&mut client, dialer, worker).await? else { return Ok(()) };
+        let Some(unsent) = session::serve(&mut client, follower, dialer, worker).await? else {
+            return Ok(());
+        };
         follower.record(|route| route.note_no_sessions(follower.clock.mono()));
         first = unsent;
     }
-    Box::pin(plain::serve(client, first, dialer, shared)).await
+    Box::pin(plain::serve(client, first, follower, dialer, shared)).await
 }
 
 /// Serves a client that asks for the primary. Without a host in `announced`, the reply has the one that it has reached.
@@ -83,16 +87,17 @@ pub(crate) async fn serve_discovery(
     shared: Arc<Shared>,
 ) -> io::Result<()> {
     const MAX_REQUEST: usize = 64 << 10;
+    let Served::Group(follower) = &shared.served else { return Ok(()) };
     if announced.host.is_empty() {
         announced.host = client.local_addr()?.ip().to_canonical().to_string();
     }
     let mut client = accept(client, &shared).await?;
-    let mut discovery = Discovery::new(announced, shared.follower.sentinels());
+    let mut discovery = Discovery::new(announced, follower.sentinels());
     let (mut input, mut batch, mut is_open) = (Vec::new(), Batch::new(), true);
     while is_open && input.len() < MAX_REQUEST && client.read_buf(&mut input).await? > 0 {
         let parsed =
             batch.parse(&input, &Limits::default(), usize::MAX).map_err(|_| io::ErrorKind::InvalidData)?;
-        let (group, mut out) = (shared.follower.served_group(), Vec::new());
+        let (group, mut out) = (follower.served_group(), Vec::new());
         is_open =
             (0..parsed.commands).all(|index| discovery.reply(batch.args(index, &input), group, &mut out));
         input.drain(..parsed.consumed);
@@ -108,7 +113,7 @@ fn admit(client: impl AsFd, shared: &Shared) -> io::Result<Share<'_>> {
         return Ok(shared.counts.clients.enter());
     }
     if shared.counts.note_closed(TOO_MANY).is_power_of_two() {
-        shared.follower.log(format_args!(
+        shared.log(format_args!(
             "refused a client. For more than {} clients, raise `ulimit -n`",
             shared.capacity
         ));
@@ -121,7 +126,6 @@ fn admit(client: impl AsFd, shared: &Shared) -> io::Result<Share<'_>> {
 fn refuse_tls(shared: &Shared) -> io::Result<()> {
     if shared.counts.note_closed(reasons::of_rejection(Rejection::Unsupported)).is_power_of_two() {
         shared
-            .follower
             .log("refused a client that uses TLS. For a cluster, that needs --server-cert and --server-key");
     }
     Err(io::ErrorKind::Unsupported.into())

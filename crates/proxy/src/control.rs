@@ -10,7 +10,8 @@ use std::time::Duration;
 use tanist_link::Transport;
 use tanist_protocol::Address;
 use tanist_protocol::session::{Confirm, WATCH};
-use tanist_proxy_core::Suspects;
+use tanist_proxy_core::{Interruption, Session, Suspects};
+use tanist_types::Mono;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -18,7 +19,9 @@ use tokio::time::{sleep, timeout};
 use crate::clients::connector;
 use crate::counts::Count;
 use crate::dialer::Dialer;
-use crate::session::{DIAL_TIMEOUT, MAX_PAUSE, MIN_PAUSE, replacement};
+use crate::follower::Follower;
+use crate::relaying::{DIAL_TIMEOUT, MAX_PAUSE, MIN_PAUSE};
+use crate::session::replacement;
 use crate::workers::Worker;
 use crate::{Shared, lock};
 
@@ -40,8 +43,16 @@ pub(crate) struct Confirmations {
 }
 
 impl Confirmations {
-    pub(crate) fn can_confirm(&self) -> bool {
-        self.open.get() > 0
+    /// Queues the confirmation of a session that is due. Fails if a write awaits it and it cannot be sent: resuming the session
+    /// has the same effect.
+    pub(crate) fn confirm_due(&self, session: &mut Session, now: Mono) -> Result<(), Interruption> {
+        let is_awaited = session.is_write_waiting();
+        // The first time, their connection may only be opening.
+        if is_awaited && session.confirmation_due() > Some(Mono::ZERO) && self.open.get() == 0 {
+            return Err(Interruption::Lost);
+        }
+        self.confirm(session.take_confirmation(now), is_awaited);
+        Ok(())
     }
 
     /// Queues a confirmation. It is sent at once if a write awaits it.
@@ -67,24 +78,31 @@ impl Confirmations {
 }
 
 /// Sends the confirmations of a thread to whichever node is the primary. Their channel also keeps the link of that thread open.
-pub(crate) async fn confirm(worker: &Worker) -> Infallible {
-    follow(&worker.shared, async |node| send_confirmations(node, worker, &worker.confirmations).await, || {})
-        .await
+pub(crate) async fn confirm(follower: &Follower, worker: &Worker) -> Infallible {
+    follow(
+        follower,
+        &worker.shared,
+        async |node| send_confirmations(node, worker, &worker.confirmations).await,
+        || {},
+    )
+    .await
 }
 
 /// Reads the reports of whichever node is the primary.
-pub(crate) async fn watch(shared: &Shared) -> Infallible {
-    let disconnected = || shared.suspects().disconnected(shared.follower.clock.mono());
-    follow(shared, async |node| read_reports(node, shared, &shared.suspects).await, disconnected).await
+pub(crate) async fn watch(follower: &Follower, shared: &Shared) -> Infallible {
+    let disconnected = || shared.suspects().disconnected(shared.clock.mono());
+    follow(follower, shared, async |node| read_reports(node, shared, &shared.suspects).await, disconnected)
+        .await
 }
 
 /// Keeps a connection to each primary in turn, and calls `left` after each.
 async fn follow(
+    follower: &Follower,
     shared: &Shared,
     serve: impl AsyncFn(&Address) -> io::Result<Infallible>,
     left: impl Fn(),
 ) -> Infallible {
-    let mut primary = shared.follower.primary.subscribe();
+    let mut primary = follower.primary.subscribe();
     loop {
         let address = primary.borrow_and_update().clone();
         if let Some(address) = address.as_ref().filter(|_| shared.keeps_sessions) {
@@ -106,7 +124,7 @@ pub(crate) async fn keep<F: Future<Output = io::Result<Infallible>>>(
     shared: &Shared,
     serve: impl Fn() -> F,
 ) -> Infallible {
-    let (clock, mut pause) = (shared.follower.clock, MIN_PAUSE);
+    let (clock, mut pause) = (shared.clock, MIN_PAUSE);
     loop {
         let began = clock.mono();
         let Err(_) = serve().await;
@@ -126,7 +144,7 @@ pub(crate) async fn read_reports(
     stream.write_all(WATCH).await?;
     stream.flush().await?;
     loop {
-        let (read, now) = (read_some(&mut stream, &mut input).await, shared.follower.clock.mono());
+        let (read, now) = (read_some(&mut stream, &mut input).await, shared.clock.mono());
         let mut suspects = lock(suspects);
         let count = read.inspect_err(|_| suspects.disconnected(now))?;
         suspects.node_sent(&input[..count], now);

@@ -43,17 +43,6 @@ pub struct Sentinels {
     pub current_password: fn() -> Option<String>,
 }
 
-impl Sentinels {
-    pub(crate) fn none() -> Sentinels {
-        Sentinels {
-            addresses: Vec::new(),
-            name: None,
-            account: Account::default(),
-            current_password: || None,
-        }
-    }
-}
-
 /// What the threads and the connections share.
 pub(crate) struct Follower {
     pub(crate) route: watch::Sender<Route>,
@@ -70,12 +59,12 @@ pub(crate) struct Follower {
 }
 
 impl Follower {
-    pub(crate) fn start(given: Sentinels, log: Log) -> Result<Arc<Follower>> {
+    pub(crate) fn start(given: Sentinels, clock: Clock, log: Log) -> Result<Arc<Follower>> {
         let sentinels = given.addresses.iter().map(|text| Endpoint::parse(text, 0).map(address));
         let follower = Arc::new(Follower {
             route: watch::Sender::new(Route::new(sentinels.collect::<Result<Vec<_>>>()?)),
             primary: watch::Sender::new(None),
-            clock: Clock::start(),
+            clock,
             name: given.name.clone().map_or_else(OnceLock::new, OnceLock::from),
             given,
             log,
@@ -85,7 +74,7 @@ impl Follower {
         Ok(follower)
     }
 
-    pub(crate) fn log(&self, message: impl Display) {
+    fn log(&self, message: impl Display) {
         (self.log)(&message);
     }
 

@@ -4,7 +4,8 @@
 //! runs its `session` over a shared link from the `pool`. If the client uses TLS with the node itself, or that keeps no sessions,
 //! the task only copies bytes (`plain`). `control` has the connections of the proxy itself to the primary.
 //!
-//! For a `cluster`, the nodes take the place of the sentinels, and each client has a session with several primaries.
+//! For a `cluster`, the nodes take the place of the sentinels, and each client has a session with several primaries. `relaying`
+//! has what both kinds of clients share.
 
 #![forbid(unsafe_code)]
 
@@ -18,6 +19,7 @@ mod options;
 mod plain;
 mod pool;
 mod reasons;
+mod relaying;
 mod session;
 mod workers;
 
@@ -35,6 +37,7 @@ use tanist_config::ServerConfig;
 use tanist_link::Transport;
 use tanist_protocol::Address;
 use tanist_proxy_core::Suspects;
+use tanist_runtime::clock::Clock;
 use tanist_runtime::http::{self, Page};
 use tanist_runtime::signals::Signals;
 use tanist_runtime::{listen, tls};
@@ -84,11 +87,17 @@ enum Phase {
     Draining,
 }
 
+/// Where the proxy learns the primaries.
+enum Served {
+    Group(Arc<Follower>),
+    Cluster(Arc<Cluster>),
+}
+
 /// What all connections share.
 struct Shared {
-    /// For a cluster, it has no sentinels, and only keeps the clock and the log.
-    follower: Arc<Follower>,
-    cluster: Option<Arc<Cluster>>,
+    served: Served,
+    clock: Clock,
+    log: Log,
     suspects: Mutex<Suspects>,
     counts: Counts,
     /// Number of clients for which the limit of open files suffices.
@@ -149,15 +158,15 @@ impl Options {
         log(&format_args!("listening on {own}"));
 
         let announced = Address { host, port };
-        let (sentinels, cluster) = match backend {
-            Backend::Group(sentinels) => (sentinels, None),
-            Backend::Cluster(nodes) => {
-                (Sentinels::none(), Some(Arc::new(Cluster::new(nodes, announced.clone())?)))
-            }
+        let clock = Clock::start();
+        let served = match backend {
+            Backend::Group(sentinels) => Served::Group(Follower::start(sentinels, clock, log)?),
+            Backend::Cluster(nodes) => Served::Cluster(Arc::new(Cluster::new(nodes, announced.clone())?)),
         };
         let shared = Arc::new(Shared {
-            follower: Follower::start(sentinels, log)?,
-            cluster,
+            served,
+            clock,
+            log,
             suspects: Mutex::default(),
             counts: Counts::default(),
             capacity,
@@ -173,9 +182,9 @@ impl Options {
         }
         let watched = Arc::clone(&shared);
         tokio::task::spawn_local(async move {
-            match watched.cluster.clone() {
-                Some(cluster) => cluster::follow(cluster, watched).await,
-                None => control::watch(&watched).await,
+            match &watched.served {
+                Served::Group(follower) => control::watch(follower, &watched).await,
+                Served::Cluster(cluster) => cluster::follow(cluster.clone(), watched.clone()).await,
             }
         });
         let workers = Workers::start(self.threads, &shared).context("cannot start the threads")?;
@@ -211,6 +220,10 @@ impl Options {
 }
 
 impl Shared {
+    fn log(&self, message: impl Display) {
+        (self.log)(&message);
+    }
+
     fn suspects(&self) -> MutexGuard<'_, Suspects> {
         lock(&self.suspects)
     }
@@ -228,17 +241,20 @@ impl Shared {
             && *last != reasons::of_failure(error)
         {
             *last = reasons::of_failure(error);
-            self.follower.log(format_args!("a connection to the primary has failed: {last}"));
+            self.log(format_args!("a connection to the primary has failed: {last}"));
         }
     }
 
     fn page(&self, path: &str) -> Option<Page> {
-        let (route, now) = (self.follower.route.borrow(), self.follower.clock.mono());
-        let (is_named, sentinels) = (route.is_confirmed(now), route.replying(now));
-        let ((has_primary, is_healthy), fault) = match &self.cluster {
-            Some(cluster) => (cluster.health(), "no primary of the cluster reports its slots"),
-            // A primary works without its sentinels, too.
-            None => ((is_named, is_named || self.counts.served.get() > 0), "no sentinel names a primary"),
+        let ((has_primary, is_healthy), sentinels, fault) = match &self.served {
+            Served::Cluster(cluster) => (cluster.health(), 0, "no primary of the cluster reports its slots"),
+            Served::Group(follower) => {
+                let (route, now) = (follower.route.borrow(), self.clock.mono());
+                let is_named = route.is_confirmed(now);
+                // A primary works without its sentinels, too.
+                let is_healthy = is_named || self.counts.served.get() > 0;
+                ((is_named, is_healthy), route.replying(now), "no sentinel names a primary")
+            }
         };
         match path {
             "/metrics" => {

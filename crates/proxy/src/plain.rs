@@ -27,15 +27,16 @@ const EAGER_TIMEOUT: Duration = Duration::from_millis(200);
 pub(crate) async fn serve(
     mut client: Transport,
     first: Vec<u8>,
+    follower: &Follower,
     dialer: &Dialer,
     shared: &Shared,
 ) -> io::Result<()> {
-    let (follower, _counted) = (&shared.follower, shared.counts.plain.enter());
+    let _counted = shared.counts.plain.enter();
     let mut primary = follower.primary.subscribe();
-    let server = timeout(CONNECT_TIMEOUT, connect(dialer, shared, &mut primary)).await?;
+    let server = timeout(CONNECT_TIMEOUT, connect(follower, dialer, shared, &mut primary)).await?;
     follower.record(Route::note_opened);
     let result = tokio::select! {
-        result = relay(&mut client, first, server, shared) => result,
+        result = relay(&mut client, first, server, follower, shared) => result,
         _ = primary.changed() => Ok(()),
     };
     follower.record(Route::note_ended);
@@ -43,9 +44,14 @@ pub(crate) async fn serve(
     close(&mut client).await
 }
 
-async fn connect(dialer: &Dialer, shared: &Shared, primary: &mut watch::Receiver<Option<Address>>) -> Stream {
+async fn connect(
+    follower: &Follower,
+    dialer: &Dialer,
+    shared: &Shared,
+    primary: &mut watch::Receiver<Option<Address>>,
+) -> Stream {
     loop {
-        await_admission(&shared.follower).await;
+        await_admission(follower).await;
         let address = primary.borrow_and_update().clone();
         let attempt = async {
             if let Some(address) = address
@@ -80,8 +86,13 @@ async fn await_admission(follower: &Follower) {
 }
 
 /// Copies in both directions. If the node ends the connection, the route records that before the client can connect again.
-async fn relay(client: &mut Transport, first: Vec<u8>, server: Stream, shared: &Shared) -> io::Result<()> {
-    let follower = &shared.follower;
+async fn relay(
+    client: &mut Transport,
+    first: Vec<u8>,
+    server: Stream,
+    follower: &Follower,
+    shared: &Shared,
+) -> io::Result<()> {
     let ((mut from_client, mut to_client), (mut from_server, mut to_server)) = (split(client), split(server));
     let has_left = AtomicBool::new(false);
     let primary = follower.primary.subscribe();

@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use tokio::task::{spawn_local, yield_now};
 use tokio::time::{sleep, timeout};
 
-use crate::session::DIAL_TIMEOUT;
+use crate::relaying::DIAL_TIMEOUT;
 
 /// A server that has refused a link is asked again after this time.
 const REFUSAL_TIME: Duration = Duration::from_secs(1);

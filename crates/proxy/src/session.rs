@@ -1,6 +1,5 @@
 //! The shell of one [`Session`]: connects to each primary in turn, and moves the bytes of both sockets.
 
-use std::cell::RefCell;
 use std::future::poll_fn;
 use std::io;
 use std::pin::{Pin, pin};
@@ -18,25 +17,13 @@ use tokio::time::{Sleep, sleep, timeout};
 
 use crate::counts::Share;
 use crate::dialer::Dialer;
+use crate::follower::Follower;
+use crate::relaying::{DIAL_TIMEOUT, INPUT, MAX_BUFFERED, write};
 use crate::workers::Worker;
-use crate::{Shared, close, reasons};
+use crate::{Shared, close};
 
-/// With so many bytes in all sessions, those with more than [`SMALL`] and than their equal share stop keeping what is on its way.
-const MAX_BUFFERED: usize = 64 << 20;
+/// A session with no more bytes always keeps them. The others stop when all have [`MAX_BUFFERED`], and they more than their share.
 const SMALL: usize = 16 << 10;
-/// The pause between two attempts grows by a tenth, within these limits. A new primary ends it.
-pub(crate) const MIN_PAUSE: Duration = Duration::from_millis(3);
-pub(crate) const MAX_PAUSE: Duration = Duration::from_millis(500);
-/// The minimum pause after a failed connection, for each client that waits. Otherwise their attempts would keep the proxy busy when
-/// the next primary appears.
-const PAUSE_PER_CLIENT: Duration = Duration::from_micros(30);
-/// Time for one attempt to connect. The kernel would repeat it ever more rarely.
-pub(crate) const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
-
-thread_local! {
-    /// All connections read into one buffer, so that an idle one needs none.
-    static INPUT: RefCell<Vec<u8>> = RefCell::new(vec![0; 64 << 10]);
-}
 
 /// Why a connection to a node, or a wait for one, has ended.
 enum Break {
@@ -67,12 +54,13 @@ struct Relay<'a> {
 /// Serves a client until its session ends. If the primary keeps no sessions, returns the bytes that were read of the client.
 pub(crate) async fn serve(
     client: &mut Transport,
+    follower: &Follower,
     dialer: &Dialer,
     worker: &Worker,
 ) -> io::Result<Option<Vec<u8>>> {
     let (mut token, shared, counts) = ([0; 20], &*worker.shared, &worker.shared.counts);
     tanist_runtime::seed::fill(&mut token)?;
-    let session = Session::new(Token::from_bytes(token), shared.follower.clock.mono());
+    let session = Session::new(Token::from_bytes(token), shared.clock.mono());
     let (held, buffered, _counted) = (counts.held.enter(), counts.buffered.enter(), counts.sessions.enter());
     let (large, timer) = (counts.large.enter(), None);
     let mut relay = Relay {
@@ -88,44 +76,20 @@ pub(crate) async fn serve(
         needs_socket: false,
         is_draining: false,
     };
-    let end = relay.run(dialer).await;
+    let end = relay.run(follower, dialer).await;
     if end == End::NeedsPlain {
         return Ok(Some(relay.session.unsent_requests().to_vec()));
     }
-    relay.report(end);
+    relay.session.last_confirmation().into_iter().for_each(|last| worker.confirmations.confirm(last, false));
+    shared.report_end(end, relay.session.abandoned_replies());
     relay.client.write_all(relay.session.for_client()).await?;
     drop(relay);
     close(client).await.map(|()| None)
 }
 
 impl Relay<'_> {
-    /// Reports the end of the session to the primary and to the operator. Of many equal messages, only a few are printed.
-    fn report(&self, end: End) {
-        let Shared { counts, follower, .. } = self.shared;
-        self.session
-            .last_confirmation()
-            .into_iter()
-            .for_each(|last| self.worker.confirmations.confirm(last, false));
-        if let Some((reason, count)) = reasons::of_end(end).map(|reason| (reason, counts.note_closed(reason)))
-            && count.is_power_of_two()
-        {
-            follower.log(format_args!(
-                "closed a connection because {} ({}, {count} so far)",
-                reason.cause, reason.label
-            ));
-        }
-        let abandoned = self.session.abandoned_replies();
-        let total = counts.abandoned.add(abandoned);
-        if total.checked_ilog2() != (total - abandoned).checked_ilog2() {
-            follower.log(format_args!(
-                "a client has left before the replies to {abandoned} of its commands, which have run ({total} so far). An element \
-                 that they have popped is lost; set the timeout of its library above the time of a failover"
-            ));
-        }
-    }
-
-    async fn run(&mut self, dialer: &Dialer) -> End {
-        let (mut primary, mut pause) = (self.shared.follower.primary.subscribe(), Duration::ZERO);
+    async fn run(&mut self, follower: &Follower, dialer: &Dialer) -> End {
+        let (mut primary, mut pause) = (follower.primary.subscribe(), Duration::ZERO);
         loop {
             let address = primary.borrow_and_update().clone();
             let ended = tokio::select! {
@@ -134,25 +98,17 @@ impl Relay<'_> {
                 () = replacement(&mut primary, address.as_ref()) => LOST,
             };
             let was_served = self.session.deadline().is_none();
-            let crowd = if matches!(ended, Break::Node(Interruption::Lost)) {
-                self.shared.counts.held.get() as u32
-            } else {
-                0
+            let why = match ended {
+                Break::Client(end) => return end,
+                Break::Node(why) => why,
             };
-            let result = match ended {
-                Break::Client(end) => Err(end),
-                Break::Node(why) => {
-                    self.needs_socket |= why == Interruption::Rejected(Rejection::SharedLink);
-                    self.session.disconnected(why, self.now())
-                }
-            };
-            if let Err(end) = result {
+            self.needs_socket |= why == Interruption::Rejected(Rejection::SharedLink);
+            if let Err(end) = self.session.disconnected(why, self.now()) {
                 return end;
             }
-            self.shared.follower.refresh();
+            follower.refresh();
             let is_new = was_served || *primary.borrow() != address;
-            let next = (pause + pause / 10).max(crowd * PAUSE_PER_CLIENT).clamp(MIN_PAUSE, MAX_PAUSE);
-            pause = if is_new { Duration::ZERO } else { next };
+            pause = if is_new { Duration::ZERO } else { self.shared.next_pause(pause, why) };
         }
     }
 
@@ -236,7 +192,9 @@ impl Relay<'_> {
     fn limit_memory(&mut self) {
         let (counts, own) = (&self.shared.counts, self.session.buffered());
         self.large.set((own > SMALL).into());
-        if own > SMALL && counts.buffered.get() > MAX_BUFFERED && own > MAX_BUFFERED / counts.large.get() {
+        let exceeds_share =
+            || own > SMALL && counts.buffered.get() > MAX_BUFFERED && own > MAX_BUFFERED / counts.large.get();
+        if self.session.announced() > MAX_BUFFERED as u64 || exceeds_share() {
             self.session.shed();
         }
         self.buffered.set(self.session.buffered());
@@ -248,14 +206,11 @@ impl Relay<'_> {
             if timer.is_some_and(|(_, timer)| timer.as_mut().poll(cx).is_pending()) {
                 break;
             }
-            let (left, is_awaited) = (due.since(self.now()), self.session.is_write_waiting());
+            let left = due.since(self.now());
             self.timer = (!left.is_zero()).then(|| (due, Box::pin(sleep(left))));
             if left.is_zero() {
-                // The first time, the connection for confirmations may only be opening.
-                if is_awaited && due > Mono::ZERO && !self.worker.confirmations.can_confirm() {
-                    return Err(LOST);
-                }
-                self.worker.confirmations.confirm(self.session.take_confirmation(self.now()), is_awaited);
+                let now = self.now();
+                self.worker.confirmations.confirm_due(&mut self.session, now).map_err(Break::Node)?;
             }
         }
         Ok(())
@@ -291,7 +246,7 @@ impl Relay<'_> {
             let _ = node.poll_shutdown(cx);
         }
         // Also after a failed write, because the node may have sent the reason.
-        let clock = self.shared.follower.clock;
+        let clock = self.shared.clock;
         let has_memory = self.shared.counts.buffered.get() < MAX_BUFFERED / 2;
         match if self.session.wants_replies(has_memory, || clock.mono()) {
             node.poll_read(cx, input)
@@ -315,20 +270,11 @@ impl Relay<'_> {
     }
 
     fn now(&self) -> Mono {
-        self.shared.follower.clock.mono()
+        self.shared.clock.mono()
     }
 }
 
 /// Returns when the sentinels name another primary. While they name none, a session stays with a node that serves it.
 pub(crate) async fn replacement(primary: &mut watch::Receiver<Option<Address>>, current: Option<&Address>) {
     drop(primary.wait_for(|named| named.is_some() && named.as_ref() != current).await);
-}
-
-/// Writes as much as the socket accepts.
-fn write(stream: &mut Transport, bytes: &[u8], cx: &mut Context<'_>) -> io::Result<usize> {
-    let written = if bytes.is_empty() { Poll::Pending } else { stream.poll_write(cx, bytes)? };
-    if stream.has_unsent() {
-        let _ = stream.poll_flush(cx)?;
-    }
-    Ok(if let Poll::Ready(count) = written { count } else { 0 })
 }

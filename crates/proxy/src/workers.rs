@@ -11,9 +11,9 @@ use tokio::runtime::{Builder, LocalOptions, LocalRuntime};
 use tokio::sync::mpsc;
 use tokio::task::spawn_local;
 
-use crate::Shared;
 use crate::control::{self, Confirmations};
 use crate::pool::Pool;
+use crate::{Served, Shared};
 
 /// What the clients of one thread share.
 pub(crate) struct Worker {
@@ -71,5 +71,9 @@ async fn serve(shared: Arc<Shared>, mut clients: mpsc::UnboundedReceiver<Start>)
             start(worker.clone());
         }
     };
-    tokio::join!(start_all, control::confirm(&worker));
+    match &worker.shared.served {
+        Served::Group(follower) => _ = tokio::join!(start_all, control::confirm(follower, &worker)),
+        // Each shard has its own confirmations.
+        Served::Cluster(_) => tokio::join!(start_all, std::future::pending()).1,
+    }
 }

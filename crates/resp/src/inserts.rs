@@ -36,6 +36,16 @@ impl Inserts {
         self.strings.push((buffer.len(), string));
     }
 
+    /// Inserts bytes into the buffer, before the strings that follow the index `at`.
+    pub fn splice(&mut self, buffer: &mut Vec<u8>, at: usize, bytes: &[u8]) {
+        buffer.splice(at..at, bytes.iter().copied());
+        self.strings
+            .iter_mut()
+            .rev()
+            .take_while(|string| string.0 > at)
+            .for_each(|string| string.0 += bytes.len());
+    }
+
     /// The total length of the strings.
     #[inline]
     #[must_use]

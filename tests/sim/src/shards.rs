@@ -60,8 +60,11 @@ fn shard_of_slot(slot: HashSlot, plan: &Plan) -> usize {
     slot.index() * plan.shards / HashSlot::COUNT
 }
 
-/// Returns a hash tag that belongs to the shard of a client.
+/// Returns a hash tag that belongs to the shard of a client. With proxies, the first has the slot of their channels.
 pub(crate) fn hash_tag(client: usize, plan: &Plan) -> String {
+    if plan.has_proxies && client == 0 {
+        return "{06S}".to_owned();
+    }
     let is_own = |tag: &String| shard_of_slot(HashSlot::of(tag.as_bytes()), plan) == client % plan.shards;
     (0..u16::MAX).map(|number| format!("{{{number}}}")).find(is_own).unwrap_or_default()
 }

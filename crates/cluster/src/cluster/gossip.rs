@@ -8,7 +8,7 @@ use super::{Cluster, IpSource};
 use crate::bus::{Action, Direction, Ends, FOREIGN, Level, Link, LinkId, Stage};
 use crate::health::Condition;
 use crate::map::{Ban, MAX_NODES};
-use crate::message::{Audience, Message, Purpose, Repair};
+use crate::message::{Message, Purpose, Repair};
 use crate::record::Record;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -194,9 +194,6 @@ impl Cluster {
                 self.pong(id, other.node, now)
             }
             (Purpose::Messages, Message::Publish { audience, channel, payload }) => {
-                let is_foreign =
-                    audience == Audience::ClusterAndLog && !self.map.own_shard().nodes.contains(&other.node);
-                let audience = if is_foreign { Audience::Cluster } else { audience };
                 self.bus.actions.push(Action::Deliver { audience, channel, payload });
             }
             (_, Message::Unknown) => {}

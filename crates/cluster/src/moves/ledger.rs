@@ -196,6 +196,12 @@ impl Ledger {
     }
 }
 
+/// Returns the slots that the argument of a `PING` brings to its shard, each with its generation.
+pub fn gained_slots(entry: &[u8]) -> impl Iterator<Item = (HashSlot, u32)> + use<> {
+    let gained = Ledger::parse(entry).map(|entry| Vec::from_iter(entry.gained.iter()));
+    gained.into_iter().flatten().map(|(slot, generation)| (slot, generation.0))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -51,6 +51,7 @@ use tanist_types::{HashSlot, LogPos, Mono, NodeId, Now, SlotSet};
 
 pub use coverage::{COVERED_PREFIX, Coverage, Mismatch};
 pub use jobs::{Direction, Job, JobId, JobState};
+pub use ledger::gained_slots;
 pub(crate) use message::{Notice, Transfer, parse_message};
 pub use store::{Progress, Store, Work};
 

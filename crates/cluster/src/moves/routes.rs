@@ -2,6 +2,7 @@
 
 use super::Moves;
 use crate::bus::{Action, Level};
+use crate::claims::Generation;
 use crate::cluster::{Cluster, Route};
 use std::time::Duration;
 use tanist_types::{HashSlot, Mono, Now, SlotSet};
@@ -74,6 +75,22 @@ impl Cluster {
         let ledger = self.ledger();
         let is_gone = ledger.gone.get(slot).is_some_and(|gone| Some(gone) >= self.map.own.claims.get(slot));
         is_gone || ledger.hidden().any(|slots| slots.contains(slot))
+    }
+
+    /// Whether a slot belongs to another shard, or to none. One that is released does, whatever the map has.
+    #[must_use]
+    pub fn has_left(&self, slot: HashSlot) -> bool {
+        self.released_with(slot).is_some() || !self.is_in_own_shard(slot) && self.route(slot) != Route::Here
+    }
+
+    /// Returns the generation of a slot after the last hand-over with which this shard has given it up.
+    #[must_use]
+    pub fn handed_over(&self, slot: HashSlot) -> Option<u32> {
+        self.released_with(slot).or(self.ledger().gone.get(slot)).map(|generation| generation.0)
+    }
+
+    fn released_with(&self, slot: HashSlot) -> Option<Generation> {
+        self.ledger().released.as_ref().filter(|it| it.slots.contains(slot)).map(|it| it.generation)
     }
 
     /// Whether this node has some keys of a slot that are about to be deleted or completed.

@@ -4,10 +4,10 @@
 //! that is confidential. A write then waits until the proxy has confirmed that part (PS14).
 
 use std::time::Duration;
-use tanist_protocol::session::{Checkpoint, ClientId, Frame, Place, Token};
+use tanist_protocol::session::{Checkpoint, ClientId, Frame, HEADER, Place, Token};
 
 /// Maximum number of bytes of earlier output that are kept for the next record.
-const MAX_KEPT: u64 = 16 << 10;
+pub(crate) const MAX_KEPT: u64 = 16 << 10;
 /// A write waits while so many bytes are unconfirmed. Meanwhile, and while it is blocked, so many bytes of messages are kept.
 pub(crate) const MAX_UNCONFIRMED: u64 = 4 << 20;
 /// Maximum number of bytes of the stream in one record. With more, the record only shows that its command has run.
@@ -149,6 +149,18 @@ impl Attachment {
         if self.stage != Stage::Restoring && !is_unknown {
             frame.put(&mut self.tail);
         }
+    }
+
+    /// Counts a reply of this length that the shell gets without a copy, so that no record can have it. Returns the bytes that
+    /// must precede it.
+    #[cold]
+    pub(crate) fn pass_over(&mut self, length: usize) -> Vec<u8> {
+        let (end, mut before) = (self.end(), self.tail.split_off((self.sent - self.start) as usize));
+        Frame::put_data_header(length, &mut before);
+        self.tail.clear();
+        self.start = end + (HEADER + length) as u64;
+        (self.sent, self.dropped) = (self.start, Attachment::OPEN_UNIT);
+        before
     }
 
     /// Ends the current unit.

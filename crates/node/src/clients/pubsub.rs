@@ -9,7 +9,9 @@ use crate::output::Outputs;
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use tanist_protocol::STATE_CHANNEL;
+use tanist_protocol::session::CHANNEL_SLOT;
 use tanist_resp::{Proto, Reply};
+use tanist_types::HashSlot;
 
 /// Type of subscription. The numbers are part of the log.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -22,6 +24,11 @@ pub(crate) enum Subscription {
 impl Subscription {
     pub(crate) const ALL: [Subscription; 3] =
         [Subscription::Channel, Subscription::Pattern, Subscription::Shard];
+
+    /// Returns the slot whose owner serves such a subscription for a proxy.
+    pub(crate) fn slot(self, name: &[u8]) -> HashSlot {
+        if self == Subscription::Shard { HashSlot::of(name) } else { CHANNEL_SLOT }
+    }
 
     /// Returns the names of this type to which a session has subscribed.
     pub(crate) fn of(self, session: &mut Session) -> &mut Names {
@@ -123,35 +130,6 @@ impl Clients {
             out.extend(std::mem::take(&mut session.pushes));
             self.end_tracked_command(session, out, outs);
         }
-    }
-
-    /// Ends the subscriptions to the shard channels that have left this node, and sends `sunsubscribe` for each. Returns them.
-    pub(crate) fn end_shard_subscriptions(
-        &mut self,
-        has_left: impl Fn(&[u8]) -> bool,
-        outs: &mut Outputs,
-    ) -> Vec<(SessionId, Box<[u8]>)> {
-        let ended = self.sessions.others().flat_map(|s| s.shard_channels.iter().map(|name| (s.id, name)));
-        let mut ended: Vec<_> =
-            ended.filter(|(_, name)| has_left(name)).map(|(id, name)| (id, name.clone())).collect();
-        // In order, so that equal inputs have equal outputs.
-        ended.sort_unstable();
-        for (id, name) in &ended {
-            let Some(session) = self.sessions.get_mut(*id) else { continue };
-            session.shard_channels.remove(name);
-            self.pubsub.shard_channels.remove(name, *id);
-            if !session.is_subscribed() {
-                session.kind = super::session::SessionKind::Normal;
-            }
-            let mut bytes = Vec::new();
-            let mut reply = Reply::new(&mut bytes, session.proto);
-            reply.push(3);
-            reply.bulk(b"sunsubscribe");
-            reply.bulk(name);
-            reply.int(session.shard_channels.len() as i64);
-            session.send(bytes, outs);
-        }
-        ended
     }
 
     /// Sends a message to all subscribers except the running session. Returns how many there were.

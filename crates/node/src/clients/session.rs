@@ -1,7 +1,7 @@
 //! Sessions: the state of client connections.
 
 use crate::clients::acl::User;
-use crate::clients::attachment::{Attachment, Scope};
+use crate::clients::attachment::{Attachment, Scope, Stage};
 use crate::clients::eviction::Counted;
 use crate::clients::grace::Grace;
 use crate::clients::held::HeldOutput;
@@ -9,7 +9,7 @@ use crate::clients::names::Names;
 pub(crate) use crate::clients::sessions::Sessions;
 use crate::clients::tracking::{Mode, Tracking};
 use crate::clients::watch::{ExecStart, Multi, Watches};
-use crate::command::Command;
+use crate::command::{Command, Flags};
 use crate::input::Peer;
 pub(crate) use crate::input::SessionId;
 use crate::output::Outputs;
@@ -300,6 +300,16 @@ impl Session {
     /// Whether a proxy for a cluster routes its commands.
     pub(crate) fn is_routed(&self) -> bool {
         self.attachment.as_ref().is_some_and(|attachment| attachment.scope != Scope::Group)
+    }
+
+    /// Whether its last command only reads, so that no record has its reply.
+    pub(crate) fn has_only_read(&self) -> bool {
+        self.last_command.is_some_and(|command| command.flags.has(Flags::READONLY))
+    }
+
+    /// Whether its proxy is sending the commands that restore its state.
+    pub(crate) fn is_restoring(&self) -> bool {
+        self.attachment.as_ref().is_some_and(|attachment| attachment.stage == Stage::Restoring)
     }
 
     pub(crate) fn close_after_reply(&mut self) {

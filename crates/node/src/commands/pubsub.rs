@@ -5,6 +5,7 @@ use crate::clients::session::{ReplyMode, SessionKind};
 use crate::commands::prelude::*;
 use crate::stats::slots::SlotLoad;
 use tanist_cluster::Audience;
+use tanist_protocol::session::CHANNEL_SLOT;
 use tanist_protocol::{HELLO_CHANNEL, STATE_CHANNEL};
 use tanist_resp::Proto;
 use tanist_types::HashSlot;
@@ -216,8 +217,10 @@ fn publish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     }
     let mut receivers = ctx.session.own_messages(channel, payload);
     receivers += ctx.node.clients.publish(channel, payload, ctx.outs);
-    let audience = if !is_hello && relay(ctx, args) { Audience::ClusterAndLog } else { Audience::Cluster };
+    let is_logged = !is_hello && relay(ctx, args);
     if let Some(cluster) = &mut ctx.node.cluster {
+        let serves_proxies = is_logged && !cluster.core.has_left(CHANNEL_SLOT);
+        let audience = if serves_proxies { Audience::ClusterAndLog } else { Audience::Cluster };
         // A proxy repeats the command if its entry is lost, so the message must wait for that, too.
         let needs_own_entry = ctx.in_transaction || ctx.session.is_routed();
         cluster.outbox.push(audience, channel, payload, (!needs_own_entry).then_some(ctx.session.last_write));

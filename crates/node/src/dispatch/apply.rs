@@ -15,7 +15,7 @@ use std::ops::Range;
 use tanist_commands::parse_int;
 use tanist_replication::{CommitPoint, Marker, MembersEntry, NodeList, Roster};
 use tanist_resp::{Args, Batch};
-use tanist_types::Now;
+use tanist_types::{LogPos, Now};
 
 impl Node {
     /// Applies a batch of commands, and appends those that were applied to the log, also if a later one fails.
@@ -73,6 +73,7 @@ impl Node {
                 self.apply_one(applier, kind, args, *prepared, run)?;
                 applied.end = range.end;
                 let Some(note) = applier.note(kind, args) else { continue };
+                self.proxied.gains.note(note, LogPos(self.log.end().0 + applied.len() as u64), run.now.mono);
                 if let Some(entry) = MembersEntry::parse(note) {
                     self.log.lineage.set_members(entry.0);
                     self.repl.note_members(&self.log);

@@ -1,6 +1,5 @@
 //! Starts cluster mode, and connects the map with the shell and with the clients of this node.
 
-use crate::clients::pubsub::Subscription;
 use crate::cluster::{self, ClusterState, Found, Outbox, VACANCY, VOTES_SUFFIX};
 use crate::input::BusEvent;
 use crate::node::Node;
@@ -329,7 +328,7 @@ impl Node {
 
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     fn pass_on_actions(&mut self, now: Now, outs: &mut Outputs) -> Aftermath {
-        let (config, mut aftermath) = (&self.config, Aftermath::Nothing);
+        let (config, mut aftermath, mut has_lost_slots) = (&self.config, Aftermath::Nothing, false);
         let Some(cluster) = &mut self.cluster else { return aftermath };
         let limit = match config.cluster_link_sendbuf_limit {
             0 => DEFAULT_SEND_LIMIT,
@@ -361,23 +360,11 @@ impl Node {
                 Action::Deliver { audience: Audience::Cluster, channel, payload } => {
                     _ = self.clients.publish(&channel, &payload, outs)
                 }
-                // PS28: this node has sessions only as the successor of the sender, and they have got the message from its log.
+                // PS28: the subscribers of proxies have got it from the log of the sender, before a failover or a move.
                 Action::Deliver { audience: Audience::ClusterAndLog, channel, payload } => {
                     _ = self.clients.publish_to(|session| !session.is_routed(), &channel, &payload, outs)
                 }
-                Action::SlotsLost => {
-                    let has_left = |name: &[u8]| !cluster.core.is_in_own_shard(HashSlot::of(name));
-                    for (id, name) in self.clients.end_shard_subscriptions(has_left, outs) {
-                        if let Some(session) = self.clients.sessions.get_mut(id) {
-                            self.proxied.note_unsubscribed(
-                                session,
-                                (Subscription::Shard, &name),
-                                self.log.end(),
-                            );
-                        }
-                    }
-                    aftermath = aftermath.max(Aftermath::Rerouted);
-                }
+                Action::SlotsLost => (has_lost_slots, aftermath) = (true, aftermath.max(Aftermath::Rerouted)),
                 Action::Down | Action::Settled => aftermath = aftermath.max(Aftermath::Rerouted),
                 Action::Masked => aftermath = aftermath.max(Aftermath::Masked),
                 Action::JobEnded(job, result) => {
@@ -394,6 +381,9 @@ impl Node {
                 Action::Log(Level::Notice, text) => outs.log(LogLevel::Notice, text),
                 Action::Log(Level::Warning, text) => outs.log(LogLevel::Warning, text),
             }
+        }
+        if has_lost_slots {
+            self.end_moved_subscriptions(outs);
         }
         aftermath
     }

@@ -9,7 +9,7 @@
 //! [`apply`] runs the commands of a log, [`script`] those of scripts, and [`suspended`] continues scripts after a pause.
 //! [`attached`] serves proxies, [`users`] replicates users, and [`stranded`] checks reads while the append-only file fails.
 //! In a cluster, [`routing`] checks the slots of commands, [`cluster`] connects the map with the rest, and
-//! [`moves`] the hand-overs of slots. [`reserve`] admits its sentinels beyond `maxclients`.
+//! [`moves`] the hand-overs of slots, which end [`moved_subscriptions`]. [`reserve`] admits its sentinels beyond `maxclients`.
 
 mod apply;
 mod attached;
@@ -21,6 +21,7 @@ mod cluster;
 mod lookup;
 mod memory;
 mod monitors;
+mod moved_subscriptions;
 mod moves;
 mod permissions;
 mod preparation;

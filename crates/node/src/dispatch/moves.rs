@@ -87,6 +87,7 @@ impl Node {
         let (leaving, has_arrivals) = (hidden.without(before), !before.is_subset(&hidden));
         self.data.set_masks(Masks { hidden, frozen });
         if !leaving.is_empty() {
+            self.end_moved_subscriptions(outs);
             self.clients.mark_watchers_in(&leaving);
             self.clients.tracking.begin_sweep(&leaving);
             self.cluster.iter_mut().for_each(|cluster| cluster.slot_loads.reset(&leaving));
@@ -112,6 +113,7 @@ impl Node {
 
     /// Replaces the ledger by that of the data which has just replaced this node's own.
     pub(crate) fn load_ledger(&mut self, slots: &SlotFields, now: Now, outs: &mut Outputs) {
+        self.proxied.gains = Default::default();
         if let Some(cluster) = &mut self.cluster {
             cluster.core.load_ledger(slots.ledger.as_deref(), now);
             cluster.core.load_covered(slots.covered.as_deref());
@@ -265,6 +267,7 @@ impl Store for NodeStore<'_> {
         encode_command(&mut bytes, &[b"PING", entry.as_bytes()]);
         node.log.append(&bytes);
         node.stats.dirty_since_save += 1;
+        node.proxied.gains.note(entry.as_bytes(), node.log.end(), self.now.mono);
         node.log.end()
     }
 

@@ -17,6 +17,7 @@ use crate::table::{CommandIndex, Routing};
 use tanist_cluster::Route;
 use tanist_commands::{parse_int, slot_of_cursor};
 use tanist_keyspace::KeyHash;
+use tanist_protocol::session::CHANNEL_SLOT;
 use tanist_resp::Args;
 use tanist_types::{HashSlot, Now};
 
@@ -71,6 +72,7 @@ impl Node {
         let slot = match (self.table.routing(index), hash) {
             (Routing::Local, _) => return None,
             (Routing::Cursor, _) => Ok(session.is_routed().then(|| slot_of_cursor(args.at(1)))),
+            (Routing::Channels, _) => Ok(session.is_routed().then_some(CHANNEL_SLOT)),
             (Routing::OneKey, Some(hash)) => Ok(Some(HashSlot::at(hash.0))),
             (Routing::OneKey | Routing::Keys, _) => common_slot(command, args, None),
             (Routing::Map, _) => {
@@ -103,8 +105,8 @@ impl Node {
         command: &Command,
         args: Args<'_, '_>,
     ) -> Option<Verdict> {
-        // A proxy learns from `EXEC` whether its transaction belongs here, so one that is restored needs no slot either.
-        if session.is_routed() && session.multi.is_some() && is_queued(command) {
+        // A proxy learns from `EXEC` whether its transaction belongs here. A restored subscription gets its last messages first.
+        if session.is_routed() && (session.multi.is_some() && is_queued(command) || session.is_restoring()) {
             return None;
         }
         // Clients wait for the end of `LOADING` without counting attempts.
@@ -118,7 +120,7 @@ impl Node {
             (false, false) => Some(DOWN),
         };
         let is_local = || match command.full_name {
-            "ssubscribe" | "sunsubscribe" => cluster.core.is_in_own_shard(slot),
+            "ssubscribe" | "sunsubscribe" => cluster.core.is_in_own_shard(slot) && !session.is_routed(),
             "spublish" => {
                 self.is_replica() && cluster.core.is_in_own_shard(slot) && cluster.core.can_publish_to_shard()
             }

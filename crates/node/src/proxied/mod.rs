@@ -1,12 +1,14 @@
 //! What a node keeps so that the clients of proxies can continue on it (`docs/internals/sessions.md`).
 //!
 //! - `records`: the unconfirmed replies of each session, and `subscribers`: its subscriptions. The log contains both.
-//! - `publications`: the messages in the backlog; `arrivals`: the order of resumed blocking commands.
+//! - `publications`: the messages in the backlog; `gains`: where those of a new slot begin.
+//! - `arrivals`: the order of resumed blocking commands.
 //! - `state`: the commands and modes that restore a connection.
 //!
 //! `clients::attachment` has the output of one session, and `dispatch::attached` runs its commands.
 
 mod arrivals;
+mod gains;
 mod publications;
 mod records;
 pub(crate) mod state;
@@ -18,6 +20,7 @@ use crate::clients::attachment::SessionKey;
 use crate::clients::pubsub::Pubsub;
 use crate::clients::session::{Ending, Session, SessionId, Sessions};
 use arrivals::Arrivals;
+use gains::Gains;
 use publications::Publications;
 use std::collections::BTreeMap;
 use subscribers::{Subscribers, Topic};
@@ -30,6 +33,7 @@ pub(crate) struct Proxied {
     pub(crate) records: Records,
     pub(crate) subscribers: Subscribers,
     pub(crate) publications: Publications,
+    pub(crate) gains: Gains,
     pub(crate) arrivals: Arrivals,
     /// The connection of each session that is attached to this node.
     pub(crate) attached: BTreeMap<SessionKey, SessionId>,

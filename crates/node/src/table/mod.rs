@@ -78,6 +78,8 @@ pub(crate) enum Routing {
     Keys,
     /// It has no keys, but a proxy routes it by the slot of its cursor.
     Cursor,
+    /// It has no keys, but a proxy sends it to the owner of one slot, which has all its channels.
+    Channels,
     /// It describes the map.
     Map,
     /// It saves or deletes all keys, and waits for a hand-over of slots that needs them.
@@ -98,6 +100,7 @@ impl Routing {
             ("cluster|slots" | "cluster|nodes" | "cluster|shards", _) => Routing::Map,
             ("save" | "bgsave" | "flushall" | "flushdb", _) => Routing::AllKeys,
             ("scan", _) => Routing::Cursor,
+            ("publish" | "subscribe" | "psubscribe", _) => Routing::Channels,
             (_, []) => Routing::Local,
             (_, [KeySpec { begin: KeyBegin::Index(1), find: KeyFind::Range { last: 0, .. }, .. }]) => {
                 Routing::OneKey

@@ -7,11 +7,9 @@ use super::request::Audience;
 use super::subscriptions::Kind;
 use tanist_commands::command::{Command, Family, Flags};
 use tanist_commands::{keys, slot_of_cursor};
+use tanist_protocol::session::CHANNEL_SLOT;
 use tanist_resp::Args;
 use tanist_types::HashSlot;
-
-/// The owner of this slot serves all channels but shard channels. So its log has their messages, and it counts their subscribers.
-pub(super) const CHANNEL_SLOT: HashSlot = HashSlot::FIRST;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Class {

@@ -107,6 +107,7 @@ impl Client {
             self.commands.dispatch(map, &self.setup, now);
             // A request can also end without being sent.
             if !has_ended_any && !has_started_any && !self.finish_requests(now) {
+                self.commands.close_unused(map, |_| false);
                 return self.check_end(now);
             }
         }

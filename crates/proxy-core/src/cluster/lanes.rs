@@ -79,6 +79,10 @@ impl Lane {
     /// With more scripts, it loads them again.
     const MAX_SCRIPTS: usize = 1024;
 
+    pub(super) fn lacks(&self, setup: &Setup) -> bool {
+        self.revision != setup.revision
+    }
+
     /// Sends the settings if it lacks them. No command may follow before their replies: after a refused `SELECT`, it would
     /// change another database.
     pub(super) fn prepare(&mut self, setup: &Setup, now: Mono) -> Readiness {
@@ -90,7 +94,7 @@ impl Lane {
         {
             return Readiness::Refused(error);
         }
-        if self.revision == setup.revision {
+        if !self.lacks(setup) {
             return Readiness::Ready;
         }
         self.revision = setup.revision;
@@ -204,7 +208,7 @@ impl Lanes {
     /// Chooses the shard for a command without keys: one that works, and if possible has a lane with the current settings.
     pub(super) fn any_shard(&self, map: &Map, setup: &Setup) -> Option<ShardId> {
         let working = self.all.iter().filter(|lane| lane.session.is_attached() && map.is_serving(lane.shard));
-        if let Some(lane) = working.min_by_key(|lane| lane.revision != setup.revision) {
+        if let Some(lane) = working.min_by_key(|lane| lane.lacks(setup)) {
             return Some(lane.shard);
         }
         let mut serving = map.owners().filter(|shard| map.is_serving(*shard));

@@ -87,8 +87,7 @@ impl<T> Pipeline<T> {
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn dispatch(&mut self, map: &Map, setup: &Setup, now: Mono) {
         if self.queue.is_empty() {
-            // That shard may be about to be removed.
-            return self.lanes.close(|lane| !map.has_slots(lane.shard));
+            return;
         }
         let has_new_map = map.version != self.routed_by;
         if self.sent > 0 && (has_new_map || self.retry_at.is_some()) {
@@ -106,6 +105,13 @@ impl<T> Pipeline<T> {
         }
         if self.sent == 0 && (self.cursor.0 == 0 || self.retry_at.is_some()) {
             self.stalled_since.get_or_insert(now);
+        }
+    }
+
+    /// Closes the lanes to shards without slots, which may be about to be removed, unless they are in use.
+    pub(super) fn close_unused(&mut self, map: &Map, is_used: impl Fn(LaneId) -> bool) {
+        if self.queue.is_empty() {
+            self.lanes.close(|lane| !map.has_slots(lane.shard) && !is_used(lane.id));
         }
     }
 

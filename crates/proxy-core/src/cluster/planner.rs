@@ -2,7 +2,7 @@
 //!
 //! A transaction is collected here and sent as a whole, because its shard is known only when a command has named a key.
 
-use super::class::{CHANNEL_SLOT, Class, may_block};
+use super::class::{Class, may_block};
 use super::lanes::LaneId;
 use super::merge::{KeyOrder, Merge, split};
 use super::request::{Part, Request, State, Target};
@@ -12,6 +12,7 @@ use super::values::{error, is_error};
 use tanist_commands::command::{Command, Flags};
 use tanist_commands::error::Error;
 use tanist_protocol::Address;
+use tanist_protocol::session::CHANNEL_SLOT;
 use tanist_resp::{Args, Proto, Reply};
 use tanist_types::HashSlot;
 
@@ -20,7 +21,7 @@ const OK: &[u8] = b"+OK\r\n";
 const MULTI: &[u8] = b"*1\r\n$5\r\nMULTI\r\n";
 const EXEC: &[u8] = b"*1\r\n$4\r\nEXEC\r\n";
 const UNWATCH: &[u8] = b"*1\r\n$7\r\nUNWATCH\r\n";
-const PING: &[u8] = b"*1\r\n$4\r\nPING\r\n";
+pub(super) const PING: &[u8] = b"*1\r\n$4\r\nPING\r\n";
 
 /// What the client does for a command.
 #[derive(Debug)]
@@ -46,7 +47,7 @@ pub(super) enum Order {
 pub(super) enum Finish {
     Merged(Merge),
     Values(KeyOrder),
-    /// This is the reply, whatever they are.
+    /// This is the reply, whatever the shards have answered.
     Fixed(Vec<u8>),
     /// This is the reply, unless the node has refused the command.
     Instead(Vec<u8>),

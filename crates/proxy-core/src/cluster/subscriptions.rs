@@ -1,21 +1,23 @@
 //! The subscriptions of a client. Each is on the lane to the owner of its slot, and follows that when the slot moves.
 //!
+//! PS29: only a node ends a subscription that moves, after its last message. A change of the map could overtake that.
+//!
 //! The proxy makes the confirmations, because their counts cover all shards. It passes on a message only from the lane that has
 //! its subscription.
 
-use super::class::CHANNEL_SLOT;
 use super::lanes::{LaneId, Lanes, Setup};
-use super::map::{Map, Version};
+use super::map::Map;
 use super::pipeline::Pipeline;
+use super::planner::PING;
 use super::request::{Request, Target};
-use super::values::{Values, elements, string};
+use super::values::{Values, elements, integer, string};
 use crate::session::{End, Interruption};
 use std::collections::BTreeMap;
-use tanist_protocol::session::Rejection;
+use tanist_protocol::session::{CHANNEL_SLOT, Inherit, Rejection};
 use tanist_resp::{Proto, Reply, encode_command};
 use tanist_types::{HashSlot, Mono};
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Kind {
     Channel,
     Pattern,
@@ -57,8 +59,8 @@ pub(super) enum Change {
 pub(super) enum Task {
     /// The client's own command to subscribe.
     Subscribe,
-    /// A subscription that moves.
-    Move,
+    /// Subscriptions move, or their lane gets new settings.
+    Follow,
     /// The end of one. The client then gets these confirmations.
     Leave(Vec<u8>),
 }
@@ -69,19 +71,31 @@ pub(super) struct Subscriptions {
     topics: Topics,
     /// The client's own command to subscribe is the only request.
     is_subscribing: bool,
-    /// The map and the revision of the settings for which all subscriptions are in place.
-    settled: (Option<Version>, u64),
+    /// The revision of the settings that all lanes have got. `None` if subscriptions have begun to move since.
+    settled: Option<u64>,
 }
 
-/// For each kind, the names with their lanes. One has none after the node has ended it.
+/// Where a subscription is.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Place {
+    On(LaneId),
+    /// Its node has ended it, with the generation of its slot if that has left in a hand-over.
+    Moving(Option<u32>),
+}
+
+/// For each kind, the names with their places.
 #[derive(Debug, Default)]
-struct Topics([BTreeMap<Vec<u8>, Option<LaneId>>; 3]);
+struct Topics([BTreeMap<Vec<u8>, Place>; 3]);
 
 impl Topics {
-    fn iter(&self) -> impl Iterator<Item = (Kind, &[u8], Option<LaneId>)> {
+    fn iter(&self) -> impl Iterator<Item = (Kind, &[u8], Place)> {
         Kind::ALL
             .into_iter()
-            .flat_map(|kind| self.0[kind as usize].iter().map(move |(name, lane)| (kind, &name[..], *lane)))
+            .flat_map(|kind| self.0[kind as usize].iter().map(move |(name, place)| (kind, &name[..], *place)))
+    }
+
+    fn has_any_on(&self, lane: LaneId) -> bool {
+        self.iter().any(|(_, _, place)| place == Place::On(lane))
     }
 
     fn confirm(&self, (kind, word): (Kind, usize), name: Option<&[u8]>, proto: Proto, out: &mut Vec<u8>) {
@@ -103,7 +117,7 @@ impl Subscriptions {
             pipeline: Pipeline::new(lanes),
             topics: Topics::default(),
             is_subscribing: false,
-            settled: (None, 0),
+            settled: None,
         }
     }
 
@@ -138,7 +152,7 @@ impl Subscriptions {
                     names.extend(self.topics.0[kind as usize].keys().cloned());
                 }
                 for name in &names {
-                    if let Some(Some(lane)) = self.topics.0[kind as usize].remove(name) {
+                    if let Some(Place::On(lane)) = self.topics.0[kind as usize].remove(name) {
                         self.leave(kind, name, lane);
                     }
                     self.topics.confirm((kind, UNSUBSCRIBE), Some(name), proto, &mut confirmations);
@@ -152,13 +166,14 @@ impl Subscriptions {
     }
 
     fn leave(&mut self, kind: Kind, name: &[u8], lane: LaneId) {
-        self.pipeline
-            .push(request(Target::Lane(lane), kind.words()[UNSUBSCRIBE], name), Task::Leave(Vec::new()));
+        let mut command = Vec::new();
+        encode_command(&mut command, &[kind.words()[UNSUBSCRIBE], name]);
+        self.pipeline.push(Request::single(Target::Lane(lane), command), Task::Leave(Vec::new()));
     }
 
     /// Appends the messages and confirmations that have arrived to `out`.
     pub(super) fn collect(&mut self, proto: Proto, now: Mono, out: &mut Vec<u8>) {
-        let (Subscriptions { pipeline, topics, is_subscribing, settled }, mut former) =
+        let (Subscriptions { pipeline, topics, is_subscribing, settled }, mut early) =
             (&mut *self, Vec::new());
         pipeline.collect(now, |lane, data| {
             let mut others = Vec::new();
@@ -168,24 +183,27 @@ impl Subscriptions {
                     continue;
                 };
                 let names = &mut topics.0[kind as usize];
-                match (word, names.get(name).copied().flatten()) {
-                    (SUBSCRIBE, before) => {
-                        names.insert(name.to_vec(), Some(lane));
-                        former.extend(
-                            before.filter(|before| *before != lane).map(|lane| (kind, name.to_vec(), lane)),
-                        );
-                        if *is_subscribing {
-                            topics.confirm((kind, word), Some(name), proto, out);
-                        }
+                match (word, names.get(name).copied()) {
+                    // The client has repeated a subscription whose former shard may still have messages.
+                    (SUBSCRIBE, Some(place)) if *is_subscribing && place != Place::On(lane) => {
+                        early.push((kind, name.to_vec(), lane));
                     }
-                    (_, own) if own != Some(lane) => {}
-                    (UNSUBSCRIBE, _) => (_, settled.0) = (names.insert(name.to_vec(), None), None),
+                    (SUBSCRIBE, _) => _ = names.insert(name.to_vec(), Place::On(lane)),
+                    (_, place) if place != Some(Place::On(lane)) => {}
+                    (UNSUBSCRIBE, _) => {
+                        let generation = elements(value).nth(3).and_then(|it| integer(it)?.try_into().ok());
+                        names.insert(name.to_vec(), Place::Moving(generation));
+                        *settled = None;
+                    }
                     _ => out.extend_from_slice(value),
+                }
+                if word == SUBSCRIBE && *is_subscribing {
+                    topics.confirm((kind, word), Some(name), proto, out);
                 }
             }
             *data = others;
         });
-        former.into_iter().for_each(|(kind, name, lane)| self.leave(kind, &name, lane));
+        early.into_iter().for_each(|(kind, name, lane)| self.leave(kind, &name, lane));
     }
 
     /// Continues the changes and moves, and appends the replies of those that have ended to `out`.
@@ -207,30 +225,41 @@ impl Subscriptions {
                         out.extend_from_slice(error.unwrap_or_default());
                         self.is_subscribing = false;
                     }
-                    (Task::Move, Some(_)) => return Err(End::Broken(Rejection::LostState)),
-                    (Task::Move, None) => {}
+                    (Task::Follow, Some(_)) => return Err(End::Broken(Rejection::LostState)),
+                    (Task::Follow, None) => {}
                     (Task::Leave(confirmations), _) => out.extend(confirmations),
                 }
             }
-            if !self.pipeline.is_empty() || self.settled == (Some(map.version), setup.revision) {
+            if !self.pipeline.is_empty() || self.settled == Some(setup.revision) {
+                self.pipeline.close_unused(map, |lane| self.topics.has_any_on(lane));
                 return Ok(());
             }
-            self.begin_moves(map, setup);
+            self.follow(setup);
         }
     }
 
-    /// Subscribes again wherever a slot has left its lane. After a change of the settings, that brings them to all lanes.
-    fn begin_moves(&mut self, map: &Map, setup: &Setup) {
-        let (_, revision) = std::mem::replace(&mut self.settled, (Some(map.version), setup.revision));
-        for (kind, name, lane) in self.topics.iter() {
-            let (slot, shard) =
-                (kind.slot(name), lane.and_then(|id| self.pipeline.lanes.get(id)).map(|lane| lane.shard));
-            if revision != setup.revision
-                || shard.is_none()
-                || map.owner(slot).is_some_and(|owner| Some(owner) != shard)
-            {
-                self.pipeline.push(request(Target::Slot(slot), kind.words()[SUBSCRIBE], name), Task::Move);
+    /// Subscribes on the next owners of the slots that have moved, and brings the settings to all lanes.
+    fn follow(&mut self, setup: &Setup) {
+        self.settled = Some(setup.revision);
+        // One command for many names keeps the order of their messages.
+        let mut moves = BTreeMap::<_, Vec<&[u8]>>::new();
+        for (kind, name, place) in self.topics.iter() {
+            if let Place::Moving(generation) = place {
+                let words = moves.entry((kind, kind.slot(name), generation));
+                words.or_insert_with(|| vec![kind.words()[SUBSCRIBE]]).push(name);
             }
+        }
+        for ((_, slot, generation), words) in moves {
+            let mut command = Vec::new();
+            match generation {
+                Some(generation) => Inherit { generation }.put(&words, &mut command),
+                None => encode_command(&mut command, &words),
+            }
+            self.pipeline.push(Request::single(Target::Slot(slot), command), Task::Follow);
+        }
+        let outdated = self.pipeline.lanes.all.iter().filter(|lane| lane.lacks(setup));
+        for id in Vec::from_iter(outdated.map(|lane| lane.id).filter(|id| self.topics.has_any_on(*id))) {
+            self.pipeline.push(Request::single(Target::Lane(id), PING.to_vec()), Task::Follow);
         }
     }
 
@@ -245,19 +274,9 @@ impl Subscriptions {
         map: &Map,
         now: Mono,
     ) -> Result<(), End> {
-        let shard = self.pipeline.lanes.get(id).map(|lane| lane.shard);
-        let Some(end) = self.pipeline.disconnected(id, why, map, now)? else { return Ok(()) };
-        self.settled.0 = None;
-        let is_needed =
-            |(kind, name, lane): (Kind, &[u8], _)| lane == Some(id) && map.owner(kind.slot(name)) == shard;
-        if self.topics.iter().any(is_needed) { Err(end) } else { Ok(()) }
+        let end = self.pipeline.disconnected(id, why, map, now)?;
+        end.filter(|_| self.topics.has_any_on(id)).map_or(Ok(()), Err)
     }
-}
-
-fn request(target: Target, word: &[u8], name: &[u8]) -> Request {
-    let mut command = Vec::new();
-    encode_command(&mut command, &[word, name]);
-    Request::single(target, command)
 }
 
 /// Returns the kind of a message or confirmation, the index of its word, and the name of its subscription.

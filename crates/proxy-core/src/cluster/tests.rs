@@ -138,3 +138,35 @@ fn flush_begins_when_all_shards_are_ready_and_reports_a_slot_that_it_has_missed(
         assert!(scene.output().starts_with(reply), "{}", scene.output());
     }
 }
+
+/// Returns the words as a message of RESP2. A word with a colon is an integer.
+fn push(words: &str) -> Vec<u8> {
+    let value = |word: &str| match word.starts_with(':') {
+        true => format!("{word}\r\n"),
+        false => format!("${}\r\n{word}\r\n", word.len()),
+    };
+    format!("*{}\r\n{}", words.split(' ').count(), String::from_iter(words.split(' ').map(value))).into()
+}
+
+#[test]
+fn subscription_moves_only_after_its_last_message_although_the_client_repeats_it() {
+    let mut scene = Scene::new("SSUBSCRIBE a\r\n");
+    let receive = |scene: &mut Scene, shard, messages: &[&str], progress| {
+        let data = Vec::from_iter(messages.iter().flat_map(|words| push(words)));
+        scene.receive(shard, &[Frame::Data(&data), end(progress)]);
+    };
+    scene.attach(2);
+    receive(&mut scene, 2, &["ssubscribe a :1"], Progress::Answered);
+    scene.claim(1, "0-16383");
+    scene.client.client_sent(b"SSUBSCRIBE a\r\n");
+    scene.advance(0).unwrap();
+    scene.attach(1);
+    receive(&mut scene, 1, &["ssubscribe a :1", "smessage a 2"], Progress::Answered);
+    assert_eq!(scene.sent_to(1), "SSUBSCRIBE a sunsubscribe a");
+    receive(&mut scene, 1, &["sunsubscribe a :0"], Progress::Answered);
+    receive(&mut scene, 2, &["smessage a 1", "sunsubscribe a :0 :7"], Progress::None);
+    assert_eq!(scene.sent_to(1), "TANIST INHERIT 7 ssubscribe a");
+    receive(&mut scene, 1, &["ssubscribe a :1", "smessage a 2"], Progress::Answered);
+    let expected = ["ssubscribe a :1", "ssubscribe a :1", "smessage a 1", "smessage a 2"].map(push).concat();
+    assert_eq!((scene.client.for_client(), scene.client.lanes().count()), (&expected[..], 1));
+}

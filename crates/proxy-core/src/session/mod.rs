@@ -497,6 +497,12 @@ impl Session {
         self.requests.memory() + self.replies.len() + self.for_node.len()
     }
 
+    /// Returns how many bytes the argument or the reply that is arriving will need. Before a node serves it, that counts as none.
+    #[must_use]
+    pub fn announced(&self) -> u64 {
+        if self.is_attached() { self.requests.announced().max(self.replies.announced()) } else { 0 }
+    }
+
     /// Stops keeping the requests and the reply that are on their way. A failover before they are through closes the connection.
     pub fn shed(&mut self) {
         if self.is_attached() {

@@ -1,6 +1,5 @@
 //! The shell of one [`Client`]: keeps each of its lanes connected to the primary of that shard, and moves the bytes.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io;
@@ -23,17 +22,9 @@ use super::Cluster;
 use super::shards::Control;
 use crate::counts::Share;
 use crate::dialer::Dialer;
-use crate::session::{DIAL_TIMEOUT, MAX_PAUSE, MIN_PAUSE};
+use crate::relaying::{DIAL_TIMEOUT, INPUT, MAX_BUFFERED, write};
 use crate::workers::Worker;
-use crate::{close, lock, reasons};
-
-/// With so many bytes in all clients, those that wait for a shard are no longer read.
-const MAX_BUFFERED: usize = 64 << 20;
-
-thread_local! {
-    /// All connections read into one buffer, so that an idle one needs none.
-    static INPUT: RefCell<Vec<u8>> = RefCell::new(vec![0; 64 << 10]);
-}
+use crate::{close, lock};
 
 struct Relay<'a> {
     client: Client,
@@ -82,7 +73,7 @@ pub(crate) async fn serve(
     }
     let _counted = counts.sessions.enter();
     let mut relay = Relay {
-        client: Client::new(Token::from_bytes(secret), address, worker.shared.follower.clock.mono()),
+        client: Client::new(Token::from_bytes(secret), address, worker.shared.clock.mono()),
         socket: &mut socket,
         upstreams: BTreeMap::new(),
         map: Arc::default(),
@@ -97,7 +88,7 @@ pub(crate) async fn serve(
     let end = relay.run().await;
     relay.client.close();
     relay.follow_lanes();
-    relay.report(end);
+    worker.shared.report_end(end, 0);
     relay.socket.write_all(relay.client.for_client()).await?;
     drop(relay);
     close(&mut socket).await
@@ -119,18 +110,6 @@ impl<'a> Relay<'a> {
                 () = &mut drain, if !is_draining => self.is_draining = true,
                 end = poll_fn(|cx| self.transfer(cx).map_or_else(Poll::Ready, |()| Poll::Pending)) => return end,
             }
-        }
-    }
-
-    /// Of many equal messages, only a few are printed.
-    fn report(&self, end: End) {
-        let (shared, Some(reason)) = (&self.worker.shared, reasons::of_end(end)) else { return };
-        let count = shared.counts.note_closed(reason);
-        if count.is_power_of_two() {
-            shared.follower.log(format_args!(
-                "closed a connection because {} ({}, {count} so far)",
-                reason.cause, reason.label
-            ));
         }
     }
 
@@ -175,17 +154,14 @@ impl<'a> Relay<'a> {
         Upstream { shard, control, node, connection: Connection::Dialing(Box::pin(connect)), pause }
     }
 
-    /// Closes the connection of a lane, and begins the next attempt. The pause before that grows by a tenth, as in a group.
+    /// Closes the connection of a lane, and begins the next attempt.
     fn interrupt(&mut self, id: LaneId, why: Interruption) -> Result<(), End> {
         let Some(Upstream { shard, node, pause, .. }) = self.upstreams.remove(&id) else { return Ok(()) };
         let was_served = self.client.lane(id).is_some_and(|lane| lane.session.deadline().is_none());
         self.client.disconnected(id, why, &self.map, self.now())?;
         if self.client.lane(id).is_some() {
             let is_new = was_served || node != primary_of(shard, &self.map);
-            // The map ends the pause when the shard works again. Until then, many clients would only keep the proxy busy.
-            let min_pause = if self.map.is_serving(shard) { MIN_PAUSE } else { MAX_PAUSE };
-            let pause =
-                if is_new { Duration::ZERO } else { (pause + pause / 10).clamp(min_pause, MAX_PAUSE) };
+            let pause = if is_new { Duration::ZERO } else { self.worker.shared.next_pause(pause, why) };
             self.upstreams.insert(id, self.dial(shard, pause));
         }
         Ok(())
@@ -280,13 +256,8 @@ impl<'a> Relay<'a> {
         if session.deadline().is_some_and(|deadline| deadline <= now) {
             return Err(Interruption::Lost);
         }
-        if let Some(due) = session.confirmation_due().filter(|due| *due <= now) {
-            // The first time, the connection for confirmations may only be opening. Resuming the session has the same effect.
-            let is_awaited = session.is_write_waiting();
-            if is_awaited && due > Mono::ZERO && !confirmations.can_confirm() {
-                return Err(Interruption::Lost);
-            }
-            confirmations.confirm(session.take_confirmation(now), is_awaited);
+        if session.confirmation_due().is_some_and(|due| due <= now) {
+            confirmations.confirm_due(session, now)?;
         }
         match &mut upstream.connection {
             Connection::Dialing(dial) => {
@@ -316,19 +287,10 @@ impl<'a> Relay<'a> {
     }
 
     fn now(&self) -> Mono {
-        self.worker.shared.follower.clock.mono()
+        self.worker.shared.clock.mono()
     }
 }
 
 fn primary_of(shard: ShardId, map: &Map) -> (Option<Address>, bool) {
     (map.primary(shard).cloned(), map.is_serving(shard))
-}
-
-/// Writes as much as the socket accepts.
-fn write(stream: &mut Transport, bytes: &[u8], cx: &mut Context<'_>) -> io::Result<usize> {
-    let written = if bytes.is_empty() { Poll::Pending } else { stream.poll_write(cx, bytes)? };
-    if stream.has_unsent() {
-        let _ = stream.poll_flush(cx)?;
-    }
-    Ok(if let Poll::Ready(count) = written { count } else { 0 })
 }

@@ -48,7 +48,7 @@ impl Control {
                 _ = keep(shared, || send_confirmations(&node, &worker, &self.confirmations)) => {}
                 _ = map.wait_for(|map| map.primary(shard) != Some(&node)) => {}
             }
-            lock(&self.suspects).disconnected(shared.follower.clock.mono());
+            lock(&self.suspects).disconnected(shared.clock.mono());
         }
         CONTROLS.with_borrow_mut(|all| all.remove(&shard));
     }

@@ -21,7 +21,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::clients::connector;
 use crate::control::read_some;
-use crate::session::DIAL_TIMEOUT;
+use crate::relaying::DIAL_TIMEOUT;
 use crate::{RETRY, Shared, lock, reasons};
 
 /// A node that sends no report for this long counts as lost.
@@ -80,7 +80,7 @@ impl Cluster {
             new.primaries().filter(|(shard, primary)| old.primary(*shard) != Some(primary))
         {
             let primary = Endpoint::new(&primary.host, primary.port);
-            shared.follower.log(format_args!("the primary of the shard {shard} is {primary}"));
+            shared.log(format_args!("the primary of the shard {shard} is {primary}"));
         }
     }
 
@@ -111,7 +111,7 @@ async fn keep_asking(node: Address, cluster: Arc<Cluster>, shared: Arc<Shared>) 
     let (mut account, mut reported) = (cluster.given.account.clone(), String::new());
     loop {
         let Err(error) = ask(&node, &account, &cluster, &shared).await;
-        cluster.update(&shared, |survey| survey.disconnected(&node, shared.follower.clock.mono()));
+        cluster.update(&shared, |survey| survey.disconnected(&node, shared.clock.mono()));
         let (failure, pause) = match error.downcast_ref::<io::Error>() {
             Some(cause) => (reasons::of_failure(cause), RETRY),
             None => {
@@ -124,7 +124,7 @@ async fn keep_asking(node: Address, cluster: Arc<Cluster>, shared: Arc<Shared>) 
             }
         };
         if failure != reported {
-            shared.follower.log(format_args!("node {}: {failure}", Endpoint::new(&node.host, node.port)));
+            shared.log(format_args!("node {}: {failure}", Endpoint::new(&node.host, node.port)));
         }
         reported = failure;
         sleep(pause).await;
@@ -154,7 +154,7 @@ async fn ask(node: &Address, account: &Account, cluster: &Cluster, shared: &Shar
         }
         let report =
             reply.as_bytes().and_then(Report::parse).context("its reply to TANIST MAP is malformed")?;
-        cluster.update(shared, |survey| survey.report(node, report, shared.follower.clock.mono()));
+        cluster.update(shared, |survey| survey.report(node, report, shared.clock.mono()));
         last = Some(reply);
     }
 }

@@ -1,7 +1,7 @@
 //! An application that relies on each command taking effect once, and so knows each reply in advance (W39).
 //!
 //! Its first connection writes in pipelines. The second one pops what that has pushed, and the third receives what it has published.
-//! In a cluster, the first one also writes, reads and lists keys in several slots.
+//! In a cluster, the first one also writes, reads and lists keys in several slots, and publishes on a shard channel.
 
 use std::collections::{BTreeSet, VecDeque};
 use tanist_resp::{Decoder, Value, encode_command};
@@ -31,6 +31,9 @@ struct Spread {
     found: BTreeSet<String>,
 }
 
+/// The numbers of the messages on its shard channel that are on their way. They can overtake those of its other channel.
+type ShardMessages = std::ops::Range<u64>;
+
 impl Spread {
     /// Handles a page of the scan. Returns whether that has skipped no key.
     fn add_page(&mut self, page: &str) -> bool {
@@ -57,6 +60,7 @@ pub(super) struct Application {
     counter: u64,
     pushed: u64,
     published: u64,
+    shard_messages: ShardMessages,
     is_subscribed: bool,
     /// It has no keys in a group.
     spread: Spread,
@@ -85,6 +89,7 @@ impl Application {
             counter: 0,
             pushed: 0,
             published: 0,
+            shard_messages: 0..0,
             is_subscribed: false,
             spread: Spread::default(),
         };
@@ -108,7 +113,7 @@ impl Application {
             if self.connections[WRITER].expected.len() >= MAX_PIPELINE {
                 return;
             }
-            match rng.below(if self.spread.keys.is_empty() { 7 } else { 11 }) {
+            match rng.below(if self.spread.keys.is_empty() { 7 } else { 12 }) {
                 0 => self.increment("INCR @n"),
                 1 => self.increment("EVAL return(redis.call('INCR',KEYS[1])) 1 @n"),
                 2 => {
@@ -150,6 +155,10 @@ impl Application {
                         );
                     }
                 }
+                11 if self.is_subscribed => {
+                    self.send(WRITER, &format!("SPUBLISH @ {}", self.shard_messages.end), ANY_NUMBER);
+                    self.shard_messages.end += 1;
+                }
                 _ => self.send(WRITER, "GET @n", &self.counter.to_string()),
             }
         }
@@ -179,7 +188,12 @@ impl Application {
         let (own, mut count) = (&mut self.connections[connection], 0);
         own.decoder.feed(bytes);
         while let Some(reply) = own.decoder.next().map_err(|error| format!("an invalid reply: {error:?}"))? {
-            let (found, expected) = (text(&reply), own.expected.pop_front().unwrap_or_default());
+            let found = text(&reply);
+            let expected = match found.starts_with("smessage") {
+                true => self.shard_messages.next().map(|number| format!("smessage {} {number}", self.name)),
+                false => own.expected.pop_front(),
+            };
+            let expected = expected.unwrap_or_default();
             let is_right = match &expected[..] {
                 ANY_NUMBER => matches!(reply, Value::Int(_)),
                 ALL_KEYS => {
@@ -202,6 +216,7 @@ impl Application {
     /// Returns whether anything is outstanding but the pop of the next element.
     pub(super) fn is_busy(&self) -> bool {
         self.connections.iter().map(|own| own.expected.len()).sum::<usize>() > 1
+            || !self.shard_messages.is_empty()
     }
 }
 

@@ -109,7 +109,7 @@ impl ClusterProxy {
         let result = result.and_then(|()| (0..CONNECTIONS).try_for_each(|index| self.advance(index, ctx)));
         let Err((index, end)) = result else { return };
         ctx.log_event(format_args!("connection {index} ends: {end:?}"));
-        // As in a group. A subscriber is also closed if its slot moves while it has no connection.
+        // As in a group. A subscriber is also closed if its slot moves twice before it has followed.
         let lacks_messages = index == SUBSCRIBER && end == End::Broken(Rejection::LostState);
         if !lacks_messages && end != End::FatalRequest {
             ctx.oracle.fail(format!("W40: the proxy has closed connection {index} of {}: {end:?}", ctx.me));

@@ -1,5 +1,6 @@
-//! The clients of one twin. They connect directly, or through the core of the proxy; only then are there faults.
+//! The clients of one twin. They connect directly, or through the core of the proxy and its link; only then are there faults.
 
+use super::link::SharedLink;
 use super::pair::{PASSWORD, Pair};
 use std::time::Duration;
 use tanist_node::SessionId;
@@ -29,6 +30,7 @@ pub(super) enum Path {
 pub(super) struct Twin {
     pub(super) path: Path,
     pub(super) pair: Pair,
+    pub(super) link: SharedLink,
     pub(super) suspects: Suspects,
     clients: Vec<Connection>,
     /// Draws tokens and faults, so that both twins draw the same commands.
@@ -50,7 +52,8 @@ pub(super) fn encode(lines: &str) -> Vec<u8> {
 impl Twin {
     pub(super) fn new(path: Path, seed: u64) -> Twin {
         let (pair, chance) = (Pair::new(seed), Rng::from_seed(!seed));
-        Twin { path, pair, suspects: Suspects::default(), clients: Vec::new(), chance, seen: Vec::new() }
+        let (link, suspects) = (SharedLink::new(Rng::from_seed(seed ^ 1)), Suspects::default());
+        Twin { path, pair, link, suspects, clients: Vec::new(), chance, seen: Vec::new() }
     }
 
     /// Connects a client, and logs it in.
@@ -66,7 +69,7 @@ impl Twin {
     pub(super) fn close(&mut self, client: Client) {
         let own = &mut self.clients[client.0];
         own.end = Some(End::Finished);
-        own.id.take().into_iter().for_each(|id| self.pair.close(id));
+        own.id.take().into_iter().for_each(|id| self.disconnect(id));
         self.confirm(client, true);
     }
 
@@ -74,13 +77,16 @@ impl Twin {
     pub(super) fn send(&mut self, client: Client, lines: &str) {
         self.resume(client);
         let own = &mut self.clients[client.0];
-        let mut bytes = encode(lines);
-        if let Some(session) = &mut own.session {
-            session.client_sent(&bytes, self.pair.now.mono);
-            bytes = session.for_node().to_vec();
-            session.wrote_to_node(bytes.len());
-        }
-        own.id.into_iter().for_each(|id| self.pair.send(id, &bytes));
+        let (Some(id), bytes) = (own.id, encode(lines)) else { return };
+        let Some(session) = &mut own.session else { return self.pair.send(id, &bytes) };
+        session.client_sent(&bytes, self.pair.now.mono);
+        self.link.send(id, session.for_node(), &mut self.pair);
+        session.wrote_to_node(session.for_node().len());
+    }
+
+    fn disconnect(&mut self, id: SessionId) {
+        self.link.close(id);
+        self.pair.close(id);
     }
 
     /// Returns the replies and messages since the last call, or why the proxy has closed the connection.
@@ -120,6 +126,7 @@ impl Twin {
         for own in &mut self.clients {
             let (Some(id), Some(session)) = (own.id.take(), &mut own.session) else { continue };
             own.end = session.disconnected(Interruption::Lost, self.pair.now.mono).err();
+            self.link.close(id);
             if !is_failover {
                 self.pair.close(id);
             }
@@ -137,18 +144,21 @@ impl Twin {
             if own.end.is_some() {
                 return;
             }
+            let Some(session) = &mut own.session else {
+                let id = *own.id.get_or_insert_with(|| self.pair.connect());
+                return own.replies.feed(&self.pair.receive(id));
+            };
             let id = *own.id.get_or_insert_with(|| {
-                own.session.iter_mut().for_each(|session| session.connected(now));
-                self.pair.connect()
+                session.connected(now);
+                self.link.open(&mut self.pair)
             });
-            let output = self.pair.receive(id);
-            let Some(session) = &mut own.session else { return own.replies.feed(&output) };
+            let output = self.link.receive(id, &mut self.pair);
             let result = session.node_sent(&output, &self.suspects, now);
             own.replies.feed(session.for_client());
             session.wrote_to_client(session.for_client().len());
             if let Err(why) = result {
                 (own.id, own.end) = (None, session.disconnected(why, now).err());
-                return self.pair.close(id);
+                return self.disconnect(id);
             }
             let input = session.for_node().to_vec();
             session.wrote_to_node(input.len());
@@ -156,7 +166,7 @@ impl Twin {
             if input.is_empty() && !is_due {
                 return;
             }
-            self.pair.send(id, &input);
+            self.link.send(id, &input, &mut self.pair);
             if is_due {
                 self.confirm(client, false);
             }

@@ -1,10 +1,11 @@
 //! The stage `sessions`: the same clients use two groups, one directly and one through the core of the proxy.
 //!
 //! W44: both see the same, although only the second has failovers and broken connections, and loses the replies on their way. That
-//! includes evictions. W45 is in `abuse`. Races are left to the stage `proxies`; here the seed chooses commands and moments.
+//! includes evictions. W45 is in `abuse`, and W57 in `link`. Races are left to the stage `proxies`; here the seed chooses commands and moments.
 
 mod abuse;
 mod clients;
+mod link;
 mod pair;
 
 use clients::{Client, Path, Twin};
@@ -63,8 +64,20 @@ fn use_group(path: Path, seed: u64) -> Result<Vec<(String, String)>, String> {
     [main, other].into_iter().for_each(|client| twin.close(client));
     waiting_clients(twin, rng, seed.is_multiple_of(8));
     subscribers(twin);
+    slow_reader(twin, rng);
     abuse::check(twin)?;
-    Ok(std::mem::take(&mut twin.seen))
+    twin.link.failure.take().map_or(Ok(std::mem::take(&mut twin.seen)), Err)
+}
+
+/// A client does not read a large reply, while another one continues.
+fn slow_reader(twin: &mut Twin, rng: &mut Rng) {
+    let (slow, other) = (twin.connect(), twin.connect());
+    twin.ask(other, &format!("SETRANGE large {} x", 1_500_000 + rng.below(500_000)));
+    twin.send(slow, "GET large");
+    twin.send(other, "GET large; DEL large");
+    twin.compare(other, "GET beside a client that does not read");
+    twin.compare(slow, "GET of a client that reads late");
+    [slow, other].into_iter().for_each(|client| twin.close(client));
 }
 
 fn pipeline(twin: &mut Twin, client: Client, rng: &mut Rng) {

@@ -12,12 +12,12 @@ mod units;
 pub(super) use shards::bounces;
 
 use super::{Prepared, Run};
-use crate::clients::attachment::{Repeated, SessionKey, Stage};
+use crate::clients::attachment::{MAX_KEPT, Repeated, SessionKey, Stage};
 use crate::clients::session::Session;
 use crate::command::{Command, Family, Flags};
 use crate::node::Node;
 use crate::proxied::state;
-use tanist_protocol::session::{Confirm, Frame, Rejection, parse_confirmation};
+use tanist_protocol::session::{Confirm, Frame, Inherit, Rejection, parse_confirmation};
 use tanist_resp::Args;
 
 impl Node {
@@ -31,8 +31,11 @@ impl Node {
         prepared: Prepared,
     ) -> bool {
         self.collect_relayed(Some(session), run.outs);
+        let inherited = session.is_routed().then(|| Inherit::parse(args)).flatten();
+        let (args, prepared) =
+            inherited.map_or((args, prepared), |(_, inner)| (inner, self.prepare_one(inner)));
         let command = self.resolve(args, prepared.index).ok().map(|(_, command)| command);
-        let is_subscribed = session.is_subscribed();
+        let is_subscribed = session.is_subscribed() || inherited.is_some();
         let Some(attachment) = session.attachment.as_deref_mut() else { return true };
         if let Some(received) = parse_confirmation(gap) {
             attachment.confirm(received);
@@ -86,11 +89,22 @@ impl Node {
         if session.is_routed() && self.skip_until_proceed(run, session, args) {
             return true;
         }
-        let start = run.out.len();
+        let (start, inserted) = (run.out.len(), self.clients.shared_replies.inserts.bytes());
         let has_run = self.command(run, session, args, prepared);
         if let Some(command) = command.filter(|_| has_run && session.is_routed()) {
             self.end_routed_command(session, command);
         }
+        if let Some(request) = inherited.filter(|_| matches!(run.out.get(start), Some(b'*' | b'>'))) {
+            let Some(messages) = self.inherit_messages(session, request, (run.now.mono, run.watch)) else {
+                run.out.truncate(start);
+                self.reject(session, Rejection::LostState, run.out);
+                return true;
+            };
+            run.out.extend(messages);
+        }
+        let inserts = &mut self.clients.shared_replies.inserts;
+        let length = run.out.len() - start + inserts.bytes() - inserted;
+        let is_large_read = length as u64 > MAX_KEPT && session.has_only_read();
         let Some(attachment) = session.attachment.as_deref_mut() else { return has_run };
         if !has_run {
             attachment.stage = Stage::Ready;
@@ -100,8 +114,12 @@ impl Node {
         if state::is_confidential(command, &run.out[start..]) {
             attachment.conceal();
         }
-        attachment.push(Frame::Data(&run.out[start..]));
-        run.out.truncate(start);
+        if is_large_read {
+            inserts.splice(run.out, start, &attachment.pass_over(length));
+        } else {
+            attachment.push(Frame::Data(&run.out[start..]));
+            run.out.truncate(start);
+        }
         if let Some((blocked, place)) =
             session.waiting.and_then(|_| self.clients.blocking.command(session.id))
             && let Some(blocked) = blocked.raw()

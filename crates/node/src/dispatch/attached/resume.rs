@@ -119,10 +119,10 @@ impl Node {
         run.out.truncate(start);
         let has_bounced =
             session.attachment.as_ref().is_some_and(|attachment| attachment.scope == Scope::Skipping);
-        // A subscription bounces if its slot has left, and a queued command while the shard refuses writes.
-        if has_bounced && command.is_none_or(|command| command.full_name != "ssubscribe") {
+        // A queued command bounces while the shard refuses writes.
+        if has_bounced {
             self.reject(session, Rejection::Unavailable, run.out);
-        } else if is_refused || has_failed || has_bounced {
+        } else if is_refused || has_failed {
             self.reject(session, Rejection::LostState, run.out);
         }
         has_run
@@ -147,8 +147,9 @@ impl Node {
             let Continue { repeated: count, blocked, place, .. } = request;
             let place = place.filter(|_| self.proxied.arrivals.accepts_places(now));
             (attachment.stage, attachment.repeated) = (Stage::Ready, Repeated { count, blocked, place });
-            attachment.push(Frame::Data(&messages));
         }
+        messages.extend(self.end_moved_subscriptions_of(session));
+        session.attachment.iter_mut().for_each(|attachment| attachment.push(Frame::Data(&messages)));
         if self.seal(session) {
             self.observe_whole_log();
         }

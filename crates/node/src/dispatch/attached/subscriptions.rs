@@ -1,4 +1,5 @@
-//! Records the subscriptions of attached sessions, and gives a resumed one the messages that it has missed.
+//! Records the subscriptions of attached sessions, and gives a subscriber the messages that it has missed in a failover
+//! or a move.
 
 use crate::clients::attachment::{SessionKey, Stage};
 use crate::clients::buffers::reply_limit;
@@ -11,7 +12,8 @@ use crate::proxied::subscribers::{Topic, stand_in};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tanist_protocol::session::Continue;
+use tanist_protocol::session::{Continue, Inherit};
+use tanist_resp::Args;
 use tanist_types::{LogPos, Mono};
 
 /// Maximum number of bytes of missed messages for one session, which get built in one step. It is the default limit of a subscriber.
@@ -22,6 +24,9 @@ const OVERHEAD: usize = 40;
 /// bytes of channels.
 const MATCH_TIMEOUT: Duration = Duration::from_millis(200);
 const LITTLE_WORK: usize = 20_000_000;
+
+/// For each kind of subscription, the position from which on each name gets messages.
+type Starts = [BTreeMap<Box<[u8]>, LogPos>; 3];
 
 impl Node {
     /// Records that a session has subscribed with the `command` of this name, or has unsubscribed.
@@ -57,20 +62,55 @@ impl Node {
             return None;
         }
         let (subscribers, end) = (&mut self.proxied.subscribers, self.log.end());
-        let mut starts = Subscription::ALL.map(|_| BTreeMap::<Box<[u8]>, LogPos>::new());
+        let mut starts = Starts::default();
         for kind in Subscription::ALL {
             for name in kind.of(session).iter() {
                 let start = subscribers.resumes_at(key, (kind, name), request.position, now)?;
+                if self.proxied.gains.has_arrived_after(kind.slot(name), start) {
+                    return None;
+                }
                 starts[kind as usize].insert(name.clone(), start);
             }
         }
-        let start_of = |(kind, name): Topic<'_>| starts[kind as usize].get(name).copied();
-        subscribers.end_all(key, |topic| start_of(topic).is_some(), &mut self.clients.pubsub, end);
+        let is_restored = |(kind, name): Topic<'_>| starts[kind as usize].contains_key(name);
+        subscribers.end_all(key, is_restored, &mut self.clients.pubsub, end);
         for kind in Subscription::ALL {
             starts[kind as usize].iter().for_each(|(name, start)| {
                 subscribers.begin(key, (kind, name), end.min(*start), &mut self.clients.pubsub)
             });
         }
+        self.missed_messages(session, &starts, watch)
+    }
+
+    /// PS29: returns the messages since a hand-over for the names in a command that has just subscribed, unless some may be missing.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(super) fn inherit_messages(
+        &mut self,
+        session: &mut Session,
+        (request, args): (Inherit, Args<'_, '_>),
+        (now, watch): (Mono, &dyn Stopwatch),
+    ) -> Option<Vec<u8>> {
+        // A shard without replicas keeps no log.
+        if self.log.backlog.size().0 == 0 {
+            return Some(Vec::new());
+        }
+        let kind = Subscription::ALL[Inherit::COMMANDS.iter().position(|name| *name == args.at(0))?];
+        let mut starts = Starts::default();
+        for name in args.iter().skip(1) {
+            let start = self.proxied.gains.inherits_from(kind.slot(name), request, now)?;
+            starts[kind as usize].insert(name.into(), start);
+        }
+        self.missed_messages(session, &starts, watch)
+    }
+
+    /// Returns the messages in the backlog for some subscriptions of a session, unless it lacks some or they are too many.
+    fn missed_messages(
+        &mut self,
+        session: &mut Session,
+        starts: &Starts,
+        watch: &dyn Stopwatch,
+    ) -> Option<Vec<u8>> {
+        let start_of = |(kind, name): Topic<'_>| starts[kind as usize].get(name).copied();
         let Some(first) = starts.iter().flat_map(BTreeMap::values).min() else { return Some(Vec::new()) };
         let all = self.proxied.publications.since(*first, &self.log.backlog, &self.table)?;
         let pattern_bytes: usize = session.patterns.iter().map(|pattern| pattern.len() + 1).sum();

@@ -2,7 +2,6 @@
 
 use crate::clients::attachment::Stage;
 use crate::clients::session::{Ending, Session, SessionId, Waiting};
-use crate::command::Flags;
 use crate::node::Node;
 use crate::output::Outputs;
 use crate::proxied::{Proxied, Record, Round, state};
@@ -59,8 +58,7 @@ impl Node {
         }
         let has_effects = !self.log.effects.is_empty();
         // A read has only removed expired data, or updated a cache.
-        let is_write =
-            has_effects && !session.last_command.is_some_and(|command| command.flags.has(Flags::READONLY));
+        let is_write = has_effects && !session.has_only_read();
         let modes = state::modes(session, !self.clients.events.is_empty());
         let reveals_log = is_write || session.is_subscribed();
         let checkpoint = progress.map(|progress| Checkpoint { progress, modes, position: LogPos::ZERO });
