@@ -7,6 +7,7 @@ import pathlib
 import pytest
 
 from tests.applications.measure import measure_resumption
+from tests.applications.measure_stalls import measure_stalls
 from tests.backups.costs import measure_archives
 from tests.backups.measure import measure_backups
 from tests.compat.record import record_trace
@@ -16,7 +17,7 @@ from tests.released.record import record_release
 
 parser = argparse.ArgumentParser(prog="python3 -m tests")
 tools = parser.add_subparsers(required=True)
-for function in (draw_picture, measure_archives, measure_backups, measure_resumption, record_refusals, record_release, record_trace):
+for function in (draw_picture, measure_archives, measure_backups, measure_resumption, measure_stalls, record_refusals, record_release, record_trace):
     text = inspect.getdoc(function)
     tool = tools.add_parser(function.__name__.replace("_", "-"), help=text.splitlines()[0], description=text)
     tool.set_defaults(function=function)

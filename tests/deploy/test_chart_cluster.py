@@ -125,14 +125,21 @@ def encrypt(release, directory, commands):
     release.check()
 
 
-def use_proxies(release, sidecar):
-    """A connection to the proxies in pods of their own outlasts a rolling update, and the sidecar reaches the primary."""
+def connect_to_proxies(release):
+    """Adds the proxies in pods of their own. Returns a connection that has logged in."""
     cluster = release.cluster
     cluster.command("helm", "upgrade", "tanist", CHART, "--reuse-values", "--set", "proxy.enabled=true")
     cluster.kubectl("rollout", "status", "deployment/tanist-proxy", f"--timeout={kubernetes.TIMEOUT}s")
     wait("the service", lambda: "NOAUTH" in cluster.command("redis-cli", "-h", "tanist-proxy", "PING", check=False))
     link = Link(6379, 60, host="tanist-proxy")
-    assert (link.call("AUTH", release.password), link.call("INCR", "proxied")) == (b"OK", b"1")
+    assert link.call("AUTH", release.password) == b"OK"
+    return link
+
+
+def use_proxies(release, sidecar):
+    """A connection to the proxies in pods of their own outlasts a rolling update, and the sidecar reaches the primary."""
+    cluster, link = release.cluster, connect_to_proxies(release)
+    assert link.call("INCR", "proxied") == b"1"
     release.upgrade(configuration="maxmemory 200mb")
     assert link.call("INCR", "proxied") == b"2"
 
@@ -201,7 +208,7 @@ def operate(release, install, scale):
 
 
 def shard(cluster, program, install, reshard):
-    """Installs a cluster, lets it grow and shrink, and restarts its pods at new addresses."""
+    """Installs a cluster, lets it grow and shrink behind its proxies, and restarts its pods at new addresses."""
     release = Release(cluster, program, install)
     writer = Writer(Client([("tanist", 6379)], release.password))
 
@@ -213,11 +220,13 @@ def shard(cluster, program, install, reshard):
     healthy(program, "--cluster", "tanist:6379", release.password)
     for _ in range(50):
         wait("a write", writer.write)
+    link = connect_to_proxies(release)
     for count in (4, 2):
         command = reshard.replace("shards=4", f"shards={count}")
         run("bash", "-eu", "-c", command, cwd=ROOT, timeout=None)
         release.settle()
         check(count)
+        assert [link.call("INCRBY", key, 6 - count) for key in "abc"] == [b"2" if count == 4 else b"6"] * 3
     cluster.kubectl("delete", "pod", *PODS[:4], "--timeout=60s", check=False)
     release.settle()
     check(2)

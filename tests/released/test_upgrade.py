@@ -11,7 +11,7 @@ import time
 import pytest
 
 from tests.lab.members import Server
-from tests.lab.processes import wait
+from tests.lab.processes import TIMEOUT, wait
 from tests.lab.site import PASSWORD
 from tests.lab.writes import Writer
 
@@ -229,7 +229,14 @@ def test_group(site, previous, tanist, size):
 
 @pytest.mark.site(has_hosts=True, password=PASSWORD, lines=("io-threads 1",))
 def test_cluster(site, previous, tanist):
-    Upgrade(ClusterDeployment(site), previous, tanist).run()
+    """Its proxy starts before the upgrade, serves it afterwards, and then hides a crash."""
+    upgrade = Upgrade(ClusterDeployment(site), previous, tanist)
+    proxy = site.proxy(upgrade.shards[0], kind="cluster", program=tanist, is_served=False)
+    upgrade.run()
+    link = proxy.connect(TIMEOUT)
+    require("increments", [link.call("INCR", f"{{{tag}}}proxied") for tag in "abc"], [b"1"] * 3)
+    primary_of(upgrade.shards[0]).kill()
+    require("increments after a crash", [link.call("INCR", f"{{{tag}}}proxied") for tag in "abc"], [b"2"] * 3)
 
 
 def test_group_behind_proxies(site, previous, tanist):
