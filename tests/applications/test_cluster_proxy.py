@@ -91,6 +91,7 @@ def test_commands_for_several_shards(site):
     assert (first, last, host.decode(), int(port)) == (b"0", b"16383", *link.sock.getpeername())
     for line in ("CONFIG SET maxmemory 1", "MONITOR", "CLIENT TRACKING ON", "CLIENT REPLY OFF", "PSUBSCRIBE __keyevent@0__:*"):
         assert link.call(*line.split()).startswith(b"-ERR The proxy of a cluster cannot run"), line
+    assert run(link, "SCRIPT FLUSH", "EVAL return(7) 1 a", f"EVALSHA {digest} 1 b") == [b"OK", b"7", b"7"]
     assert run(link, "MULTI", "SET a 1", "SET b 1", "EXEC", "MGET a b") == [b"OK", b"QUEUED", b"QUEUED", CROSS_SLOT, [NULL, NULL]]
     assert run(link, "MULTI", "SET a 1", "FLUSHALL", "EXEC", "DBSIZE")[3:] == [b"-EXECABORT Transaction discarded because of previous errors.", b"1"]
 
@@ -105,6 +106,10 @@ def test_long_pipeline_whose_client_reads_last(site):
     wait("the end of the connection", link.is_closed)
 
 
+def refused_by_one_shard(link, key):
+    return link.call("AUTH", "app", "pw") == b"OK" and link.call("SET", key, 1).startswith(b"-WRONGPASS") and link
+
+
 @pytest.mark.site(password="secret")
 def test_logins_and_permissions_are_those_of_the_nodes(site):
     cluster = Cluster(site, replicas=0)
@@ -117,9 +122,13 @@ def test_logins_and_permissions_are_those_of_the_nodes(site):
     assert run(link, "AUTH secret", "SET a 1", "AUTH app pw") == [b"OK"] * 3
     key = next(key for key in "bc" if "user=app" not in cluster.owner(key).call("CLIENT", "LIST"))
     cluster.owner(key).order("ACL", "DELUSER", "app")
-    assert link.call("SET", key, 1).startswith(b"-WRONGPASS") and cluster.owner(key).call("EXISTS", key) == "0"
     assert run(link, "MULTI", "INCR a", "EXEC")[2].startswith(b"-EXECABORT Transaction discarded because of: NOPERM")
     assert run(link, "GET a", "RESET", "GET a") == [b"1", b"RESET", b"-NOAUTH Authentication required."]
+    assert link.call("UNSUBSCRIBE").startswith(b"-NOAUTH")
+    # The handshake can have used any shard.
+    link = wait("a refusal", lambda: refused_by_one_shard(Link(cluster.proxy.port), key))
+    assert cluster.owner(key).call("EXISTS", key) == "0"
+    wait("the end of the connection", link.is_closed)
 
 
 def test_waiting_clients_follow_their_slots(site):
@@ -200,6 +209,76 @@ def test_shard_that_is_down_delays_only_its_clients(site):
         assert run(cluster.proxy.connect(), "PING", "INCR b", "EVAL return(redis.call('GET',KEYS[1])) 1 b") == [b"PONG", *[b"%d" % number] * 2]
     send(signal.SIGCONT, [down])
     assert next_value(waiting) == b"2"
+
+
+def test_shard_that_is_full_or_frozen_stops_no_client_without_keys_there(site):
+    cluster = Cluster(site, "cluster-node-timeout 60000", replicas=0)
+    sick, early = cluster.owner("a"), [cluster.proxy.connect() for _ in range(15)]
+    assert [run(link, "CLIENT SETNAME app", "EXISTS b") for link in early] == [[b"OK", b"0"]] * 15
+    sick.order("CONFIG", "SET", "maxclients", 1)
+    assert [run(cluster.proxy.connect(), "PING", "EXISTS b") for _ in range(15)] == [[b"PONG", b"0"]] * 15
+    send(signal.SIGSTOP, [sick])
+    links = early + [cluster.proxy.connect() for _ in range(15)]
+    for link in links:
+        link.send("PING")
+    assert [next_value(link) for link in links] == [b"PONG"] * 30
+
+
+def test_timeout_closes_only_a_client_that_is_idle_on_all_shards(site):
+    proxy = Cluster(site, "timeout 1", replicas=0).proxy
+    idle, busy, subscriber = (proxy.connect() for _ in range(3))
+    assert run(subscriber, "CLIENT SETNAME s", "SUBSCRIBE x")[0] == b"OK" and run(busy, "WATCH a") == [b"OK"]
+    assert run(idle, "MGET a b c") == [[NULL] * 3]
+    wait("the end of the idle client", lambda: busy.call("INCR", "b").isdigit() and idle.is_closed())
+    assert run(busy, "MULTI", "PUBLISH x y", "EXEC")[2] == [b"0"] and next_value(subscriber) == [b"message", b"x", b"y"]
+
+
+def test_commands_of_a_client_that_closes_at_once_run(site):
+    proxy = Cluster(site, replicas=0).proxy
+    for _ in range(30):
+        with proxy.connect().sock as sock:
+            sock.sendall(b"SELECT 0\r\nCLIENT SETNAME brief\r\nINCR a\r\n")
+    link = proxy.connect()
+    wait("all increments", lambda: link.call("GET", "a") == b"30")
+
+
+@pytest.mark.parametrize("name", ["MULTI", "EXEC"])
+def test_transaction_without_its_command_has_no_effect(site, name):
+    link = Cluster(site, f'rename-command {name} ""', replicas=0).proxy.connect()
+    *_, failure, count = run(link, "MULTI", "INCR a", "EXEC", "INCR a")
+    assert (failure[:1], count) == (b"-", b"1")
+
+
+def test_exit_of_the_proxy_delivers_a_pop_that_waits_for_its_commit(site):
+    cluster = Cluster(site)
+    primary, worker = cluster.owner("a"), cluster.proxy.connect()
+    [replica] = set(cluster.shard_of(primary)) - {primary}
+    worker.send("BLPOP", "a", 0)
+    primary.await_field("blocked_clients", 1)
+    send(signal.SIGSTOP, [replica])
+    (producer := primary.connect()).send("RPUSH", "a", "job")
+    primary.await_field("blocked_clients", 0)
+    send(signal.SIGTERM, [cluster.proxy])
+    wait("the end of its listener", lambda: not is_listening(cluster.proxy.port))
+    send(signal.SIGCONT, [replica])
+    assert (next_value(producer), next_value(worker)) == (b"1", [b"a", b"job"])
+
+
+def is_listening(port):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+def test_removed_node_that_joins_another_cluster_is_not_followed(site):
+    cluster, other = Cluster(site, replicas=0), site.cluster(*PATIENT, replicas=0)
+    link, removed = cluster.proxy.connect(), cluster.owner("b")
+    proxy = site.proxy(cluster.nodes, kind="cluster")
+    assert link.call("MSET", "a", 1, "b", 2, "c", 3) == b"OK"
+    site.tanist("cluster", "remove", removed, "--cluster", cluster.owner("a"), "--yes")
+    site.tanist("cluster", "add", removed, "--cluster", other[0], "--yes")
+    wait("the warning", lambda: "it belongs to another cluster" in proxy.log())
+    for each in (cluster.proxy, proxy, site.proxy(cluster.nodes, kind="cluster")):
+        assert each.connect().call("MGET", "a", "b", "c") == [b"1", b"2", b"3"]
 
 
 def test_proxy_outlives_all_its_first_nodes(site):

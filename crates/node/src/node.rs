@@ -474,8 +474,13 @@ impl Node {
             !exempt && due.since(s.last_active.max(s.last_busy)) > Duration::from_secs(timeout)
         };
         for id in self.clients.sessions.others().filter(is_idle).map(|s| s.id).collect::<Vec<_>>() {
-            outs.log(LogLevel::Verbose, "Disconnecting a client that was idle for longer than 'timeout'.");
-            self.disconnect(id, outs);
+            if !self.report_idle(id, now.mono) {
+                outs.log(
+                    LogLevel::Verbose,
+                    "Disconnecting a client that was idle for longer than 'timeout'.",
+                );
+                self.disconnect(id, outs);
+            }
         }
     }
 

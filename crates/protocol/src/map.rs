@@ -50,6 +50,17 @@ pub fn put_request(out: &mut Vec<u8>, last: Option<&[u8]>) {
 }
 
 impl Report {
+    /// Returns the ids of its node and of those that it lists. Its own may occur twice.
+    pub fn ids(&self) -> impl Iterator<Item = NodeId> {
+        self.nodes.iter().map(|(id, _)| *id).chain([self.id])
+    }
+
+    /// Returns whether its node serves slots.
+    #[must_use]
+    pub fn has_slots(&self) -> bool {
+        self.claim.as_ref().is_some_and(|claim| !claim.slots.is_empty())
+    }
+
     /// Parses the text.
     #[must_use]
     pub fn parse(text: &[u8]) -> Option<Report> {

@@ -35,7 +35,8 @@ pub(crate) struct Requests {
 pub(crate) struct Settings {
     /// Empty if the client has not logged in.
     pub(crate) login: Vec<u8>,
-    pub(crate) others: Vec<Vec<u8>>,
+    /// With their keys.
+    pub(crate) others: BTreeMap<Vec<u8>, Vec<u8>>,
 }
 
 #[derive(Debug)]
@@ -96,10 +97,7 @@ impl Requests {
     }
 
     pub(crate) fn settings(&self) -> Settings {
-        Settings {
-            login: self.login.clone().unwrap_or_default(),
-            others: self.state.values().cloned().collect(),
-        }
+        Settings { login: self.login.clone().unwrap_or_default(), others: self.state.clone() }
     }
 
     /// Returns the command that replaces a blocked one, and since when that is blocked.

@@ -1,6 +1,7 @@
 //! The output of a session with a shard. It is kept unit by unit, because the client gets the replies of all shards in its own order.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 use tanist_types::{Mono, ShardId};
 
 /// The output up to a checkpoint.
@@ -9,6 +10,8 @@ pub(crate) struct Unit {
     pub(crate) data: Vec<u8>,
     pub(crate) outcome: Outcome,
     pub(crate) is_logged_in: bool,
+    /// The commands of [`Frame::Published`](tanist_protocol::session::Frame::Published).
+    pub(crate) published: Vec<Vec<u8>>,
 }
 
 /// What has become of the first unanswered command in a unit.
@@ -34,4 +37,6 @@ pub(crate) enum Outcome {
 pub(crate) struct Routed {
     pub(crate) shard: ShardId,
     pub(crate) units: VecDeque<Unit>,
+    /// The `timeout` of the node, if that has reported the session as idle.
+    pub(crate) idle_for: Option<Duration>,
 }

@@ -94,6 +94,8 @@ pub(crate) struct Attachment {
     pub(crate) scope: Scope,
     pub(crate) stage: Stage,
     pub(crate) repeated: Repeated,
+    /// Whether its proxy handles what concerns all shards of its client: messages for another one, and `timeout`.
+    pub(crate) spans_shards: bool,
     confirmations: Confirmations,
     /// The end of the stream, from the offset `start` on.
     tail: Vec<u8>,
@@ -122,6 +124,7 @@ impl Attachment {
             scope,
             stage,
             repeated: Repeated::default(),
+            spans_shards: false,
             confirmations: Confirmations::Unsupported,
             tail: Vec::new(),
             start: offset,

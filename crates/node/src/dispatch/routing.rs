@@ -80,7 +80,13 @@ impl Node {
                     .then_some(Verdict::Hold);
             }
             (Routing::AllKeys, _) => {
-                return self.waits_for_handover(cluster, command).then_some(Verdict::Hold);
+                if self.waits_for_handover(cluster, command) {
+                    return Some(Verdict::Hold);
+                }
+                // Others get `TRYAGAIN` from the command.
+                let bounces =
+                    session.is_routed() && command.flags.has(Flags::WRITE) && cluster.core.awaits_release();
+                return bounces.then_some(Verdict::Refuse(UNDECIDED));
             }
             (Routing::Restricted, _) => slot_of_restricted(cluster, session, command, args),
         };

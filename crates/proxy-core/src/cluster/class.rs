@@ -73,7 +73,7 @@ fn without_keys(name: &str, args: Args<'_, '_>) -> Class {
         "flushall" | "flushdb" => all(Merge::Flush),
         "randomkey" => all(Merge::AnyKey),
         "script|load" | "script|flush" | "function|load" | "function|delete" | "function|flush"
-        | "function|restore" => all(Merge::First),
+        | "function|restore" => Class::Broadcast(Audience::Primaries, Merge::First),
         "script|exists" => all(Merge::Minimum),
         "script|kill" | "function|kill" => all(Merge::AnySuccess),
         "pubsub|shardchannels" => all(Merge::Concatenation),

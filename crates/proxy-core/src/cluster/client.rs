@@ -8,8 +8,9 @@ use super::subscriptions::Subscriptions;
 use super::values::{error, is_error};
 use crate::buffer::Buffer;
 use crate::session::{End, Interruption, MAX_WAITING, PATIENCE};
+use std::time::Duration;
 use tanist_protocol::Address;
-use tanist_protocol::session::{Confirm, HOLD, Token};
+use tanist_protocol::session::{Confirm, HOLD, Rejection, Token};
 use tanist_resp::{Batch, Limits, ProtocolError};
 use tanist_types::{Mono, ShardId};
 
@@ -20,6 +21,9 @@ const MAX_COMMAND_BYTES: usize = 1 << 20;
 const MAX_REPLY_BYTES: usize = 1 << 20;
 /// A client with more bytes of commands that have not started is closed, like at the default `client-query-buffer-limit`.
 const MAX_INPUT: usize = 1 << 30;
+
+/// A node begins to count its `timeout` up to so much earlier than the proxy.
+const REPLY_DELAY: Duration = Duration::from_millis(100);
 
 const NO_SHARD: &str = "CLUSTERDOWN No shard has served this command for 30 seconds, and it has not run";
 const TOO_MUCH_INPUT: &str = "ERR The proxy holds more than 1 GB of commands of this client";
@@ -135,6 +139,10 @@ impl Client {
 
     /// Starts the commands that need not wait. Returns whether there were any.
     fn start_steps(&mut self, now: Mono) -> Result<bool, End> {
+        // The client could not even change its login, but a new connection of its pool may have the right one.
+        if self.lanes().any(|lane| lane.has_lost_login) {
+            self.next = Some(Step::Close(Vec::new(), End::Broken(Rejection::LostState)));
+        }
         let mut has_started = false;
         while self.has_room() && (self.order == Order::Pipelined || !self.is_busy()) {
             let Some(step) = self.next.take().or_else(|| self.read_step()) else { break };
@@ -163,9 +171,9 @@ impl Client {
                 self.setup = Setup::default();
                 self.output.back().extend_from_slice(b"+RESET\r\n");
             }
-            Step::Close(reply) => {
+            Step::Close(reply, end) => {
                 self.output.back().extend(reply);
-                return Err(End::Finished);
+                return Err(end);
             }
         }
         Ok(())
@@ -193,7 +201,7 @@ impl Client {
                 self.batch.reset();
                 (Some(Step::probe()), 0)
             }
-            Err(why) => (Some(Step::Close(error(&format!("ERR {why}")))), 0),
+            Err(why) => (Some(Step::Close(error(&format!("ERR {why}")), End::Finished)), 0),
         };
         self.input.consume(consumed);
         if step.is_none() && self.reading == Reading::Ahead {
@@ -230,11 +238,23 @@ impl Client {
             }
             return Err(End::Finished);
         }
+        if self.has_timed_out(now) {
+            return Err(End::Finished);
+        }
         let is_done = !self.is_busy() && self.has_room();
         let gives_up = self.is_blocked()
             || self.commands.is_interrupted()
             || self.patience().is_some_and(|at| at <= now);
         if self.reading == Reading::Ended && (is_done || gives_up) { Err(End::Finished) } else { Ok(()) }
+    }
+
+    /// Returns whether a node has reported its `timeout`, and the client has used no other shard in that time either.
+    fn has_timed_out(&mut self, now: Mono) -> bool {
+        let lanes = self.commands.lanes.all.iter_mut().chain(&mut self.subscriptions.lanes().all);
+        let timeout = lanes.filter_map(|lane| lane.session.take_idle_time()).min();
+        timeout.is_some_and(|timeout| now.since(self.active_at) + REPLY_DELAY >= timeout)
+            && !self.is_busy()
+            && self.subscriptions.is_empty()
     }
 
     /// Returns until when a client whose input has ended waits for a shard, or in a blocking command.
@@ -285,6 +305,7 @@ impl Client {
     pub fn disconnected(&mut self, id: LaneId, why: Interruption, map: &Map, now: Mono) -> Result<(), End> {
         self.collect(now);
         self.finish_requests(now);
+        let why = (why, self.lanes().count() == 1);
         if id.purpose() == Purpose::Messages {
             return self.subscriptions.disconnected(id, why, map, now);
         }
@@ -338,20 +359,29 @@ impl Client {
         }
     }
 
-    /// Returns whether the shell should read from the connection of a lane.
+    /// Returns whether the shell should read from the connection of a lane. A shard without slots may be stopped at any time.
     #[must_use]
-    pub fn wants_replies(&self, id: LaneId) -> bool {
+    pub fn wants_replies(&self, id: LaneId, map: &Map) -> bool {
         let Some(lane) = self.lanes().find(|lane| lane.id == id) else { return false };
         let is_ahead = lane.id.purpose() == Purpose::Commands
             && self.commands.reply_bytes >= MAX_REPLY_BYTES
             && self.commands.is_ahead(lane);
-        lane.session.deadline().is_some() || self.output.len() < MAX_WAITING && !is_ahead
+        lane.session.deadline().is_some()
+            || self.output.len() < MAX_WAITING && !is_ahead
+            || !map.has_slots(lane.shard)
     }
 
-    /// Returns whether closing the connection would interrupt nothing but a wait.
-    #[must_use]
-    pub fn is_at_rest(&self) -> bool {
-        self.is_blocked() || !self.is_busy() && self.input.len() == 0 && self.planner.queued().is_none()
+    /// Continues to end the connection, because the proxy is about to exit. Only the node can end a blocked command, whose reply
+    /// may be on its way: it does so when the shell has closed the sending side of that lane.
+    ///
+    /// # Errors
+    /// If nothing is running any more.
+    pub fn drain(&mut self, now: Mono) -> Result<(), End> {
+        if !self.is_busy() && self.input.len() == 0 && self.planner.queued().is_none() {
+            return Err(End::Finished);
+        }
+        let blocked = self.commands.lanes.all.iter_mut().filter(|lane| lane.session.is_blocked());
+        blocked.into_iter().try_for_each(|lane| lane.session.client_ended(now))
     }
 
     /// Returns the approximate number of bytes of requests and replies that it keeps.

@@ -2,7 +2,6 @@
 
 use super::map::Map;
 use super::request::Part;
-use super::scripts::Digest;
 use super::values::is_error;
 use crate::requests::Settings;
 use crate::session::Session;
@@ -50,10 +49,12 @@ pub struct Lane {
     revision: u64,
     /// The first error in reply to them.
     refusal: Option<Vec<u8>>,
+    /// A command has failed because the shard no longer accepts the client's login.
+    pub(super) has_lost_login: bool,
     /// A command has bounced, so the node skips all until `TANIST PROCEED`.
     is_skipping: bool,
-    /// The scripts that it has loaded.
-    scripts: BTreeSet<Digest>,
+    /// The numbers of the scripts that it has loaded.
+    scripts: BTreeSet<u64>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -61,6 +62,8 @@ pub(super) enum Awaited {
     /// Its reply does not matter.
     Nothing,
     Setting,
+    /// A setting that only describes the client, so that commands may follow its refusal.
+    Label,
     /// The number of a request, and the index of its part.
     Part(u64, usize),
 }
@@ -78,6 +81,8 @@ impl Lane {
     const OUTDATED: u64 = u64::MAX;
     /// With more scripts, it loads them again.
     const MAX_SCRIPTS: usize = 1024;
+    /// The keys of [`Awaited::Label`] among the settings.
+    const LABELS: [&[u8]; 3] = [b"client|setname", b"lib-name", b"lib-ver"];
 
     pub(super) fn lacks(&self, setup: &Setup) -> bool {
         self.revision != setup.revision
@@ -86,12 +91,15 @@ impl Lane {
     /// Sends the settings if it lacks them. No command may follow before their replies: after a refused `SELECT`, it would
     /// change another database.
     pub(super) fn prepare(&mut self, setup: &Setup, now: Mono) -> Readiness {
-        if !self.session.is_attached() || self.awaited.back() == Some(&Awaited::Setting) {
+        if !self.session.is_attached()
+            || matches!(self.awaited.back(), Some(Awaited::Setting | Awaited::Label))
+        {
             return Readiness::Waiting;
         }
         if let Some(error) = self.refusal.take()
             && std::mem::replace(&mut self.revision, Lane::OUTDATED) == setup.revision
         {
+            self.has_lost_login = error.starts_with(b"-WRONGPASS");
             return Readiness::Refused(error);
         }
         if !self.lacks(setup) {
@@ -99,10 +107,12 @@ impl Lane {
         }
         self.revision = setup.revision;
         // The password may have changed since this lane has logged in.
-        let needs_login = self.session.settings().login != setup.settings.login;
-        for command in needs_login.then_some(&setup.settings.login).into_iter().chain(&setup.settings.others)
-        {
-            self.send(command, 1, Awaited::Setting, now);
+        if self.session.settings().login != setup.settings.login {
+            self.send(&setup.settings.login, 1, Awaited::Setting, now);
+        }
+        for (key, command) in &setup.settings.others {
+            let awaited = if Lane::LABELS.contains(&&key[..]) { Awaited::Label } else { Awaited::Setting };
+            self.send(command, 1, awaited, now);
         }
         self.prepare(setup, now)
     }
@@ -112,7 +122,7 @@ impl Lane {
             self.scripts.clear();
         }
         for script in &part.scripts {
-            if self.scripts.insert(script.digest) {
+            if self.scripts.insert(script.number) {
                 self.send(&script.load, 1, Awaited::Nothing, now);
             }
         }
@@ -167,21 +177,35 @@ pub(super) struct Lanes {
     next: LaneId,
     /// The tokens of their sessions differ from this in the id of their lane.
     secret: Token,
+    /// The shards that the client has needed for itself. The others have only got commands that any shard can answer.
+    used: BTreeSet<ShardId>,
+    /// Those of the others that have refused a connection for the present command.
+    pub(super) refusing: BTreeSet<ShardId>,
     /// The last confirmations of those that have ended.
     pub(super) ended: Vec<(ShardId, Confirm)>,
 }
 
 impl Lanes {
     pub(super) fn new(purpose: Purpose, secret: Token) -> Lanes {
-        Lanes { all: Vec::new(), next: LaneId(purpose, 0), secret, ended: Vec::new() }
+        let (all, used, refusing, ended) = Default::default();
+        Lanes { all, next: LaneId(purpose, 0), secret, used, refusing, ended }
     }
 
     pub(super) fn get(&mut self, id: LaneId) -> Option<&mut Lane> {
         self.all.iter_mut().find(|lane| lane.id == id)
     }
 
-    /// Returns the lane to a shard, which may be new.
+    pub(super) fn uses(&self, shard: ShardId) -> bool {
+        self.used.contains(&shard)
+    }
+
+    /// Returns the lane to a shard that the client needs.
     pub(super) fn to(&mut self, shard: ShardId, now: Mono) -> &mut Lane {
+        self.used.insert(shard);
+        self.get_or_open(shard, now)
+    }
+
+    fn get_or_open(&mut self, shard: ShardId, now: Mono) -> &mut Lane {
         let index = self.all.iter().position(|lane| lane.shard == shard).unwrap_or_else(|| {
             let (id, mut token) = (self.next, *self.secret.as_bytes());
             self.next.1 += 1;
@@ -197,6 +221,7 @@ impl Lanes {
                 awaited: VecDeque::new(),
                 revision: 0,
                 refusal: None,
+                has_lost_login: false,
                 is_skipping: false,
                 scripts: BTreeSet::new(),
             });
@@ -205,15 +230,22 @@ impl Lanes {
         &mut self.all[index]
     }
 
-    /// Chooses the shard for a command without keys: one that works, and if possible has a lane with the current settings.
-    pub(super) fn any_shard(&self, map: &Map, setup: &Setup) -> Option<ShardId> {
+    /// Returns a lane for a command without keys. It prefers a shard that the client needs anyway, and then the current settings.
+    pub(super) fn to_any(&mut self, map: &Map, setup: &Setup, now: Mono) -> Option<&mut Lane> {
         let working = self.all.iter().filter(|lane| lane.session.is_attached() && map.is_serving(lane.shard));
-        if let Some(lane) = working.min_by_key(|lane| lane.lacks(setup)) {
-            return Some(lane.shard);
-        }
-        let mut serving = map.owners().filter(|shard| map.is_serving(*shard));
-        let index = usize::from(self.secret.as_bytes()[19]).checked_rem(serving.clone().count())?;
-        serving.nth(index)
+        let shard = match working.min_by_key(|lane| (!self.uses(lane.shard), lane.lacks(setup))) {
+            Some(lane) => lane.shard,
+            None => {
+                let index = usize::from(self.secret.as_bytes()[19]).checked_rem(self.choices(map).count())?;
+                self.choices(map).nth(index)?
+            }
+        };
+        Some(self.get_or_open(shard, now))
+    }
+
+    /// Returns the shards that can take a command without keys.
+    pub(super) fn choices(&self, map: &Map) -> impl Iterator<Item = ShardId> {
+        map.owners().filter(|shard| map.is_serving(*shard) && !self.refusing.contains(shard))
     }
 
     pub(super) fn close(&mut self, is_meant: impl Fn(&Lane) -> bool) {

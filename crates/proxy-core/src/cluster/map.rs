@@ -49,6 +49,11 @@ impl Map {
         self.shards.iter().filter(|(_, shard)| shard.has_slots).map(|(id, _)| *id)
     }
 
+    /// Returns the others whose primary works.
+    pub(super) fn spare_shards(&self) -> impl Iterator<Item = ShardId> {
+        self.shards.iter().filter(|(_, shard)| !shard.has_slots && shard.is_serving).map(|(id, _)| *id)
+    }
+
     /// Returns whether each slot has an owner.
     #[must_use]
     pub fn is_complete(&self) -> bool {

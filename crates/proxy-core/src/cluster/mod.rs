@@ -1,6 +1,6 @@
 //! A cluster at one address (`docs/internals/cluster-proxy.md`).
 //!
-//! A [`Survey`] turns the reports of the nodes into a [`Map`]. Each [`Client`] has a [`Lane`] to every shard that it uses, which is
+//! A [`Survey`] begins with its `seeds`, and turns the reports of the nodes into a [`Map`]. Each [`Client`] has a [`Lane`] to every shard that it uses, which is
 //! a session like that with a group.
 //!
 //! - `client` reads the commands, `class` decides how each is served, and `planner` turns it into a request.
@@ -17,6 +17,7 @@ mod pipeline;
 mod planner;
 mod request;
 mod scripts;
+mod seeds;
 mod subscriptions;
 mod survey;
 #[cfg(test)]
@@ -26,4 +27,4 @@ mod values;
 pub use client::Client;
 pub use lanes::{Lane, LaneId};
 pub use map::Map;
-pub use survey::Survey;
+pub use survey::{Membership, Survey};

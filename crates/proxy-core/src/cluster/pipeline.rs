@@ -1,6 +1,7 @@
 //! Sends the requests of a client to their shards, and returns them in order when they are answered.
 //!
-//! - PS23: a part stays with its lane until that has answered it, whatever the map says meanwhile. It may have run.
+//! - PS23: a part stays with its lane until that has answered it, whatever the map says meanwhile. It may have run. Only one
+//!   that any shard can answer leaves a shard that fails, so that it delays no client without keys there.
 //! - PS24: after a bounce, nothing is sent until all parts are back. Those that have not run are then routed again, in order.
 //! - PS25: all parts on their way were routed by one version of the map, so those of one slot are on one lane.
 
@@ -10,10 +11,10 @@ use super::request::{Answer, Audience, Part, Request, Return, State, Target, abo
 use super::values::is_error;
 use crate::session::{End, Interruption};
 use crate::units::{Outcome, Unit};
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
-use tanist_protocol::session::{HOLD, Rejection};
-use tanist_types::{HashSlot, Mono, ShardId};
+use tanist_protocol::session::{CHANNEL_SLOT, HOLD, Rejection};
+use tanist_types::{HashSlot, Mono};
 
 /// The pause after a bounce is a tenth of the time without progress, within these limits. A change of the map ends it.
 const MIN_PAUSE: Duration = Duration::from_millis(2);
@@ -31,12 +32,10 @@ pub(super) struct Pipeline<T> {
     /// Number of parts on their way, and the map that has routed them.
     sent: usize,
     routed_by: Version,
-    /// Set after a bounce: when the parts are sent again.
+    /// Set if parts before the cursor are unsent, as after a bounce: when they are sent.
     retry_at: Option<Mono>,
     /// Since when the first request has found no shard that runs it.
     stalled_since: Option<Mono>,
-    /// The shards of [`Audience::Used`].
-    used: BTreeSet<ShardId>,
     /// Number of bytes of the commands in the queue, and of their replies.
     pub(super) command_bytes: usize,
     pub(super) reply_bytes: usize,
@@ -63,7 +62,6 @@ impl<T> Pipeline<T> {
             routed_by: Version::default(),
             retry_at: None,
             stalled_since: None,
-            used: BTreeSet::new(),
             command_bytes: 0,
             reply_bytes: 0,
         }
@@ -89,6 +87,7 @@ impl<T> Pipeline<T> {
         if self.queue.is_empty() {
             return;
         }
+        self.leave_silent_shards(map, now);
         let has_new_map = map.version != self.routed_by;
         if self.sent > 0 && (has_new_map || self.retry_at.is_some()) {
             return;
@@ -124,20 +123,21 @@ impl<T> Pipeline<T> {
                 let lane = match part.target {
                     Target::Slot(slot) => Some(self.lanes.to(map.owner(slot)?, now)),
                     Target::Shard(shard) => Some(self.lanes.to(shard, now)),
-                    Target::Any => Some(self.lanes.to(self.lanes.any_shard(map, setup)?, now)),
+                    Target::Any => Some(self.lanes.to_any(map, setup, now)?),
                     Target::Lane(id) => self.lanes.get(id),
                 };
-                part.state = match lane.map(|lane| (lane.prepare(setup, now), lane)) {
-                    None => State::Lost,
+                match lane.map(|lane| (lane.prepare(setup, now), lane)) {
+                    None => part.state = State::Lost,
                     Some((Readiness::Waiting, _)) => return None,
-                    Some((Readiness::Refused(error), lane)) => refused(error, lane, &mut self.reply_bytes),
+                    Some((Readiness::Refused(error), lane)) => {
+                        self.reply_bytes += part.answer(refusal(error, lane))
+                    }
                     Some((Readiness::Ready, lane)) => {
                         lane.send_part(part, Awaited::Part(number, self.cursor.1), now);
-                        self.used.extend((part.target != Target::Any).then_some(lane.shard));
                         self.sent += 1;
-                        State::Sent { missing: part.count, refusal: None, returned: None }
+                        part.state = State::Sent { missing: part.count, refusal: None, returned: None };
                     }
-                };
+                }
             }
             self.cursor.1 += 1;
         }
@@ -151,10 +151,11 @@ impl<T> Pipeline<T> {
             return Some(());
         };
         let mut shards = Vec::from_iter(map.owners());
-        if *audience == Audience::Used {
-            shards.retain(|shard| self.used.contains(shard));
-        } else if !map.is_complete() {
-            return None;
+        match audience {
+            Audience::Used => shards.retain(|shard| self.lanes.uses(*shard)),
+            _ if !map.is_complete() => return None,
+            Audience::Primaries => shards.extend(map.spare_shards()),
+            Audience::Owners | Audience::EachSlotOnce => {}
         }
         if shards.is_empty() {
             parts.push(Part::new(Target::Any, command.clone(), 1));
@@ -167,8 +168,8 @@ impl<T> Pipeline<T> {
                 Readiness::Ready => {}
                 Readiness::Waiting => are_ready = false,
                 Readiness::Refused(error) => {
-                    let state = refused(error, lane, &mut self.reply_bytes);
-                    parts.push(Part { state, ..Part::new(Target::Any, Vec::new(), 0) });
+                    self.reply_bytes +=
+                        parts.push_mut(Part::new(Target::Any, Vec::new(), 0)).answer(refusal(error, lane));
                     return Some(());
                 }
             }
@@ -189,7 +190,7 @@ impl<T> Pipeline<T> {
                 sift(lane.id, &mut unit.data);
                 let id = lane.id;
                 match lane.awaited.pop_front_if(|_| unit.outcome != Outcome::Pending) {
-                    None | Some(Awaited::Nothing) => {}
+                    None | Some(Awaited::Nothing | Awaited::Label) => {}
                     Some(Awaited::Setting) => lane.note_setting(unit.data),
                     Some(Awaited::Part(request, part)) => self.answer((request, part), id, unit, now),
                 }
@@ -198,11 +199,19 @@ impl<T> Pipeline<T> {
     }
 
     fn answer(&mut self, (request, index): (u64, usize), lane: LaneId, unit: Unit, now: Mono) {
-        let part = &mut self.queue[(request - self.first) as usize].request.parts[index];
+        let Unit { data: mut reply, outcome, is_logged_in, published } = unit;
+        // PS31: the request ends only when its messages have been published.
+        if !published.is_empty() {
+            self.retry_at.get_or_insert(now);
+        }
+        let parts = &mut self.queue[(request - self.first) as usize].request.parts;
+        let message =
+            |command| Part { is_message: true, ..Part::new(Target::Slot(CHANNEL_SLOT), command, 1) };
+        parts.extend(published.into_iter().map(message));
+        let (part, mut slots) = (&mut parts[index], Vec::new());
         let State::Sent { missing, refusal, returned } = &mut part.state else {
             unreachable!("an awaited part was sent")
         };
-        let (Unit { data: mut reply, outcome, is_logged_in }, mut slots) = (unit, Vec::new());
         match outcome {
             Outcome::Bounced { is_skipped, blocked } => {
                 returned.get_or_insert(if is_skipped { Return::Skipped } else { Return::Bounced });
@@ -225,12 +234,31 @@ impl<T> Pipeline<T> {
                 if let Some(refusal) = refusal.as_ref().filter(|_| is_error(&reply)) {
                     reply = aborted_by(refusal);
                 }
-                self.reply_bytes += reply.len();
-                part.state = State::Answered(Answer { reply, lane, is_logged_in, slots });
+                self.reply_bytes += part.answer(Answer { reply, lane, is_logged_in, slots });
             }
             (Some(Return::Bounced), Target::Lane(_)) => part.state = State::Lost,
             (Some(_), _) => part.state = State::Unsent,
         }
+    }
+
+    fn leave_silent_shards(&mut self, map: &Map, now: Mono) {
+        while let Some(lane) = self.lanes.all.iter().find(|lane| {
+            !lane.awaited.is_empty() && !self.lanes.uses(lane.shard) && !map.is_serving(lane.shard)
+        }) && self.lanes.choices(map).next().is_some()
+        {
+            self.abandon(lane.id, now);
+        }
+    }
+
+    /// Closes a lane, and takes back its unanswered parts. They must all have [`Target::Any`].
+    fn abandon(&mut self, id: LaneId, now: Mono) {
+        for awaited in self.lanes.get(id).map(|lane| std::mem::take(&mut lane.awaited)).unwrap_or_default() {
+            if let Awaited::Part(request, index) = awaited {
+                self.queue[(request - self.first) as usize].request.parts[index].state = State::Unsent;
+                (self.sent, self.retry_at) = (self.sent - 1, Some(now));
+            }
+        }
+        self.lanes.close(|lane| lane.id == id);
     }
 
     fn retry_later(&mut self, now: Mono) {
@@ -259,33 +287,39 @@ impl<T> Pipeline<T> {
         self.cursor = self.cursor.0.checked_sub(1).map_or((0, 0), |index| (index, self.cursor.1));
         (self.first, self.stalled_since) = (self.first + 1, None);
         self.command_bytes -= size;
+        self.lanes.refusing.clear();
         Some((request, tag))
     }
 
-    /// Handles the end of the connection of a lane. Returns why the lane has ended too, if it was idle and is closed now.
+    /// Handles the end of the connection of a lane. Returns why the lane has ended too, if the client can continue
+    /// without it. `is_last` is set if the client has no other.
     ///
     /// # Errors
     /// If the client cannot continue.
     pub(super) fn disconnected(
         &mut self,
         id: LaneId,
-        why: Interruption,
+        (why, is_last): (Interruption, bool),
         map: &Map,
         now: Mono,
     ) -> Result<Option<End>, End> {
-        let is_last = self.lanes.all.len() == 1;
         let Some(lane) = self.lanes.get(id) else { return Ok(None) };
         let Err(end) = lane.session.disconnected(why, now) else { return Ok(None) };
+        let (shard, is_idle) = (lane.shard, lane.awaited.is_empty());
+        let is_used = self.lanes.uses(shard);
+        self.lanes.refusing.extend((end == End::Finished).then_some(shard));
         let concerns_client = match end {
-            End::Finished | End::NeedsPlain | End::Broken(Rejection::LostWrites) => true,
-            // The `timeout` of one node must not close a client that uses the others.
+            End::NeedsPlain => true,
+            End::Finished => is_used || self.lanes.choices(map).next().is_none(),
+            End::Broken(Rejection::LostWrites) => is_used,
             End::Broken(Rejection::Closed) => is_last,
             End::NoPrimary | End::FatalRequest | End::Broken(_) => false,
         };
-        if !lane.awaited.is_empty() || concerns_client && map.has_slots(lane.shard) {
+        let may_repeat = !is_used && !matches!(end, End::NoPrimary | End::FatalRequest);
+        if !is_idle && !may_repeat || concerns_client && map.has_slots(shard) {
             return Err(if end == End::NeedsPlain { End::Broken(Rejection::Unsupported) } else { end });
         }
-        self.lanes.close(|lane| lane.id == id);
+        self.abandon(id, now);
         Ok(Some(end))
     }
 
@@ -317,7 +351,6 @@ impl<T> Pipeline<T> {
     }
 }
 
-fn refused(reply: Vec<u8>, lane: &Lane, reply_bytes: &mut usize) -> State {
-    *reply_bytes += reply.len();
-    State::Answered(Answer { reply, lane: lane.id, is_logged_in: false, slots: Vec::new() })
+fn refusal(reply: Vec<u8>, lane: &Lane) -> Answer {
+    Answer { reply, lane: lane.id, is_logged_in: false, slots: Vec::new() }
 }

@@ -9,7 +9,8 @@ use super::request::{Part, Request, State, Target};
 use super::scripts::{Script, Scripts};
 use super::subscriptions::Change;
 use super::values::{error, is_error};
-use tanist_commands::command::{Command, Flags};
+use crate::session::End;
+use tanist_commands::command::{Command, Family, Flags};
 use tanist_commands::error::Error;
 use tanist_protocol::Address;
 use tanist_protocol::session::CHANNEL_SLOT;
@@ -30,7 +31,7 @@ pub(super) enum Step {
     Change(Change),
     Reset,
     /// The connection ends with this reply.
-    Close(Vec<u8>),
+    Close(Vec<u8>, End),
 }
 
 /// Whether other commands of the client may be on their way beside a request.
@@ -131,12 +132,14 @@ impl Planner {
         let command = match tanist_node::find_command(args) {
             Ok(command) => command,
             // A web page must not be able to send commands.
-            Err(_) if tanist_resp::begins_http_line(args.at(0)) => return Some(Step::Close(Vec::new())),
+            Err(_) if tanist_resp::begins_http_line(args.at(0)) => {
+                return Some(Step::Close(Vec::new(), End::Finished));
+            }
             Err(error) => return Some(self.refuse(error.text())),
         };
         let class = Class::of(command, args);
         Some(match command.full_name {
-            "quit" => Step::Close(OK.to_vec()),
+            "quit" => Step::Close(OK.to_vec(), End::Finished),
             "reset" => Step::Reset,
             _ if is_subscribed && self.proto == Proto::Resp2 => {
                 self.plan_for_subscriber(command, class, args)
@@ -145,12 +148,12 @@ impl Planner {
             "discard" if self.transaction.take().is_some() => self.unwatch(OK.to_vec()),
             "discard" => Step::error(Error::DISCARD_WITHOUT_MULTI.text()),
             _ if self.transaction.is_some() => self.queue(command, class, args),
-            "multi" if self.is_logged_in? => {
+            _ if needs_login(command, class) && !self.is_logged_in? => Step::error(Error::NO_AUTH.text()),
+            "multi" => {
                 let keys = self.watch.map(|watch| Class::Slot(watch.slot));
                 self.transaction = Some(Transaction { keys, ..Transaction::default() });
                 Step::reply(OK)
             }
-            "multi" => Step::error(Error::NO_AUTH.text()),
             "watch" => self.watch(class, args),
             "unwatch" if self.watch.is_some() => self.unwatch(OK.to_vec()),
             _ => self.route(command, class, args),
@@ -319,6 +322,13 @@ impl Planner {
             }
         }
     }
+}
+
+/// Returns whether the proxy answers a command itself, or keeps memory for it. The nodes check the login for all others.
+fn needs_login(command: &Command, class: Class) -> bool {
+    command.full_name == "multi"
+        || command.family == Family::Scripting
+        || matches!(class, Class::Unsubscribe(_))
 }
 
 /// Splits a command whose result does not depend on running as a whole.

@@ -19,7 +19,9 @@ pub(super) struct Request {
 pub(super) enum Audience {
     /// All that have slots.
     Owners,
-    /// The same. The command only reads, and is repeated until no slot has moved while it ran.
+    /// The same, and the others that work. They keep their scripts and functions for the slots that they may get.
+    Primaries,
+    /// All that have slots. The command only reads, and is repeated until no slot has moved while it ran.
     EachSlotOnce,
     /// Those of them that have got a command with keys from this client.
     Used,
@@ -47,6 +49,8 @@ pub(super) struct Part {
     pub(super) scripts: Vec<Script>,
     /// For how long it has been blocked on shards that have bounced it.
     pub(super) blocked: Duration,
+    /// It is a message that an earlier part has returned, whose reply does not count.
+    pub(super) is_message: bool,
     pub(super) state: State,
 }
 
@@ -62,6 +66,8 @@ pub(super) enum State {
         returned: Option<Return>,
     },
     Answered(Answer),
+    /// It was a message, and has been answered.
+    Published,
     /// Its [`Target::Lane`] has ended, or has bounced it. It has not run.
     Lost,
 }
@@ -121,11 +127,26 @@ impl Request {
 
 impl Part {
     pub(super) fn new(target: Target, commands: Vec<u8>, count: usize) -> Part {
-        Part { target, commands, count, scripts: Vec::new(), blocked: Duration::ZERO, state: State::Unsent }
+        Part {
+            target,
+            commands,
+            count,
+            scripts: Vec::new(),
+            blocked: Duration::ZERO,
+            is_message: false,
+            state: State::Unsent,
+        }
     }
 
     pub(super) fn has_ended(&self) -> bool {
-        matches!(self.state, State::Answered(_) | State::Lost)
+        matches!(self.state, State::Answered(_) | State::Published | State::Lost)
+    }
+
+    /// Ends it with an answer. Returns the number of bytes that it keeps of that.
+    pub(super) fn answer(&mut self, answer: Answer) -> usize {
+        let length = if self.is_message { 0 } else { answer.reply.len() };
+        self.state = if self.is_message { State::Published } else { State::Answered(answer) };
+        length
     }
 }
 

@@ -11,11 +11,12 @@ use tanist_types::Id;
 const MAX_BYTES: usize = 1 << 20;
 
 /// The SHA-1 of a script.
-pub(super) type Digest = Id<Script>;
+type Digest = Id<Script>;
 
 #[derive(Clone, Debug)]
 pub(super) struct Script {
-    pub(super) digest: Digest,
+    /// Counts the scripts of its client. One that is sent again after a flush gets a new number, so that lanes load it again.
+    pub(super) number: u64,
     /// Its `SCRIPT LOAD`.
     pub(super) load: Arc<[u8]>,
 }
@@ -24,6 +25,7 @@ pub(super) struct Script {
 pub(super) struct Scripts {
     all: BTreeMap<Digest, Script>,
     bytes: usize,
+    count: u64,
 }
 
 impl Scripts {
@@ -33,7 +35,7 @@ impl Scripts {
             "evalsha" | "evalsha_ro" => return self.all.get(&Digest::parse(args.at(1)).ok()?).cloned(),
             "eval" | "eval_ro" => self.add(args.at(1)),
             "script|load" => self.add(args.at(2)),
-            "script|flush" => *self = Scripts::default(),
+            "script|flush" => self.clear(),
             _ => {}
         }
         None
@@ -47,9 +49,13 @@ impl Scripts {
         let mut load = Vec::new();
         encode_command(&mut load, &[b"SCRIPT", b"LOAD", body]);
         if self.bytes + load.len() > MAX_BYTES {
-            *self = Scripts::default();
+            self.clear();
         }
-        self.bytes += load.len();
-        self.all.insert(digest, Script { digest, load: load.into() });
+        (self.bytes, self.count) = (self.bytes + load.len(), self.count + 1);
+        self.all.insert(digest, Script { number: self.count, load: load.into() });
+    }
+
+    fn clear(&mut self) {
+        *self = Scripts { count: self.count, ..Scripts::default() };
     }
 }

@@ -270,7 +270,7 @@ impl Subscriptions {
     pub(super) fn disconnected(
         &mut self,
         id: LaneId,
-        why: Interruption,
+        why: (Interruption, bool),
         map: &Map,
         now: Mono,
     ) -> Result<(), End> {

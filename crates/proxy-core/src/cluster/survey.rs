@@ -1,9 +1,13 @@
 //! Decides which nodes the proxy asks, and derives the map from their reports.
 //!
 //! Only a primary is believed about its shard. The highest epoch wins within a shard, and the latest report between two shards
-//! that claim one slot. A node counts only if another one has listed its id, because its address may have passed to another cluster.
+//! that claim one slot.
+//!
+//! An address can pass to another cluster, and so can a node with its id. So a report counts only if its node was listed before, and
+//! still lists an owner of slots.
 
 use super::map::{Map, Shard, Version};
+use super::seeds::{Choice, Seeds};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use tanist_protocol::Address;
@@ -14,14 +18,26 @@ use tanist_types::{Mono, NodeId, ShardId, SlotSet};
 /// The nodes of a cluster, and their claims.
 #[derive(Debug)]
 pub struct Survey {
-    /// The addresses that the operator has given.
-    seeds: Vec<Address>,
+    seeds: Seeds,
+    /// The last primaries that had slots, with their shards. Empty until a cluster is chosen.
+    owners: BTreeMap<NodeId, ShardId>,
     nodes: BTreeMap<NodeId, Member>,
     primaries: BTreeMap<ShardId, Primary>,
     /// Number of the claims so far, and when the last one with slots has arrived.
     claims: u64,
     served_at: Option<Mono>,
     map: Map,
+}
+
+/// Whether a node that has reported belongs to the cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Membership {
+    /// It does, or belongs to none, or no cluster is chosen yet.
+    Possible,
+    /// It belongs to another one.
+    Foreign,
+    /// The given addresses lead to two clusters, and neither has more of them.
+    Tied,
 }
 
 #[derive(Debug)]
@@ -46,8 +62,8 @@ impl Survey {
     /// Creates a survey that begins with the nodes at these addresses.
     #[must_use]
     pub fn new(seeds: Vec<Address>) -> Survey {
-        let (nodes, primaries, map) = Default::default();
-        Survey { seeds, nodes, primaries, claims: 0, served_at: None, map }
+        let (owners, nodes, primaries, map) = Default::default();
+        Survey { seeds: Seeds::new(seeds), owners, nodes, primaries, claims: 0, served_at: None, map }
     }
 
     /// Returns the current map.
@@ -58,24 +74,29 @@ impl Survey {
 
     /// Returns the addresses that the shell must ask. One may occur twice.
     pub fn addresses(&self) -> impl Iterator<Item = &Address> {
-        self.seeds.iter().chain(self.nodes.values().map(|node| &node.address))
+        self.seeds.addresses.iter().chain(self.nodes.values().map(|node| &node.address))
     }
 
     /// Records the report of the node at an address.
-    pub fn report(&mut self, from: &Address, Report { id, claim, nodes }: Report, now: Mono) {
-        // At the start, and when the cluster has been replaced, there is no node that could list it.
-        let is_first = self.served_at.is_none_or(|at| now.since(at) > HOLD) && self.seeds.contains(from);
-        if !is_first && !self.nodes.contains_key(&id) {
-            return self.disconnected(from, now);
+    pub fn report(&mut self, from: &Address, report: Report, now: Mono) -> Membership {
+        if self.nodes.contains_key(&report.id) && self.lists_owner(&report) {
+            self.accept(from, report, now);
+            return Membership::Possible;
         }
+        let is_in_cluster = report.has_slots() || report.ids().any(|id| id != report.id);
+        self.ignore(from, is_in_cluster.then_some(report), now)
+    }
+
+    fn accept(&mut self, from: &Address, report: Report, now: Mono) {
+        let (has_slots, Report { id, claim, nodes }) = (report.has_slots(), report);
         // A seed may be a name that leads to any node. A node that has met no other has no address of its own.
         let address = nodes.iter().find(|(node, _)| *node == id).map_or(from, |(_, own)| own).clone();
-        let has_slots = claim.as_ref().is_some_and(|claim| !claim.slots.is_empty());
         for (node, address) in nodes.into_iter().filter(|(node, _)| *node != id) {
             self.nodes.insert(node, Member { address, listed_at: now });
         }
         if has_slots {
             self.served_at = Some(now);
+            self.seeds.clear();
             self.nodes.insert(id, Member { address: address.clone(), listed_at: now });
             self.nodes.retain(|_, node| now.since(node.listed_at) <= HOLD);
         }
@@ -90,8 +111,36 @@ impl Survey {
 
     /// Records that the node at an address does not reply.
     pub fn disconnected(&mut self, from: &Address, now: Mono) {
+        self.ignore(from, None, now);
+    }
+
+    /// Handles an address without a node of the cluster. Unless that has worked lately, another one may take its place.
+    fn ignore(&mut self, from: &Address, report: Option<Report>, now: Mono) -> Membership {
+        let is_foreign = report.as_ref().is_some_and(|it| !self.nodes.is_empty() && !self.lists_owner(it));
         self.note_silent(|primary| primary.address == *from, now);
         self.update_map();
+        let is_open = self.served_at.is_none_or(|at| now.since(at) > HOLD);
+        match is_open.then(|| self.seeds.note(from, report, self.nodes.is_empty(), now)) {
+            Some(Choice::Made(reports)) => {
+                (self.owners, self.nodes, self.primaries) = Default::default();
+                reports.into_iter().for_each(|(from, report)| self.accept(&from, report, now));
+                Membership::Possible
+            }
+            Some(Choice::Tied) => Membership::Tied,
+            _ if is_foreign => Membership::Foreign,
+            _ => Membership::Possible,
+        }
+    }
+
+    /// An owner that lists only itself must still be in its shard, or list another node of the cluster.
+    fn lists_owner(&self, report: &Report) -> bool {
+        let mut others = report.ids().filter(|id| *id != report.id);
+        match self.owners.get(&report.id) {
+            Some(shard) if report.claim.as_ref().is_some_and(|claim| claim.shard == *shard) => true,
+            Some(_) => others.any(|id| self.nodes.contains_key(&id)),
+            None if self.owners.is_empty() => report.ids().any(|id| self.nodes.contains_key(&id)),
+            None => others.any(|id| self.owners.contains_key(&id)),
+        }
     }
 
     fn note_silent(&mut self, is_meant: impl Fn(&Primary) -> bool, now: Mono) {
@@ -126,6 +175,9 @@ impl Survey {
         }
         map.ranges.sort_unstable_by_key(|(range, _)| range.first);
         map.version = Version(self.map.version.0 + u64::from(map.ranges != self.map.ranges));
+        if !map.ranges.is_empty() {
+            self.owners = map.owners().map(|shard| (self.primaries[&shard].id, shard)).collect();
+        }
         self.map = map;
     }
 }
@@ -150,16 +202,12 @@ mod tests {
         (own, epoch, slots): (u8, u64, &str),
         listed: &[u8],
         second: u64,
-    ) {
+    ) -> Membership {
         let claim =
             SlotSet::parse(slots).map(|slots| Claim { shard: shard(own), epoch: Epoch(epoch), slots });
         let id = |node| NodeId::from_bytes([node; 20]);
         let nodes = listed.iter().map(|node| (id(*node), address(*node))).collect();
-        survey.report(
-            &address(node),
-            Report { id: id(node), claim, nodes },
-            Mono::from_millis(1000 * second),
-        );
+        survey.report(&address(node), Report { id: id(node), claim, nodes }, Mono::from_millis(1000 * second))
     }
 
     #[test]
@@ -182,7 +230,13 @@ mod tests {
         let mut survey = Survey::new(vec![address(1)]);
         report(&mut survey, 1, (7, 1, "0-16383"), &[1, 2, 3], 0);
         for second in [10, 35, 60] {
-            report(&mut survey, 3, (7, 2, "0-16383"), &[3, 4], second);
+            report(
+                &mut survey,
+                3,
+                (7, 2, "0-16383"),
+                if second == 10 { &[1, 3, 4] } else { &[3, 4] },
+                second,
+            );
         }
         assert_eq!(Vec::from_iter(survey.addresses().cloned()), [1, 3, 4].map(address));
         report(&mut survey, 1, (9, 9, "0-16383"), &[1], 61);
@@ -190,5 +244,29 @@ mod tests {
         // The cluster is gone, and the operator has created another one at the given address.
         report(&mut survey, 1, (9, 9, "0-16383"), &[1], 91);
         assert_eq!(Vec::from_iter(survey.map().owners()), [shard(9)]);
+    }
+
+    #[test]
+    fn removed_node_does_not_lead_into_its_next_cluster() {
+        let mut survey = Survey::new(vec![address(1)]);
+        report(&mut survey, 1, (7, 1, "0-99"), &[1, 2], 0);
+        report(&mut survey, 2, (8, 1, "100-16383"), &[1, 2], 0);
+        report(&mut survey, 1, (7, 1, "0-16383"), &[1], 1);
+        assert_eq!(report(&mut survey, 2, (8, 1, "0-5000"), &[2, 5], 2), Membership::Foreign);
+        assert_eq!(Vec::from_iter(survey.map().owners()), [shard(7)]);
+        assert!(survey.addresses().all(|asked| *asked != address(5)));
+    }
+
+    #[test]
+    fn cluster_with_most_given_addresses_is_chosen_and_a_tie_is_not() {
+        let mut survey = Survey::new([1, 2, 5].map(address).into());
+        report(&mut survey, 5, (9, 1, "0-16383"), &[5, 6], 0);
+        report(&mut survey, 1, (7, 1, "0-16383"), &[1, 2], 0);
+        assert_eq!(report(&mut survey, 1, (7, 1, "0-16383"), &[1, 2], 1), Membership::Tied);
+        assert_eq!(survey.map().owners().count(), 0);
+        report(&mut survey, 2, (7, 1, "no claim"), &[1, 2], 1);
+        // Nor does the other one take its place while it is down.
+        assert_eq!(report(&mut survey, 5, (9, 1, "0-16383"), &[5, 6], 100), Membership::Foreign);
+        assert_eq!(Vec::from_iter(survey.map().owners()), [shard(7)]);
     }
 }

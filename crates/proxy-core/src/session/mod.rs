@@ -87,6 +87,7 @@ enum Change {
     Ask,
     Bounced { is_skipped: bool },
     Slots(Vec<u8>),
+    Published(Vec<u8>),
 }
 
 /// The state of one client. The shell connects to the primary, passes on what both sides send, and writes what the session has for them.
@@ -143,11 +144,19 @@ impl Session {
 
     /// Creates a session with one shard of a cluster. Its output is taken with [`Session::next_unit`].
     pub(crate) fn with_shard(token: Token, shard: ShardId, now: Mono) -> Session {
-        Session { routed: Some(Routed { shard, units: VecDeque::new() }), ..Session::new(token, now) }
+        Session {
+            routed: Some(Routed { shard, units: VecDeque::new(), idle_for: None }),
+            ..Session::new(token, now)
+        }
     }
 
     pub(crate) fn next_unit(&mut self) -> Option<Unit> {
         self.routed.as_mut()?.units.pop_front()
+    }
+
+    /// Returns the `timeout` of the node once, after that has reported the session as idle.
+    pub(crate) fn take_idle_time(&mut self) -> Option<Duration> {
+        self.routed.as_mut()?.idle_for.take()
     }
 
     pub(crate) fn settings(&self) -> Settings {
@@ -236,6 +245,12 @@ impl Session {
                 Frame::Ask => self.changes.push(Change::Ask),
                 Frame::Bounced(error) => self.changes.push(Change::Bounced { is_skipped: error.is_empty() }),
                 Frame::Slots(slots) => self.changes.push(Change::Slots(slots.into())),
+                Frame::Published(command) => self.changes.push(Change::Published(command.into())),
+                Frame::Idle(seconds) => {
+                    self.routed
+                        .iter_mut()
+                        .for_each(|it| it.idle_for = Some(Duration::from_secs(seconds.into())));
+                }
                 Frame::Checkpoint(checkpoint) => self.complete_unit(checkpoint, now),
                 Frame::Attached { history, end, client } if self.link == Link::Attaching => {
                     self.check_repetition(history, suspects, now).map_err(Interruption::Ended)?;
@@ -260,6 +275,7 @@ impl Session {
         let is_answered = checkpoint.progress != Progress::None;
         let mut outcome =
             if is_answered { Outcome::Answered { slots: Vec::new() } } else { Outcome::Pending };
+        let mut published = Vec::new();
         for change in std::mem::take(&mut self.changes) {
             match change {
                 Change::State { key, command } => self.requests.set_state(key, command),
@@ -273,6 +289,7 @@ impl Session {
                     outcome = Outcome::Bounced { is_skipped, blocked: self.requests.take_blocked() }
                 }
                 Change::Slots(slots) => outcome = Outcome::Answered { slots },
+                Change::Published(command) => published.push(command),
             }
         }
         if let Some(routed) = &mut self.routed {
@@ -283,6 +300,7 @@ impl Session {
                 data,
                 outcome: if is_answered { outcome } else { Outcome::Pending },
                 is_logged_in,
+                published,
             });
         }
         self.requests.advance(checkpoint.progress);
@@ -338,8 +356,12 @@ impl Session {
         };
         let received = self.stream.take();
         self.stream.set_awaited(false);
-        if self.client_id.is_some() {
-            Confirm { token: self.token, received, further: Further::Soon }.put(self.for_node.back());
+        let (confirm, out) =
+            (Confirm { token: self.token, received, further: Further::Soon }, self.for_node.back());
+        match (self.client_id, &self.routed) {
+            (None, _) => {}
+            (Some(_), None) => confirm.put(out),
+            (Some(_), Some(_)) => confirm.put_for_shard(out),
         }
         self.for_node.back().extend(commands);
         self.link = Link::Attached;

@@ -177,7 +177,9 @@ impl<'a> Relay<'a> {
                 self.client.advance(&self.map, now)?;
                 self.follow_lanes();
                 has_moved |= self.each_lane(|relay, id| relay.write_node(id, now, cx))?;
-                let written = write(self.socket, self.client.for_client(), cx).map_err(|_| End::Finished)?;
+                // A client may send its commands and leave. They run, until reading shows that it has left.
+                let output = self.client.for_client();
+                let written = write(self.socket, output, cx).unwrap_or(output.len());
                 self.client.wrote_to_client(written);
                 if !has_moved && written == 0 && !self.is_due(now, cx) {
                     self.held.set(self.client.is_held().into());
@@ -202,8 +204,8 @@ impl<'a> Relay<'a> {
     }
 
     fn read_client(&mut self, input: &mut [u8], now: Mono, cx: &mut Context<'_>) -> Result<bool, End> {
-        if self.is_draining && self.client.is_at_rest() {
-            return Err(End::Finished);
+        if self.is_draining {
+            self.client.drain(now)?;
         }
         if !self.client.wants_requests(self.worker.shared.counts.buffered.get() < MAX_BUFFERED) {
             return Ok(false);
@@ -223,7 +225,7 @@ impl<'a> Relay<'a> {
         now: Mono,
         cx: &mut Context<'_>,
     ) -> Result<bool, Interruption> {
-        let wants_replies = self.client.wants_replies(id);
+        let wants_replies = self.client.wants_replies(id, &self.map);
         let (Some(upstream), Some(lane)) = (self.upstreams.get_mut(&id), self.client.lane(id)) else {
             return Ok(false);
         };
@@ -270,6 +272,9 @@ impl<'a> Relay<'a> {
                 // A failure shows when reading, after the reason that the node may have sent.
                 let written = write(node, session.for_node(), cx).unwrap_or(0);
                 session.wrote_to_node(written);
+                if session.has_sent_all() {
+                    let _ = node.poll_shutdown(cx);
+                }
                 Ok(written > 0)
             }
         }

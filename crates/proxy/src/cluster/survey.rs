@@ -10,7 +10,7 @@ use anyhow::{Context, Result, bail};
 use tanist_client::Account;
 use tanist_protocol::Address;
 use tanist_protocol::map::{self, Report};
-use tanist_proxy_core::cluster::{Map, Survey};
+use tanist_proxy_core::cluster::{Map, Membership, Survey};
 use tanist_resp::{Decoder, Value, encode_command};
 use tanist_runtime::stream::Stream;
 use tanist_topology::Endpoint;
@@ -143,7 +143,7 @@ async fn ask(node: &Address, account: &Account, cluster: &Cluster, shared: &Shar
             connection.call(|out| encode_command(out, &["AUTH", user, password].map(str::as_bytes))).await?,
         );
     }
-    let mut last: Option<Value> = None;
+    let (mut last, mut known) = (None::<Value>, Membership::Possible);
     loop {
         let reply =
             connection.call(|out| map::put_request(out, last.as_ref().and_then(Value::as_bytes))).await?;
@@ -154,8 +154,22 @@ async fn ask(node: &Address, account: &Account, cluster: &Cluster, shared: &Shar
         }
         let report =
             reply.as_bytes().and_then(Report::parse).context("its reply to TANIST MAP is malformed")?;
-        cluster.update(shared, |survey| survey.report(node, report, shared.clock.mono()));
+        let before = known;
+        cluster.update(shared, |survey| known = survey.report(node, report, shared.clock.mono()));
+        if let Some(warning) = warning(known).filter(|_| known != before) {
+            shared.log(format_args!("node {}: {warning}", Endpoint::new(&node.host, node.port)));
+        }
         last = Some(reply);
+    }
+}
+
+fn warning(membership: Membership) -> Option<&'static str> {
+    match membership {
+        Membership::Possible => None,
+        Membership::Foreign => Some("it belongs to another cluster, and is ignored"),
+        Membership::Tied => {
+            Some("the given nodes belong to different clusters, so none is served. Correct --cluster")
+        }
     }
 }
 

@@ -12,7 +12,7 @@ mod units;
 pub(super) use shards::bounces;
 
 use super::{Prepared, Run};
-use crate::clients::attachment::{MAX_KEPT, Repeated, SessionKey, Stage};
+use crate::clients::attachment::{MAX_KEPT, Repeated, Scope, SessionKey, Stage};
 use crate::clients::session::Session;
 use crate::command::{Command, Family, Flags};
 use crate::node::Node;
@@ -42,6 +42,7 @@ impl Node {
         }
         if Confirm::parse(args).is_some_and(|own| SessionKey::of(own.token) == attachment.key) {
             attachment.expect_confirmations();
+            attachment.spans_shards = attachment.scope != Scope::Group && Confirm::spans_shards(args);
             return true;
         }
         let (is_restoring, has_messages) = (attachment.stage == Stage::Restoring, attachment.has_unsent());
@@ -91,8 +92,11 @@ impl Node {
         }
         let (start, inserted) = (run.out.len(), self.clients.shared_replies.inserts.bytes());
         let has_run = self.command(run, session, args, prepared);
-        if let Some(command) = command.filter(|_| has_run && session.is_routed()) {
-            self.end_routed_command(session, command);
+        if has_run && session.is_routed() {
+            self.end_routed_command(
+                session,
+                command.map_or(args.at(0), |command| command.full_name.as_bytes()),
+            );
         }
         if let Some(request) = inherited.filter(|_| matches!(run.out.get(start), Some(b'*' | b'>'))) {
             let Some(messages) = self.inherit_messages(session, request, (run.now.mono, run.watch)) else {

@@ -5,7 +5,6 @@ use crate::clients::attachment::Scope;
 use crate::clients::session::{Session, SessionId};
 use crate::clients::watch::Multi;
 use crate::cluster::{MapWaiter, viewer};
-use crate::command::Command;
 use crate::dispatch::Run;
 use crate::error::Error;
 use crate::node::Node;
@@ -61,8 +60,9 @@ impl Node {
         true
     }
 
-    /// Completes a command of a session with [`Scope::Shard`].
-    pub(super) fn end_routed_command(&self, session: &mut Session, command: &Command) {
+    /// Completes a command of a session with [`Scope::Shard`]. One that `rename-command` has removed has the `name` that the
+    /// proxy has sent.
+    pub(super) fn end_routed_command(&mut self, session: &mut Session, name: &[u8]) {
         let is_logged_in = !self.must_authenticate(session);
         let Some((attachment, cluster)) = session.attachment.as_deref_mut().zip(self.cluster.as_ref()) else {
             return;
@@ -70,17 +70,29 @@ impl Node {
         if attachment.scope == Scope::Skipping || !is_logged_in {
             return;
         }
-        match command.full_name {
+        match name {
             // PS27: a slot can move while the shards run their parts.
-            "keys" | "dbsize" | "flushall" | "flushdb" => {
+            b"keys" | b"dbsize" | b"flushall" | b"flushdb" => {
                 attachment.push(Frame::Slots(cluster.core.served_slots().to_string().as_bytes()));
             }
             // The client has got `OK` from the proxy, so the commands that follow a refused `MULTI` must not run.
-            "multi" if session.multi.is_none() => {
+            b"multi" | b"MULTI" if session.multi.is_none() => {
                 session.multi.insert(Box::new(Multi::new(session.db))).aborted = true;
             }
+            // Nor must the commands that follow a refused `EXEC` be queued.
+            b"EXEC" if session.multi.take().is_some() => self.unwatch_all(session),
             _ => {}
         }
+    }
+
+    /// Handles the `timeout` of a session. Returns `false` unless its proxy decides about that.
+    pub(crate) fn report_idle(&mut self, id: SessionId, now: Mono) -> bool {
+        let Some(session) = self.clients.sessions.get_mut(id) else { return false };
+        let Some(attachment) = session.attachment.as_mut().filter(|it| it.spans_shards) else { return false };
+        attachment.push(Frame::Idle(self.config.timeout));
+        session.last_busy = now;
+        self.proxied.unsealed.push(id);
+        true
     }
 
     /// `TANIST MAP [digest]`. Returns the report, or `None` if the session must wait for a change.
