@@ -21,7 +21,8 @@ fuzz_target!(|data: &[u8]| {
             b'C' => client.client_sent(bytes),
             b'E' => result = client.client_ended(now),
             b'T' => now = now + Duration::from_secs(bytes.len() as u64),
-            b'M' => Report::parse(bytes).into_iter().for_each(|report| survey.report(&address, report, now)),
+            b'M' => _ = Report::parse(bytes).map(|report| survey.report(&address, report, now)),
+            b'D' => result = client.drain(now),
             _ => {
                 let lanes = Vec::from_iter(client.lanes().map(|lane| lane.id));
                 let Some((index, bytes)) = bytes.split_first().filter(|_| !lanes.is_empty()) else {
@@ -62,6 +63,8 @@ fn play_node(
         b'p' => vec![Frame::Data(bytes), end(Progress::None)],
         b'b' => vec![Frame::Bounced(bytes), end(Progress::Answered)],
         b's' => vec![Frame::Slots(bytes)],
+        b'u' => vec![Frame::Published(bytes)],
+        b'i' => vec![Frame::Idle(bytes.len() as u32), end(Progress::None)],
         b'L' => return client.disconnected(id, Interruption::Lost, survey.map(), now),
         _ => Vec::new(),
     };

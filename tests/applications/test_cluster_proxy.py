@@ -294,6 +294,28 @@ def test_proxy_outlives_all_its_first_nodes(site):
     assert next_value(subscriber) == [b"pmessage", b"*", b"x", b"y"]
 
 
+def test_client_that_reads_late_outlasts_the_removal_of_its_shard(site):
+    cluster = Cluster(site, replicas=0)
+    link, removed, rest = cluster.proxy.connect(), cluster.owner("a"), cluster.owner("b")
+    assert link.call("SETRANGE", "a", 999_999, "x") == b"1000000"
+    link.sock.sendall((encoded(["GET", "a"]) + encoded(["INCR", "{a}n"])) * 100)
+    wait("the first increments", lambda: removed.call("EXISTS", "{a}n") == "1")
+    site.tanist("cluster", "remove", removed, "--cluster", rest, "--yes")
+    wait("the remaining replies", lambda: " cmd=get " not in removed.call("CLIENT", "LIST"))
+    removed.kill()
+    assert [next_value(link) for _ in range(200)][1::2] == [b"%d" % (number + 1) for number in range(100)]
+
+
+def test_functions_reach_a_shard_that_has_no_slots_now(site):
+    cluster = Cluster(site, "cluster-allow-replica-migration no", replicas=0)
+    link, emptied = cluster.proxy.connect(), cluster.owner("b")
+    library = "#!lua name=l\nredis.register_function('f', function() return {} end)"
+    assert link.call("FUNCTION", "LOAD", library.format(1)) == b"l"
+    cluster.move("0-5460", cluster.owner("a"))
+    assert link.call("FUNCTION", "LOAD", "REPLACE", library.format(2)) == b"l"
+    assert emptied.call("FCALL", "f", 0) == "2"
+
+
 def test_node_of_the_previous_release_is_refused(site, previous):
     [node] = site.cluster_nodes(1, command=[previous, "server"])
     proxy = site.proxy([node], kind="cluster", is_served=False)
