@@ -55,7 +55,8 @@ services:
     <<: *node
     command: [tanist, proxy, --port, "6379", "--announce=127.0.0.1:${TANIST_PROXY_PORT:-6380}"]
     ports: ["127.0.0.1:${TANIST_PROXY_PORT:-6380}:6379"]
-    healthcheck: {disable: true}
+    # It answers when the cluster is formed.
+    healthcheck: {test: [CMD, tanist, health, --port, "6379"], start_period: 1m}
     stop_grace_period: 15s
   # Runs only with COMPOSE_PROFILES=backup. By default, the archive is in its volume.
   backup:
