@@ -37,7 +37,7 @@ impl Node {
         let is_frozen = self.is_log_frozen();
         self.commit.leases.renew(&mut self.log, is_frozen, now.mono);
         if self.commit.awaits_entry() {
-            self.confirm_reads();
+            self.confirm_reads(now, outs);
         }
         self.send_log(now, outs);
         // A promotion may have taken effect.
@@ -93,7 +93,7 @@ impl Node {
 
     /// Q1: lets the held replies wait for the last of the entries that are about to be sent. If there is none, a request
     /// for acknowledgements is appended, unless one is on its way.
-    fn confirm_reads(&mut self) {
+    fn confirm_reads(&mut self, now: Now, outs: &mut Outputs) {
         // WI8: the drop of the replica was committed while they waited. No request is sent without a replica.
         if self.copies().decides_alone() {
             return self.commit.confirm_with(self.log.end(), false);
@@ -105,6 +105,9 @@ impl Node {
         }
         if self.log.end() != flushed {
             self.commit.confirm_with(self.log.end(), is_request);
+            if let Some(links) = is_request.then(|| self.copies().enough_links(flushed)).flatten() {
+                self.repl.replicas.send_read_request(&links, &self.log, &mut self.stats, now, outs);
+            }
         }
     }
 

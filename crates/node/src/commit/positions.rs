@@ -1,7 +1,7 @@
 //! How far the log is written, durable or committed (rules C1, WI2 and WI8 in `docs/internals/invariants.md`).
 
 use super::Witnesses;
-use tanist_replication::{Acked, Lineage, Members, PersistentState, Reached, ReplicaLink, Replicas};
+use tanist_replication::{Acked, Lineage, LinkId, Members, PersistentState, Reached, ReplicaLink, Replicas};
 use tanist_types::{LogPos, Mono, NodeId};
 
 /// The copies of a primary's log: its own, and those that its replicas have acknowledged.
@@ -102,6 +102,18 @@ impl<'a> Copies<'a> {
         let Some(received) = self.reached(self.end, |acked| acked.received) else { return self.end };
         let stored = if self.has_witnesses() { self.stored() } else { None };
         self.decided(received, stored.unwrap_or(received))
+    }
+
+    /// Returns the links of just enough members for a majority, among those that have received the log up to a position. These
+    /// are the fastest ones while requests follow each other.
+    pub(crate) fn enough_links(&self, position: LogPos) -> Option<Vec<LinkId>> {
+        let members = self.members()?;
+        let has_all = |link: &ReplicaLink| {
+            link.acked().received >= position && node_of(link).is_some_and(|node| members.contains(node))
+        };
+        let links = self.replicas.online().filter(|(_, link)| has_all(link)).map(|(id, _)| id);
+        let needed = members.majority() - usize::from(members.contains(self.own.node));
+        Some(Vec::from_iter(links.take(needed))).filter(|links| links.len() == needed)
     }
 
     /// How far the members have the log as durably as their settings demand.

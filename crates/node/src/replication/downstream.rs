@@ -1,6 +1,7 @@
 //! The links to replicas: snapshots in slices, sending the log, acknowledgements.
 
 use super::differences::{Difference, Differences};
+use super::read_requests::ReadRequests;
 use super::resync_limit::{ResyncLimit, reserve};
 use super::throttle::Throttle;
 use super::{Numbers, secs};
@@ -39,6 +40,7 @@ pub(crate) struct Downstream {
     pub(crate) throttle: Throttle,
     pub(crate) resync_limit: ResyncLimit,
     pub(crate) differences: Differences,
+    read_requests: ReadRequests,
     /// Bytes in flight for each link: passed to the shell, and not reported as written.
     pub(super) credits: BTreeMap<LinkId, Credit>,
     /// The snapshot being produced; its bytes are added to `links`.
@@ -93,6 +95,7 @@ impl Downstream {
             throttle: Throttle::default(),
             resync_limit: ResyncLimit::default(),
             differences: Differences::default(),
+            read_requests: ReadRequests::default(),
             credits: BTreeMap::new(),
             producing: None,
             spill: None,
@@ -123,9 +126,9 @@ impl Downstream {
             Mono::ZERO
         } else if is_saving && self.links.snapshot_due().is_some() {
             // Only one snapshot of the keyspace can run at a time. Its end triggers a tick.
-            Mono::NEVER
+            self.read_requests.deadline()
         } else {
-            self.links.next_deadline(pings)
+            self.links.next_deadline(pings).min(self.read_requests.deadline())
         }
     }
 
@@ -178,6 +181,7 @@ impl Downstream {
     pub(crate) fn send_to_all(&mut self, log: &mut Log, stats: &mut Stats, now: Now, outs: &mut Outputs) {
         self.sent_up_to = log.end();
         self.flushed = log.end();
+        self.read_requests.note_sent_to_all();
         let links: Vec<LinkId> = self.credits.keys().copied().collect();
         for link in links {
             self.send_to_link(link, log, stats, now, outs);
@@ -186,6 +190,22 @@ impl Downstream {
         if log.backlog.needs_trim() {
             let slowest = self.links.slowest();
             log.backlog.trim(slowest, log.file.needs_from());
+        }
+    }
+
+    /// Sends the last entry, which only confirms reads, to these links if the others can get it later.
+    pub(crate) fn send_read_request(
+        &mut self,
+        enough: &[LinkId],
+        log: &Log,
+        stats: &mut Stats,
+        now: Now,
+        outs: &mut Outputs,
+    ) {
+        let spares_any = enough.len() < self.credits.len() && self.sent_up_to == self.flushed;
+        if spares_any && self.read_requests.withholds(now.mono) {
+            (self.sent_up_to, self.flushed) = (log.end(), log.end());
+            enough.iter().for_each(|link| self.send_to_link(*link, log, stats, now, outs));
         }
     }
 
@@ -244,6 +264,9 @@ impl Downstream {
     /// Performs due actions for the links of replicas: pings, if they are wanted, keepalives and timeouts.
     pub(crate) fn tend_links(&mut self, log: &mut Log, pings: bool, now: Now, outs: &mut Outputs) {
         self.differences.retain(&self.links);
+        if self.read_requests.deadline() <= now.mono {
+            self.send_again();
+        }
         for due in self.links.tick(now.mono, pings) {
             match due {
                 ReplicaAction::Ping => log.append(b"*1\r\n$4\r\nPING\r\n"),

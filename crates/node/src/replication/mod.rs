@@ -40,6 +40,7 @@ mod partners;
 mod peers;
 mod pops;
 mod preconditions;
+mod read_requests;
 mod report;
 mod restore;
 mod resync_limit;

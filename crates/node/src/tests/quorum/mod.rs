@@ -108,6 +108,20 @@ fn read_waits_until_a_majority_confirms_the_primary() {
 }
 
 #[test]
+fn frequent_reads_ask_one_replica_and_the_other_one_a_millisecond_later() {
+    let mut c = group(3);
+    let ends = |c: &Group| [0, 1, 2].map(|i| c.members[i].world.node.log.end());
+    assert_eq!([c.run(0, "SET a 1"), c.run(0, "GET a"), c.run(0, "GET a")], ["OK", "1", "1"]);
+    let [primary, first, second] = ends(&c);
+    assert!(first.max(second) == primary && first.min(second) < primary);
+    freeze(&mut c, &[if first == primary { 1 } else { 2 }], true);
+    let id = c.members[0].world.connect();
+    c.members[0].world.replies(id, "GET a");
+    c.advance_ms(1);
+    assert_eq!(c.members[0].replies.remove(&id).as_deref(), Some(&b"$1\r\n1\r\n"[..]));
+}
+
+#[test]
 fn primary_without_majority_refuses_commands_and_closes_those_that_wait() {
     let mut c = group(3);
     freeze(&mut c, &[1, 2], true);
