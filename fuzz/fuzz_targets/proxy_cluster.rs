@@ -63,7 +63,6 @@ fn play_node(
         b'p' => vec![Frame::Data(bytes), end(Progress::None)],
         b'b' => vec![Frame::Bounced(bytes), end(Progress::Answered)],
         b's' => vec![Frame::Slots(bytes)],
-        b'u' => vec![Frame::Published(bytes)],
         b'i' => vec![Frame::Idle(bytes.len() as u32), end(Progress::None)],
         b'L' => return client.disconnected(id, Interruption::Lost, survey.map(), now),
         _ => Vec::new(),

@@ -177,6 +177,33 @@ def test_subscribers_get_each_message_once_while_shards_come_and_go(site):
     assert exchanged.result() > 0 and run(subscriber, "PING") == [[b"pong", b""]]
 
 
+def test_failover_closes_only_the_subscribers_that_may_lack_a_message_of_another_shard(site):
+    cluster = Cluster(site)
+    publisher, *subscribers = (cluster.proxy.connect() for _ in range(4))
+    for link, line in zip(subscribers, ["SUBSCRIBE result", "PSUBSCRIBE r*t", "SUBSCRIBE news"], strict=True):
+        run(link, line)
+    [replica] = set(cluster.shard_of(primary := cluster.owner("b"))) - {primary}
+    (direct := replica.connect()).call("SUBSCRIBE", "result")
+    assert run(publisher, "MULTI", "SET a 1", "PUBLISH result done", "EXEC", "PUBLISH news 1")[3:] == [[b"OK", b"0"], b"1"]
+    assert [next_value(link)[-1] for link in (direct, *subscribers)] == [b"done"] * 3 + [b"1"]
+    cluster.switch_over(primary)
+    wait("the end of the connections", lambda: all(link.is_closed() for link in subscribers[:2]))
+    assert publisher.call("PUBLISH", "news", 2) == b"1" and next_value(subscribers[2])[-1] == b"2"
+
+
+def test_subscriber_that_lags_follows_before_the_backlog_has_wrapped(site):
+    cluster = Cluster(site, *PATIENT, "repl-backlog-size 1mb")
+    publisher, subscriber, target = cluster.proxy.connect(), cluster.proxy.connect(), cluster.owner("a")
+    assert subscriber.call("HELLO", 3) and run(subscriber, "SUBSCRIBE x")
+    assert [publisher.call("PUBLISH", "x", bytes([number]) * 100_000) for number in range(150)] == [b"1"] * 150
+    cluster.move(0, target)
+    wait("the subscription", lambda: publisher.call("PUBSUB", "NUMSUB", "x") == [b"x", b"1"])
+    assert [publisher.call("SET", "a", "x" * 1_000_000) for _ in range(5)] == [b"OK"] * 5
+    assert [next_value(subscriber)[2][0] for _ in range(150)] == list(range(150))
+    target.order("ACL", "SETUSER", "default", "-ping")
+    assert run(subscriber, "CLIENT SETNAME late") + run(subscriber, "UNSUBSCRIBE") == [b"OK", [b"unsubscribe", b"x", b"0"]]
+
+
 def test_blocked_command_that_has_moved_ends_with_its_client(site):
     cluster = Cluster(site, replicas=0)
     source, target, link = cluster.owner("a"), cluster.owner("b"), cluster.proxy.connect()
@@ -226,11 +253,13 @@ def test_shard_that_is_full_or_frozen_stops_no_client_without_keys_there(site):
 
 def test_timeout_closes_only_a_client_that_is_idle_on_all_shards(site):
     proxy = Cluster(site, "timeout 1", replicas=0).proxy
-    idle, busy, subscriber = (proxy.connect() for _ in range(3))
+    idle, busy, subscriber, uploader = (proxy.connect() for _ in range(4))
+    uploader.sock.sendall(b"PING\r\n*2\r\n$4\r\nECHO\r\n$9999\r\n")
     assert run(subscriber, "CLIENT SETNAME s", "SUBSCRIBE x")[0] == b"OK" and run(busy, "WATCH a") == [b"OK"]
     assert run(idle, "MGET a b c") == [[NULL] * 3]
-    wait("the end of the idle client", lambda: busy.call("INCR", "b").isdigit() and idle.is_closed())
-    assert run(busy, "MULTI", "PUBLISH x y", "EXEC")[2] == [b"0"] and next_value(subscriber) == [b"message", b"x", b"y"]
+    wait("the end of the idle client", lambda: busy.call("INCR", "b") and uploader.sock.send(b"x") and idle.is_closed())
+    assert next_value(uploader) == b"PONG" and not uploader.is_closed()
+    assert run(busy, "MULTI", "PUBLISH x y", "EXEC")[2] != NULL and next_value(subscriber) == [b"message", b"x", b"y"]
 
 
 def test_commands_of_a_client_that_closes_at_once_run(site):

@@ -213,7 +213,7 @@ def shard(cluster, program, install, reshard):
     writer = Writer(Client([("tanist", 6379)], release.password))
 
     def check(count):
-        wait("the end of surplus pods", lambda: len(cluster.kubectl("get", "pods", "-o", "name").split()) == 2 * count)
+        wait("the end of surplus pods", lambda: sum("proxy" not in pod for pod in cluster.kubectl("get", "pods", "-o", "name").split()) == 2 * count)
         wait(f"{count} shards", lambda: len(healthy(program, "--cluster", "tanist:6379", release.password)) == count)
         writer.check()
 

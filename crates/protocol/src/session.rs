@@ -213,7 +213,7 @@ words! {
 }
 
 impl Confirm {
-    /// A last word with which a session announces that it understands [`Frame::Published`] and [`Frame::Idle`].
+    /// A last word with which a session announces that it understands [`Frame::Idle`].
     const SPANS_SHARDS: &str = "shards";
 
     /// Appends the command.
@@ -346,8 +346,6 @@ pub enum Frame<'a> {
     Bounced(&'a [u8]),
     /// In a cluster: the command of this unit concerns all keys, and has covered these slots. They are the text of a `SlotSet`.
     Slots(&'a [u8]),
-    /// In a cluster: a script or transaction has run this `PUBLISH`. The proxy sends it to the owner of [`CHANNEL_SLOT`].
-    Published(&'a [u8]),
     /// In a cluster: the session has been idle for `timeout`, which has so many seconds. Its client may be using other shards.
     Idle(u32),
     /// Ends a unit.
@@ -390,7 +388,6 @@ impl<'a> Frame<'a> {
             Frame::Ask => put_frame(out, b'q', []),
             Frame::Bounced(error) => put_frame(out, b'm', [error]),
             Frame::Slots(slots) => put_frame(out, b'o', [slots]),
-            Frame::Published(command) => put_frame(out, b'u', [command]),
             Frame::Idle(seconds) => put_frame(out, b'i', [&seconds.to_le_bytes()]),
             Frame::Attached { history, end, client } => {
                 let client = client.map(|id| id.0.to_le_bytes());
@@ -448,7 +445,6 @@ impl<'a> Frame<'a> {
             b'q' => Frame::Ask,
             b'm' => Frame::Bounced(content),
             b'o' => Frame::Slots(content),
-            b'u' => Frame::Published(content),
             b'i' => Frame::Idle(u32::from_le_bytes(*content.first_chunk()?)),
             b'r' => Frame::Rejected(Rejection::parse(std::str::from_utf8(content).ok()?)?),
             b'x' => Frame::Detached,
@@ -477,8 +473,7 @@ mod tests {
         let checkpoint = Checkpoint { progress: Progress::Queued, modes: 5, position: LogPos(258) };
         let attached =
             |client| Frame::Attached { history: ReplId::from_bytes([b'i'; 20]), end: LogPos(1), client };
-        let frames: [(Frame<'_>, &[u8]); 14] = [
-            (Frame::Published(b"c"), b"u\x01\0\0\0\0c"),
+        let frames: [(Frame<'_>, &[u8]); 13] = [
             (Frame::Idle(3), b"i\x04\0\0\0\0\x03\0\0\0"),
             (Frame::Bounced(b"e"), b"m\x01\0\0\0\0e"),
             (Frame::Slots(b"1-2"), b"o\x03\0\0\0\x001-2"),

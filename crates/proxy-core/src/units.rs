@@ -10,8 +10,6 @@ pub(crate) struct Unit {
     pub(crate) data: Vec<u8>,
     pub(crate) outcome: Outcome,
     pub(crate) is_logged_in: bool,
-    /// The commands of [`Frame::Published`](tanist_protocol::session::Frame::Published).
-    pub(crate) published: Vec<Vec<u8>>,
 }
 
 /// What has become of the first unanswered command in a unit.

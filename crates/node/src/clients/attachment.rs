@@ -94,7 +94,7 @@ pub(crate) struct Attachment {
     pub(crate) scope: Scope,
     pub(crate) stage: Stage,
     pub(crate) repeated: Repeated,
-    /// Whether its proxy handles what concerns all shards of its client: messages for another one, and `timeout`.
+    /// Whether its proxy enforces `timeout`, for all shards of its client together.
     pub(crate) spans_shards: bool,
     confirmations: Confirmations,
     /// The end of the stream, from the offset `start` on.

@@ -5,7 +5,7 @@ use crate::clients::session::{ReplyMode, SessionKind};
 use crate::commands::prelude::*;
 use crate::stats::slots::SlotLoad;
 use tanist_cluster::Audience;
-use tanist_protocol::session::{CHANNEL_SLOT, Frame};
+use tanist_protocol::session::CHANNEL_SLOT;
 use tanist_protocol::{HELLO_CHANNEL, STATE_CHANNEL};
 use tanist_resp::Proto;
 use tanist_types::HashSlot;
@@ -215,36 +215,21 @@ fn publish(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if is_hello {
         ctx.node.handle_hello(ctx.session, payload, ctx.now, ctx.outs);
     }
-    if pass_to_proxy(ctx, args) {
-        ctx.reply().int(0);
-        return Ok(());
-    }
     let mut receivers = ctx.session.own_messages(channel, payload);
     receivers += ctx.node.clients.publish(channel, payload, ctx.outs);
     let is_logged = !is_hello && relay(ctx, args);
     if let Some(cluster) = &mut ctx.node.cluster {
         let serves_proxies = is_logged && !cluster.core.has_left(CHANNEL_SLOT);
         let audience = if serves_proxies { Audience::ClusterAndLog } else { Audience::Cluster };
+        if !serves_proxies {
+            ctx.node.proxied.unlogged.note(channel, ctx.now.mono);
+        }
         // A proxy repeats the command if its entry is lost, so the message must wait for that, too.
         let needs_own_entry = ctx.in_transaction || ctx.session.is_routed();
         cluster.outbox.push(audience, channel, payload, (!needs_own_entry).then_some(ctx.session.last_write));
     }
     ctx.reply().int(receivers as i64);
     Ok(())
-}
-
-/// PS31: returns the message of a script or transaction to its proxy if another shard has the channels, so that it reaches the log
-/// of that one. Returns whether it has done so.
-#[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-fn pass_to_proxy(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> bool {
-    let has_left = || ctx.node.cluster.as_ref().is_some_and(|cluster| cluster.core.has_left(CHANNEL_SLOT));
-    let attachment =
-        ctx.session.attachment.as_mut().filter(|attachment| attachment.spans_shards && has_left());
-    let Some(attachment) = attachment else { return false };
-    let mut command = Vec::new();
-    args.encode_to(&mut command);
-    attachment.push(Frame::Published(&command));
-    true
 }
 
 /// `SPUBLISH shardchannel message`

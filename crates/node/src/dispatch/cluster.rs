@@ -358,7 +358,8 @@ impl Node {
                     _ = self.clients.publish_in_shard(&channel, &payload, outs)
                 }
                 Action::Deliver { audience: Audience::Cluster, channel, payload } => {
-                    _ = self.clients.publish(&channel, &payload, outs)
+                    self.proxied.unlogged.note(&channel, now.mono);
+                    self.clients.publish(&channel, &payload, outs);
                 }
                 // PS28: the subscribers of proxies have got it from the log of the sender, before a failover or a move.
                 Action::Deliver { audience: Audience::ClusterAndLog, channel, payload } => {

@@ -1,7 +1,7 @@
 //! What a node keeps so that the clients of proxies can continue on it (`docs/internals/sessions.md`).
 //!
 //! - `records`: the unconfirmed replies of each session, and `subscribers`: its subscriptions. The log contains both.
-//! - `publications`: the messages in the backlog; `gains`: where those of a new slot begin.
+//! - `publications`: the messages in the backlog; `gains`: where those of a new slot begin; `unlogged`: those that it lacks.
 //! - `arrivals`: the order of resumed blocking commands.
 //! - `state`: the commands and modes that restore a connection.
 //!
@@ -13,6 +13,7 @@ mod publications;
 mod records;
 pub(crate) mod state;
 pub(crate) mod subscribers;
+mod unlogged;
 
 pub(crate) use records::{Record, Records, Replies};
 
@@ -26,6 +27,7 @@ use std::collections::BTreeMap;
 use subscribers::{Subscribers, Topic};
 use tanist_config::NotifyFlags;
 use tanist_types::{LogPos, Mono};
+use unlogged::UnloggedChannels;
 
 /// The sessions of all proxies.
 #[derive(Debug, Default)]
@@ -34,6 +36,7 @@ pub(crate) struct Proxied {
     pub(crate) subscribers: Subscribers,
     pub(crate) publications: Publications,
     pub(crate) gains: Gains,
+    pub(crate) unlogged: UnloggedChannels,
     pub(crate) arrivals: Arrivals,
     /// The connection of each session that is attached to this node.
     pub(crate) attached: BTreeMap<SessionKey, SessionId>,

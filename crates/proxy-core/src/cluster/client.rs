@@ -45,6 +45,10 @@ pub struct Client {
     output: Buffer,
     /// When a command has last started or ended.
     active_at: Mono,
+    /// When it has last sent or read bytes. `None` until the next [`Client::advance`] after that.
+    traffic_at: Option<Mono>,
+    /// The [`Map::choices`] of its cluster.
+    cluster: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -80,13 +84,15 @@ impl Client {
             subscriptions: Subscriptions::new(Lanes::new(Purpose::Messages, secret)),
             output: Buffer::default(),
             active_at: now,
+            traffic_at: None,
+            cluster: 0,
         }
     }
 
     /// Handles bytes of the client.
     pub fn client_sent(&mut self, bytes: &[u8]) {
         self.input.back().extend_from_slice(bytes);
-        self.reading = Reading::Ahead;
+        (self.reading, self.traffic_at) = (Reading::Ahead, None);
     }
 
     /// Handles the end of the client's input.
@@ -103,6 +109,9 @@ impl Client {
     /// # Errors
     /// If the connection ends. The client still gets [`Client::for_client`].
     pub fn advance(&mut self, map: &Map, now: Mono) -> Result<(), End> {
+        if ![0, map.choices].contains(&std::mem::replace(&mut self.cluster, map.choices)) {
+            return Err(End::Broken(Rejection::LostWrites));
+        }
         self.collect(now);
         loop {
             self.subscriptions.advance(map, &self.setup, now, self.output.back())?;
@@ -252,7 +261,8 @@ impl Client {
     fn has_timed_out(&mut self, now: Mono) -> bool {
         let lanes = self.commands.lanes.all.iter_mut().chain(&mut self.subscriptions.lanes().all);
         let timeout = lanes.filter_map(|lane| lane.session.take_idle_time()).min();
-        timeout.is_some_and(|timeout| now.since(self.active_at) + REPLY_DELAY >= timeout)
+        let idle = now.since(*self.traffic_at.get_or_insert(now));
+        timeout.is_some_and(|timeout| idle + REPLY_DELAY >= timeout)
             && !self.is_busy()
             && self.subscriptions.is_empty()
     }
@@ -342,6 +352,7 @@ impl Client {
     /// Records that so many of them were written.
     pub fn wrote_to_client(&mut self, count: usize) {
         self.output.consume(count);
+        self.traffic_at.take_if(|_| count > 0);
     }
 
     /// Returns whether the shell should read from the client. A client may send a long pipeline before it reads any reply. One that
@@ -359,16 +370,16 @@ impl Client {
         }
     }
 
-    /// Returns whether the shell should read from the connection of a lane. A shard without slots may be stopped at any time.
+    /// Returns whether the shell should read from the connection of a lane. That of a shard without slots, or with
+    /// subscriptions that must follow their slot, does not wait for the client.
     #[must_use]
     pub fn wants_replies(&self, id: LaneId, map: &Map) -> bool {
         let Some(lane) = self.lanes().find(|lane| lane.id == id) else { return false };
         let is_ahead = lane.id.purpose() == Purpose::Commands
             && self.commands.reply_bytes >= MAX_REPLY_BYTES
             && self.commands.is_ahead(lane);
-        lane.session.deadline().is_some()
-            || self.output.len() < MAX_WAITING && !is_ahead
-            || !map.has_slots(lane.shard)
+        let is_leaving = || !map.has_slots(lane.shard) || self.subscriptions.is_leaving(id);
+        lane.session.deadline().is_some() || self.output.len() < MAX_WAITING && !is_ahead || is_leaving()
     }
 
     /// Continues to end the connection, because the proxy is about to exit. Only the node can end a blocked command, whose reply

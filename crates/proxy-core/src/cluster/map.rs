@@ -11,6 +11,8 @@ pub struct Map {
     pub(super) ranges: Vec<(SlotRange, ShardId)>,
     pub(super) shards: BTreeMap<ShardId, Shard>,
     pub(super) version: Version,
+    /// Number of the clusters that the proxy has served so far.
+    pub(super) choices: u64,
 }
 
 /// Changes whenever a slot changes its owner.

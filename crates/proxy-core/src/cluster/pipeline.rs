@@ -13,7 +13,7 @@ use crate::session::{End, Interruption};
 use crate::units::{Outcome, Unit};
 use std::collections::VecDeque;
 use std::time::Duration;
-use tanist_protocol::session::{CHANNEL_SLOT, HOLD, Rejection};
+use tanist_protocol::session::{HOLD, Rejection};
 use tanist_types::{HashSlot, Mono};
 
 /// The pause after a bounce is a tenth of the time without progress, within these limits. A change of the map ends it.
@@ -130,7 +130,7 @@ impl<T> Pipeline<T> {
                     None => part.state = State::Lost,
                     Some((Readiness::Waiting, _)) => return None,
                     Some((Readiness::Refused(error), lane)) => {
-                        self.reply_bytes += part.answer(refusal(error, lane))
+                        part.state = refused(error, lane, &mut self.reply_bytes)
                     }
                     Some((Readiness::Ready, lane)) => {
                         lane.send_part(part, Awaited::Part(number, self.cursor.1), now);
@@ -168,8 +168,8 @@ impl<T> Pipeline<T> {
                 Readiness::Ready => {}
                 Readiness::Waiting => are_ready = false,
                 Readiness::Refused(error) => {
-                    self.reply_bytes +=
-                        parts.push_mut(Part::new(Target::Any, Vec::new(), 0)).answer(refusal(error, lane));
+                    let state = refused(error, lane, &mut self.reply_bytes);
+                    parts.push(Part { state, ..Part::new(Target::Any, Vec::new(), 0) });
                     return Some(());
                 }
             }
@@ -199,16 +199,8 @@ impl<T> Pipeline<T> {
     }
 
     fn answer(&mut self, (request, index): (u64, usize), lane: LaneId, unit: Unit, now: Mono) {
-        let Unit { data: mut reply, outcome, is_logged_in, published } = unit;
-        // PS31: the request ends only when its messages have been published.
-        if !published.is_empty() {
-            self.retry_at.get_or_insert(now);
-        }
-        let parts = &mut self.queue[(request - self.first) as usize].request.parts;
-        let message =
-            |command| Part { is_message: true, ..Part::new(Target::Slot(CHANNEL_SLOT), command, 1) };
-        parts.extend(published.into_iter().map(message));
-        let (part, mut slots) = (&mut parts[index], Vec::new());
+        let part = &mut self.queue[(request - self.first) as usize].request.parts[index];
+        let (Unit { data: mut reply, outcome, is_logged_in }, mut slots) = (unit, Vec::new());
         let State::Sent { missing, refusal, returned } = &mut part.state else {
             unreachable!("an awaited part was sent")
         };
@@ -234,7 +226,8 @@ impl<T> Pipeline<T> {
                 if let Some(refusal) = refusal.as_ref().filter(|_| is_error(&reply)) {
                     reply = aborted_by(refusal);
                 }
-                self.reply_bytes += part.answer(Answer { reply, lane, is_logged_in, slots });
+                self.reply_bytes += reply.len();
+                part.state = State::Answered(Answer { reply, lane, is_logged_in, slots });
             }
             (Some(Return::Bounced), Target::Lane(_)) => part.state = State::Lost,
             (Some(_), _) => part.state = State::Unsent,
@@ -351,6 +344,7 @@ impl<T> Pipeline<T> {
     }
 }
 
-fn refusal(reply: Vec<u8>, lane: &Lane) -> Answer {
-    Answer { reply, lane: lane.id, is_logged_in: false, slots: Vec::new() }
+fn refused(reply: Vec<u8>, lane: &Lane, reply_bytes: &mut usize) -> State {
+    *reply_bytes += reply.len();
+    State::Answered(Answer { reply, lane: lane.id, is_logged_in: false, slots: Vec::new() })
 }

@@ -49,8 +49,6 @@ pub(super) struct Part {
     pub(super) scripts: Vec<Script>,
     /// For how long it has been blocked on shards that have bounced it.
     pub(super) blocked: Duration,
-    /// It is a message that an earlier part has returned, whose reply does not count.
-    pub(super) is_message: bool,
     pub(super) state: State,
 }
 
@@ -66,8 +64,6 @@ pub(super) enum State {
         returned: Option<Return>,
     },
     Answered(Answer),
-    /// It was a message, and has been answered.
-    Published,
     /// Its [`Target::Lane`] has ended, or has bounced it. It has not run.
     Lost,
 }
@@ -127,26 +123,11 @@ impl Request {
 
 impl Part {
     pub(super) fn new(target: Target, commands: Vec<u8>, count: usize) -> Part {
-        Part {
-            target,
-            commands,
-            count,
-            scripts: Vec::new(),
-            blocked: Duration::ZERO,
-            is_message: false,
-            state: State::Unsent,
-        }
+        Part { target, commands, count, scripts: Vec::new(), blocked: Duration::ZERO, state: State::Unsent }
     }
 
     pub(super) fn has_ended(&self) -> bool {
-        matches!(self.state, State::Answered(_) | State::Published | State::Lost)
-    }
-
-    /// Ends it with an answer. Returns the number of bytes that it keeps of that.
-    pub(super) fn answer(&mut self, answer: Answer) -> usize {
-        let length = if self.is_message { 0 } else { answer.reply.len() };
-        self.state = if self.is_message { State::Published } else { State::Answered(answer) };
-        length
+        matches!(self.state, State::Answered(_) | State::Lost)
     }
 }
 

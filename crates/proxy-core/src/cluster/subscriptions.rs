@@ -6,13 +6,13 @@
 //! its subscription.
 
 use super::lanes::{LaneId, Lanes, Setup};
-use super::map::Map;
+use super::map::{Map, Version};
 use super::pipeline::Pipeline;
 use super::planner::PING;
 use super::request::{Request, Target};
 use super::values::{Values, elements, integer, string};
 use crate::session::{End, Interruption};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use tanist_protocol::session::{CHANNEL_SLOT, Inherit, Rejection};
 use tanist_resp::{Proto, Reply, encode_command};
 use tanist_types::{HashSlot, Mono};
@@ -59,9 +59,9 @@ pub(super) enum Change {
 pub(super) enum Task {
     /// The client's own command to subscribe.
     Subscribe,
-    /// Subscriptions move, or their lane gets new settings.
+    /// Subscriptions that move.
     Follow,
-    /// The end of one. The client then gets these confirmations.
+    /// The end of one, or new settings. The client then gets these confirmations.
     Leave(Vec<u8>),
 }
 
@@ -73,6 +73,8 @@ pub(super) struct Subscriptions {
     is_subscribing: bool,
     /// The revision of the settings that all lanes have got. `None` if subscriptions have begun to move since.
     settled: Option<u64>,
+    /// The lanes whose node is about to end subscriptions, according to this version of the map.
+    leaving: (Version, BTreeSet<LaneId>),
 }
 
 /// Where a subscription is.
@@ -118,11 +120,25 @@ impl Subscriptions {
             topics: Topics::default(),
             is_subscribing: false,
             settled: None,
+            leaving: Default::default(),
         }
     }
 
     pub(super) fn is_empty(&self) -> bool {
         self.topics.0.iter().all(BTreeMap::is_empty)
+    }
+
+    pub(super) fn is_leaving(&self, lane: LaneId) -> bool {
+        self.leaving.1.contains(&lane)
+    }
+
+    fn find_leaving(&mut self, map: &Map) {
+        let shard_of = |id| self.pipeline.lanes.all.iter().find(|lane| lane.id == id).map(|lane| lane.shard);
+        let leaving = self.topics.iter().filter_map(|(kind, name, place)| match place {
+            Place::On(lane) if map.owner(kind.slot(name)) != shard_of(lane) => Some(lane),
+            Place::On(_) | Place::Moving(_) => None,
+        });
+        self.leaving = (map.version, leaving.collect());
     }
 
     pub(super) fn pipeline(&self) -> &Pipeline<Task> {
@@ -173,7 +189,7 @@ impl Subscriptions {
 
     /// Appends the messages and confirmations that have arrived to `out`.
     pub(super) fn collect(&mut self, proto: Proto, now: Mono, out: &mut Vec<u8>) {
-        let (Subscriptions { pipeline, topics, is_subscribing, settled }, mut early) =
+        let (Subscriptions { pipeline, topics, is_subscribing, settled, .. }, mut early) =
             (&mut *self, Vec::new());
         pipeline.collect(now, |lane, data| {
             let mut others = Vec::new();
@@ -217,6 +233,9 @@ impl Subscriptions {
         now: Mono,
         out: &mut Vec<u8>,
     ) -> Result<(), End> {
+        if self.leaving.0 != map.version || !self.leaving.1.is_empty() {
+            self.find_leaving(map);
+        }
         loop {
             self.pipeline.dispatch(map, setup, now);
             while let Some((request, task)) = self.pipeline.pop(now) {
@@ -259,7 +278,7 @@ impl Subscriptions {
         }
         let outdated = self.pipeline.lanes.all.iter().filter(|lane| lane.lacks(setup));
         for id in Vec::from_iter(outdated.map(|lane| lane.id).filter(|id| self.topics.has_any_on(*id))) {
-            self.pipeline.push(Request::single(Target::Lane(id), PING.to_vec()), Task::Follow);
+            self.pipeline.push(Request::single(Target::Lane(id), PING.to_vec()), Task::Leave(Vec::new()));
         }
     }
 

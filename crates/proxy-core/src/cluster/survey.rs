@@ -4,10 +4,10 @@
 //! that claim one slot.
 //!
 //! An address can pass to another cluster, and so can a node with its id. So a report counts only if its node was listed before, and
-//! still lists an owner of slots.
+//! still claims a known shard or lists an owner of slots.
 
 use super::map::{Map, Shard, Version};
-use super::seeds::{Choice, Seeds};
+use super::seeds::{Choice, Seeds, Share};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use tanist_protocol::Address;
@@ -19,13 +19,16 @@ use tanist_types::{Mono, NodeId, ShardId, SlotSet};
 #[derive(Debug)]
 pub struct Survey {
     seeds: Seeds,
-    /// The last primaries that had slots, with their shards. Empty until a cluster is chosen.
+    /// By which share of them the cluster was chosen, if one was.
+    chosen_by: Option<Share>,
+    /// The last primaries that had slots, with their shards.
     owners: BTreeMap<NodeId, ShardId>,
     nodes: BTreeMap<NodeId, Member>,
     primaries: BTreeMap<ShardId, Primary>,
-    /// Number of the claims so far, and when the last one with slots has arrived.
+    /// Number of the claims so far.
     claims: u64,
-    served_at: Option<Mono>,
+    /// Since when the map has had no working primary with slots.
+    unserved_since: Option<Mono>,
     map: Map,
 }
 
@@ -63,7 +66,16 @@ impl Survey {
     #[must_use]
     pub fn new(seeds: Vec<Address>) -> Survey {
         let (owners, nodes, primaries, map) = Default::default();
-        Survey { seeds: Seeds::new(seeds), owners, nodes, primaries, claims: 0, served_at: None, map }
+        Survey {
+            seeds: Seeds::new(seeds),
+            owners,
+            nodes,
+            primaries,
+            claims: 0,
+            chosen_by: None,
+            unserved_since: None,
+            map,
+        }
     }
 
     /// Returns the current map.
@@ -89,14 +101,13 @@ impl Survey {
 
     fn accept(&mut self, from: &Address, report: Report, now: Mono) {
         let (has_slots, Report { id, claim, nodes }) = (report.has_slots(), report);
+        self.seeds.note_member(from, id);
         // A seed may be a name that leads to any node. A node that has met no other has no address of its own.
         let address = nodes.iter().find(|(node, _)| *node == id).map_or(from, |(_, own)| own).clone();
         for (node, address) in nodes.into_iter().filter(|(node, _)| *node != id) {
             self.nodes.insert(node, Member { address, listed_at: now });
         }
         if has_slots {
-            self.served_at = Some(now);
-            self.seeds.clear();
             self.nodes.insert(id, Member { address: address.clone(), listed_at: now });
             self.nodes.retain(|_, node| now.since(node.listed_at) <= HOLD);
         }
@@ -106,7 +117,7 @@ impl Survey {
             self.primaries
                 .insert(claim.shard, Primary { id, address, claim, number: self.claims, silent_since: None });
         }
-        self.update_map();
+        self.update_map(now);
     }
 
     /// Records that the node at an address does not reply.
@@ -114,32 +125,46 @@ impl Survey {
         self.ignore(from, None, now);
     }
 
-    /// Handles an address without a node of the cluster. Unless that has worked lately, another one may take its place.
+    /// Handles an address without a node of the cluster. Another cluster can replace one that is gone, or was a mere guess.
     fn ignore(&mut self, from: &Address, report: Option<Report>, now: Mono) -> Membership {
-        let is_foreign = report.as_ref().is_some_and(|it| !self.nodes.is_empty() && !self.lists_owner(it));
+        let is_foreign = report.as_ref().is_some_and(|it| self.chosen_by.is_some() && !self.lists_owner(it));
         self.note_silent(|primary| primary.address == *from, now);
-        self.update_map();
-        let is_open = self.served_at.is_none_or(|at| now.since(at) > HOLD);
-        match is_open.then(|| self.seeds.note(from, report, self.nodes.is_empty(), now)) {
-            Some(Choice::Made(reports)) => {
-                (self.owners, self.nodes, self.primaries) = Default::default();
-                reports.into_iter().for_each(|(from, report)| self.accept(&from, report, now));
+        self.update_map(now);
+        self.seeds.note(from, report.filter(|_| is_foreign || self.chosen_by.is_none()), now);
+        let is_gone = self.unserved_since.is_some_and(|since| now.since(since) > HOLD);
+        let choice = match self.chosen_by {
+            None => self.seeds.choose(Share::Most, now),
+            Some(Share::Majority) if !is_gone => Choice::Open,
+            Some(_) => self.seeds.choose(Share::Majority, now),
+        };
+        match choice {
+            Choice::Made(share, reports) => {
+                (self.owners, self.nodes, self.primaries, self.unserved_since) = Default::default();
+                (self.chosen_by, self.map.choices) = (Some(share), self.map.choices + 1);
+                for (from, report) in reports {
+                    self.nodes.insert(report.id, Member { address: from.clone(), listed_at: now });
+                    self.accept(&from, report, now);
+                }
                 Membership::Possible
             }
-            Some(Choice::Tied) => Membership::Tied,
-            _ if is_foreign => Membership::Foreign,
-            _ => Membership::Possible,
+            Choice::Tied => Membership::Tied,
+            Choice::Open if is_foreign => Membership::Foreign,
+            Choice::Open => Membership::Possible,
         }
     }
 
-    /// An owner that lists only itself must still be in its shard, or list another node of the cluster.
+    /// A removed node has a new shard, and lists none of its former cluster.
     fn lists_owner(&self, report: &Report) -> bool {
         let mut others = report.ids().filter(|id| *id != report.id);
-        match self.owners.get(&report.id) {
-            Some(shard) if report.claim.as_ref().is_some_and(|claim| claim.shard == *shard) => true,
-            Some(_) => others.any(|id| self.nodes.contains_key(&id)),
-            None if self.owners.is_empty() => report.ids().any(|id| self.nodes.contains_key(&id)),
-            None => others.any(|id| self.owners.contains_key(&id)),
+        if report.claim.as_ref().is_some_and(|claim| self.owners.values().any(|shard| *shard == claim.shard))
+        {
+            true
+        } else if self.owners.is_empty() {
+            report.ids().any(|id| self.nodes.contains_key(&id))
+        } else if self.owners.contains_key(&report.id) {
+            others.any(|id| self.nodes.contains_key(&id))
+        } else {
+            others.any(|id| self.owners.contains_key(&id))
         }
     }
 
@@ -157,7 +182,7 @@ impl Survey {
         })
     }
 
-    fn update_map(&mut self) {
+    fn update_map(&mut self, now: Mono) {
         self.primaries.retain(|_, primary| self.nodes.contains_key(&primary.id));
         let mut latest_first = Vec::from_iter(self.primaries.values());
         latest_first.sort_unstable_by_key(|primary| Reverse(primary.number));
@@ -178,7 +203,9 @@ impl Survey {
         if !map.ranges.is_empty() {
             self.owners = map.owners().map(|shard| (self.primaries[&shard].id, shard)).collect();
         }
-        self.map = map;
+        let is_served = map.owners().any(|shard| map.is_serving(shard));
+        self.unserved_since = (!is_served).then(|| self.unserved_since.unwrap_or(now));
+        self.map = Map { choices: self.map.choices, ..map };
     }
 }
 
@@ -241,9 +268,15 @@ mod tests {
         assert_eq!(Vec::from_iter(survey.addresses().cloned()), [1, 3, 4].map(address));
         report(&mut survey, 1, (9, 9, "0-16383"), &[1], 61);
         assert_eq!(Vec::from_iter(survey.map().owners()), [shard(7)]);
-        // The cluster is gone, and the operator has created another one at the given address.
-        report(&mut survey, 1, (9, 9, "0-16383"), &[1], 91);
-        assert_eq!(Vec::from_iter(survey.map().owners()), [shard(9)]);
+        // The cluster is gone, and the operator has created another one with a new node at the given address.
+        survey.disconnected(&address(3), Mono::from_millis(100_000));
+        for (node, second, owner) in [(8, 101, 7), (1, 131, 7), (8, 132, 9)] {
+            let claim =
+                SlotSet::parse("0-16383").map(|slots| Claim { shard: shard(9), epoch: Epoch(1), slots });
+            let report = Report { id: NodeId::from_bytes([node; 20]), claim, nodes: Vec::new() };
+            survey.report(&address(1), report, Mono::from_millis(1000 * second));
+            assert_eq!(Vec::from_iter(survey.map().owners()), [shard(owner)]);
+        }
     }
 
     #[test]
@@ -252,21 +285,39 @@ mod tests {
         report(&mut survey, 1, (7, 1, "0-99"), &[1, 2], 0);
         report(&mut survey, 2, (8, 1, "100-16383"), &[1, 2], 0);
         report(&mut survey, 1, (7, 1, "0-16383"), &[1], 1);
-        assert_eq!(report(&mut survey, 2, (8, 1, "0-5000"), &[2, 5], 2), Membership::Foreign);
+        assert_eq!(report(&mut survey, 2, (9, 1, "0-5000"), &[2, 5], 2), Membership::Foreign);
         assert_eq!(Vec::from_iter(survey.map().owners()), [shard(7)]);
         assert!(survey.addresses().all(|asked| *asked != address(5)));
     }
 
     #[test]
-    fn cluster_with_most_given_addresses_is_chosen_and_a_tie_is_not() {
+    fn minority_of_the_given_addresses_waits_and_yields_to_their_majority() {
         let mut survey = Survey::new([1, 2, 5].map(address).into());
+        let owners = |survey: &Survey| Vec::from_iter(survey.map().owners());
+        [1, 2].into_iter().for_each(|node| survey.disconnected(&address(node), Mono::ZERO));
         report(&mut survey, 5, (9, 1, "0-16383"), &[5, 6], 0);
-        report(&mut survey, 1, (7, 1, "0-16383"), &[1, 2], 0);
-        assert_eq!(report(&mut survey, 1, (7, 1, "0-16383"), &[1, 2], 1), Membership::Tied);
-        assert_eq!(survey.map().owners().count(), 0);
-        report(&mut survey, 2, (7, 1, "no claim"), &[1, 2], 1);
-        // Nor does the other one take its place while it is down.
+        assert_eq!(owners(&survey), []);
+        report(&mut survey, 5, (9, 1, "0-16383"), &[5, 6], 3);
+        assert_eq!(owners(&survey), [shard(9)]);
+        report(&mut survey, 1, (7, 1, "0-16383"), &[1, 2], 4);
+        assert_eq!((owners(&survey), survey.map().choices), (vec![shard(7)], 2));
+        survey.disconnected(&address(1), Mono::from_millis(5000));
         assert_eq!(report(&mut survey, 5, (9, 1, "0-16383"), &[5, 6], 100), Membership::Foreign);
-        assert_eq!(Vec::from_iter(survey.map().owners()), [shard(7)]);
+    }
+
+    #[test]
+    fn two_clusters_with_equally_many_given_addresses_are_not_served() {
+        let mut survey = Survey::new([1, 5].map(address).into());
+        report(&mut survey, 5, (9, 1, "0-16383"), &[5, 6], 0);
+        assert_eq!(report(&mut survey, 1, (7, 1, "0-16383"), &[1, 2], 3), Membership::Tied);
+        assert_eq!(survey.map().owners().count(), 0);
+    }
+
+    #[test]
+    fn successor_is_accepted_after_its_predecessor_was_removed_unnoticed() {
+        let mut survey = Survey::new([1, 2].map(address).into());
+        report(&mut survey, 1, (7, 1, "0-16383"), &[1, 2, 3], 0);
+        report(&mut survey, 3, (7, 2, "0-16383"), &[2, 3], 15);
+        assert_eq!(survey.map().primary(shard(7)), Some(&address(3)));
     }
 }

@@ -87,7 +87,6 @@ enum Change {
     Ask,
     Bounced { is_skipped: bool },
     Slots(Vec<u8>),
-    Published(Vec<u8>),
 }
 
 /// The state of one client. The shell connects to the primary, passes on what both sides send, and writes what the session has for them.
@@ -245,7 +244,6 @@ impl Session {
                 Frame::Ask => self.changes.push(Change::Ask),
                 Frame::Bounced(error) => self.changes.push(Change::Bounced { is_skipped: error.is_empty() }),
                 Frame::Slots(slots) => self.changes.push(Change::Slots(slots.into())),
-                Frame::Published(command) => self.changes.push(Change::Published(command.into())),
                 Frame::Idle(seconds) => {
                     self.routed
                         .iter_mut()
@@ -275,7 +273,6 @@ impl Session {
         let is_answered = checkpoint.progress != Progress::None;
         let mut outcome =
             if is_answered { Outcome::Answered { slots: Vec::new() } } else { Outcome::Pending };
-        let mut published = Vec::new();
         for change in std::mem::take(&mut self.changes) {
             match change {
                 Change::State { key, command } => self.requests.set_state(key, command),
@@ -289,7 +286,6 @@ impl Session {
                     outcome = Outcome::Bounced { is_skipped, blocked: self.requests.take_blocked() }
                 }
                 Change::Slots(slots) => outcome = Outcome::Answered { slots },
-                Change::Published(command) => published.push(command),
             }
         }
         if let Some(routed) = &mut self.routed {
@@ -300,7 +296,6 @@ impl Session {
                 data,
                 outcome: if is_answered { outcome } else { Outcome::Pending },
                 is_logged_in,
-                published,
             });
         }
         self.requests.advance(checkpoint.progress);

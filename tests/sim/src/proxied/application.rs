@@ -16,7 +16,6 @@ pub(super) const CONNECTIONS: usize = 3;
 const MAX_PIPELINE: usize = 12;
 /// Stands for any integer in an expected reply.
 const ANY_NUMBER: &str = "#";
-const ANY_ARRAY: &str = "#array";
 /// Stand for a reply with all keys of a [`Spread`] in any order, and for a page of its scan.
 const ALL_KEYS: &str = "#keys";
 const PAGE: &str = "#page";
@@ -61,7 +60,6 @@ pub(super) struct Application {
     counter: u64,
     pushed: u64,
     published: u64,
-    publishes_in_transactions: bool,
     shard_messages: ShardMessages,
     is_subscribed: bool,
     /// It has no keys in a group.
@@ -74,12 +72,11 @@ impl Application {
     }
 
     /// Creates one that has its keys in the slot of the first hash tag, and a further key in that of each.
-    pub(super) fn in_cluster(name: &str, tags: &[String], rng: &mut Rng) -> Application {
+    pub(super) fn in_cluster(name: &str, tags: &[String]) -> Application {
         let mut new = Application::begin(format!("{}{name}", tags[0]), "CLIENT SETNAME @");
         let keys = tags.iter().map(|tag| format!("{tag}{name}k")).collect();
         new.spread =
             Spread { keys, pattern: format!("*{name}k"), cursor: Some("0".into()), ..Spread::default() };
-        new.publishes_in_transactions = rng.chance(1, 2);
         new.write_spread();
         new.send(SUBSCRIBER, "SSUBSCRIBE @", "ssubscribe @ 1");
         new
@@ -92,7 +89,6 @@ impl Application {
             counter: 0,
             pushed: 0,
             published: 0,
-            publishes_in_transactions: false,
             shard_messages: 0..0,
             is_subscribed: false,
             spread: Spread::default(),
@@ -130,9 +126,9 @@ impl Application {
                     self.send(WRITER, &format!("RPUSH @q {}", self.pushed), ANY_NUMBER);
                     self.send(CONSUMER, "BLPOP @q 0", &format!("@q {}", self.pushed + 1));
                 }
-                4 if self.is_subscribed && !self.awaits_publication() => {
+                4 if self.is_subscribed => {
                     self.published += 1;
-                    self.publish();
+                    self.send(WRITER, &format!("PUBLISH @ {}", self.published), ANY_NUMBER);
                     self.connections[SUBSCRIBER]
                         .expected
                         .push_back(format!("message {} {}", self.name, self.published));
@@ -168,24 +164,6 @@ impl Application {
         }
     }
 
-    /// Returns whether a transaction with a message is on its way, which the next message could overtake.
-    fn awaits_publication(&self) -> bool {
-        self.connections[WRITER].expected.iter().any(|reply| reply == ANY_ARRAY)
-    }
-
-    /// Publishes the last number. A transaction usually runs on another shard than the one with the channels.
-    fn publish(&mut self) {
-        let line = format!("PUBLISH @ {}", self.published);
-        if !self.publishes_in_transactions {
-            return self.send(WRITER, &line, ANY_NUMBER);
-        }
-        self.counter += 1;
-        for (line, reply) in [("MULTI", "OK"), ("INCR @n", "QUEUED"), (&line, "QUEUED"), ("EXEC", ANY_ARRAY)]
-        {
-            self.send(WRITER, line, reply);
-        }
-    }
-
     fn write_spread(&mut self) {
         self.spread.value += 1;
         let pairs: String =
@@ -218,7 +196,6 @@ impl Application {
             let expected = expected.unwrap_or_default();
             let is_right = match &expected[..] {
                 ANY_NUMBER => matches!(reply, Value::Int(_)),
-                ANY_ARRAY => matches!(reply, Value::Array(_)),
                 ALL_KEYS => {
                     let mut keys = Vec::from_iter(found.split(' '));
                     keys.sort_unstable();

@@ -122,8 +122,7 @@ impl ClusterProxy {
         let open =
             std::mem::take(&mut self.upstreams).into_values().filter_map(|upstream| Some(upstream.conn?.0));
         open.chain(self.abandoned.drain(..)).for_each(|conn| ctx.close(conn, Side::Opener));
-        self.application =
-            Application::in_cluster(&format!("{}-{}", ctx.me, ctx.world.nanos()), &self.tags, ctx.rng);
+        self.application = Application::in_cluster(&format!("{}-{}", ctx.me, ctx.world.nanos()), &self.tags);
         let address = Address { host: ctx.me.address(), port: NODE_PORT };
         self.clients = (0..CONNECTIONS)
             .map(|_| Client::new(Token::random(ctx.rng), address.clone(), ctx.now.mono))

@@ -97,6 +97,7 @@ impl Node {
 
     /// `TANIST MAP [digest]`. Returns the report, or `None` if the session must wait for a change.
     pub(crate) fn request_map(&mut self, session: &Session, known: Option<u64>, now: Mono) -> Option<String> {
+        self.proxied.unlogged.note_proxy(now);
         let viewer = viewer(&self.config, session);
         let text = self.report_map(viewer)?;
         let Some(digest) = known.filter(|known| *known == map::digest(text.as_bytes())) else {

@@ -79,7 +79,7 @@ impl Node {
                 subscribers.begin(key, (kind, name), end.min(*start), &mut self.clients.pubsub)
             });
         }
-        self.missed_messages(session, &starts, watch)
+        self.missed_messages(session, &starts, (now, watch))
     }
 
     /// PS29: returns the messages since a hand-over for the names in a command that has just subscribed, unless some may be missing.
@@ -100,7 +100,7 @@ impl Node {
             let start = self.proxied.gains.inherits_from(kind.slot(name), request, now)?;
             starts[kind as usize].insert(name.into(), start);
         }
-        self.missed_messages(session, &starts, watch)
+        self.missed_messages(session, &starts, (now, watch))
     }
 
     /// Returns the messages in the backlog for some subscriptions of a session, unless it lacks some or they are too many.
@@ -108,8 +108,16 @@ impl Node {
         &mut self,
         session: &mut Session,
         starts: &Starts,
-        watch: &dyn Stopwatch,
+        (now, watch): (Mono, &dyn Stopwatch),
     ) -> Option<Vec<u8>> {
+        let names = |kind: Subscription| starts[kind as usize].keys().map(move |name| (kind, &**name));
+        if Subscription::ALL
+            .into_iter()
+            .flat_map(names)
+            .any(|topic| self.proxied.unlogged.concern(topic, now))
+        {
+            return None;
+        }
         let start_of = |(kind, name): Topic<'_>| starts[kind as usize].get(name).copied();
         let Some(first) = starts.iter().flat_map(BTreeMap::values).min() else { return Some(Vec::new()) };
         let all = self.proxied.publications.since(*first, &self.log.backlog, &self.table)?;
