@@ -378,7 +378,8 @@ impl Client {
         let is_ahead = lane.id.purpose() == Purpose::Commands
             && self.commands.reply_bytes >= MAX_REPLY_BYTES
             && self.commands.is_ahead(lane);
-        let is_leaving = || !map.has_slots(lane.shard) || self.subscriptions.is_leaving(id);
+        let is_following = id.purpose() == Purpose::Messages && !lane.awaited.is_empty();
+        let is_leaving = || !map.has_slots(lane.shard) || self.subscriptions.is_leaving(id) || is_following;
         lane.session.deadline().is_some() || self.output.len() < MAX_WAITING && !is_ahead || is_leaving()
     }
 
