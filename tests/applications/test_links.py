@@ -49,6 +49,8 @@ def test_clients_share_a_link_for_each_thread_and_keep_their_own_state(site, thr
     assert {client.call("PING") for client in clients} == {b"PONG"} and proxy.metric("tanist_proxy_resumed_total") == 0
 
 
+# Its replies take seconds where new memory is slow, which must not cause a failover.
+@pytest.mark.site(timeouts={"down-after-milliseconds": 60000})
 def test_clients_that_block_or_do_not_read_stop_no_other(site):
     node, proxy = proxied(site)
     call(node.port, "SETRANGE", "large", 30_000_000, "x")
