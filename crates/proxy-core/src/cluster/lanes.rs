@@ -231,7 +231,7 @@ impl Lanes {
     }
 
     /// Returns a lane for a command without keys. It prefers a shard that the client needs anyway, and then the current settings.
-    pub(super) fn to_any(&mut self, map: &Map, setup: &Setup, now: Mono) -> Option<&mut Lane> {
+    pub(super) fn for_any_shard(&mut self, map: &Map, setup: &Setup, now: Mono) -> Option<&mut Lane> {
         let working = self.all.iter().filter(|lane| lane.session.is_attached() && map.is_serving(lane.shard));
         let shard = match working.min_by_key(|lane| (!self.uses(lane.shard), lane.lacks(setup))) {
             Some(lane) => lane.shard,

@@ -123,7 +123,7 @@ impl<T> Pipeline<T> {
                 let lane = match part.target {
                     Target::Slot(slot) => Some(self.lanes.to(map.owner(slot)?, now)),
                     Target::Shard(shard) => Some(self.lanes.to(shard, now)),
-                    Target::Any => Some(self.lanes.to_any(map, setup, now)?),
+                    Target::Any => Some(self.lanes.for_any_shard(map, setup, now)?),
                     Target::Lane(id) => self.lanes.get(id),
                 };
                 match lane.map(|lane| (lane.prepare(setup, now), lane)) {
