@@ -407,6 +407,12 @@ def clock_is_ahead(site):
     site.nodes[1].restart(prefix=clock_ahead(90))
 
 
+@case("outdated-reads", tanist=True, classic=False)
+def application_reads_from_a_replica(site):
+    for _ in range(100):
+        site.nodes[1].call("GET", "a")
+
+
 def write_steadily(site):
     """Writes about 2 MB per second until the primary stops."""
 

@@ -31,10 +31,11 @@ pub enum Input {
     Zones,
     HostMemory,
     HostCores,
+    Reads,
 }
 
 /// Each input with its name, its default and its description.
-const INPUTS: [(Input, &str, &str, &str); 13] = [
+const INPUTS: [(Input, &str, &str, &str); 14] = [
     (Input::Data, "data", "1gb", "Size of all keys and values"),
     (Input::ValueSize, "value-size", "256", "Average size of a value"),
     (Input::Ops, "ops", "10k", "Operations per second at the peak"),
@@ -58,6 +59,7 @@ const INPUTS: [(Input, &str, &str, &str); 13] = [
     (Input::Zones, "zones", "3", "Number of available zones, or their names"),
     (Input::HostMemory, "host-memory", "16gb", "Memory of a host"),
     (Input::HostCores, "host-cores", "8", "Processor cores of a host"),
+    (Input::Reads, "reads", "primary", "Where clients read: primary or replicas"),
 ];
 
 impl Input {
@@ -122,6 +124,8 @@ pub struct Requirements {
     pub(crate) zones: Supply,
     pub(crate) host_memory: Bytes,
     pub(crate) host_cores: u64,
+    /// Clients read from replicas too.
+    pub(crate) reads_replicas: bool,
     /// The inputs that the user has given, as they were typed.
     given: BTreeMap<Input, String>,
     checked: BTreeSet<Input>,
@@ -144,6 +148,7 @@ impl Default for Requirements {
             zones: Supply::default(),
             host_memory: Bytes(0),
             host_cores: 0,
+            reads_replicas: false,
             given: BTreeMap::new(),
             checked: BTreeSet::new(),
         };
@@ -284,6 +289,13 @@ impl Requirements {
             Input::Zones => self.zones = supply(text)?,
             Input::HostMemory => self.host_memory = size(text, 128 << 20..=64 << 40)?,
             Input::HostCores => self.host_cores = number(text, 1..=4096)?,
+            Input::Reads => {
+                self.reads_replicas = match word.as_str() {
+                    "primary" | "primaries" => false,
+                    "replica" | "replicas" => true,
+                    _ => return Err("expected primary or replicas".to_owned()),
+                }
+            }
         }
         Ok(())
     }

@@ -48,6 +48,8 @@ choices! {
     EndpointType { Ip = "ip", Hostname = "hostname", Unknown = "unknown-endpoint" }
     /// Whether protected commands and directives are allowed, and from where.
     ProtectedAction { No = "no", Yes = "yes", Local = "local" }
+    /// What the reads on a replica return.
+    ReplicaReads { Local = "local", Committed = "committed", Linearizable = "linearizable" }
     /// Format of log lines.
     LogFormat { Legacy = "legacy", Logfmt = "logfmt", Json = "json" }
     /// Format of timestamps in the log.

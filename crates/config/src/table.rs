@@ -8,7 +8,7 @@
 use crate::choice::{
     AclPubsubDefault, AppendFsync, ClusterConfigSave, CompatibleInfo, DisklessLoad, EndpointType, LogFormat,
     LogLevel, LogTimestamp, MaxmemoryPolicy, OomScoreAdj, PropagationError, ProtectedAction, RdbVersionCheck,
-    RedisVersion, ReportedVersion, Supervised, SyslogFacility, TlsAuthClients, TlsAuthUser,
+    RedisVersion, ReplicaReads, ReportedVersion, Supervised, SyslogFacility, TlsAuthClients, TlsAuthUser,
 };
 use crate::codec::{Bool, Codec, Int, Memory, MemoryOrNone, Octal, Text, Word};
 use crate::directive::{Directive, Mutability, Support, directives};
@@ -314,6 +314,11 @@ directives! {
     "replica-read-only" ["slave-read-only"] replica_read_only: bool = true, Bool, Runtime, Active;
     /// Whether a replica answers clients while the link to its primary is down.
     "replica-serve-stale-data" ["slave-serve-stale-data"] replica_serve_stale_data: bool = true, Bool, Runtime, Active;
+    /// What the reads on a replica return: its data as it is, only what is committed, or also all that the primary has
+    /// acknowledged before.
+    "replica-reads" [] replica_reads: ReplicaReads = ReplicaReads::Local, Word::<ReplicaReads>::new(), Runtime, Active;
+    /// Milliseconds for which such reads wait for the primary before they fail.
+    "replica-read-timeout" [] replica_read_timeout: u32 = 2000, Int::new(1, I32_MAX), Runtime, Active;
     /// Seconds that a restarted primary waits for its sentinels and replicas before it accepts writes alone;
     /// 0 for no time limit.
     "primary-resume-timeout" [] primary_resume_timeout: u32 = 3, Int::new(0, I32_MAX), Runtime, Active;

@@ -10,7 +10,7 @@ const OWN_DEFAULT: [(&str, &str); 3] = [
 ];
 
 /// Directives that Valkey does not have.
-const OWN: [&str; 23] = [
+const OWN: [&str; 25] = [
     "cluster-silent-after",
     "compatible-info",
     "config-relative-paths",
@@ -25,6 +25,8 @@ const OWN: [&str; 23] = [
     "quorum-commit-witnesses",
     "repl-redis-version",
     "repl-throttling-enabled",
+    "replica-read-timeout",
+    "replica-reads",
     "replicate-users",
     "reported-redis-version",
     "set-aside",

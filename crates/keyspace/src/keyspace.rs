@@ -289,6 +289,12 @@ impl Keyspace {
         self.dbs.count(Keys::WithExpiringFields) > 0
     }
 
+    /// Whether any key or field expires.
+    #[must_use]
+    pub fn has_expiries(&self) -> bool {
+        self.dbs.count(Keys::Expiring) > 0 || self.has_expiring_fields()
+    }
+
     /// Estimated bytes that data and tables take from the allocator, including what an active snapshot holds.
     #[must_use]
     pub fn used_memory(&self) -> usize {

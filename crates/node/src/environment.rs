@@ -56,6 +56,14 @@ impl Environment for NodeEnvironment<'_> {
         self.repl.needs_confirmation(self.log)
     }
 
+    fn reports_expired(&self) -> bool {
+        self.clients.expiry_check.is_on()
+    }
+
+    fn report_expired(&mut self, db: DbIndex, key: &[u8], fields: &[Vec<u8>]) {
+        self.clients.expiry_check.note(db, key, fields);
+    }
+
     fn is_disk_stalled(&self) -> bool {
         self.log.file.is_stalled()
     }

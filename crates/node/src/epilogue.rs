@@ -1,7 +1,7 @@
 //! What follows every input: all entry points of the node end here.
 
 use crate::clients::session::SessionId;
-use crate::commit::{Copies, Positions};
+use crate::commit::{Copies, Positions, Rule};
 use crate::node::Node;
 use crate::output::Outputs;
 use tanist_cluster::Work;
@@ -15,6 +15,9 @@ impl Node {
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn end_step(&mut self, now: Now, before: usize, outs: &mut Outputs) {
         self.follow_up(outs);
+        if !self.memory.reported.is_empty() {
+            self.remove_reported(now, outs);
+        }
         if self.has_ready_clients() {
             self.serve_ready(now, &self.event_watch(now), outs);
         }
@@ -39,6 +42,9 @@ impl Node {
         if self.commit.awaits_entry() {
             self.confirm_reads(now, outs);
         }
+        if self.repl.replicas.links.may_have_readers() {
+            self.serve_readers(now, outs);
+        }
         self.send_log(now, outs);
         // A promotion may have taken effect.
         self.follow_cluster(now, outs);
@@ -58,20 +64,27 @@ impl Node {
         if !self.commit.is_open(at) {
             self.pass_gate(at, before, now, outs);
         }
+        if self.repl.guards_reads() {
+            self.ask_for_reads(now, outs);
+        }
         if !self.config_changes.is_empty() {
             self.continue_config_changes(now, outs);
         }
         debug_assert_eq!(self.check(), Ok(()));
     }
 
-    /// Returns the positions that decide whether output may leave. Only that of a primary waits.
+    /// Returns the positions that decide whether output may leave.
     #[inline]
     pub(crate) fn positions(&self) -> Positions {
+        if self.is_replica() {
+            let rule = self.repl.guards_reads().then(|| Rule::of_replica(self.repl.reads.committed()));
+            return Positions { end: self.log.end(), rule };
+        }
         let written = self.log.written(&self.config);
         let waits = written.is_some() || self.log.syncs_always(&self.config) || self.log.has_members();
         let is_stalled = || self.log.file.is_stalled() || self.repl.awaits_stored_epoch(&self.log);
         let rule = || self.copies().rule(written, is_stalled(), self.scripting.has_unlogged_effects());
-        Positions { end: self.log.end(), rule: (waits && !self.is_replica()).then(rule) }
+        Positions { end: self.log.end(), rule: waits.then(rule) }
     }
 
     #[inline]
@@ -79,11 +92,17 @@ impl Node {
         self.repl.copies(&self.log)
     }
 
+    /// Whether replies wait only for the changes of their own keys, so that these are recorded.
+    #[inline]
+    pub(crate) fn tracks_changes(&self) -> bool {
+        self.repl.commits_by_quorum(&self.log) || self.repl.guards_reads()
+    }
+
     /// Records which keys the new entries have changed, if reads depend on that.
     #[inline]
     pub(crate) fn note_logged_changes(&mut self) {
-        let changed = &mut self.clients.changed_keys;
-        if !self.repl.commits_by_quorum(&self.log) {
+        let (is_tracked, changed) = (self.tracks_changes(), &mut self.clients.changed_keys);
+        if !is_tracked {
             self.commit.recent_changes.stop(changed);
         } else if !self.scripting.is_suspended() {
             // Otherwise the effects of the script are not in the log yet.

@@ -66,7 +66,9 @@ impl Node {
             None | Some(Waiting::Suspended) => true,
             // A sentinel repeats its request on a new connection for as long as the disk hangs.
             Some(Waiting::Busy) => !session.has_name_of_sentinel(),
-            Some(Waiting::Paused) if self.has_suspended_work() || is_own_hold => true,
+            Some(Waiting::Paused) if self.has_suspended_work() || is_own_hold || session.read.is_some() => {
+                true
+            }
             Some(Waiting::Paused) if session.attachment.as_ref().is_some_and(|own| own.is_asking()) => true,
             Some(Waiting::Paused | Waiting::Blocked { .. }) => self.repl.replicas.throttle.is_queued(id),
         }

@@ -40,6 +40,10 @@ record! {
         /// is reported only with quorum commit, also by replicas.
         quorum_size: usize = "tanist_quorum_members",
         epoch: u64 = "tanist_epoch",
+        /// is reported unless it is `local`.
+        replica_reads: String = "tanist_replica_reads",
+        /// counts the reads of keys that a replica has served with `replica-reads local`.
+        local_reads: u64 = "tanist_local_reads",
         loaded_bytes: u64 = "loading_loaded_bytes",
         loaded_percent: f64 = "loading_loaded_perc",
         saves: u64 = "rdb_saves",

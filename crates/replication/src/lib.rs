@@ -3,6 +3,7 @@
 //! - [`Backlog`] is the log, [`Lineage`] lists the replication ids that it consists of.
 //! - [`Replicas`] is the primary's side: one [`ReplicaLink`] per replica, each with a cursor into the log.
 //! - [`PrimaryLink`] is the replica's side, from the connection attempt to the stream.
+//! - [`Reader`] confirms the reads of a replica.
 //! - [`Rule`] is a condition on acknowledged positions, such as that of `WAIT`.
 //! - [`Members`] are the nodes that count for quorum commit; the [`Roster`] has their last known processes.
 //! - [`RoleSearch`] finds the role of a restarted node.
@@ -27,6 +28,7 @@ mod partners;
 mod peers;
 mod persistent;
 mod primary_link;
+mod reads;
 mod replica_info;
 mod replica_link;
 mod replicas;
@@ -59,6 +61,7 @@ pub use persistent::{
     Service, VoteRecord,
 };
 pub use primary_link::{Handshake, Incoming, LinkAction, LinkFault, PrimaryLink};
+pub use reads::{ReadNotice, ReadNumber, ReadRequest, Reader, put_expired};
 pub use replica_info::{
     BadReplconf, Dialect, Replconf, ReplicaInfo, SnapshotFilter, SnapshotNeeds, TanistId,
 };

@@ -2,6 +2,7 @@
 
 use crate::observer::Observer;
 use crate::primary_link::Handshake;
+use crate::reads::ReadNumber;
 use crate::tail::Tail;
 use crate::wire::Ack;
 use tanist_protocol::CommitPoint;
@@ -118,6 +119,13 @@ pub enum Replconf {
     GetAck,
     /// The replica is running, but too busy to acknowledge: no reply.
     Busy,
+    /// The replica has found a key expired, or the fields of it that follow in the arguments: no reply.
+    Expired {
+        /// The database of the key.
+        db: u16,
+        /// The index of the key in the arguments.
+        key: usize,
+    },
     /// The arguments from `first_key` on are keys that the replica has changed after `fork`: reply OK.
     Tail {
         /// The position up to which the logs are equal.
@@ -170,6 +178,10 @@ impl ReplicaInfo {
     /// # Errors
     /// If an option or its value is invalid. Unknown capabilities are ignored.
     pub fn replconf(&mut self, args: Args<'_, '_>) -> Result<Replconf, BadReplconf> {
+        // Acknowledgements are frequent, and need no copies.
+        if let (Some(b"ACK"), Some(applied)) = (args.get(1), args.get(2)) {
+            return ack(applied, args.iter().skip(3)).map(Replconf::Ack);
+        }
         let args: Vec<&[u8]> = args.iter().skip(1).collect();
         let mut info = self.clone();
         let mut rest = args.as_slice();
@@ -213,7 +225,10 @@ impl ReplicaInfo {
                 }
                 b"tanist-busy" => return Ok(Replconf::Busy),
                 b"getack" => return Ok(Replconf::GetAck),
-                b"ack" => return ack(value, more).map(Replconf::Ack),
+                b"ack" => return ack(value, more.iter().copied()).map(Replconf::Ack),
+                b"tanist-expired" if !more.is_empty() => {
+                    return Ok(Replconf::Expired { db: number(value)?, key: 1 + args.len() - more.len() });
+                }
                 b"tanist-id" => {
                     let [node, run, boot, more @ ..] = more else { return Err(syntax()) };
                     rest = more;
@@ -338,16 +353,17 @@ fn filter(value: &[u8]) -> Result<SnapshotFilter, BadReplconf> {
     Ok(filter)
 }
 
-fn ack(applied: &[u8], rest: &[&[u8]]) -> Result<Ack, BadReplconf> {
+fn ack<'a>(applied: &[u8], mut rest: impl Iterator<Item = &'a [u8]>) -> Result<Ack, BadReplconf> {
     let mut ack = Ack { applied: LogPos(number(applied)?), ..Ack::default() };
-    for pair in rest.chunks(2) {
-        match pair {
-            [name, value] if name.eq_ignore_ascii_case(b"fack") => ack.fsynced = Some(LogPos(number(value)?)),
-            [name, value] if name.eq_ignore_ascii_case(b"epoch") => ack.epoch = Some(Epoch(number(value)?)),
-            [name, value] if name.eq_ignore_ascii_case(b"lease") => ack.lease = Some(number(value)?),
-            [name, value] if name.eq_ignore_ascii_case(b"counted") => {
-                ack.counted = Some(LogPos(number(value)?))
-            }
+    while let Some(name) = rest.next() {
+        let value = rest.next().ok_or_else(syntax)?;
+        match |word: &str| name.eq_ignore_ascii_case(word.as_bytes()) {
+            is if is("fack") => ack.fsynced = Some(LogPos(number(value)?)),
+            is if is("epoch") => ack.epoch = Some(Epoch(number(value)?)),
+            is if is("lease") => ack.lease = Some(number(value)?),
+            is if is("counted") => ack.counted = Some(LogPos(number(value)?)),
+            is if is("read") => ack.reads.get_or_insert_default().number = ReadNumber(number(value)?),
+            is if is("await") => ack.reads.get_or_insert_default().awaited = LogPos(number(value)?),
             _ => return Err(syntax()),
         }
     }
@@ -455,6 +471,7 @@ mod tests {
         let ack = |applied, fsynced: Option<u64>, epoch: Option<u64>| {
             Ok(Replconf::Ack(Ack {
                 counted: None,
+                reads: None,
                 applied: LogPos(applied),
                 fsynced: fsynced.map(LogPos),
                 epoch: epoch.map(Epoch),

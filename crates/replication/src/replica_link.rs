@@ -8,6 +8,7 @@
 
 use crate::backlog::Backlog;
 use crate::pace::Pace;
+use crate::reads::Reader;
 use crate::replica_info::ReplicaInfo;
 use crate::reserve::ResyncStage;
 use crate::transfer::Transfer;
@@ -84,6 +85,8 @@ pub struct ReplicaLink {
     pub(crate) successor: Option<LinkId>,
     /// OB2: an observer may receive the log up to here.
     pub(crate) committed: LogPos,
+    /// Set while its acknowledgements have requests for reads.
+    pub(crate) reader: Option<Reader>,
 }
 
 /// Why a link has to be closed.
@@ -147,6 +150,7 @@ impl ReplicaLink {
             is_held: false,
             successor: None,
             committed: LogPos::ZERO,
+            reader: None,
         }
     }
 
@@ -186,6 +190,11 @@ impl ReplicaLink {
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn visible_end(&self, end: LogPos) -> LogPos {
         if self.info.observer.is_some() { self.committed.min(end) } else { end }
+    }
+
+    /// The position after which its replica must get a notice about its reads.
+    pub(crate) fn notice_due_at(&self) -> Option<LogPos> {
+        self.reader.as_ref()?.due_at()
     }
 
     /// The announced address and port; by default the connection's address, and port 0.
@@ -282,6 +291,10 @@ impl ReplicaLink {
             // Not counted (R3): Redis replicas also acknowledge before it is decided whether they may continue.
             _ => self.acked.last_seen = now,
         }
+        match ack.reads.filter(|_| self.is_online()) {
+            Some(request) => self.reader.get_or_insert_default().note_request(request, end),
+            None => self.reader = None,
+        }
         Ok(())
     }
 
@@ -296,10 +309,13 @@ impl ReplicaLink {
     ) -> Result<(), Fault> {
         match self.state {
             State::Online { cursor } => {
-                let visible = self.visible_end(backlog.end()).0.saturating_sub(cursor.0);
-                let max = max.min(usize::try_from(visible).unwrap_or(usize::MAX));
+                let end = self.visible_end(self.notice_due_at().unwrap_or(backlog.end()));
+                let max = max.min(usize::try_from(end.0.saturating_sub(cursor.0)).unwrap_or(usize::MAX));
                 let cursor = backlog.read(cursor, max, out).ok_or(Fault::Overrun)?;
                 self.state = State::Online { cursor };
+                if let Some(reader) = &mut self.reader {
+                    reader.put_notice(cursor, backlog.end(), out);
+                }
             }
             State::SnapshotHead { framing } => {
                 let Some(transfer) = transfer else { return Ok(()) };

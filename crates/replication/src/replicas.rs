@@ -6,6 +6,7 @@ use crate::backlog::Backlog;
 use crate::lineage::Relation;
 use crate::observer::Observer;
 use crate::pace::{MAX_LAG_OUT_OF_SYNC, Pace, Progress};
+use crate::reads::Reader;
 use crate::replica_link::{Fault, Framing, LinkId, LinkPhase, ReplicaLink, State};
 use crate::resync::{FullSyncReason, Served, SyncDecision, SyncRequest};
 use crate::tail::Tail;
@@ -104,6 +105,8 @@ pub struct Replicas {
     may_lag: bool,
     /// Saves the search for observers in each step of a node that has never had one.
     has_had_observer: bool,
+    /// The same for replicas with requests for reads.
+    has_had_reader: bool,
 }
 
 impl Replicas {
@@ -119,6 +122,7 @@ impl Replicas {
             max_buffered: MAX_BUFFERED,
             may_lag: false,
             has_had_observer: false,
+            has_had_reader: false,
         }
     }
 
@@ -174,6 +178,30 @@ impl Replicas {
     pub fn set_committed(&mut self, end: LogPos) {
         let observers = self.links.values_mut().filter(|l| l.info.observer.is_some() && l.phase().is_some());
         observers.for_each(|link| link.committed = link.committed.max(end));
+    }
+
+    /// Whether [`Replicas::next_reader`] may return any.
+    #[inline]
+    #[must_use]
+    pub fn may_have_readers(&self) -> bool {
+        self.has_had_reader
+    }
+
+    /// Returns the first link after the given one whose replica has requests for reads.
+    #[must_use]
+    pub fn next_reader(&self, after: Option<LinkId>) -> Option<(LinkId, Reader)> {
+        let first = after.map_or(LinkId(0), |link| LinkId(link.0 + 1));
+        self.links.range(first..).find_map(|(id, link)| Some((*id, link.reader?)))
+    }
+
+    /// Returns the state of these requests.
+    pub fn reader_mut(&mut self, id: LinkId) -> Option<&mut Reader> {
+        self.links.get_mut(&id)?.reader.as_mut()
+    }
+
+    /// Lets these replicas learn the last commit although no entry follows `end`.
+    pub fn flush_notices(&mut self, end: LogPos) {
+        self.links.values_mut().filter_map(|link| link.reader.as_mut()).for_each(|reader| reader.flush(end));
     }
 
     /// The acknowledgements of the online links, one for each replica.
@@ -273,6 +301,7 @@ impl Replicas {
     /// # Errors
     /// If it acknowledges bytes that were never sent. The caller closes the link.
     pub fn ack(&mut self, id: LinkId, ack: Ack, backlog: &Backlog, now: Mono) -> Result<(), Fault> {
+        self.has_had_reader |= ack.reads.is_some();
         match self.links.get_mut(&id) {
             Some(link) => link.ack(ack, backlog.end(), now),
             None => Ok(()),
@@ -380,7 +409,9 @@ impl Replicas {
         let Some(link) = self.links.get(&id) else { return false };
         match link.state {
             State::Online { cursor } => {
-                cursor < link.visible_end(backlog.end()) && !self.paused && !link.is_held
+                let has_bytes =
+                    cursor < link.visible_end(backlog.end()) || link.notice_due_at() == Some(cursor);
+                has_bytes && !self.paused && !link.is_held
             }
             State::SnapshotHead { .. } | State::SnapshotBody { .. } | State::Commit { .. } => true,
             _ => false,

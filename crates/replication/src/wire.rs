@@ -256,24 +256,28 @@ pub struct Ack {
     pub lease: Option<u32>,
     /// B3: only the log up to here counts for a majority, because the replica relies on its disk.
     pub counted: Option<LogPos>,
+    /// Set by a replica that reveals only committed data.
+    pub reads: Option<crate::ReadRequest>,
 }
 
 /// BU1: a replica sends this while it is too busy to acknowledge. It has no reply.
 pub const BUSY_NOTICE: &[u8] = b"*3\r\n$8\r\nREPLCONF\r\n$11\r\ntanist-busy\r\n$1\r\n1\r\n";
 /// The reply to `REPLCONF tanist-pos`: `OK`, and a word for each feature that earlier versions lack.
-pub const FEATURES: &str = "OK subscriptions busy";
+pub const FEATURES: &str = "OK subscriptions busy reads";
 
 /// Appends a `REPLCONF ACK` command.
 pub fn put_ack(out: &mut Vec<u8>, ack: Ack) {
-    let fields: [(&[u8], Option<u64>); 5] = [
+    let fields: [(&[u8], Option<u64>); 7] = [
         (b"ACK", Some(ack.applied.0)),
         (b"FACK", ack.fsynced.map(|pos| pos.0)),
         (b"EPOCH", ack.epoch.map(|epoch| epoch.0)),
         (b"LEASE", ack.lease.map(u64::from)),
         (b"COUNTED", ack.counted.map(|pos| pos.0)),
+        (b"READ", ack.reads.map(|reads| reads.number.0)),
+        (b"AWAIT", ack.reads.map(|reads| reads.awaited.0)),
     ];
-    let mut buffers = [itoa::Buffer::new(); 5];
-    let mut args: [&[u8]; 11] = [b"REPLCONF"; 11];
+    let mut buffers = [itoa::Buffer::new(); 7];
+    let mut args: [&[u8]; 15] = [b"REPLCONF"; 15];
     let mut n = 1;
     for ((name, value), digits) in fields.into_iter().zip(&mut buffers) {
         if let Some(value) = value {

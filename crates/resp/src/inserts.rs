@@ -46,6 +46,13 @@ impl Inserts {
             .for_each(|string| string.0 += bytes.len());
     }
 
+    /// Drops the strings that follow the index `at`, where the buffer was cut.
+    pub fn truncate(&mut self, at: usize) {
+        while let Some((_, string)) = self.strings.pop_if(|string| string.0 > at) {
+            self.bytes -= string.len();
+        }
+    }
+
     /// The total length of the strings.
     #[inline]
     #[must_use]

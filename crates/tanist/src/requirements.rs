@@ -25,6 +25,7 @@ impl Args for RequirementOptions {
                 Input::MaxLoss | Input::MaxDowntime => "TIME",
                 Input::Writes => "PERCENT",
                 Input::Use => "KIND",
+                Input::Reads => "NODES",
                 Input::Survive => "FAULTS",
                 Input::Hosts | Input::Zones => "NUMBER|NAMES",
             };
@@ -75,7 +76,11 @@ pub(crate) fn ask() -> Result<Requirements> {
             write!(stdout(), "{} [{}]: ", input.help(), needs.text(input))?;
             stdout().flush()?;
             let mut reply = String::new();
-            ensure!(stdin().read_line(&mut reply)? > 0, "the input has ended before the last question");
+            // Scripts for earlier versions have no reply to the last question.
+            ensure!(
+                stdin().read_line(&mut reply)? > 0 || input == Input::Reads,
+                "the input has ended before the last question"
+            );
             match if reply.trim().is_empty() { Ok(()) } else { needs.set(input, &reply) } {
                 Ok(()) => break,
                 Err(why) => print_result(format_args!("  {why}"))?,

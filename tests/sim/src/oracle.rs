@@ -12,7 +12,7 @@
 //! linearizable if that of each register is.
 
 use crate::client::is_pair;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use tanist_types::{Mono, Rng};
 
 /// The outcome of an operation.
@@ -82,6 +82,8 @@ pub(crate) struct Oracle {
     /// The temporary keys whose creation was acknowledged and whose deletion has not begun, and those whose deletion was.
     created: Vec<String>,
     deleted: Vec<String>,
+    /// The latest keys that expire, each with whether a read has found it expired.
+    leases: VecDeque<(String, bool)>,
     pub(crate) tally: Tally,
     /// Time of the last fault that justifies losses.
     disrupted: Option<Mono>,
@@ -158,6 +160,26 @@ impl Oracle {
         all.filter(|_| self.disrupted.is_none())
     }
 
+    /// Records that a key with an expiry was created.
+    pub(crate) fn created_lease(&mut self, key: &str) {
+        self.leases.truncate(2);
+        self.leases.push_front((key.to_owned(), false));
+    }
+
+    /// Returns such a key, and whether a read has found it expired.
+    pub(crate) fn any_lease(&self, rng: &mut Rng) -> Option<(String, bool)> {
+        self.leases.get(rng.below(self.leases.len().max(1) as u64) as usize).cloned()
+    }
+
+    /// W58: a key does not return after a read has found it expired.
+    pub(crate) fn read_lease(&mut self, key: &str, (was_gone, is_gone): (bool, bool), node: &str) {
+        self.tally.reads += 1;
+        self.leases.iter_mut().filter(|lease| lease.0 == key).for_each(|lease| lease.1 |= is_gone);
+        if was_gone && !is_gone && self.disrupted.is_none() {
+            self.fail(format!("W58: {key} exists on {node}, although an earlier read has found it expired"));
+        }
+    }
+
     /// Records that enough replicas have confirmed a write.
     pub(crate) fn confirm(&mut self, key: &str, number: u64) {
         let r = self.registers.entry(key.to_owned()).or_default();
@@ -192,7 +214,11 @@ impl Oracle {
 
     /// Checks the final value of a register.
     pub(crate) fn check_final(&mut self, key: &str, number: u64, node: &str) {
-        let done = self.registers.get(key).map_or(0, |r| r.done);
+        // What a client has seen must stay too, unless a fault justifies losses.
+        let done = self
+            .registers
+            .get(key)
+            .map_or(0, |r| if self.disrupted.is_none() { r.done.max(r.seen) } else { r.done });
         self.check(key, number, node, true, done);
     }
 

@@ -300,6 +300,8 @@ pub struct Settings {
     pub commits: bool,
     /// `quorum-commit-lease`
     pub lease: u64,
+    /// `replica-reads`
+    pub replica_reads: &'static str,
     /// Whether restarted primaries resume by themselves after a timeout (`primary-resume-timeout`).
     pub resumes: bool,
     /// `repl-backlog-size`.
@@ -347,6 +349,10 @@ pub struct WorkPlan {
     pub reads_all: bool,
     /// Number of the first client that only reads what others write.
     pub first_reader: usize,
+    /// Number of the first client that reads from any member; the one after the readers subscribes there.
+    pub first_member_reader: usize,
+    /// Whether these reads must not be outdated.
+    pub members_are_current: bool,
     /// Whether some transactions use a second database, which the last node lacks. It cannot apply them, like a node of
     /// an older version.
     pub second_database: bool,
@@ -393,6 +399,8 @@ impl Plan {
                 deletes: false,
                 reads_all: false,
                 first_reader: usize::MAX,
+                first_member_reader: usize::MAX,
+                members_are_current: false,
                 second_database: false,
             },
             schedules: 0,
@@ -535,6 +543,7 @@ fn settings(r: &mut Rng, nodes: usize, sentinels: usize) -> Settings {
         majority: r.chance(1, 3),
         commits: false,
         lease: 0,
+        replica_reads: "local",
         resumes: false,
         backlog: *pick(r, &[16 * 1024, 64 * 1024, 1024 * 1024]),
         min_replicas: if nodes > 2 && r.chance(1, 4) { 1 } else { 0 },

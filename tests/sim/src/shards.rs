@@ -369,7 +369,7 @@ impl World {
 
     pub(crate) fn writes_of_clients(&self) -> Vec<u64> {
         let written = |process: &Process| match process {
-            Process::Client(client) => Some(client.written),
+            Process::Client(client) => client.writes().then_some(client.written),
             Process::ClusterProxy(proxy) => Some(proxy.replies),
             _ => None,
         };

@@ -52,6 +52,10 @@ pub enum Stage {
     Quorum,
     /// The same, in many short schedules with few operations each, and elections without sentinels.
     QuorumShort,
+    /// Clients read and subscribe on any member, in groups, with witnesses, in clusters and while slots move.
+    ReplicaReads,
+    /// The same in short schedules.
+    ReplicaReadsShort,
     /// Members of a group with quorum commit are shut down, also during the switchover for another one.
     Shutdowns,
     /// Short schedules of quorum commit in which operators delete and replace files, and send `REPLICAOF`.
@@ -127,6 +131,14 @@ impl Stage {
         plan.faults.lasts = ms(2_000);
         plan.faults.at_once = 2;
         plan.faults.kinds = match self {
+            Stage::ReplicaReads => {
+                let base = [Stage::Quorum, Stage::Witnesses, Stage::Shards, Stage::Moves][seed as usize % 4];
+                return read_from_members(base.plan(seed / 4), seed);
+            }
+            Stage::ReplicaReadsShort => {
+                let base = if seed % 16 == 15 { Stage::MovesShort } else { Stage::QuorumShort };
+                return read_from_members(base.plan(seed), seed);
+            }
             Stage::Storm
             | Stage::Shards
             | Stage::Moves
@@ -195,7 +207,7 @@ impl Stage {
             }
         };
         match self {
-            Stage::Storm | Stage::Rivals => {}
+            Stage::Storm | Stage::Rivals | Stage::ReplicaReads | Stage::ReplicaReadsShort => {}
             Stage::Blackouts => {
                 (plan.disk.fsync, plan.disk.jitter, plan.disk.slow_ppm) = (ms(20), ms(100), 0);
             }
@@ -345,6 +357,15 @@ impl Stage {
         }
         plan
     }
+}
+
+/// Adds clients that read from any member, and one that subscribes there.
+fn read_from_members(mut plan: Plan, seed: u64) -> Plan {
+    plan.work.members_are_current = !Rng::from_seed(seed ^ 0x4ead).chance(1, 4);
+    plan.settings.replica_reads = if plan.work.members_are_current { "linearizable" } else { "committed" };
+    (plan.seed, plan.work.first_member_reader) = (seed, plan.clients);
+    plan.clients += crate::client::MEMBER_READERS + 1;
+    plan
 }
 
 /// Lets primaries acknowledge writes that no replica has, with each kind of persistence and of loading a snapshot.

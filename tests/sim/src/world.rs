@@ -475,7 +475,9 @@ impl World {
                 let sentinels = (index % plan.groups..plan.sentinels).step_by(plan.groups);
                 let sentinels = sentinels.map(|i| (HostId::sentinel(i).address(), SENTINEL_PORT));
                 // Without elections, the first node is always the primary.
-                let nodes = if plan.schedules > 0 || plan.shards > 0 { plan.nodes } else { 1 };
+                let tries_all =
+                    plan.schedules > 0 || plan.shards > 0 || index >= plan.work.first_member_reader;
+                let nodes = if tries_all { plan.nodes } else { 1 };
                 let nodes = (0..nodes).map(|i| (HostId::node(i).address(), NODE_PORT));
                 let hash_tag = (plan.shards > 0).then(|| crate::shards::hash_tag(index, plan));
                 let addresses =

@@ -98,7 +98,7 @@ mod both {
     pub(super) const STORED_DATA: Step = listens("stored data", "$PYTEST tests/released/test_open.py --tanist=$TESTED/tanist");
     pub(super) const REGISTERS: Step = listens("registers", "TANIST_PROGRAM=$TESTED/tanist $BUILT/debug/jepsen-like --seconds 20");
     pub(super) const ALL_PLANS: Step = listens("all plans", "TANIST_PROGRAM=$TESTED/tanist $BUILT/debug/jepsen-like plan --all --seconds 5 --side-by-side 2 -- --rate 250");
-    pub(super) const QUORUM_PLANS: Step = listens("quorum commit", "TANIST_PROGRAM=$TESTED/tanist $BUILT/debug/jepsen-like plan --quorum-commit failovers partitions outages empty-primary");
+    pub(super) const QUORUM_PLANS: Step = listens("quorum commit", "TANIST_PROGRAM=$TESTED/tanist $BUILT/debug/jepsen-like plan --quorum-commit failovers partitions outages empty-primary replica-reads");
     pub(super) const POWER_LOSS: Step = listens("power loss", "TANIST_PROGRAM=$TESTED/tanist $BUILT/debug/jepsen-like restarts --count 40 --power-loss");
     pub(super) const FAILING_DISKS: Step = listens("failing disks", "TANIST_PROGRAM=$TESTED/tanist $BUILT/debug/jepsen-like disk-faults");
     pub(super) const RANDOM_CALLS: Step = isolated("random calls", "$PYTEST tests/compat/test_robustness.py --tanist=$TESTED/tanist --seconds=24");

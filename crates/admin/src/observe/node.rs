@@ -173,6 +173,7 @@ impl NodeVisit {
         config.replica_priority = info.priority.unwrap_or(config.replica_priority);
         config.maxclients = info.process.max_clients.unwrap_or(config.maxclients);
         set_as_shown(&mut config, "maxmemory-policy", &info.eviction_policy);
+        info.replica_reads.iter().for_each(|value| _ = set_as_shown(&mut config, "replica-reads", value));
         // Other servers have further directives, which no rule reads.
         reported.iter().flatten().for_each(|(name, value)| _ = set_as_shown(&mut config, name, value));
         self.node.config = Arc::new(config);

@@ -73,6 +73,8 @@ pub struct Choices {
     pub silent_after_ms: u64,
     /// Whether a full node evicts keys instead of refusing writes.
     pub evicts: bool,
+    /// Whether the reads on replicas are linearizable.
+    pub confirms_reads: bool,
     /// `maxmemory` of a node in bytes.
     pub maxmemory: u64,
     /// `repl-backlog-size` in bytes.
@@ -95,6 +97,7 @@ impl Choices {
             persistence: Persistence::None,
             silent_after_ms: 0,
             evicts: needs.usage == Usage::Cache,
+            confirms_reads: needs.reads_replicas,
             maxmemory: 0,
             backlog: 0,
             replica_limit: 0,
@@ -180,6 +183,7 @@ impl Choices {
         );
         add(self.replication == Replication::MinReplicas, "min-replicas-to-write 1");
         add(self.replication == Replication::MinReplicas, "min-replicas-max-lag 1");
+        add(self.confirms_reads, "replica-reads linearizable");
         add(!self.witnesses, "quorum-commit-witnesses no");
         add(self.replicas > 0, &format!("repl-backlog-size {}", Bytes(self.backlog).directive()));
         add(

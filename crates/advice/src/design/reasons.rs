@@ -205,10 +205,15 @@ fn protection(chosen: &Choices) -> Vec<(&'static str, String, Option<Cheaper>)> 
         input: Some(Input::Use),
         ..cheaper(persistence.text(), Choices { persistence, ..chosen.clone() })
     });
-    vec![
+    let mut all = vec![
         ("replication", chosen.replication.text().to_owned(), weaker),
         ("persistence", chosen.persistence.text().to_owned(), less),
-    ]
+    ];
+    if chosen.confirms_reads {
+        let local = cheaper("replica-reads local", Choices { confirms_reads: false, ..chosen.clone() });
+        all.push(("reads", "as current on replicas as on the primary".to_owned(), Some(local)));
+    }
+    all
 }
 
 fn voting(chosen: &Choices) -> Vec<(&'static str, String, Option<Cheaper>)> {

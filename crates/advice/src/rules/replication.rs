@@ -2,14 +2,19 @@
 
 use std::time::Duration;
 
-use super::Severity::Warning;
+use tanist_config::choice::ReplicaReads;
+
+use super::Severity::{Critical, Warning};
 use super::{Fix, Found, Rule, Source};
 use crate::case::Case;
 use crate::deployment::MAX_SKEW;
+use crate::requirements::Input;
 use crate::units::{Bytes, time};
 
 /// A backlog should bridge an interruption of this length.
 const MIN_BACKLOG_TIME: Duration = Duration::from_secs(10);
+/// Fewer reads on a replica may be those of an operator.
+const MIN_READS: u64 = 100;
 
 #[rustfmt::skip]
 pub(super) const RULES: &[Rule] = &[
@@ -27,6 +32,11 @@ pub(super) const RULES: &[Rule] = &[
         "Without writes, only the pings of the primary keep a replica from timing out.",
         "Keep `repl-timeout` well above `repl-ping-replica-period`.",
         "operate/replication.md",
+    ]),
+    Rule::new("outdated-reads", outdated_reads, [
+        "By default, a replica returns old values, and writes that a failover then removes.",
+        "Set `replica-reads linearizable` on all nodes, or `committed` if old values do no harm.",
+        "operate/guarantees.md#what-a-read-can-return",
     ]),
     Rule::new("clocks-differ", clocks, [
         "Keys expire by the clock of the primary, so a failover moves their expiry.",
@@ -98,6 +108,32 @@ fn idle_link(case: &Case<'_>, found: &mut Found) {
             );
             found.at(node, Warning, evidence, Fix::set("repl-timeout", (u64::from(period) * 3).max(60)));
         }
+    }
+}
+
+fn outdated_reads(case: &Case<'_>, found: &mut Found) {
+    let is_required = case.needs.checks(Input::Reads) && case.needs.reads_replicas;
+    let requirement = || is_required.then(|| case.needs.option(Input::Reads));
+    if is_required && case.shards.iter().any(|shard| shard.len() < 2) {
+        found.add(Critical, "a primary has no replica", "Add a replica.").requirement = requirement();
+    }
+    for node in case.replicated().filter(|node| node.config.replica_reads == ReplicaReads::Local) {
+        let reads = node.state.as_ref().and_then(|state| state.info.local_reads).filter(|_| !node.is_primary);
+        let (severity, evidence) = match reads {
+            _ if is_required => (Critical, "reads on a replica can return old values"),
+            Some(MIN_READS..) => (Warning, "clients have read from this replica, and can get old values"),
+            _ => continue,
+        };
+        // Any node can become a replica.
+        let fix = match (case.is_only_tanist(), case.deployment.is_running) {
+            (false, _) => Fix::text("Read from the primary, or replace all nodes by Tanist first."),
+            (true, false) => Fix::set("replica-reads", "linearizable"),
+            (true, true) => Fix::everywhere(
+                "Send every node of the group or shard `CONFIG SET replica-reads linearizable` and `CONFIG REWRITE`.",
+                &[("replica-reads", "linearizable")],
+            ),
+        };
+        found.at(node, severity, evidence, fix).requirement = requirement();
     }
 }
 

@@ -22,6 +22,12 @@ pub trait Environment {
     /// Whether other members must confirm that this node is still the primary before it replies to a read.
     fn needs_confirmation(&self) -> bool;
 
+    /// Whether the node is a replica that must ask its primary to remove expired data before a reply may omit it.
+    fn reports_expired(&self) -> bool;
+
+    /// Records an expired key for that, or these fields of it.
+    fn report_expired(&mut self, db: DbIndex, key: &[u8], fields: &[Vec<u8>]);
+
     /// Whether the append-only file takes no entries, so that the reply to a change may wait for long.
     fn is_disk_stalled(&self) -> bool;
 

@@ -11,11 +11,12 @@ impl Ctx<'_> {
     /// expired key as on a primary; writes from the primary's log do not remove it.
     pub(crate) fn expire_if_due(&mut self, key: &[u8], hash: KeyHash) {
         let may_have_expired = self.db().expires_len() > 0 && !self.caller.is_primary;
-        if may_have_expired
-            && self.db().is_expired(key, hash, self.expiry_now())
-            && self.may_remove_expired()
-            && !self.data.masks().freezes(key)
-        {
+        if !may_have_expired || !self.db().is_expired(key, hash, self.expiry_now()) {
+            return;
+        }
+        if self.env.reports_expired() {
+            self.env.report_expired(self.caller.db, key, &[]);
+        } else if self.may_remove_expired() && !self.data.masks().freezes(key) {
             self.db_mut().remove(key, hash);
             self.stats.expired_keys += 1;
             self.env.add_removal(self.caller.db, &[expiry_verb(self.config), key]);

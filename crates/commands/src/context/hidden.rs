@@ -6,7 +6,9 @@
 //!
 //! Without quorum commit, this is done only before a write to a hash that has expired as a whole.
 //!
-//! Rule (`docs/internals/invariants.md`): Q3.
+//! A replica that reveals only committed data reports the same keys and fields to its primary.
+//!
+//! Rules (`docs/internals/invariants.md`): Q3, RR4.
 
 use super::Ctx;
 use crate::command::Flags;
@@ -25,7 +27,7 @@ fn expired_fields(hash: &Hash, now: UnixMs) -> Vec<Vec<u8>> {
 impl Ctx<'_> {
     /// Whether expired data must be removed before a reply may omit it.
     pub(crate) fn removes_hidden(&self) -> bool {
-        self.env.needs_confirmation() && self.env.may_expire()
+        self.env.needs_confirmation() && self.env.may_expire() || self.env.reports_expired()
     }
 
     /// Removes a key that the command skips, if it has expired.
@@ -74,7 +76,9 @@ impl Ctx<'_> {
 
     /// Removes all expired fields of a hash. Only for commands that visit all fields anyway.
     pub(crate) fn remove_all_hidden_fields(&mut self, key: &[u8]) {
-        let Some(hash) = self.hash_with_expiring_fields(key) else { return };
+        let Some(hash) = self.hash_with_expiring_fields(key) else {
+            return;
+        };
         self.remove_fields(key, &expired_fields(hash, self.wall()));
     }
 
@@ -91,6 +95,9 @@ impl Ctx<'_> {
             return;
         }
         let db = self.caller.db;
+        if self.env.reports_expired() {
+            return self.env.report_expired(db, key, expired);
+        }
         let Some(is_emptied) = remove_fields(self.data, db, key, expired) else { return };
         self.stats.expired_fields += expired.len() as u64;
         let effect = fields_effect(key, expired);

@@ -86,7 +86,7 @@ impl Ctx<'_> {
         let expired = found.is_some();
         self.stats.misses += 1;
         // A replica hides an expired key from reads until its primary removes it.
-        if expired && !self.env.is_replica() {
+        if expired && (!self.env.is_replica() || self.env.reports_expired()) {
             self.expire_if_due(key, hash);
         }
         if notify_miss {

@@ -220,7 +220,7 @@ fn randomkey(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
             Reply::new(ctx.out, ctx.caller.proto).bulk(entry.key());
             return Ok(());
         }
-        if may_expire {
+        if may_expire || ctx.env.reports_expired() {
             let key: Box<[u8]> = entry.key().into();
             let hash = ctx.data.hash(&key);
             ctx.expire_alone(&key, hash);

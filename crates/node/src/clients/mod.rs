@@ -3,6 +3,7 @@
 //! - `session`: the state of one connection; `sessions`: all of them; `describe`: a line in `CLIENT LIST`; `acl`: users and permissions.
 //! - `buffers`, `eviction`: limits on the memory of connections.
 //! - `changed_keys`: keys whose changes are not in the log yet; `held`: output that waits for a commit.
+//! - `expiry_check`: the expired keys that a read on a replica finds.
 //! - `waiting`: clients whose command waits; `blocking`: those that wait for keys; `watch`: transactions and watched keys.
 //! - `pubsub`, `notify`: channels and keyspace events; `tracking`: client-side caching.
 //! - `attachment`: the output for a proxy; `http`: refuses web browsers.
@@ -14,6 +15,7 @@ pub(crate) mod buffers;
 pub(crate) mod changed_keys;
 pub(crate) mod describe;
 pub(crate) mod eviction;
+pub(crate) mod expiry_check;
 mod grace;
 pub(crate) mod held;
 mod http;
@@ -33,6 +35,7 @@ use blocking::Blocking;
 use buffers::Buffers;
 use changed_keys::ChangedKeys;
 use eviction::ClientMemory;
+use expiry_check::ExpiryCheck;
 use pubsub::Pubsub;
 use session::{SessionId, Sessions};
 use shared_replies::SharedReplies;
@@ -54,6 +57,7 @@ pub(crate) struct Clients {
     pub(crate) events: NotifyFlags,
     pub(crate) watchers: Watchers,
     pub(crate) changed_keys: ChangedKeys,
+    pub(crate) expiry_check: ExpiryCheck,
     pub(crate) tracking: tracking::Table,
     pub(crate) blocking: Blocking,
     pub(crate) monitors: Vec<SessionId>,
@@ -90,6 +94,7 @@ impl Clients {
             events: config.notify_keyspace_events,
             watchers: Watchers::default(),
             changed_keys: ChangedKeys::default(),
+            expiry_check: ExpiryCheck::Off,
             tracking: tracking::Table::default(),
             blocking: Blocking::default(),
             monitors: Vec::new(),

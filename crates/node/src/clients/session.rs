@@ -18,6 +18,7 @@ use bytes::Bytes;
 use std::sync::Arc;
 use tanist_protocol::session::ClientId;
 use tanist_protocol::{HELLO_CHANNEL, STATE_CHANNEL};
+use tanist_replication::ReadNumber;
 use tanist_resp::Proto;
 use tanist_types::{DbIndex, LogPos, Mono};
 
@@ -91,6 +92,14 @@ pub(crate) enum Waiting {
     Paused,
 }
 
+/// The request to the primary that serves the reads of a batch on a replica.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ReadTicket {
+    pub(crate) request: ReadNumber,
+    /// The next command has run already, and has found expired keys.
+    pub(crate) is_repeat: bool,
+}
+
 #[derive(Debug)]
 pub(crate) struct Session {
     pub(crate) id: SessionId,
@@ -138,6 +147,7 @@ pub(crate) struct Session {
     pub(crate) waiting: Option<Waiting>,
     /// Set from the delay of a command until it is tried again.
     pub(crate) ticket: Option<super::waiting::Ticket>,
+    pub(crate) read: Option<ReadTicket>,
     /// Set while one of its scripts runs a command: the protocol of the client. `proto` is then that of the script.
     pub(crate) outer_proto: Option<Proto>,
     /// Messages that its running command has caused for itself. They follow the reply.
@@ -214,6 +224,7 @@ impl Session {
             tracking: None,
             waiting: None,
             ticket: None,
+            read: None,
             outer_proto: None,
             pushes: Vec::new(),
             last_write: LogPos::ZERO,
@@ -275,6 +286,11 @@ impl Session {
             && self.watched.is_empty()
             && self.tracking.is_none()
             && !self.monitor
+    }
+
+    /// Whether it has asked for data, or for messages about data.
+    pub(crate) fn receives_data(&self) -> bool {
+        self.uses_data || self.is_subscribed() || self.tracking.is_some() || self.monitor
     }
 
     /// Whether this is the connection on which a Tanist sentinel sends commands. Other clients may ask for

@@ -26,7 +26,7 @@ pub(crate) struct ExecStart {
 }
 
 /// A transaction after `MULTI`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Multi {
     pub(crate) queue: Vec<Queued>,
     /// That of the queue, in bytes.
@@ -59,7 +59,7 @@ impl Multi {
 }
 
 /// A queued command. Its arguments are copied from the read buffer.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Queued {
     pub(crate) index: CommandIndex,
     pub(crate) command: &'static Command,

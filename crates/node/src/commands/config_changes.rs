@@ -11,7 +11,7 @@ use crate::error::Error;
 use crate::node::Node;
 use crate::output::{Output, Outputs};
 use std::time::Duration;
-use tanist_config::choice::AppendFsync;
+use tanist_config::choice::{AppendFsync, ReplicaReads};
 use tanist_config::{CheckedSet, ServerConfig, SetError};
 use tanist_types::Now;
 
@@ -62,6 +62,11 @@ impl Node {
     pub(super) fn apply_change(&mut self, checked: CheckedSet, now: Now, outs: &mut Outputs) {
         if self.ends_open_promises(&checked.config) {
             self.commit.close_held_sessions();
+        }
+        if self.repl.guards_reads() && checked.config.replica_reads == ReplicaReads::Local {
+            self.commit.close_held_sessions();
+            self.repl.reads.end_requests();
+            outs.release_paused();
         }
         self.configure(Box::new(checked.config), now, outs);
         if checked.directives.iter().any(|d| d.name == "quorum-commit") {

@@ -56,12 +56,27 @@ fn exec(ctx: &mut Ctx<'_>, _args: Args<'_, '_>) -> Outcome {
     let Some(multi) = ctx.session.multi.take() else {
         return Err(Error::EXEC_WITHOUT_MULTI);
     };
+    if !ctx.node.clients.expiry_check.is_on() {
+        return run_transaction(ctx, *multi, unwatch_all);
+    }
+    // RR4: the transaction may have to run again.
+    let (db, outcome) = (ctx.session.db, run_transaction(ctx, Multi::clone(&multi), |_| {}));
+    if !ctx.node.clients.expiry_check.is_void() {
+        unwatch_all(ctx);
+        return outcome;
+    }
+    (ctx.session.db, ctx.session.multi) = (db, Some(multi));
+    Ok(())
+}
+
+/// Runs a transaction unless it has failed. `after_check` is called when the watched keys are not needed any more.
+fn run_transaction(ctx: &mut Ctx<'_>, multi: Multi, after_check: fn(&mut Ctx<'_>)) -> Outcome {
     let changed = ctx.session.watched_key_changed || has_expired_watch(ctx);
     if changed {
         let watched: Vec<_> = ctx.session.watched.keys().cloned().collect();
         ctx.with_data(|data| watched.iter().for_each(|(db, key)| data.remove_hidden_key(*db, key)));
     }
-    unwatch_all(ctx);
+    after_check(ctx);
     if multi.aborted {
         return Err(Error::EXEC_ABORT);
     }

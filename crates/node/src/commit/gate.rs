@@ -10,12 +10,14 @@
 //! acknowledgements, for all reads together; the next one follows when it was answered. With leases no confirmation is
 //! needed. Reads of keys without recent changes have a queue of their own, because they need not wait for disks.
 //!
+//! On a replica with `replica-reads`, output waits until the primary has reported the commit.
+//!
 //! The changes of a suspended script or transaction are not in the log yet. What it sends meanwhile waits for its end.
 //!
 //! An output leaves only under the rule that was in force when it was produced. If that rule ends before, because the
 //! role or the configuration changes, its connection is closed without it.
 //!
-//! Invariants (`docs/internals/invariants.md`): A4, Q1, Q2.
+//! Invariants (`docs/internals/invariants.md`): A4, Q1, Q2, RR3.
 
 use super::Commit;
 use super::held::{Condition, Queues, UNUSUAL_WAIT};
@@ -112,6 +114,9 @@ impl Commit {
         let condition = match at.rule {
             // The log follows the reply to `PSYNC` at once.
             _ if session.kind == SessionKind::Replica => None,
+            Some(rule) if rule.guarantee == Guarantee::Reported => {
+                observed.filter(|change| *change > rule.up_to && session.uses_data).map(|_| commit)
+            }
             // The next commit may need this sentinel as a witness, whose commands would wait behind the reply.
             Some(rule) if rule.guarantee == Guarantee::OnlyMember && session.is_only_sentinel() => None,
             Some(rule) if rule.has_unlogged && session.waiting == Some(Waiting::Suspended) => {
@@ -188,19 +193,31 @@ impl Commit {
     }
 
     /// Holds the outputs from index `first` on that must wait, and releases those whose condition is met.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn gate_outputs(
         &mut self,
         at: Positions,
         sessions: &mut Sessions,
-        first: usize,
+        mut first: usize,
         now: Mono,
         outs: &mut Outputs,
     ) {
+        let is_replica = at.rule.is_some_and(|rule| rule.guarantee == Guarantee::Reported);
         if let Some(rule) = at.rule {
             self.recent_changes.committed(rule.up_to);
-            self.quorum.note_committed(rule.up_to);
+            if !is_replica {
+                self.quorum.note_committed(rule.up_to);
+            }
         }
         self.close_void(sessions, first, outs);
+        if is_replica && self.gate.rule.is_some_and(|rule| rule.guarantee != Guarantee::Reported) {
+            // What is left from its time as the primary reveals no data, and precedes the output of this step.
+            let later = outs.split_off(first);
+            self.gate.held.unpark(None, sessions);
+            self.gate.held.release(None, None, sessions, now, outs);
+            first = outs.len();
+            later.into_iter().for_each(|output| outs.push(output));
+        }
         let had_unlogged =
             std::mem::replace(&mut self.gate.rule, at.rule).is_some_and(|rule| rule.has_unlogged);
         let needs = self.needed(at);
@@ -224,7 +241,7 @@ impl Commit {
                 let follows_write = had_unlogged || session.last_write > rule.up_to;
                 rule.has_unlogged || must_hold(rule, at.end, follows_write)
             });
-            if reveals && !is_exempt(session) {
+            if reveals && !is_exempt(session) && (!is_replica || session.receives_data()) {
                 self.gate.held.hold(session, output, condition, now);
             } else {
                 self.pass_in_order(at, session, output, now, outs);
@@ -305,6 +322,16 @@ impl Commit {
             let is_unconfirmed = rule.guarantee == Guarantee::Majority && self.gate.observed.is_some();
             rule.guarantee > Guarantee::Written && (is_unconfirmed || !self.has_released(at.end, at))
         })
+    }
+
+    #[inline]
+    pub(crate) fn holds_output(&self) -> bool {
+        !self.gate.held.is_empty()
+    }
+
+    /// Since when the oldest output waits for a commit.
+    pub(crate) fn held_since(&self) -> Option<Mono> {
+        self.gate.held.oldest().map(|held| held.since)
     }
 
     /// Whether no output waits, and the entries before `end` may be revealed.

@@ -21,7 +21,7 @@ mod tests;
 mod witnesses;
 
 pub(crate) use gate::{BatchReply, Room};
-pub(crate) use positions::{Copies, Positions, counted};
+pub(crate) use positions::{Copies, Positions, Rule, counted};
 pub(crate) use quorum::SILENCE;
 pub(crate) use stranded::Stranded;
 pub(crate) use witnesses::Witnesses;

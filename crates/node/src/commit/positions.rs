@@ -49,6 +49,12 @@ pub(crate) struct Rule {
 }
 
 impl Rule {
+    /// RR3: the rule of a replica whose primary has reported this commit.
+    pub(crate) fn of_replica(committed: LogPos) -> Rule {
+        let guarantee = Guarantee::Reported;
+        Rule { guarantee, up_to: committed, received: committed, is_stalled: false, has_unlogged: false }
+    }
+
     /// Returns the position from which the entries of a node without quorum commit wait for a disk that has failed.
     pub(crate) fn stranded_from(self) -> Option<LogPos> {
         (self.is_stalled && self.guarantee == Guarantee::Durable).then_some(self.up_to)
@@ -58,6 +64,8 @@ impl Rule {
 /// What a reply says about the entries that it reveals, from weak to strong.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Guarantee {
+    /// The primary of this replica has reported that they are committed. This node promises nothing itself.
+    Reported,
     /// They are usually written to the append-only file. That is not promised.
     Written,
     /// They are durable (`appendfsync always`).
@@ -102,6 +110,16 @@ impl<'a> Copies<'a> {
         let Some(received) = self.reached(self.end, |acked| acked.received) else { return self.end };
         let stored = if self.has_witnesses() { self.stored() } else { None };
         self.decided(received, stored.unwrap_or(received))
+    }
+
+    /// RR2: whether no election can succeed without this node or the replica on a link.
+    pub(crate) fn decides_with(&self, link: LinkId) -> bool {
+        let Some((members, node)) = self.members().zip(self.replicas.get(link).and_then(node_of)) else {
+            return false;
+        };
+        let both = members.reached([(self.own.node, self.end), (node, self.end)].into_iter());
+        both.by_majority(LogPos::ZERO) == self.end
+            || self.has_witnesses() && both.by_all_in_sync() == self.end
     }
 
     /// Returns the links of just enough members for a majority, among those that have received the log up to a position. These

@@ -13,7 +13,7 @@ use crate::output::{LogLevel, Outputs};
 use crate::table::CommandIndex;
 use std::ops::Range;
 use tanist_commands::parse_int;
-use tanist_replication::{CommitPoint, Marker, MembersEntry, NodeList, Roster};
+use tanist_replication::{CommitPoint, Marker, MembersEntry, NodeList, ReadNotice, Roster};
 use tanist_resp::{Args, Batch};
 use tanist_types::{LogPos, Now};
 
@@ -60,6 +60,13 @@ impl Node {
             for (i, prepared) in (from..).zip(window) {
                 let (args, range) = (batch.args(i, buf), batch.byte_range(i));
                 let kind = Kind::of(args.at(0));
+                if kind == Kind::Replconf
+                    && let Some(notice) = ReadNotice::parse(args)
+                {
+                    applier.record(&mut self.log, &buf[std::mem::replace(applied, range.end..range.end)]);
+                    self.handle_read_notice(notice, run.outs);
+                    continue;
+                }
                 if applier.collects(kind) {
                     applier.record(&mut self.log, &buf[std::mem::take(applied)]);
                     let failure = self.certain_failure(kind, args, *prepared);

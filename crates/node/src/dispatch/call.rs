@@ -224,9 +224,9 @@ impl Node {
         }
     }
 
-    /// Changes of consumer groups do not count as changes of their key for `WATCH`, but they do for quorum commit.
+    /// Changes of consumer groups do not count as changes of their key for `WATCH`, but they do for the reply gate.
     fn note_stream_changes(&mut self, command: &Command, args: Args<'_, '_>) {
-        if command.flags.has(Flags::WRITE) && self.repl.commits_by_quorum(&self.log) {
+        if command.flags.has(Flags::WRITE) && self.tracks_changes() {
             let changes = &mut self.clients.changed_keys;
             // A command whose keys cannot be found has failed.
             let _ = crate::keys::visit(command, args, &mut |key| changes.add(args.at(key.index)));
@@ -240,6 +240,9 @@ impl Node {
         args: Args<'_, '_>,
         (index, command): (CommandIndex, &'static Command),
     ) {
+        if self.clients.expiry_check.is_on() && self.skips_in_void_run(command) {
+            return Reply::new(ctx.out, ctx.session.proto).ok();
+        }
         let mut run = Run::new(ctx.now, ctx.out, ctx.outs, ctx.watch);
         self.call(&mut run, ctx.session, args, index, command, None, true);
     }

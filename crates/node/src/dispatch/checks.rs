@@ -251,6 +251,10 @@ impl Node {
         } else if reveals_log {
             session.uses_data = true;
             self.commit.observe(ANY_CHANGE);
+        } else if self.repl.guards_reads() {
+            return self.admit_on_replica(run, session, (index, command), traits, args);
+        } else if self.is_replica() && traits.reads() && !command.keys.is_empty() {
+            self.repl.reads.local += 1;
         }
         Verdict::Pass
     }
@@ -340,7 +344,19 @@ impl Node {
     #[inline]
     fn observe(&mut self, session: &mut Session, command: &Command, traits: CallTraits, args: Args<'_, '_>) {
         session.uses_data = true;
-        let change = match &session.multi {
+        self.commit.observe(self.revealed_change(session, command, traits, args));
+    }
+
+    /// The end of the last change that the reply to a command may reveal.
+    #[inline]
+    pub(super) fn revealed_change(
+        &self,
+        session: &Session,
+        command: &Command,
+        traits: CallTraits,
+        args: Args<'_, '_>,
+    ) -> LogPos {
+        match &session.multi {
             _ if traits.may_write() => ANY_CHANGE,
             // The failure of a transaction reveals a change, too.
             Some(multi)
@@ -353,8 +369,7 @@ impl Node {
             }
             Some(_) if command.full_name == "exec" => ANY_CHANGE,
             _ => self.last_change(command, args),
-        };
-        self.commit.observe(change);
+        }
     }
 
     /// Lets the replies of the running batch wait until all entries so far are committed.

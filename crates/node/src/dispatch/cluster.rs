@@ -303,10 +303,11 @@ impl Node {
     }
 
     fn perform_cluster_actions(&mut self, now: Now, outs: &mut Outputs) {
-        let at = self.positions();
+        // The messages that a replica publishes are not in the log.
+        let (end, rule) = (self.log.end(), self.positions().rule.filter(|_| !self.is_replica()));
         let Some(cluster) = &mut self.cluster else { return };
-        if !at.rule.is_some_and(|rule| rule.has_unlogged) {
-            cluster.outbox.flush((at.end, at.rule.map_or(at.end, |rule| rule.up_to)), &mut cluster.core, now);
+        if !rule.is_some_and(|rule| rule.has_unlogged) {
+            cluster.outbox.flush((end, rule.map_or(end, |rule| rule.up_to)), &mut cluster.core, now);
         }
         loop {
             let aftermath = self.pass_on_actions(now, outs);

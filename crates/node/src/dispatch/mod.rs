@@ -7,6 +7,7 @@
 //! share one step ([`turn`]), and those of sentinels overtake the others ([`priority`]).
 //!
 //! [`apply`] runs the commands of a log, [`script`] those of scripts, and [`suspended`] continues scripts after a pause.
+//! [`replica_reads`] makes the reads on a replica consistent.
 //! [`attached`] serves proxies, [`users`] replicates users, and [`stranded`] checks reads while the append-only file fails.
 //! In a cluster, [`routing`] checks the slots of commands, [`cluster`] connects the map with the rest, and
 //! [`moves`] the hand-overs of slots, which end [`moved_subscriptions`]. [`reserve`] admits its sentinels beyond `maxclients`.
@@ -28,6 +29,7 @@ mod preparation;
 mod priority;
 mod queue;
 mod replica;
+mod replica_reads;
 mod reserve;
 mod routing;
 pub(crate) mod script;
@@ -118,7 +120,9 @@ impl Node {
         };
         session.last_active = now.mono;
         self.stats.batches += 1;
-        if from == 0 {
+        // A batch whose first command was delayed is not new.
+        if from == 0 && session.ticket.is_none() {
+            session.read = None;
             self.stats.batched_commands += batch.len() as u64;
             session.bytes_in += batch.consumed() as u64;
             session.query_buffer = buf.len();
@@ -310,33 +314,40 @@ impl Node {
         let resolved = self.resolve(args, prepared.index);
         session.last_command = resolved.as_ref().ok().map(|&(_, command)| command);
         match resolved {
-            Ok((index, command)) => match self.admit(run, session, args, (index, command), prepared.hash) {
-                Verdict::Hold => {
-                    self.clients.delay(session, ticket);
-                    return false;
+            Ok((index, command)) => {
+                let mut verdict = self.admit(run, session, args, (index, command), prepared.hash);
+                if matches!(verdict, Verdict::Pass) {
+                    if session.multi.is_some() && is_queued(command) {
+                        self.queue(run, session, index, command, args);
+                    } else if (command.flags.has(Flags::ADMIN) || session.multi.is_some())
+                        && self.waits_for_replies(run, session, command, args)
+                    {
+                        self.clients.expiry_check.settle();
+                        run.waits_for_replies = true;
+                        return false;
+                    } else {
+                        self.call(run, session, args, index, command, prepared.hash, false);
+                        self.log_effects(session, command);
+                        if self.clients.expiry_check.is_on() {
+                            verdict = self.end_expiry_check(run, session, start).unwrap_or(Verdict::Pass);
+                        }
+                    }
                 }
-                Verdict::Refuse(error) if bounces(session, &error) => self.bounce(session, &error),
-                Verdict::Refuse(error) => {
-                    self.stats.commands[index.slot()].rejected += 1;
-                    let error = self.abort_exec(session, command, error);
-                    self.refuse(run.out, session, &error);
+                match verdict {
+                    Verdict::Pass => {}
+                    Verdict::Hold => {
+                        self.clients.delay(session, ticket);
+                        return false;
+                    }
+                    Verdict::Refuse(error) if bounces(session, &error) => self.bounce(session, &error),
+                    Verdict::Refuse(error) => {
+                        self.stats.commands[index.slot()].rejected += 1;
+                        let error = self.abort_exec(session, command, error);
+                        self.refuse(run.out, session, &error);
+                    }
+                    Verdict::Close => session.close_after_reply(),
                 }
-                Verdict::Close => session.close_after_reply(),
-                Verdict::Pass if session.multi.is_some() && is_queued(command) => {
-                    self.queue(run, session, index, command, args);
-                }
-                Verdict::Pass
-                    if (command.flags.has(Flags::ADMIN) || session.multi.is_some())
-                        && self.waits_for_replies(run, session, command, args) =>
-                {
-                    run.waits_for_replies = true;
-                    return false;
-                }
-                Verdict::Pass => {
-                    self.call(run, session, args, index, command, prepared.hash, false);
-                    self.log_effects(session, command);
-                }
-            },
+            }
             Err(_) if tanist_resp::begins_http_line(args.at(0)) => {
                 self.clients.reject_http(session, run.now.mono, run.outs)
             }

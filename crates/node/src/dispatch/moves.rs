@@ -217,8 +217,7 @@ impl Store for NodeStore<'_> {
     }
 
     fn has_expiring(&self) -> bool {
-        let data = &self.node.data;
-        data.has_expiring_fields() || data.databases_with(tanist_keyspace::Keys::Expiring).next().is_some()
+        self.node.data.has_expiries()
     }
 
     fn obstacle(&self) -> Option<String> {

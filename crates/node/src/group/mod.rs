@@ -2,7 +2,7 @@
 //!
 //! - `members`: the members of a group with quorum commit; `removals`: those that operators have removed.
 //! - `primary`: inputs from the primary; `sync`: replacing the data by its snapshot; `replicas`: serving replicas;
-//!   `observers`: serving observers.
+//!   `observers`: serving observers; `readers`: confirming the reads of replicas.
 //! - `stall`: an entry of the primary that cannot be applied; `disk`: a disk that has failed.
 //! - `set_aside`: keeping the writes that a full resync removes; `difference`: copying only the keys that differ.
 //!
@@ -15,6 +15,7 @@ mod members;
 mod notes;
 mod observers;
 mod primary;
+mod readers;
 mod removals;
 mod replicas;
 mod scripts;
@@ -215,6 +216,10 @@ impl Node {
     /// Performs everything that is due.
     pub(crate) fn replication_tick(&mut self, now: Now, outs: &mut Outputs) {
         self.serve_replicas(now, outs);
+        self.repl.replicas.links.flush_notices(self.log.end());
+        if self.repl.guards_reads() {
+            self.time_out_reads(now, outs);
+        }
         self.upstream_tick(now, outs);
         self.search_role(now, outs);
         self.limit_unwritten_log(now, outs);

@@ -133,6 +133,7 @@ impl Node {
         self.repl.replicas.abort_snapshot(&mut self.data, outs);
         outs.push(Output::Discard(self.data.flush_all()));
         self.load_ledger(&Default::default(), now, outs);
+        self.end_reads_of_log();
         self.clients.mark_all_watchers();
         self.clients.sessions.discard_writes();
         self.clients.invalidate_all(outs);
@@ -173,6 +174,7 @@ impl Node {
         }
         self.load_ledger(&loaded.slots, now, outs);
         self.load_notes(&loaded.notes);
+        self.end_reads_of_log();
         self.clients.mark_all_watchers();
         self.clients.sessions.discard_writes();
         self.clients.invalidate_all(outs);

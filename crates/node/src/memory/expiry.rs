@@ -13,7 +13,8 @@ use crate::shutdown::Shutdowns;
 use crate::snapshot::Saving;
 use tanist_commands::expiry::expiry_verb;
 use tanist_config::ServerConfig;
-use tanist_keyspace::{KeyHash, Keys, Round};
+use tanist_keyspace::collections::IGNORE_EXPIRY;
+use tanist_keyspace::{KeyHash, Keys, Round, ValueRef};
 use tanist_types::{DbIndex, UnixMs};
 
 /// Maximum number of keys examined per slice, over all databases.
@@ -22,6 +23,14 @@ const MAX_EXAMINED: usize = 200;
 /// Tolerated share of expired keys in percent at the lowest effort; each further effort tolerates one percent
 /// less.
 const MAX_STALE_PERCENT: usize = 10;
+
+/// A key that a replica has found expired, or these fields of it.
+#[derive(Debug)]
+pub(crate) struct Reported {
+    pub(crate) db: DbIndex,
+    pub(crate) key: Box<[u8]>,
+    pub(crate) fields: Vec<Vec<u8>>,
+}
 
 /// Position and statistics of the active cycle.
 #[derive(Debug, Default)]
@@ -81,6 +90,23 @@ impl Remover<'_> {
         self.stats.keys.expired_keys += 1;
         self.log.add_removal(db, &[expiry_verb(self.config), key]);
         self.clients.key_expired(db, key, self.outs);
+    }
+
+    /// RR4: removes what a replica has found expired, as far as it has by the clock of this node too.
+    pub(crate) fn expire_reported(&mut self, Reported { db, key, mut fields }: Reported, now: UnixMs) {
+        if !self.may_expire() || db.0 >= self.data.databases() || self.data.masks().freezes(&key) {
+            return;
+        }
+        let hash = self.data.hash(&key);
+        if self.data.db(db).is_expired(&key, hash, now) {
+            self.expire(db, &key, hash);
+            self.log.commit_effects();
+        } else if let Some(ValueRef::Hash(value)) = self.data.db(db).find(&key, hash).map(|entry| entry.value()) {
+            fields.retain(|field| value.get(field, IGNORE_EXPIRY).is_some_and(|pair| !pair.is_live(now)));
+            fields.sort_unstable();
+            fields.dedup();
+            self.expire_fields(db, &key, &fields);
+        }
     }
 }
 

@@ -98,16 +98,23 @@ impl FieldCycle {
                 self.pending.push_back(PendingHash { key: hash.key.clone(), ..hash });
             }
         }
-        if !self.expired.is_empty()
-            && let Some(is_emptied) = remove_fields(remover.data, hash.db, &hash.key, &self.expired)
-        {
-            remover.stats.keys.expired_fields += self.expired.len() as u64;
-            remover.stats.activity.expired_fields += self.expired.len() as u64;
-            let effect = fields_effect(&hash.key, &self.expired);
-            remover.clients.fields_expired(hash.db, &hash.key, &effect[2..], is_emptied, remover.outs);
-            remover.log.add_removal(hash.db, &effect);
-            remover.log.commit_effects();
-        }
+        remover.stats.activity.expired_fields += remover.expire_fields(hash.db, &hash.key, &self.expired);
         (examined, self.expired.len())
+    }
+}
+
+impl Remover<'_> {
+    /// Removes expired fields of a hash, as an entry of the log. Returns their number.
+    pub(super) fn expire_fields(&mut self, db: DbIndex, key: &[u8], fields: &[Vec<u8>]) -> u64 {
+        if fields.is_empty() {
+            return 0;
+        }
+        let Some(is_emptied) = remove_fields(self.data, db, key, fields) else { return 0 };
+        self.stats.keys.expired_fields += fields.len() as u64;
+        let effect = fields_effect(key, fields);
+        self.clients.fields_expired(db, key, &effect[2..], is_emptied, self.outs);
+        self.log.add_removal(db, &effect);
+        self.log.commit_effects();
+        fields.len() as u64
     }
 }

@@ -37,6 +37,8 @@ pub(crate) struct Memory {
     pub(crate) field_expiry: FieldCycle,
     /// Expiring keys that clients have written to this replica.
     pub(crate) local_expiries: LocalExpiries,
+    /// What replicas have found expired. No request for their reads is answered before it is removed.
+    pub(crate) reported: Vec<expiry::Reported>,
     /// The active expiry cycle has more to do at once.
     pub(crate) expire_more: bool,
     pub(crate) process: ProcessMemory,

@@ -7,7 +7,7 @@
 //!   (receiving its snapshot); a restarted node has `search` (the search for a role, with the nodes that `peers` and `hello`
 //!   have recorded) or `last_primary` (whether its sentinels still have a record of that). `partners` lists the nodes that
 //!   sentinels without such a record wait for.
-//! - `former_primary`: the clients that take this replica for the primary.
+//! - `former_primary`: the clients that take this replica for the primary; `reads`: the requests that confirm its reads.
 //! - `downstream`: sends snapshots and the log to replicas; `attach`: accepts them; `clones`: those that must not count;
 //!   `throttle`: writers that wait for them; `differences`: the keys for those whose logs have diverged.
 //! - `local_copy`: how far the data can be trusted; `stall`: entries that cannot be applied; `backoff`: pauses between
@@ -41,6 +41,7 @@ mod peers;
 mod pops;
 mod preconditions;
 mod read_requests;
+mod reads;
 mod report;
 mod restore;
 mod resync_limit;
@@ -64,6 +65,7 @@ pub(crate) use local_copy::{Author, Founding, LoadedFile, SavedLog};
 pub(crate) use membership::Membership;
 pub use node_status::{NodeStatus, QuorumStatus};
 pub(crate) use pops::takes_job;
+pub(crate) use reads::Reads;
 pub(crate) use role::{Hold, Primary, Recovering, Replica, Role};
 pub(crate) use search::{POSITION, is_question};
 pub(crate) use stall::Stalls;
@@ -78,7 +80,7 @@ use crate::log::Log;
 use crate::output::Outputs;
 use std::time::Duration;
 use tanist_config::ServerConfig;
-use tanist_config::choice::AppendFsync;
+use tanist_config::choice::{AppendFsync, ReplicaReads};
 use tanist_recovery::start::before_loading;
 use tanist_replication::{
     Address, Backlog, BacklogConfig, ElectionState, Lineage, PersistId, PersistentState,
@@ -102,6 +104,7 @@ pub(crate) struct Repl {
     pub(crate) restore: restore::Restore,
     pub(crate) last_primary: last_primary::LastPrimary,
     pub(crate) former_primary: former_primary::FormerPrimary,
+    pub(crate) reads: Reads,
     pub(crate) shard: ShardRecord,
     pub(crate) settings: Settings,
     pub(crate) numbers: Numbers,
@@ -126,6 +129,7 @@ pub(crate) enum ShardRecord {
 pub(crate) struct Settings {
     /// `quorum-commit`
     pub(crate) wants_quorum: bool,
+    replica_reads: ReplicaReads,
     /// `cluster-enabled`
     is_in_cluster: bool,
     /// `appendfsync always`
@@ -211,10 +215,12 @@ impl Repl {
             restore: restore::Restore::default(),
             last_primary: last_primary::LastPrimary::default(),
             former_primary: former_primary::FormerPrimary::default(),
+            reads: Reads::default(),
             shard: ShardRecord::Stored,
             unread_since: None,
             settings: Settings {
                 wants_quorum: config.quorum_commit,
+                replica_reads: config.replica_reads,
                 is_in_cluster: config.cluster_enabled,
                 syncs_always: config.appendfsync == AppendFsync::Always,
                 skips_syncs: skips_syncs(config),
@@ -241,6 +247,7 @@ impl Repl {
             primary.handover.configure(config);
         }
         self.settings.wants_quorum = config.quorum_commit;
+        self.settings.replica_reads = config.replica_reads;
         self.settings.syncs_always = config.appendfsync == AppendFsync::Always;
         self.settings.skips_syncs = skips_syncs(config);
         self.mark_dirty();

@@ -8,6 +8,7 @@ use crate::output::Outputs;
 use std::fmt::Write;
 use std::time::Duration;
 use tanist_config::ServerConfig;
+use tanist_config::choice::{Choice, ReplicaReads};
 use tanist_protocol::info::{Member, MemberState};
 use tanist_protocol::{
     Address, DiskCondition, LinkState, NodeRole, STATE_CHANNEL, StateChange, StatePush, SyncRefusal,
@@ -142,6 +143,11 @@ impl Repl {
         }
         if self.election.has_unlogged_changes() {
             line("tanist_own_changes", &1);
+        }
+        if config.replica_reads != ReplicaReads::Local {
+            line("tanist_replica_reads", &config.replica_reads.word());
+        } else if self.reads.local > 0 {
+            line("tanist_local_reads", &self.reads.local);
         }
         let retry_at = self.role.upstream().map_or(now.mono, |up| up.retry.not_before.max(now.mono));
         self.copy.stalls.info(retry_at.since(now.mono), &mut line);

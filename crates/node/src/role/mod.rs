@@ -151,6 +151,8 @@ impl Node {
             ..Primary::default()
         });
         self.log.takes_effects = true;
+        self.repl.reads.end_requests();
+        self.repl.reads.forget_log();
         self.repl.copy.note_current();
         self.release_erased_files(&self.log.lineage.clone(), self.log.end(), outs);
         self.repl.copy.founding = Founding::Permitted;

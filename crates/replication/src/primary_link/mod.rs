@@ -258,6 +258,8 @@ pub struct PrimaryLink {
     pub is_early_tanist: bool,
     /// The primary accepts [`wire::BUSY_NOTICE`].
     pub takes_busy_notices: bool,
+    /// The other node knows [`crate::ReadRequest`].
+    pub takes_read_requests: bool,
     /// Since when the link is not streaming.
     pub(crate) down_since: Option<Mono>,
 }
@@ -282,6 +284,7 @@ impl PrimaryLink {
             takes_acks: true,
             is_early_tanist: false,
             takes_busy_notices: false,
+            takes_read_requests: false,
             down_since: Some(now),
         }
     }
@@ -367,7 +370,7 @@ impl PrimaryLink {
         let by_position = handshake.restore || matches!(handshake.request, PsyncRequest::TakeOver { .. });
         self.may_sync = !by_position && handshake.observer.is_none();
         self.takes_acks = true;
-        self.takes_busy_notices = false;
+        (self.takes_busy_notices, self.takes_read_requests) = (false, false);
         self.state = State::Replies { expected, request: handshake.request };
         self.line.clear();
         self.log_during_load.clear();
@@ -432,11 +435,17 @@ impl PrimaryLink {
         std::mem::take(&mut self.log_during_load)
     }
 
-    /// Appends an acknowledgement if it may be sent now. Returns whether it did.
+    /// Whether an acknowledgement may be sent now.
+    #[must_use]
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
-    pub fn ack(&mut self, ack: Ack, now: Mono, out: &mut Vec<u8>) -> bool {
+    pub fn may_ack(&self) -> bool {
         let allowed = self.attached && self.is_streaming();
-        let allowed = allowed && self.takes_acks;
+        allowed && self.takes_acks
+    }
+
+    /// Appends an acknowledgement if it may be sent now. Returns whether it did.
+    pub fn ack(&mut self, ack: Ack, now: Mono, out: &mut Vec<u8>) -> bool {
+        let allowed = self.may_ack();
         if allowed {
             self.last_sent = now;
             wire::put_ack(out, ack);
@@ -533,8 +542,9 @@ impl PrimaryLink {
                     }
                     Some(Expect::Epochs) => {
                         self.is_early_tanist = line == b"+OK";
-                        self.takes_busy_notices = line.starts_with(b"+OK ")
-                            && line.split(|b| *b == b' ').any(|word| word == b"busy");
+                        let features = line.strip_prefix(b"+OK ").unwrap_or_default();
+                        let has = |feature: &[u8]| features.split(|b| *b == b' ').any(|word| word == feature);
+                        (self.takes_busy_notices, self.takes_read_requests) = (has(b"busy"), has(b"reads"));
                     }
                     Some(_) => {}
                     None => return incoming.push(fault("an unexpected reply")),

@@ -1,6 +1,7 @@
 //! `tanist status`, and the table that `tanist up` shows.
 
 mod local;
+mod reads;
 mod situation;
 mod tables;
 
@@ -76,7 +77,7 @@ impl Status {
 }
 
 fn json(situation: &Situation) -> String {
-    let Situation { source, local, health: Health { missing, warnings, .. }, .. } = situation;
+    let Situation { deployment, source, local, health: Health { missing, warnings, .. }, .. } = situation;
     let mut json = match local {
         Some((layout, view)) => local::as_json(layout, view),
         None => {
@@ -85,6 +86,7 @@ fn json(situation: &Situation) -> String {
     };
     (json["healthy"], json["missing"], json["warnings"]) =
         (missing.is_empty().into(), to_json(missing), to_json(warnings));
+    json["reads"] = to_json(reads::Reads::of(deployment));
     if local.is_some() { format!("{json:#}") } else { json.to_string() }
 }
 
@@ -113,7 +115,8 @@ fn text(situation: &Situation, is_good: bool) -> String {
     };
     // For a directory, the verdict has the first finding.
     let has_disagreement = !agrees && local.is_some();
-    let mut lines: Vec<String> = warnings.iter().map(|warning| format!("warning: {warning}")).collect();
+    let mut lines = Vec::from_iter(reads::Reads::of(deployment).map(|reads| reads.text()));
+    lines.extend(warnings.iter().map(|warning| format!("warning: {warning}")));
     lines.extend(missing.iter().skip(has_disagreement.into()).map(|lack| format!("not healthy: {lack}")));
     // Scripts may look for the line about the agreement, so it is missing when that is not enough.
     lines.extend((is_good || has_disagreement).then_some(verdict));

@@ -39,6 +39,18 @@ macro_rules! storage_options {
     };
 }
 
+/// Options of a plan with clients that read from any member: the value of `replica-reads`, and further ones.
+macro_rules! member_reads {
+    ($setting:literal $(, $option:literal)*) => {
+        &[
+            "--member-readers", "2",
+            "--directive", "quorum-commit yes",
+            "--directive", concat!("replica-reads ", $setting),
+            $($option),*
+        ]
+    };
+}
+
 const WITH_FILE: &str = "failover,rewrite,snapshot,snapshot-in-transaction,full-resync,disk-fault,power-loss";
 const WITH_SWITCH: &str =
     "failover,appendonly-switch,snapshot,snapshot-in-transaction,full-resync,disk-fault,power-loss";
@@ -302,6 +314,27 @@ pub(crate) static PLANS: &[Plan] = &[
             "--directive",
             "appendfsync always",
         ],
+    ),
+    plan(
+        "replica-reads",
+        "a read on a replica returns an old value, or a write that a failover removes",
+        "crash,hang,planned,cut-off,replica-crash,replica-cut-off",
+        "failover",
+        member_reads!("linearizable"),
+    ),
+    plan(
+        "cluster-replica-reads",
+        "the same while slots move",
+        "crash,planned,cut-off,replica-cut-off",
+        "failover,hand-over",
+        member_reads!("linearizable", "--shards", "3", "--operator", "reshard"),
+    ),
+    plan(
+        "local-replica-reads",
+        "control: with the default of replica-reads, a replica returns old values",
+        "replica-cut-off",
+        "replica-cut-off",
+        member_reads!("local", "--control"),
     ),
     plan(
         "redis-cluster-partition",

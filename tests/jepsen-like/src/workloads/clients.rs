@@ -1,5 +1,6 @@
-//! Clients that draw operations, run them on the primary, and record them.
+//! Clients that draw operations, run them on the primary, and record them. Others only read, from any member.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::sleep;
@@ -15,6 +16,11 @@ use super::request::{self, ACCOUNTS};
 
 /// Minimum pause after a refusal, unless the sentinels announce another primary.
 const MIN_RETRY_PAUSE: Duration = Duration::from_millis(2);
+
+/// Longer than `replica-read-timeout`.
+const MEMBER_TIMEOUT: Duration = Duration::from_secs(3);
+/// A reader changes its member after so many operations, on average.
+const READS_PER_MEMBER: u64 = 200;
 
 /// A workload's part of the run.
 #[derive(Clone)]
@@ -73,6 +79,12 @@ impl Source {
         }
     }
 
+    /// Draws an operation that only reads; `None` if the workload has none.
+    fn draw_read(&self, rng: &mut Rng) -> Option<Action> {
+        let mut reads = if self.workload == Workload::Queue { Vec::new() } else { self.last() };
+        (!reads.is_empty()).then(|| reads.swap_remove(rng.below(reads.len() as u64) as usize))
+    }
+
     /// The operations at the end, which show the final state.
     pub(super) fn last(&self) -> Vec<Action> {
         let for_each_key = |action: fn(u64) -> Action| (0..self.keys).map(action).collect();
@@ -102,6 +114,41 @@ pub(super) fn start(
         let (finder, source) = (finders[id as usize % finders.len()].clone(), source.clone());
         move |stop: &Stop| run(&finder, &source, id, start, Rng::from_seed(seed + u64::from(id)), stop)
     }))
+}
+
+/// Starts clients with these ids that read from any of the `members`. Each returns its history.
+pub(super) fn start_readers(
+    (finders, members): (&[Arc<Finder>], &[SocketAddr]),
+    source: &Source,
+    ids: std::ops::Range<u32>,
+    start: Instant,
+    seed: u64,
+) -> Workers<Vec<Operation>> {
+    Workers::start(ids.map(|id| {
+        let (finder, members) = (finders[id as usize % finders.len()].clone(), members.to_vec());
+        let (source, mut rng) = (source.clone(), Rng::from_seed(seed + u64::from(id)));
+        move |stop: &Stop| {
+            let (mut history, mut client) = (Vec::new(), None);
+            while let Some(action) = source.draw_read(&mut rng).filter(|_| !stop.is_set()) {
+                let member = members[rng.below(members.len() as u64) as usize];
+                client = client
+                    .filter(|_| !rng.chance(1, READS_PER_MEMBER))
+                    .or_else(|| reader_on(&finder, member));
+                let operation = client.as_mut().map(|client| record(client, action, id, start));
+                client.take_if(|_| operation.as_ref().is_some_and(|read| read.outcome == Outcome::Unknown));
+                history.extend(operation);
+                sleep(source.pace.max(MIN_RETRY_PAUSE));
+            }
+            history
+        }
+    }))
+}
+
+fn reader_on(finder: &Finder, member: SocketAddr) -> Option<Client> {
+    let mut client = finder.connect(member, Duration::from_millis(500), None).ok()?;
+    // Only a replica in a cluster needs it.
+    client.call(&["READONLY"]).ok()?;
+    client.set_timeout(Some(MEMBER_TIMEOUT)).ok().map(|()| client)
 }
 
 fn run(

@@ -67,6 +67,9 @@ pub(crate) struct Workloads {
     /// Clients of each workload
     #[arg(long, default_value_t = 3)]
     clients: u32,
+    /// Further clients of each workload, which read from any member. Their reads need 'replica-reads linearizable'
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    member_readers: u32,
     /// Maximum operations per second and client
     #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..))]
     rate: u32,
@@ -224,11 +227,18 @@ impl Workloads {
         if self.through_proxy {
             finders = vec![Arc::new(Finder::of(&layout).through(group.start_proxy(0)?))];
         }
+        let members = Vec::from_iter(shard::nodes(&layout).nodes().map(|node| node.addr()));
+        // The id after those of the other clients is that of the final reads.
+        let readers = self.clients + 1..self.clients + 1 + self.member_readers;
         let clients: Vec<_> = (0..)
             .zip(&sources)
             .map(|(i, source)| {
                 finders.rotate_left(1);
-                clients::start(&finders, source, self.clients, start, self.seed * 1000 + i * 100)
+                let seed = self.seed * 1000 + i * 100;
+                [
+                    clients::start(&finders, source, self.clients, start, seed),
+                    clients::start_readers((&finders, &members), source, readers.clone(), start, seed),
+                ]
             })
             .collect();
         let (ledgers, fast) = (self.ledgers(persistence), self.wait_for.map(|count| (count.into(), pace)));
@@ -255,7 +265,8 @@ impl Workloads {
             (faults, writers.into_iter().filter_map(|writer| writer.join().ok()).collect())
         });
         let histories =
-            sources.into_iter().zip(clients.into_iter().map(|clients| clients.finish().concat())).collect();
+            clients.into_iter().map(|both| both.map(|clients| clients.finish().concat()).concat());
+        let histories = sources.into_iter().zip(histories).collect();
         listeners.into_iter().for_each(Listeners::finish);
         if faults.is_ok() && is_slot_moving {
             reshard::bring_home(&layout)?;

@@ -1,5 +1,5 @@
 //! A client: asks the sentinels for the primary, runs one operation at a time on it, and reports each outcome
-//! to the oracle. In a cluster it begins with any node, and follows redirects.
+//! to the oracle. In a cluster it begins with any node, and follows redirects. Some clients read or subscribe on any member.
 //!
 //! A connection error makes the outcome unknown. The client then stops writing to that register, since a
 //! delayed packet may still apply the write.
@@ -21,6 +21,21 @@ use tanist_types::{Epoch, Mono, Rng};
 
 /// The name of the group.
 pub(crate) const GROUP: &str = "mymaster";
+
+/// Number of the clients that read from any member, if there are any.
+pub(crate) const MEMBER_READERS: usize = 3;
+
+/// What a client is for.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Job {
+    Writer,
+    /// It reads from the primary what others write.
+    Reader,
+    /// It reads from any member.
+    MemberReader,
+    /// It subscribes on any member to the messages of writes.
+    Listener,
+}
 
 /// What the client is doing.
 enum State {
@@ -48,7 +63,7 @@ pub(crate) struct Addresses {
 
 pub(crate) struct Client {
     pub(crate) name: String,
-    only_reads: bool,
+    job: Job,
     addresses: Addresses,
     work: WorkPlan,
     state: State,
@@ -75,7 +90,12 @@ impl Client {
             name: format!("{}c{number}", addresses.hash_tag.as_deref().unwrap_or_default()),
             redirect: None,
             written: 0,
-            only_reads: number >= work.first_reader,
+            job: match number.checked_sub(work.first_member_reader) {
+                Some(MEMBER_READERS) => Job::Listener,
+                Some(_) => Job::MemberReader,
+                None if number >= work.first_reader => Job::Reader,
+                None => Job::Writer,
+            },
             generations: vec![0; 2 * work.keys as usize],
             addresses,
             work,
@@ -87,6 +107,14 @@ impl Client {
             stopped: false,
             rng,
         }
+    }
+
+    pub(crate) fn writes(&self) -> bool {
+        self.job == Job::Writer
+    }
+
+    fn uses_any_member(&self) -> bool {
+        matches!(self.job, Job::MemberReader | Job::Listener)
     }
 
     /// Whether an operation is in progress.
@@ -129,6 +157,12 @@ impl Client {
 
     /// Asks the next sentinel for the primary.
     fn find_primary(&mut self, ctx: &mut Ctx<'_>) {
+        if self.uses_any_member() {
+            let nodes = &self.addresses.nodes;
+            let (server, port) = nodes[self.rng.below(nodes.len() as u64) as usize].clone();
+            let conn = ctx.dial(&server, port);
+            return self.enter(State::Dialling { conn, server }, self.work.timeout, ctx);
+        }
         if self.addresses.sentinels.is_empty() {
             let nodes = &self.addresses.nodes;
             let (server, port) =
@@ -151,6 +185,16 @@ impl Client {
                 encode_command(&mut bytes, &[b"SENTINEL", b"GET-MASTER-ADDR-BY-NAME", GROUP.as_bytes()]);
                 ctx.send(conn, Side::Opener, bytes);
                 self.enter(State::Asking { conn }, ms(500), ctx);
+            }
+            State::Dialling { conn, server } if self.uses_any_member() => {
+                let mut bytes = Vec::new();
+                let subscribe: &[&[u8]] = &[b"SUBSCRIBE", op::CHANNEL.as_bytes()];
+                encode_command(
+                    &mut bytes,
+                    if self.job == Job::Listener { subscribe } else { &[b"READONLY"] },
+                );
+                ctx.send(conn, Side::Opener, bytes);
+                self.enter(State::Dialling { conn, server }, self.work.timeout, ctx);
             }
             // A cluster client relies on `MOVED`.
             State::Dialling { conn, server } if self.addresses.hash_tag.is_some() => {
@@ -195,7 +239,7 @@ impl Client {
                 }
             }
             State::Dialling { conn, server } => {
-                if is_primary(&value) {
+                if is_primary(&value) || self.uses_any_member() {
                     self.state = State::Idle { conn, server };
                     self.pause(ctx);
                 } else {
@@ -210,6 +254,13 @@ impl Client {
                     return;
                 }
                 self.finished(conn, server, &op, &replies, ctx);
+            }
+            State::Idle { conn, server } => {
+                if let Some((key, number)) = op::announced(&value) {
+                    ctx.log_event(format_args!("message of {key} {number} on {server}"));
+                    ctx.oracle.read(key, number, &server, 0);
+                }
+                self.state = State::Idle { conn, server };
             }
             other => self.state = other,
         }
@@ -230,6 +281,11 @@ impl Client {
                 self.state = State::Idle { conn, server };
                 self.pause(ctx);
             }
+            // The next key may belong to the shard of this member.
+            Outcome::Refused if self.uses_any_member() => {
+                self.state = State::Idle { conn, server };
+                self.pause(ctx);
+            }
             Outcome::Refused => {
                 ctx.close(conn, Side::Opener);
                 self.pause_then_retry(ctx);
@@ -247,16 +303,25 @@ impl Client {
         if self.stopped {
             return self.pause(ctx);
         }
+        if self.uses_any_member() && self.rng.chance(1, 30) {
+            return self.abort(ctx);
+        }
+        if self.job == Job::Listener {
+            return self.pause(ctx);
+        }
         if let State::Idle { conn, server } = std::mem::replace(&mut self.state, State::Paused) {
-            let op = match self.only_reads {
-                true => op::draw_read(&mut self.rng, ctx.oracle),
-                false => op::draw(&mut self.rng, &self.work, &self.name, &self.generations, ctx.oracle),
+            let op = match self.job {
+                Job::Writer => op::draw(&mut self.rng, &self.work, &self.name, &self.generations, ctx.oracle),
+                Job::Reader => op::draw_read(&mut self.rng, ctx.oracle),
+                _ => op::draw_member_read(&mut self.rng, self.work.members_are_current, ctx.oracle),
             };
             ctx.log_event(format_args!("{op} to {server}"));
             ctx.send(conn, Side::Opener, op.encode());
             self.began_in = ctx.watch.latest_epoch();
             let state = State::Waiting { conn, server, op, replies: Vec::new() };
-            self.enter(state, self.work.timeout, ctx);
+            // A held reply must outlast the faults of a short schedule.
+            let timeout = self.work.timeout * if self.uses_any_member() { 4 } else { 1 };
+            self.enter(state, timeout, ctx);
         }
     }
 

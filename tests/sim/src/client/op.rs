@@ -12,6 +12,8 @@ use tanist_types::Rng;
 pub(super) enum Op {
     /// Writes the register's next number.
     Write { slot: usize, key: String, number: u64, padding: u64 },
+    /// Writes it, and publishes it on [`CHANNEL`] in the same transaction.
+    Announced { slot: usize, key: String, number: u64 },
     /// Writes the register's next number and waits for replicas.
     Confirmed { slot: usize, key: String, number: u64, replicas: usize },
     /// Writes a number to two keys in a transaction; with `swaps`, by [`SWAPPING_SCRIPT`].
@@ -22,11 +24,18 @@ pub(super) enum Op {
     ReadPair { key: String },
     /// Writes a key that expires soon. It is never read, but all nodes must agree on it.
     Expiring { key: String, millis: u64 },
+    /// Creates a key that expires soon, and that no other operation writes.
+    Lease { key: String, millis: u64 },
+    /// Asks whether such a key exists, maybe in a transaction. `was_gone`: an earlier read has found it expired.
+    ReadLease { key: String, was_gone: bool, in_transaction: bool },
     /// Creates a key that no other operation writes, or deletes it if it `exists`.
     Temporary { key: String, exists: bool },
     /// Changes data that all clients share.
     Change { words: Vec<String> },
 }
+
+/// The channel of [`Op::Announced`].
+pub(super) const CHANNEL: &str = "writes";
 
 /// Timeout of `WAIT` in milliseconds.
 const WAIT_MS: &str = "300";
@@ -43,6 +52,25 @@ const SWAPPING_SCRIPT: &str = "\
 pub(super) fn draw_read(rng: &mut Rng, oracle: &mut Oracle) -> Op {
     let key = oracle.any_key(rng).unwrap_or_default().to_owned();
     Op::Read { oldest: oracle.oldest(&key), key }
+}
+
+/// Draws a read from any member. Unless that `is_current`, it may return any committed data.
+pub(super) fn draw_member_read(rng: &mut Rng, is_current: bool, oracle: &mut Oracle) -> Op {
+    if is_current
+        && rng.chance(1, 4)
+        && let Some((key, was_gone)) = oracle.any_lease(rng)
+    {
+        return Op::ReadLease { key, was_gone, in_transaction: rng.chance(1, 4) };
+    }
+    let key = oracle.any_key(rng).unwrap_or_default().to_owned();
+    Op::Read { oldest: if is_current { oracle.oldest(&key) } else { 0 }, key }
+}
+
+/// Returns the register and the number in a message of [`Op::Announced`].
+pub(super) fn announced(message: &Value) -> Option<(&str, u64)> {
+    let Value::Array(parts) = message else { return None };
+    let (key, number) = parts.get(2)?.as_str()?.split_once(' ')?;
+    Some((key, number.parse().ok()?))
 }
 
 /// Draws the next operation.
@@ -70,6 +98,15 @@ pub(super) fn draw(
     let pair_slot = (work.keys + index) as usize;
     let pair = format!("{client}:p{index}.{}", generations[pair_slot]);
     let slot = index as usize;
+    if work.first_member_reader != usize::MAX && rng.chance(1, 3) {
+        return match rng.chance(1, 4) {
+            true => {
+                let millis = 1 + rng.below(5 * work.think.as_millis() as u64);
+                Op::Lease { key: format!("{client}:l{}", rng.next_u64()), millis }
+            }
+            false => Op::Announced { slot, number: oracle.next(&single), key: single },
+        };
+    }
     match rng.below(10) {
         0..=3 if !work.confirming => {
             let number = oracle.next(&single);
@@ -127,8 +164,13 @@ impl Op {
     /// The slot of the register that it writes.
     pub(super) fn slot(&self) -> Option<usize> {
         match self {
-            Op::Write { slot, .. } | Op::Confirmed { slot, .. } | Op::Pair { slot, .. } => Some(*slot),
+            Op::Write { slot, .. }
+            | Op::Announced { slot, .. }
+            | Op::Confirmed { slot, .. }
+            | Op::Pair { slot, .. } => Some(*slot),
             Op::Read { .. }
+            | Op::Lease { .. }
+            | Op::ReadLease { .. }
             | Op::ReadPair { .. }
             | Op::Expiring { .. }
             | Op::Temporary { .. }
@@ -138,14 +180,15 @@ impl Op {
 
     /// Whether it changes data.
     pub(super) fn writes(&self) -> bool {
-        !matches!(self, Op::Read { .. } | Op::ReadPair { .. })
+        !matches!(self, Op::Read { .. } | Op::ReadPair { .. } | Op::ReadLease { .. })
     }
 
     /// The number of commands, and so of replies.
     pub(super) fn commands(&self) -> usize {
         match self {
             Op::Confirmed { .. } => 2,
-            Op::Pair { .. } => 4,
+            Op::ReadLease { in_transaction: true, .. } => 3,
+            Op::Pair { .. } | Op::Announced { .. } => 4,
             _ => 1,
         }
     }
@@ -176,9 +219,20 @@ impl Op {
                 }
                 command(&["EXEC"]);
             }
-            Op::Read { key, .. } => command(&["GET", key]),
+            Op::Announced { key, number, .. } => {
+                command(&["MULTI"]);
+                command(&["SET", key, &number.to_string()]);
+                command(&["PUBLISH", CHANNEL, &format!("{key} {number}")]);
+                command(&["EXEC"]);
+            }
+            Op::ReadLease { key, in_transaction: true, .. } => {
+                [&["MULTI"][..], &["GET", key], &["EXEC"]].into_iter().for_each(command);
+            }
+            Op::Read { key, .. } | Op::ReadLease { key, .. } => command(&["GET", key]),
             Op::ReadPair { key } => command(&["MGET", key, &second_key(key)]),
-            Op::Expiring { key, millis } => command(&["SET", key, "soon", "PX", &millis.to_string()]),
+            Op::Expiring { key, millis } | Op::Lease { key, millis } => {
+                command(&["SET", key, "soon", "PX", &millis.to_string()])
+            }
             Op::Temporary { key, exists: false } => command(&["SET", key, "1"]),
             Op::Temporary { key, exists: true } => command(&["DEL", key]),
             Op::Change { words } => command(&words.iter().map(String::as_str).collect::<Vec<_>>()),
@@ -205,7 +259,7 @@ impl Op {
                 }
                 return written;
             }
-            Op::Pair { key, number, .. } => {
+            Op::Pair { key, number, .. } | Op::Announced { key, number, .. } => {
                 // Only `EXEC` counts; null means an aborted transaction.
                 let outcome = match &replies[3] {
                     Value::Array(_) => Outcome::Done,
@@ -229,7 +283,16 @@ impl Op {
             Op::Temporary { key, exists } if outcome == Outcome::Done => {
                 oracle.changed_temporary(key, *exists)
             }
+            Op::Lease { key, .. } if outcome == Outcome::Done => oracle.created_lease(key),
+            Op::ReadLease { key, was_gone, .. } if outcome == Outcome::Done => {
+                let is_gone = [Value::Null, Value::Array(vec![Value::Null])]
+                    .iter()
+                    .any(|gone| replies.last() == Some(gone));
+                oracle.read_lease(key, (*was_gone, is_gone), server);
+            }
             Op::Read { .. }
+            | Op::Lease { .. }
+            | Op::ReadLease { .. }
             | Op::ReadPair { .. }
             | Op::Expiring { .. }
             | Op::Temporary { .. }
@@ -243,10 +306,13 @@ impl Op {
         match self {
             Op::Write { key, number, .. }
             | Op::Confirmed { key, number, .. }
+            | Op::Announced { key, number, .. }
             | Op::Pair { key, number, .. } => {
                 oracle.wrote(key, *number, Outcome::Unknown);
             }
             Op::Read { .. }
+            | Op::Lease { .. }
+            | Op::ReadLease { .. }
             | Op::ReadPair { .. }
             | Op::Expiring { .. }
             | Op::Temporary { .. }
@@ -286,10 +352,12 @@ impl fmt::Display for Op {
         match self {
             Op::Write { key, number, .. } => write!(f, "SET {key} {number}"),
             Op::Confirmed { key, number, replicas, .. } => write!(f, "SET {key} {number} WAIT {replicas}"),
-            Op::Pair { key, number, .. } => write!(f, "EXEC {key} {number}"),
-            Op::Read { key, .. } => write!(f, "GET {key}"),
+            Op::Pair { key, number, .. } | Op::Announced { key, number, .. } => {
+                write!(f, "EXEC {key} {number}")
+            }
+            Op::Read { key, .. } | Op::ReadLease { key, .. } => write!(f, "GET {key}"),
             Op::ReadPair { key } => write!(f, "MGET {key}"),
-            Op::Expiring { key, millis } => write!(f, "SET {key} PX {millis}"),
+            Op::Expiring { key, millis } | Op::Lease { key, millis } => write!(f, "SET {key} PX {millis}"),
             Op::Temporary { key, exists } => write!(f, "{} {key}", if *exists { "DEL" } else { "SET" }),
             Op::Change { words } => f.write_str(&words.join(" ")),
         }

@@ -125,7 +125,8 @@ impl World {
     }
 
     fn client_slots(&self) -> Vec<(String, HashSlot)> {
-        let tags = (0..self.plan.clients).map(|client| hash_tag(client, &self.plan));
+        let tags = (0..self.plan.clients.min(self.plan.work.first_member_reader))
+            .map(|client| hash_tag(client, &self.plan));
         tags.map(|tag| (tag.clone(), HashSlot::of(tag.as_bytes()))).collect()
     }
 

@@ -39,6 +39,8 @@ pub(super) fn config(index: usize, plan: &Plan) -> ServerConfig {
         ("stream-node-max-entries", vec!["8"]),
         ("quorum-commit", vec![if s.commits { "yes" } else { "no" }]),
         ("quorum-commit-lease", vec![&lease]),
+        ("replica-reads", vec![s.replica_reads]),
+        ("replica-read-timeout", vec!["200"]),
         ("primary-resume-timeout", vec![if s.resumes { "3" } else { "0" }]),
     ];
     if plan.work.second_database && index + 1 == plan.nodes {

@@ -8,7 +8,9 @@ mod replicaof;
 mod tanist;
 pub(crate) mod wait;
 
+use crate::clients::session::SessionKind;
 use crate::commands::prelude::*;
+use crate::memory::expiry::Reported;
 use crate::output::LogLevel;
 use crate::replication::{Founding, Membership};
 use tanist_protocol::SyncRefusal;
@@ -16,6 +18,7 @@ use tanist_recovery::start::standing::has_log_of_group;
 use tanist_replication::{
     Address, LinkId, Observer, PsyncReply, PsyncRequest, Replconf, Role, SyncRequest, parse_psync,
 };
+use tanist_types::DbIndex;
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("psync", -3, Family::Server, psync, &[FETCH])
@@ -327,6 +330,11 @@ fn replconf(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             ctx.reply().ok();
         }
         Replconf::Ack(ack) => ctx.node.handle_ack(link, ack, ctx.now, ctx.outs),
+        Replconf::Expired { .. } if ctx.session.kind != SessionKind::Replica => return Err(Error::SYNTAX),
+        Replconf::Expired { db, key } => {
+            let fields = args.skip(key + 1).iter().map(<[u8]>::to_vec).collect();
+            ctx.node.memory.reported.push(Reported { db: DbIndex(db), key: args.at(key).into(), fields });
+        }
         Replconf::Busy => {
             ctx.node.repl.replicas.links.link(link, ip, ctx.now.mono).busy_at = Some(ctx.now.mono)
         }

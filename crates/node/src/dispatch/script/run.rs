@@ -91,7 +91,13 @@ impl Script {
 pub(crate) fn run(ctx: &mut Ctx<'_>, mut script: Script, args: Args<'_, '_>) {
     // Scripts from the primary's log and debugged scripts are not interrupted.
     let may_pause = !ctx.session.is_primary() && !script.rules.debugged;
-    match script.slice(ctx, may_pause) {
+    let mut progress = script.slice(ctx, may_pause);
+    while progress == Progress::Paused && !ctx.node.clients.expiry_check.settle() {
+        // RR4: it will run again.
+        script.kill = true;
+        progress = script.slice(ctx, true);
+    }
+    match progress {
         Progress::Done { failed } => finish(ctx, script, failed),
         Progress::Paused => {
             let script = SuspendedScript::new(script, ctx.command, args, ctx.in_transaction);

@@ -85,7 +85,7 @@ impl Repl {
         let counted = counted.or_else(|| {
             (log.has_members() && (self.settings.skips_syncs || has_ended_file())).then_some(end)
         });
-        let epoch = self.election.epoch();
+        let (epoch, guards_reads) = (self.election.epoch(), self.guards_reads());
         // A node that copies its data back does not count as a replica.
         let is_closed = self.election.durable().files.closed;
         let Some(up) = self.role.upstream_mut().filter(|up| !up.copies_back() && !is_closed) else { return };
@@ -108,8 +108,12 @@ impl Repl {
             Some(AckRequest::Plain) | None => None,
         };
         let counted = counted.filter(|_| up.sender() == Sender::Primary);
-        let ack = Ack { applied: end, fsynced, epoch: up.primary_state().map(|_| epoch), lease, counted };
         let mut bytes = Vec::new();
+        let asks =
+            guards_reads && up.answers_reads() && up.link.may_ack() && self.shard == ShardRecord::Stored;
+        let reads = asks.then(|| self.reads.request(up.connection(), &mut bytes));
+        let ack =
+            Ack { applied: end, fsynced, epoch: up.primary_state().map(|_| epoch), lease, counted, reads };
         if self.shard == ShardRecord::Stored && up.link.ack(ack, now.mono, &mut bytes) {
             up.acks.sent = Some((end, fsynced));
             up.acks.sent_at = now.mono;

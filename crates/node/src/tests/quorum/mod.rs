@@ -10,6 +10,7 @@ mod identity;
 mod observers;
 mod proxied;
 mod removals;
+mod replica_reads;
 mod restores;
 mod silence;
 mod standby;

@@ -1,0 +1,154 @@
+//! The requests with which a replica confirms its reads, and what its primary has answered (`replica-reads`).
+//!
+//! One request is on its way at a time. It serves the reads that arrived before it was issued; later ones wait for the next.
+//!
+//! Rules (`docs/internals/invariants.md`): RR1, RR5.
+
+use super::{Repl, Upstream};
+use crate::clients::session::SessionId;
+use std::time::Duration;
+use tanist_config::choice::ReplicaReads;
+use tanist_replication::{ReadNotice, ReadNumber, ReadRequest, Sender};
+use tanist_types::{LogPos, Mono};
+
+/// The reads of this replica that depend on its primary.
+#[derive(Debug, Default)]
+pub(crate) struct Reads {
+    /// The own log is committed up to here.
+    committed: LogPos,
+    last: ReadRequest,
+    /// When the number of that request was issued.
+    issued_at: Mono,
+    state: State,
+    /// What waits for the last request, and for the next one.
+    current: Batch,
+    next: Option<Batch>,
+    /// The connection on which the expired keys of `current` were named.
+    named_on: Option<u64>,
+    /// Number of the reads of keys that this node has served as a replica with `replica-reads local`.
+    pub(crate) local: u64,
+}
+
+/// The state of the last request.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+enum State {
+    #[default]
+    Answered,
+    Open,
+    /// It has had no answer for `replica-read-timeout`. Reads fail until it has one.
+    Overdue,
+}
+
+/// What waits for one request.
+#[derive(Debug, Default)]
+struct Batch {
+    sessions: Vec<SessionId>,
+    /// The commands that ask the primary to remove expired keys first.
+    expired: Vec<u8>,
+}
+
+impl Reads {
+    #[inline]
+    pub(crate) fn committed(&self) -> LogPos {
+        self.committed
+    }
+
+    /// RR1: the request that serves a read which arrives now.
+    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    pub(crate) fn next_number(&self) -> ReadNumber {
+        ReadNumber(self.last.number.0 + 1)
+    }
+
+    pub(crate) fn is_answered(&self, number: ReadNumber) -> bool {
+        number < self.last.number || number == self.last.number && self.state == State::Answered
+    }
+
+    pub(crate) fn is_overdue(&self) -> bool {
+        self.state == State::Overdue
+    }
+
+    /// Lets a session wait for a request. Only the next one can name `expired` keys.
+    pub(crate) fn wait(&mut self, session: SessionId, number: ReadNumber, expired: &[u8]) {
+        let batch =
+            if number > self.last.number { self.next.get_or_insert_default() } else { &mut self.current };
+        batch.sessions.push(session);
+        batch.expired.extend_from_slice(expired);
+    }
+
+    /// Plans a request although no read waits, unless there has been one within `period`.
+    pub(crate) fn probe(&mut self, period: Duration, now: Mono) {
+        if now.since(self.issued_at) >= period {
+            self.next.get_or_insert_default();
+        }
+    }
+
+    /// Issues the next request if it is due, and records the position that replies wait for. Returns whether the primary must
+    /// be told.
+    #[inline]
+    pub(crate) fn advance(&mut self, awaited: Option<LogPos>, now: Mono) -> bool {
+        let before = self.last;
+        self.last.awaited = self.last.awaited.max(awaited.unwrap_or_default());
+        if let Some(next) = self.next.take_if(|_| self.state == State::Answered) {
+            self.last.number.0 += 1;
+            (self.current, self.named_on, self.state, self.issued_at) = (next, None, State::Open, now);
+        }
+        self.last != before
+    }
+
+    /// Returns the request for an acknowledgement on this connection, and appends the commands that must precede it.
+    pub(super) fn request(&mut self, connection: Option<u64>, out: &mut Vec<u8>) -> ReadRequest {
+        if std::mem::replace(&mut self.named_on, connection) != connection {
+            out.extend_from_slice(&self.current.expired);
+        }
+        self.last
+    }
+
+    /// Records a notice after the entries before it were applied. Returns the sessions that may continue.
+    pub(crate) fn note(&mut self, notice: ReadNotice) -> Vec<SessionId> {
+        self.committed = self.committed.max(notice.committed);
+        if notice.answered != self.last.number {
+            return Vec::new();
+        }
+        self.state = State::Answered;
+        std::mem::take(&mut self.current).sessions
+    }
+
+    /// RR5: returns all waiting sessions when the last request has become overdue.
+    pub(crate) fn time_out(&mut self, timeout: Duration, now: Mono) -> Option<Vec<SessionId>> {
+        (self.state == State::Open && now.since(self.issued_at) >= timeout).then(|| {
+            self.state = State::Overdue;
+            let next = self.next.take().unwrap_or_default();
+            std::mem::take(&mut self.current.sessions).into_iter().chain(next.sessions).collect()
+        })
+    }
+
+    /// Begins the timeout again, because this node could not read the answer.
+    pub(crate) fn excuse(&mut self, now: Mono) {
+        self.issued_at = now;
+    }
+
+    /// Drops the requests of a node that needs none any more. The caller resumes their sessions.
+    pub(crate) fn end_requests(&mut self) {
+        (self.state, self.current, self.next) = (State::Answered, Batch::default(), None);
+    }
+
+    /// Forgets the positions in a log that is replaced.
+    pub(crate) fn forget_log(&mut self) {
+        (self.committed, self.last.awaited) = (LogPos::ZERO, LogPos::ZERO);
+    }
+}
+
+impl Upstream {
+    /// Whether the other node answers requests for reads. Only a primary of this version or a later one does.
+    pub(crate) fn answers_reads(&self) -> bool {
+        self.link.takes_read_requests && self.sender() == Sender::Primary && !self.copies_back()
+    }
+}
+
+impl Repl {
+    /// Whether this node is a replica that reveals only committed data.
+    #[inline]
+    pub(crate) fn guards_reads(&self) -> bool {
+        self.settings.replica_reads != ReplicaReads::Local && self.is_replica()
+    }
+}
