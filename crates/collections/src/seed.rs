@@ -45,27 +45,22 @@ impl Seed {
             self.k0 ^ 0x6c79_6765_6e65_7261,
             self.k1 ^ 0x7465_6462_7974_6573,
         ]);
-        let mut words = key.chunks_exact(8);
-        for word in &mut words {
-            state.absorb(read(word));
+        let (words, tail) = key.as_chunks::<8>();
+        for word in words {
+            state.absorb(u64::from_le_bytes(*word));
         }
-        let tail = words.remainder();
-        let mut last = (key.len() as u64) << 56;
-        for (at, byte) in tail.iter().enumerate() {
-            last |= u64::from(*byte) << (8 * at);
-        }
-        state.absorb(last);
+        let tail = match key.last_chunk::<8>() {
+            // The last word overlaps the one before it.
+            Some(last) => u64::from_le_bytes(*last) >> 8 >> (56 - 8 * tail.len()),
+            None => tail.iter().rev().fold(0, |sum, byte| sum << 8 | u64::from(*byte)),
+        };
+        state.absorb((key.len() as u64) << 56 | tail);
         state.0[2] ^= 0xff;
         for _ in 0..3 {
             state.round();
         }
         KeyHash(state.0[0] ^ state.0[1] ^ state.0[2] ^ state.0[3])
     }
-}
-
-#[inline]
-fn read(word: &[u8]) -> u64 {
-    word.iter().rev().fold(0, |sum, byte| sum << 8 | u64::from(*byte))
 }
 
 struct State([u64; 4]);

@@ -2,32 +2,91 @@
 
 use crate::clients::session::SessionId;
 use crate::commit::{Copies, Positions, Rule};
+use crate::dispatch::Conditions;
 use crate::node::Node;
 use crate::output::Outputs;
 use tanist_cluster::Work;
-use tanist_types::Now;
+use tanist_types::{LogPos, Now};
+
+/// What one step leaves for the next.
+#[derive(Debug, Default)]
+pub(crate) struct StepState {
+    /// A component that commands on data cannot start is running, and must follow every step.
+    has_followers: bool,
+    /// The last step has not changed when the next tick is due.
+    keeps_deadline: bool,
+    /// Those of the last batch, while its step continues.
+    pub(crate) conditions: Option<Conditions>,
+}
 
 impl Node {
     /// Ends a step: serves clients whose keys have changed, passes new log entries to the readers of the log, sends
     /// invalidations to tracking clients, frees removed values, and holds output that may not be seen yet. `before` is
     /// the number of outputs when the step began.
-    #[inline]
+    #[inline(never)]
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(crate) fn end_step(&mut self, now: Now, before: usize, outs: &mut Outputs) {
+        self.end_step_of::<true>(now, before, outs);
+        self.step = StepState { has_followers: self.has_followers(), ..StepState::default() };
+        debug_assert_eq!(self.check(), Ok(()));
+    }
+
+    /// Like [`Node::end_step`] after [plain](crate::dispatch) commands, before which the log ended at `log_end`. These concern
+    /// few components, and reads usually none.
+    #[inline]
+    pub(crate) fn end_plain_step(&mut self, now: Now, before: usize, log_end: LogPos, outs: &mut Outputs) {
+        if self.step.has_followers || self.repl.is_dirty() {
+            return self.end_step(now, before, outs);
+        }
+        self.end_step_of::<false>(now, before, outs);
+        self.step.keeps_deadline =
+            outs.len() == before && self.log.end() == log_end && !self.memory.eviction.more;
+    }
+
+    /// Whether the steps of plain commands need the parts of [`Node::end_step_of`] that depend on `ALL`.
+    fn has_followers(&self) -> bool {
+        self.cluster
+            .as_ref()
+            .is_some_and(|cluster| cluster.core.has_moves() || !cluster.map_waiters.is_empty())
+            || self.is_replica()
+            || self.is_log_frozen()
+            || self.log.file.is_stalled()
+            || self.transfers.outgoing.is_some()
+            || self.transfers.incoming.is_some()
+            || !self.memory.reported.is_empty()
+            || self.set_aside.is_running()
+            || self.saving.is_awaited()
+            || self.commit.stranded.is_some()
+            || self.repl.replicas.resync_limit.is_active()
+            || !self.config_changes.is_empty()
+    }
+
+    /// Returns whether [`Node::next_deadline`] is the same as before the last step. Only the first call after it can say so.
+    #[inline]
+    pub fn has_kept_deadline(&mut self) -> bool {
+        std::mem::take(&mut self.step.keeps_deadline)
+    }
+
+    #[inline(always)]
+    fn end_step_of<const ALL: bool>(&mut self, now: Now, before: usize, outs: &mut Outputs) {
         self.follow_up(outs);
-        if !self.memory.reported.is_empty() {
+        if ALL && !self.memory.reported.is_empty() {
             self.remove_reported(now, outs);
         }
         if self.has_ready_clients() {
             self.serve_ready(now, &self.event_watch(now), outs);
         }
-        self.advance_moves(Work::Decisions, now, outs);
+        if ALL {
+            self.advance_moves(Work::Decisions, now, outs);
+        }
         self.follow_cluster(now, outs);
         if self.config.maxmemory > 0 {
             self.schedule_eviction();
         }
-        self.end_orphaned_set_aside(outs);
-        self.save_emptied(now, outs);
+        if ALL {
+            self.end_orphaned_set_aside(outs);
+            self.save_emptied(now, outs);
+        }
         // The invalidations of a suspended script must follow its own reply.
         if !self.scripting.is_suspended() {
             self.clients.broadcast_changes(outs);
@@ -36,8 +95,10 @@ impl Node {
             self.log_proxied_notes();
         }
         self.note_logged_changes();
-        self.note_stranded();
-        let is_frozen = self.is_log_frozen();
+        if ALL {
+            self.note_stranded();
+        }
+        let is_frozen = ALL && self.is_log_frozen();
         self.commit.leases.renew(&mut self.log, is_frozen, now.mono);
         if self.commit.awaits_entry() {
             self.confirm_reads(now, outs);
@@ -45,10 +106,15 @@ impl Node {
         if self.repl.replicas.links.may_have_readers() {
             self.serve_readers(now, outs);
         }
+        if ALL {
+            self.follow_replication(now, outs);
+        }
         self.send_log(now, outs);
-        // A promotion may have taken effect.
-        self.follow_cluster(now, outs);
-        if self.repl.replicas.resync_limit.is_active() {
+        if ALL {
+            // A promotion may have taken effect.
+            self.follow_cluster(now, outs);
+        }
+        if ALL && self.repl.replicas.resync_limit.is_active() {
             let counted = self.memory_users().maintained().counted();
             self.repl.replicas.limit_resyncs(&self.config, (&self.data, &self.log), counted, now.mono, outs);
         }
@@ -56,7 +122,9 @@ impl Node {
             self.throttle_writers(now, outs);
         }
         self.output_removed_values(outs);
-        self.answer_map_waiters(now.mono, outs);
+        if ALL {
+            self.answer_map_waiters(now.mono, outs);
+        }
         self.send_relayed(before, now.mono, outs);
         self.clients.count_sent(outs, before, now.mono, &mut self.stats);
         self.follow_up(outs);
@@ -64,13 +132,12 @@ impl Node {
         if !self.commit.is_open(at) {
             self.pass_gate(at, before, now, outs);
         }
-        if self.repl.guards_reads() {
+        if ALL && self.repl.guards_reads() {
             self.ask_for_reads(now, outs);
         }
-        if !self.config_changes.is_empty() {
+        if ALL && !self.config_changes.is_empty() {
             self.continue_config_changes(now, outs);
         }
-        debug_assert_eq!(self.check(), Ok(()));
     }
 
     /// Returns the positions that decide whether output may leave.

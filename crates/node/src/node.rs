@@ -7,6 +7,7 @@ use crate::cluster::ClusterState;
 use crate::commit::Commit;
 use crate::config_changes::ConfigChanges;
 use crate::context::Handler;
+use crate::epilogue::StepState;
 use crate::host::HostInfo;
 use crate::input::{EventWatch, Identity, Input, Peer, SharedStopwatch, Stopped, Stopwatch};
 use crate::log::Log;
@@ -83,6 +84,7 @@ pub struct Node {
     pub(crate) migration: Migrations,
     pub(crate) shutdown: Shutdowns,
     pub(crate) debug: DebugSwitches,
+    pub(crate) step: StepState,
     stopwatch: Option<SharedStopwatch>,
     next_cron: Mono,
 }
@@ -152,6 +154,7 @@ impl Node {
                 skip_checksums: false,
                 cron_paused: false,
             },
+            step: StepState::default(),
             stopwatch: None,
             next_cron: now.mono + CRON,
             config,

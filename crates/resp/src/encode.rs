@@ -3,7 +3,7 @@
 use crate::Value;
 
 /// Appends `prefix`, the number and CR LF.
-#[inline]
+#[inline(always)]
 pub(crate) fn header(out: &mut Vec<u8>, prefix: u8, n: u64) {
     if n < 10 {
         out.extend_from_slice(&[prefix, b'0' + n as u8, b'\r', b'\n']);
@@ -11,8 +11,13 @@ pub(crate) fn header(out: &mut Vec<u8>, prefix: u8, n: u64) {
         let n = n as u8;
         out.extend_from_slice(&[prefix, b'0' + n / 10, b'0' + n % 10, b'\r', b'\n']);
     } else {
-        line(out, prefix, itoa::Buffer::new().format(n).as_bytes());
+        long_header(out, prefix, n);
     }
+}
+
+#[inline(never)]
+fn long_header(out: &mut Vec<u8>, prefix: u8, n: u64) {
+    line(out, prefix, itoa::Buffer::new().format(n).as_bytes());
 }
 
 /// Appends `prefix`, `text` and CR LF; `text` must not contain CR or LF.

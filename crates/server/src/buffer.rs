@@ -108,7 +108,16 @@ impl Buffer {
 
     /// Returns the end of the buffer, for a read of at most `max` bytes. Moves the data or grows the buffer if there is too
     /// little space.
+    #[inline]
     pub(crate) fn read_space(&mut self, max: usize) -> Limit<&mut Vec<u8>> {
+        if !self.bytes.is_empty() || self.size < INITIAL_CAPACITY {
+            self.make_space();
+        }
+        let space = self.free().min(max);
+        (&mut self.bytes).limit(space)
+    }
+
+    fn make_space(&mut self) {
         let (needed, len) = (self.batch.bytes_needed(), self.len());
         if self.start > 0 && self.size > MAX_POOLED.max(GROWTH_FACTOR * len.max(needed)) {
             // The input that had needed this size has run.
@@ -134,8 +143,6 @@ impl Buffer {
             self.size = (if has_many { GROWTH_FACTOR } else { 2 } * self.size).max(needed.min(allowed));
             self.bytes.reserve_exact(self.size - self.bytes.len());
         }
-        let space = self.free().min(max);
-        (&mut self.bytes).limit(space)
     }
 
     /// Number of bytes that follow the parsed commands.

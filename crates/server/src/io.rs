@@ -33,6 +33,9 @@ pub(crate) struct IoThread {
     pub(crate) reply_buffer: ReplyBuffer,
     pub(crate) turn: Turn,
     has_unwritten_log: Notify,
+    /// The idle connections that have new output.
+    unwritten: RefCell<Vec<Rc<Handle>>>,
+    has_unwritten_output: Notify,
     /// Clients that connected with TLS lately, and when.
     handshakes: RefCell<VecDeque<(Instant, Rc<Handle>)>>,
     handshake_began: Notify,
@@ -60,6 +63,8 @@ impl IoThread {
             reply_buffer: ReplyBuffer::default(),
             turn: Turn::default(),
             has_unwritten_log: Notify::new(),
+            unwritten: RefCell::default(),
+            has_unwritten_output: Notify::new(),
             handshakes: RefCell::default(),
             handshake_began: Notify::new(),
             stopped: Cell::new(false),
@@ -73,11 +78,13 @@ impl IoThread {
     }
 
     /// Takes a read buffer from the pool, or creates one.
+    #[inline]
     pub(crate) fn borrow_buffer(&self) -> Box<Buffer> {
         self.buffer_pool.borrow_mut().pop().unwrap_or_else(|| Box::new(Buffer::new()))
     }
 
     /// Returns a read buffer to the pool.
+    #[inline]
     pub(crate) fn return_buffer(&self, mut buffer: Box<Buffer>) {
         let mut buffer_pool = self.buffer_pool.borrow_mut();
         let for_turn = if buffer.is_small() { turn::MAX_BATCHES } else { 0 };
@@ -105,6 +112,26 @@ impl IoThread {
         }
     }
 
+    /// Has the new output of an idle connection written after all connections that are ready.
+    #[inline]
+    pub(crate) fn write_soon(&self, handle: Rc<Handle>) {
+        let mut unwritten = self.unwritten.borrow_mut();
+        if unwritten.is_empty() {
+            self.has_unwritten_output.notify_one();
+        }
+        unwritten.push(handle);
+    }
+
+    async fn write_output(self: Rc<Self>) {
+        loop {
+            self.has_unwritten_output.notified().await;
+            let mut unwritten = self.unwritten.take();
+            unwritten.drain(..).for_each(|handle| handle.write_inbox());
+            unwritten.shrink_to(tanist_node::Outputs::USUAL);
+            self.unwritten.replace(unwritten);
+        }
+    }
+
     /// Closes the connections whose TLS handshake takes too long.
     async fn limit_handshakes(self: Rc<Self>, alarm: KernelTimer) {
         loop {
@@ -124,15 +151,25 @@ impl IoThread {
     }
 
     /// Delivers the messages in the thread's mailbox.
+    #[inline]
     pub(crate) fn deliver(self: &Rc<Self>) {
-        if !self.shared.mailbox(self.thread).is_filled() {
-            return;
+        if self.shared.mailbox(self.thread).is_filled() {
+            self.empty_mailbox();
         }
+    }
+
+    fn empty_mailbox(self: &Rc<Self>) {
         let mut mail = self.mail.take();
         self.shared.mailbox(self.thread).take(&mut mail);
         for item in mail.drain(..) {
             match item {
-                Mail::Send(session, bytes) => self.with_handle(session, |h| h.send(bytes)),
+                Mail::Send(session, bytes) => {
+                    if let Some(handle) =
+                        self.handles.borrow().get(&session).filter(|handle| handle.send(bytes))
+                    {
+                        self.write_soon(handle.clone());
+                    }
+                }
                 Mail::Close { session, flush } => self.with_handle(session, |h| h.close(flush)),
                 Mail::NotifyDrained(session) => self.with_handle(session, Handle::notify_drained),
                 Mail::Resume(session) => self.with_handle(session, Handle::resume),
@@ -270,6 +307,8 @@ impl IoThread {
 pub(crate) async fn run(io: Rc<IoThread>) {
     tokio::task::spawn_local(io.clone().write_log());
     tokio::task::spawn_local(io.clone().take_turns());
+    // The runtime would let one task write to only 128 sockets at a time.
+    tokio::task::spawn_local(tokio::task::coop::unconstrained(io.clone().write_output()));
     match KernelTimer::new() {
         Ok(alarm) => drop(tokio::task::spawn_local(io.clone().limit_handshakes(alarm))),
         Err(error) => tracing::warn!("No timer for TLS handshakes: {error}"),

@@ -9,7 +9,7 @@ use tanist_resp::{Inserts, Piece};
 /// Shorter pieces are copied, which costs less than their place in a write.
 const MIN_KEPT: usize = 4096;
 /// The capacity that remains when everything is sent, in bytes.
-const MAX_IDLE: usize = 4096;
+const MAX_IDLE: usize = 512;
 /// Maximum number of pieces in one write.
 pub(crate) const MAX_SLICES: usize = 32;
 
@@ -86,7 +86,17 @@ impl Outbox {
     }
 
     /// Removes bytes that were sent.
-    pub(crate) fn advance(&mut self, mut sent: usize) {
+    #[inline]
+    pub(crate) fn advance(&mut self, sent: usize) {
+        if self.in_pieces == 0 && self.written + sent == self.tail.len() && self.tail.capacity() <= MAX_IDLE {
+            self.written = 0;
+            self.tail.clear();
+        } else {
+            self.remove(sent);
+        }
+    }
+
+    fn remove(&mut self, mut sent: usize) {
         while let Some(piece) = self.pieces.front_mut() {
             let taken = sent.min(piece.len());
             piece.advance(taken);

@@ -228,8 +228,10 @@ impl SharedNode {
     }
 
     #[inline]
-    fn unlock(&self, inner: MutexGuard<'_, Inner>, after_unlock: Option<AfterUnlock>) {
-        self.update_deadline(inner.node.next_deadline());
+    fn unlock(&self, mut inner: MutexGuard<'_, Inner>, after_unlock: Option<AfterUnlock>) {
+        if !inner.node.has_kept_deadline() {
+            self.update_deadline(inner.node.next_deadline());
+        }
         drop(inner);
         if let Some(after_unlock) = after_unlock {
             self.finish(after_unlock);

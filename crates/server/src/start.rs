@@ -398,11 +398,20 @@ pub(crate) fn load_users(node: &mut Node) -> Result<(), String> {
     })
 }
 
-/// One I/O thread per two cores, at most four. The kernel's network stack takes the larger part of the work and needs
-/// the other cores; a single thread avoids all handover between threads.
+/// The default for the cores that this process may use, which the quota of a container limits.
 fn default_io_threads() -> u16 {
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    (cores / 2).clamp(1, 4) as u16
+    io_threads_for(std::thread::available_parallelism().map_or(1, usize::from))
+}
+
+/// A calculation, not a measurement on many cores (`docs/internals/decisions/2026-11-20-io-threads.md`).
+fn io_threads_for(cores: usize) -> u16 {
+    /// The share of the kernel in the time of a command without a pipeline, and that of the lock in the rest.
+    const KERNEL_SHARE: f64 = 0.8;
+    const LOCKED_SHARE: f64 = 0.4;
+    // More threads would only wait for the lock.
+    let useful = (1.0 / ((1.0 - KERNEL_SHARE) * LOCKED_SHARE)) as usize;
+    // A quarter of the cores remains for interrupts, files and other processes.
+    (cores * 3 / 4).clamp(1, useful) as u16
 }
 
 /// Returns the number of file descriptors for other uses than client connections. Each I/O thread has a runtime and timers.
@@ -557,5 +566,15 @@ async fn wait_for_end(shared: &SharedNode, signals: &mut Signals, supervisor: &S
             disk::remove_unfinished(&shared.settings().snapshot_file());
             return status;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn default_of_io_threads_leaves_cores_free_and_ends_where_the_lock_is_saturated() {
+        assert_eq!([1, 2, 4, 8, 16, 96].map(io_threads_for), [1, 1, 3, 6, 12, 12]);
     }
 }

@@ -43,6 +43,7 @@ pub(crate) struct Turn {
 
 impl IoThread {
     /// Whether a parsed batch should run in the turn. That only adds work if a single client is active.
+    #[inline]
     pub(crate) fn suits_turn(&self, session: SessionId, buffer: &Buffer) -> bool {
         let is_short = buffer.batch.len() <= MAX_SHORT_BATCH && buffer.len() <= MAX_SHORT_INPUT;
         let has_company = || self.turn.last_session.replace(Some(session)) != Some(session);
@@ -114,6 +115,9 @@ impl IoThread {
             }
             if let Some(buffer) = handle.end_turn((&mut out, &inserts), buffer, outcome) {
                 self.return_buffer(buffer);
+                if handle.has_output() && handle.request_write() {
+                    self.write_soon(handle);
+                }
             }
         });
         self.reply_buffer.put_back(out);

@@ -63,9 +63,11 @@ impl Ctx<'_> {
 
     /// Publishes a keyspace event for `key` in the selected database. `class` is its letter in
     /// `notify-keyspace-events`.
-    #[inline]
+    #[inline(always)]
     pub fn event(&mut self, class: u8, event: &str, key: &[u8]) {
-        self.event_in(self.caller.db, class, event, key);
+        if !self.events.is_empty() {
+            self.event_in(self.caller.db, class, event, key);
+        }
     }
 
     /// Publishes an event of a hash. `fields` is only read if a channel names the fields.
@@ -134,13 +136,18 @@ impl Ctx<'_> {
     }
 
     /// Publishes the `new` events of the keys that the command created, before its other events.
-    #[inline]
+    #[inline(always)]
     pub fn publish_new_keys(&mut self) {
         if self.data.has_created() {
-            for (db, key) in self.data.take_created() {
-                if !self.data.masks().hides(&key) {
-                    self.env.publish(b'n', "new", db, &key);
-                }
+            self.publish_created();
+        }
+    }
+
+    #[cold]
+    fn publish_created(&mut self) {
+        for (db, key) in self.data.take_created() {
+            if !self.data.masks().hides(&key) {
+                self.env.publish(b'n', "new", db, &key);
             }
         }
     }

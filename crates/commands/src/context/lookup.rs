@@ -25,7 +25,7 @@ impl Ctx<'_> {
     /// Calls `f` with the live entry of `key`, if any, and the reply encoder, and counts the hit or miss. It
     /// takes a closure so that one table lookup is enough: the entry's borrow ends before an expired key is
     /// removed.
-    #[inline]
+    #[inline(always)]
     pub fn read<R>(
         &mut self,
         key: &[u8],
@@ -65,7 +65,7 @@ impl Ctx<'_> {
         self.read_with(key, hash, true, true, f)
     }
 
-    #[inline]
+    #[inline(always)]
     fn read_with<R>(
         &mut self,
         key: &[u8],
@@ -83,7 +83,12 @@ impl Ctx<'_> {
             }
             return f(Some(entry), &mut Reply::new(self.out, self.caller.proto));
         }
-        let expired = found.is_some();
+        self.note_miss(key, hash, found.is_some(), notify_miss);
+        f(None, &mut Reply::new(self.out, self.caller.proto))
+    }
+
+    #[inline(never)]
+    fn note_miss(&mut self, key: &[u8], hash: KeyHash, expired: bool, notify_miss: bool) {
         self.stats.misses += 1;
         // A replica hides an expired key from reads until its primary removes it.
         if expired && (!self.env.is_replica() || self.env.reports_expired()) {
@@ -92,7 +97,6 @@ impl Ctx<'_> {
         if notify_miss {
             self.event(b'm', "keymiss", key);
         }
-        f(None, &mut Reply::new(self.out, self.caller.proto))
     }
 
     /// Calls `decide` with the live entry of `key`, if any, and applies the change that it returns: one

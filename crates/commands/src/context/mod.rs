@@ -127,11 +127,17 @@ impl Ctx<'_> {
     }
 
     /// Returns the hash of argument `i`, which is a key. The hash of the first key is already computed.
+    #[inline(always)]
     pub(crate) fn hash(&self, args: Args<'_, '_>, i: usize) -> KeyHash {
         match self.first_hash {
             Some(hash) if i == self.command.first_key() => hash,
-            _ => self.data.hash(args.at(i)),
+            _ => self.hash_later_key(args.at(i)),
         }
+    }
+
+    #[inline(never)]
+    fn hash_later_key(&self, key: &[u8]) -> KeyHash {
+        self.data.hash(key)
     }
 
     /// Calls `each` with the index and hash of every argument in `keys`. The entries of several keys are

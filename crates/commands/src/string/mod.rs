@@ -28,7 +28,7 @@ pub(crate) const FILES: &[&[TableEntry]] = &[
 ///
 /// # Errors
 /// If the value has another type.
-#[inline]
+#[inline(always)]
 pub(crate) fn str_of(entry: Entry<'_>) -> Result<StrRef<'_>, Error> {
     match entry.value() {
         ValueRef::Str(value) => Ok(value),
@@ -36,7 +36,7 @@ pub(crate) fn str_of(entry: Entry<'_>) -> Result<StrRef<'_>, Error> {
     }
 }
 
-#[inline]
+#[inline(always)]
 pub(crate) fn reply_str(reply: &mut Reply<'_>, value: StrRef<'_>) {
     match value {
         StrRef::Bytes(bytes) => reply.bulk(bytes),
@@ -45,7 +45,7 @@ pub(crate) fn reply_str(reply: &mut Reply<'_>, value: StrRef<'_>) {
 }
 
 /// Writes the string of an entry, or null if there is none.
-#[inline]
+#[inline(always)]
 fn reply_found(found: Option<Entry<'_>>, reply: &mut Reply<'_>) -> Outcome {
     match found {
         Some(entry) => reply_str(reply, str_of(entry)?),
@@ -56,7 +56,7 @@ fn reply_found(found: Option<Entry<'_>>, reply: &mut Reply<'_>) -> Outcome {
 
 /// Like [`reply_found`], but does not copy a large string, so the command must not fail afterwards. Returns what `inspect`
 /// makes of the entry, or the error for a value of another type.
-#[inline]
+#[inline(always)]
 fn reply_inspected<R>(
     ctx: &mut Ctx<'_>,
     key: &[u8],
@@ -80,7 +80,7 @@ fn reply_inspected<R>(
 }
 
 /// The same for a command that needs nothing else of the entry.
-#[inline]
+#[inline(always)]
 fn reply_value(ctx: &mut Ctx<'_>, key: &[u8], hash: KeyHash) -> Outcome {
     reply_inspected(ctx, key, hash, |_| ()).map(drop)
 }
@@ -101,7 +101,7 @@ fn put(ctx: &mut Ctx<'_>, key: &[u8], hash: KeyHash, value: &[u8], expiry: Expir
 
 /// Replaces any value with a single lookup. An expired value counts as overwritten, except if expiry events
 /// are published or its expiry would be kept.
-#[inline]
+#[inline(always)]
 fn overwrite(ctx: &mut Ctx<'_>, key: &[u8], hash: KeyHash, value: &[u8], expiry: Expiry) {
     if expiry == Expiry::Keep || !ctx.events.is_empty() {
         return overwrite_after_lookup(ctx, key, hash, value, expiry);

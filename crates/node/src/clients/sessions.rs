@@ -64,6 +64,22 @@ struct Slot {
     user: Arc<User>,
 }
 
+impl Slot {
+    #[cold]
+    fn follow_user(&mut self, session: &Session, by_user: &mut SessionIndex) {
+        let former = std::mem::replace(&mut self.user, session.user.clone());
+        by_user.remove(&former.name, session.id);
+        by_user.add(session.user.name.clone(), session.id);
+    }
+
+    #[cold]
+    fn unsettle(&mut self, id: SessionId, settled: &mut Tally, unsettled: &mut BTreeSet<SessionId>) {
+        self.is_settled = false;
+        self.session.iter().for_each(|session| settled.apply(session, |sum, share| sum - share));
+        unsettled.insert(id);
+    }
+}
+
 fn is_active(session: &Session, now: Mono) -> bool {
     now.since(session.last_active) <= ACTIVE_TIME
 }
@@ -121,6 +137,7 @@ impl Sessions {
     }
 
     /// Takes a session out while its batch runs, or its user changes.
+    #[inline]
     pub(crate) fn take(&mut self, id: SessionId) -> Option<Box<Session>> {
         self.unsettle(id)?.take()
     }
@@ -131,12 +148,11 @@ impl Sessions {
     }
 
     /// Puts a session back after its batch.
+    #[inline]
     pub(crate) fn put_back(&mut self, session: Box<Session>) {
         if let Some(slot) = self.slots.get_mut(&session.id) {
             if !Arc::ptr_eq(&slot.user, &session.user) {
-                let former = std::mem::replace(&mut slot.user, session.user.clone());
-                self.by_user.remove(&former.name, session.id);
-                self.by_user.add(session.user.name.clone(), session.id);
+                slot.follow_user(&session, &mut self.by_user);
             }
             slot.session = Some(session);
         }
@@ -173,9 +189,8 @@ impl Sessions {
     fn unsettle(&mut self, id: SessionId) -> Option<&mut Option<Box<Session>>> {
         let slot = self.slots.get_mut(&id)?;
         debug_assert!(slot.session.as_ref().is_none_or(|session| Arc::ptr_eq(&session.user, &slot.user)));
-        if std::mem::take(&mut slot.is_settled) {
-            slot.session.iter().for_each(|session| self.settled.apply(session, |sum, share| sum - share));
-            self.unsettled.insert(id);
+        if slot.is_settled {
+            slot.unsettle(id, &mut self.settled, &mut self.unsettled);
         }
         Some(&mut slot.session)
     }

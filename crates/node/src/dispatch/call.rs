@@ -31,7 +31,22 @@ impl Node {
         in_transaction: bool,
     ) {
         let Some(handler) = self.handlers[index.slot()] else { return };
-        let monitored = !self.clients.monitors.is_empty()
+        self.call_with::<false>(run, session, args, (index, command, handler), first_hash, in_transaction);
+    }
+
+    /// [`Node::call`]. `PLAIN` leaves out what [`super::plain`] has ruled out.
+    #[inline(always)]
+    pub(super) fn call_with<const PLAIN: bool>(
+        &mut self,
+        run: &mut Run<'_>,
+        session: &mut Session,
+        args: Args<'_, '_>,
+        (index, command, handler): (CommandIndex, &'static Command, Handler),
+        first_hash: Option<KeyHash>,
+        in_transaction: bool,
+    ) {
+        let monitored = !PLAIN
+            && !self.clients.monitors.is_empty()
             && !run.is_retry
             && !command.flags.has(Flags::SKIP_MONITOR.and(Flags::ADMIN));
         // `MONITOR` shows the commands of a transaction before its `EXEC`, and does not show a `RESET` to the
@@ -44,9 +59,9 @@ impl Node {
         let before = if timed { run.watch.read() } else { run.now.mono };
         let (start, inserted) = (run.out.len(), self.clients.shared_replies.inserts.bytes());
         let (db, logged) = (session.db, self.log.effects.length());
-        session.uses_data |= command.flags.has(Flags::READONLY.and(Flags::WRITE));
+        session.uses_data |= PLAIN || command.flags.has(Flags::READONLY.and(Flags::WRITE));
         let stalled_before = self.stats.stalled;
-        let is_resumed = session.waiting == Some(Waiting::Suspended);
+        let is_resumed = !PLAIN && session.waiting == Some(Waiting::Suspended);
         // A context in each branch, because that of a data command is then never built in memory.
         let (outcome, changes) = match handler {
             Handler::Data(f) => {
@@ -77,7 +92,7 @@ impl Node {
         {
             attachment.conceal();
         }
-        if session.tracking.is_some() {
+        if !PLAIN && session.tracking.is_some() {
             self.clients.remember_reads(
                 session,
                 command,
@@ -86,36 +101,42 @@ impl Node {
                 run.outs,
             );
         }
-        if command.family == Family::Stream {
+        if !PLAIN && command.family == Family::Stream {
             self.note_stream_changes(command, args);
         }
-        if takes_job(session, command)
+        if !PLAIN
+            && takes_job(session, command)
             && changes.count > 0
             && !in_transaction
             && let Some(primary) = self.repl.role.primary_mut()
         {
             primary.pops.note(run.now.mono);
         }
-        self.stats.dirty_since_save += changes.count;
-        self.log.changes += changes.count;
-        if changes.count > 0 && !changes.is_rewritten && self.log.records_changes() {
-            self.log.effects.add_verbatim(db, args, &self.log.request);
+        if changes.count > 0 {
+            self.stats.dirty_since_save += changes.count;
+            self.log.changes += changes.count;
+            if !changes.is_rewritten && self.log.records_changes() {
+                self.log.effects.add_verbatim(db, args, &self.log.request);
+            }
         }
-        if changes.count > 0 && !session.is_primary() && self.is_replica() {
+        if !PLAIN && changes.count > 0 && !session.is_primary() && self.is_replica() {
             self.memory.local_expiries.note_write(&self.data, db, command, args);
             if !self.log.is_replaying {
                 self.repl.election.note_unlogged_change();
             }
         }
-        let blocks = self.clients.blocking.blocks(session);
+        let blocks = !PLAIN && self.clients.blocking.blocks(session);
         // A blocked command is logged when it ends, with the arguments that the client sent.
-        let earlier =
-            if run.is_retry && !blocks { self.clients.blocking.take_cost(session.id) } else { None };
+        let earlier = if !PLAIN && run.is_retry && !blocks {
+            self.clients.blocking.take_cost(session.id)
+        } else {
+            None
+        };
         let (earlier_cost, sent) = earlier.unzip();
         let args = sent.as_ref().map_or(args, OwnedArgs::as_args);
         let replied =
             (run.out.len() + self.clients.shared_replies.inserts.bytes()).saturating_sub(start + inserted);
-        let replied = if session.reply_mode == ReplyMode::On { replied } else { 0 };
+        let replied = if PLAIN || session.reply_mode == ReplyMode::On { replied } else { 0 };
         let sizes = (args.raw().map_or(0, <[u8]>::len), replied);
         if !blocks && (sizes.0 > self.stats.thresholds.request || sizes.1 > self.stats.thresholds.reply) {
             self.stats.log_large(&self.config, run.now, session.as_caller(), command, args, sizes);
@@ -158,7 +179,7 @@ impl Node {
         let stats = &mut self.stats.commands[index.slot()];
         stats.calls += 1;
         stats.time += cost;
-        if self.config.cluster_slot_stats_enabled || self.stats.hot_keys.is_some() {
+        if !PLAIN && (self.config.cluster_slot_stats_enabled || self.stats.hot_keys.is_some()) {
             let load = SlotLoad { cpu: cost, bytes_in: sizes.0 as u64, bytes_out: sizes.1 as u64 };
             self.count_load(
                 run.now,
@@ -216,7 +237,7 @@ impl Node {
 
     /// Follows a command that may have changed more than data.
     fn after_node_command(&mut self, run: &mut Run<'_>, command: &Command) {
-        run.conditions = None;
+        run.forget_state();
         self.follow_up(run.outs);
         // Acknowledgements are frequent, and report themselves what they have changed.
         if command.flags.has(Flags::ADMIN) && command.name != "replconf" {

@@ -33,7 +33,7 @@ pub(super) enum Verdict {
 
 /// Which states of the node may reject or delay commands.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Conditions {
+pub(crate) enum Conditions {
     None,
     /// Only those of a primary with quorum commit.
     Quorum,
@@ -342,7 +342,13 @@ impl Node {
 
     /// Records for the reply gate which changes the reply may reveal.
     #[inline]
-    fn observe(&mut self, session: &mut Session, command: &Command, traits: CallTraits, args: Args<'_, '_>) {
+    pub(super) fn observe(
+        &mut self,
+        session: &mut Session,
+        command: &Command,
+        traits: CallTraits,
+        args: Args<'_, '_>,
+    ) {
         session.uses_data = true;
         self.commit.observe(self.revealed_change(session, command, traits, args));
     }
@@ -587,7 +593,7 @@ impl Node {
 
     /// Returns whether commands must be checked against the node's state at all.
     #[inline]
-    fn conditions(&self) -> Conditions {
+    pub(super) fn conditions(&self) -> Conditions {
         let has_any = self.clients.pause.is_some()
             || self.scripting.is_suspended()
             || self.config_changes.drains_until().is_some()

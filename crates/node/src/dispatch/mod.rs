@@ -2,7 +2,7 @@
 //!
 //! A batch is processed in windows ([`window`]). Each command is looked up ([`preparation`], [`lookup`]) and checked
 //! ([`checks`]) by what it may do ([`call_traits`]); then it runs ([`call`]) or is queued in a transaction
-//! ([`queue`]). Commands from replicas are handled separately ([`replica`]). Between commands, expired keys are
+//! ([`queue`]). Most need few checks ([`plain`]). Commands from replicas are handled separately ([`replica`]). Between commands, expired keys are
 //! removed and keys are evicted ([`memory`]), and blocked clients are served ([`blocked`]). Several batches can
 //! share one step ([`turn`]), and those of sentinels overtake the others ([`priority`]).
 //!
@@ -25,6 +25,7 @@ mod monitors;
 mod moved_subscriptions;
 mod moves;
 mod permissions;
+mod plain;
 mod preparation;
 mod priority;
 mod queue;
@@ -50,13 +51,14 @@ use crate::input::{BatchResult, Next, Stopwatch};
 use crate::node::Node;
 use crate::output::{Output, Outputs};
 use attached::bounces;
-use checks::{Conditions, Verdict};
+use checks::Verdict;
 use queue::is_queued;
 use std::time::Duration;
 use tanist_resp::{Args, Batch, Reply};
 use tanist_types::Now;
 
 pub(crate) use call_traits::CallTraits;
+pub(crate) use checks::Conditions;
 pub(crate) use lookup::STANDARD_TABLE;
 pub use lookup::find_command;
 pub(crate) use preparation::Prepared;
@@ -132,6 +134,7 @@ impl Node {
         let (begin, sent) = (out.len(), outs.len());
         let (last_write, changes, log_end) = (session.last_write, self.log.changes, self.log.end());
         let mut run = Run::new(now, out, outs, watch);
+        run.conditions = self.step.conditions.take();
         let mut done = from;
         let mut result = loop {
             let result = self.run_windows(&mut run, &mut session, (batch, preparation), buf, done);
@@ -152,7 +155,7 @@ impl Node {
             // Clients blocked on keys may need to see this session like any other.
             self.clients.sessions.put_back(session);
             self.serve_ready(run.now, watch, run.outs);
-            run.conditions = None;
+            run.forget_state();
             session = match self.clients.sessions.take(id) {
                 Some(session) => session,
                 None => return BatchResult { done: batch.len(), next: Next::Close },
@@ -166,7 +169,7 @@ impl Node {
         session.last_busy = end;
         self.stats.count_cycle(end.since(now.mono));
         self.update_fast_cost(&run, end.since(run.now.mono));
-        let Run { waits_for_replies, conditions, .. } = run;
+        let Run { waits_for_replies, conditions, has_checked, .. } = run;
         let written = (run.out.len() - begin + self.clients.shared_replies.inserts.bytes()) as u64;
         session.bytes_out += written;
         self.stats.net_out += written;
@@ -195,9 +198,14 @@ impl Node {
         {
             // Otherwise the next reads of other keys would wait for the commit, too.
             self.note_logged_changes();
+            self.step.conditions = conditions;
             return result;
         }
-        self.end_step(now, sent, outs);
+        if has_checked || step_end == StepEnd::WithTurn {
+            self.end_step(now, sent, outs);
+        } else {
+            self.end_plain_step(now, sent, log_end, outs);
+        }
         if waits_for_replies {
             let first = outs.len();
             outs.push(Output::Resume(id));
@@ -241,9 +249,21 @@ impl Node {
             }
             let count = WINDOW.min(batch.len() - done);
             let window = if let Some(window) = preparation.0.get(done..done + count) {
-                let again = preparation::look_up(&self.table, self.data.hasher(), (batch, buf), done);
-                debug_assert!(again.take(count).eq(window.iter().copied()));
-                self.prefetch(window, session, batch, buf, done);
+                if cfg!(debug_assertions) {
+                    let mut again = [Prepared::default(); WINDOW];
+                    preparation::look_up(
+                        &self.table,
+                        self.data.hasher(),
+                        (batch, buf),
+                        done,
+                        &mut again[..count],
+                    );
+                    assert_eq!(&again[..count], window);
+                }
+                // A single command has nothing to overlap with.
+                if count > 1 {
+                    self.prefetch(window, session, batch, buf, done);
+                }
                 window
             } else {
                 own = [Prepared::default(); WINDOW];
@@ -306,6 +326,25 @@ impl Node {
         args: Args<'_, '_>,
         prepared: Prepared,
     ) -> bool {
+        if !self.run_plain(run, session, args, prepared) {
+            return self.checked_command(run, session, args, prepared);
+        }
+        if self.clients.has_pushes(session) {
+            self.clients.append_pushes(session, run.out, run.outs);
+        }
+        true
+    }
+
+    /// [`Node::command`] with all checks.
+    #[inline(never)]
+    fn checked_command(
+        &mut self,
+        run: &mut Run<'_>,
+        session: &mut Session,
+        args: Args<'_, '_>,
+        prepared: Prepared,
+    ) -> bool {
+        run.has_checked = true;
         if session.kind == SessionKind::Replica {
             self.command_of_replica(run, session, args, prepared);
             return true;
@@ -419,12 +458,14 @@ impl Node {
     }
 
     /// Updates the average duration of constant-time commands, which are not timed individually.
+    #[inline]
     fn update_fast_cost(&mut self, run: &Run<'_>, elapsed: Duration) {
         if run.untimed == 0 {
             return;
         }
-        let mean = elapsed.saturating_sub(run.timed) / run.untimed;
-        self.stats.fast_cost = (self.stats.fast_cost * 7 + mean) / 8;
+        let nanos = |time: Duration| time.as_nanos() as u64;
+        let mean = nanos(elapsed).saturating_sub(nanos(run.timed)) / u64::from(run.untimed);
+        self.stats.fast_cost = Duration::from_nanos((nanos(self.stats.fast_cost) * 7 + mean) / 8);
     }
 }
 
@@ -437,6 +478,10 @@ pub(crate) struct Run<'a> {
     began: (usize, usize),
     /// The state of the node for the checks of commands, unless a command may have changed it.
     conditions: Option<Conditions>,
+    /// Whether that state and the session allow [`plain`] commands, likewise.
+    is_plain: Option<bool>,
+    /// A command was not plain.
+    has_checked: bool,
     /// The batch has stopped before a command that runs when the session's earlier replies have left.
     waits_for_replies: bool,
     /// The batch is slow, and stops before its next command because an order of a sentinel waits.
@@ -464,12 +509,19 @@ impl<'a> Run<'a> {
             watch,
             began,
             conditions: None,
+            is_plain: None,
+            has_checked: false,
             waits_for_replies: false,
             gives_way: false,
             is_retry: false,
             timed: Duration::ZERO,
             untimed: 0,
         }
+    }
+
+    /// Called when the state of the node or the session may have changed.
+    fn forget_state(&mut self) {
+        (self.conditions, self.is_plain, self.has_checked) = (None, None, true);
     }
 
     /// Whether earlier commands have produced replies or messages.

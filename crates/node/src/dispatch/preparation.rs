@@ -36,12 +36,13 @@ pub struct Preparer {
 impl Preparer {
     /// Replaces `preparation` by that of this batch, for [`Node::run_prepared`].
     pub fn prepare(&self, batch: &Batch, buf: &[u8], preparation: &mut Preparation) {
-        preparation.0.clear();
-        preparation.0.extend(look_up(&self.table, self.hasher, (batch, buf), 0));
+        preparation.0.resize(batch.len(), Prepared::default());
+        look_up(&self.table, self.hasher, (batch, buf), 0, &mut preparation.0);
     }
 
     /// Whether all commands work on keys, and none is a script or can block. Such a batch never asks its
     /// [`crate::Stopwatch`] for the connection, and leaves no waiter whose client may have closed it.
+    #[inline]
     #[must_use]
     pub fn only_uses_keys(&self, preparation: &Preparation) -> bool {
         let is_plain = |index| {
@@ -52,28 +53,30 @@ impl Preparer {
     }
 }
 
-/// Looks up the commands of a batch from the index `from` on.
-#[inline]
-pub(super) fn look_up<'a>(
-    table: &'a CommandTable,
+/// Looks up the commands of a batch from the index `from` on, until `found` is full.
+pub(super) fn look_up(
+    table: &CommandTable,
     hasher: KeyHasher,
-    (batch, buf): (&'a Batch, &'a [u8]),
+    (batch, buf): (&Batch, &[u8]),
     from: usize,
-) -> impl Iterator<Item = Prepared> + 'a {
+    found: &mut [Prepared],
+) {
     let mut index = None;
     // A pipeline often fills one collection. Other keys usually differ in their last byte.
-    let mut last: Option<(&[u8], KeyHash)> = None;
-    (from..batch.len()).map(move |at| {
+    let mut last: (&[u8], Option<KeyHash>) = (&[], None);
+    for (at, slot) in (from..).zip(found) {
         let args = batch.args(at, buf);
         index = table.find_with_hint(index, args.at(0));
         let first_key = index.map_or(0, |index| table.first_key(index));
-        let key = if first_key > 0 { args.get(first_key) } else { None };
-        last = key.map(|key| match last {
-            Some((same, hash)) if same.last() == key.last() && same == key => (key, hash),
-            _ => (key, hasher.hash(key)),
-        });
-        Prepared { index, hash: last.map(|(_, hash)| hash) }
-    })
+        let Some(key) = args.get(first_key).filter(|_| first_key > 0) else {
+            *slot = Prepared { index, hash: None };
+            continue;
+        };
+        if last.0.last() != key.last() || last.0 != key || last.1.is_none() {
+            last = (key, Some(hasher.hash(key)));
+        }
+        *slot = Prepared { index, hash: last.1 };
+    }
 }
 
 impl Node {

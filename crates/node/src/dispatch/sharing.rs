@@ -10,6 +10,7 @@ use tanist_resp::Inserts;
 impl Node {
     /// Calls `run`, which runs one batch of this session with [`Node::run`], without copying large strings. `request` is the
     /// allocation that has the commands, if the node may keep it. Returns the strings that the replies lack.
+    #[inline]
     pub fn share_strings<R>(
         &mut self,
         session: SessionId,

@@ -26,11 +26,13 @@ pub enum StepEnd {
 impl Node {
     /// Prefetches the first key of each batch of a turn, so that their cache misses overlap.
     pub fn prefetch_turn<'a>(&self, batches: impl Iterator<Item = (SessionId, &'a Preparation)> + Clone) {
-        let keys = batches.filter_map(|(id, preparation)| {
-            Some((self.data.db(self.clients.sessions.get(id)?.db), preparation.0.first()?.hash?))
-        });
-        keys.clone().for_each(|(db, hash)| db.prefetch(hash));
-        keys.for_each(|(db, hash)| db.prefetch_entry(hash));
+        // Most clients use the same database. For the others, the prefetch is merely useless.
+        let Some(first) = batches.clone().next().and_then(|(id, _)| self.clients.sessions.get(id)) else {
+            return;
+        };
+        let (db, hashes) = (self.data.db(first.db), batches.filter_map(|(_, all)| all.0.first()?.hash));
+        hashes.clone().for_each(|hash| db.prefetch(hash));
+        hashes.for_each(|hash| db.prefetch_entry(hash));
     }
 
     /// Ends the step of the batches that have run with [`StepEnd::WithTurn`].

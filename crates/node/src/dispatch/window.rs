@@ -24,8 +24,7 @@ impl Node {
         buf: &[u8],
         from: usize,
     ) {
-        let commands = look_up(&self.table, self.data.hasher(), (batch, buf), from);
-        window.iter_mut().zip(commands).for_each(|(slot, command)| *slot = command);
+        look_up(&self.table, self.data.hasher(), (batch, buf), from, window);
         self.prefetch(window, session, batch, buf, from);
     }
 
@@ -41,8 +40,12 @@ impl Node {
     ) {
         let db = self.data.db(session.db);
         // Separate loops for each step, so that all their cache and TLB misses are in flight together.
-        for hash in window.iter().filter_map(|p| p.hash) {
-            db.prefetch(hash);
+        let (mut last, mut has_elements) = (None, false);
+        for prepared in window {
+            prepared.hash.into_iter().for_each(|hash| db.prefetch(hash));
+            if std::mem::replace(&mut last, prepared.index) != prepared.index {
+                has_elements |= prepared.index.is_some_and(|index| self.table.element(index) != 0);
+            }
         }
         if window.len() > 1 {
             let mut last = None;
@@ -50,7 +53,7 @@ impl Node {
             {
                 db.prefetch_entry(hash);
             }
-            if window.iter().filter_map(|p| p.index).any(|i| self.table.element(i) != 0) {
+            if has_elements {
                 self.prefetch_elements(window, db, batch, buf, from);
             }
         }

@@ -49,15 +49,21 @@ impl Node {
         self.repl.is_replica()
     }
 
-    /// Passes new log entries to the replicas and to the append-only file, if there are any.
+    /// Calls [`Node::after_replication`] if the step has changed anything that concerns it.
     #[inline]
-    pub(crate) fn send_log(&mut self, now: Now, outs: &mut Outputs) {
+    pub(crate) fn follow_replication(&mut self, now: Now, outs: &mut Outputs) {
         if self.repl.is_dirty() {
             self.repl.state_file.retry_at = Mono::ZERO;
             self.after_replication(now, outs);
         } else if !self.repl.has_published(&self.log, &self.commit, &self.clients) {
             self.after_replication(now, outs);
-        } else if self.repl.replicas.sent_up_to != self.log.end() {
+        }
+    }
+
+    /// Passes new log entries to the replicas and to the append-only file, if there are any.
+    #[inline]
+    pub(crate) fn send_log(&mut self, now: Now, outs: &mut Outputs) {
+        if self.repl.replicas.sent_up_to != self.log.end() {
             self.repl.replicas.send_to_all(&mut self.log, &mut self.stats, now, outs);
         }
         self.log.write_file(&self.config, &self.saving, now, outs);

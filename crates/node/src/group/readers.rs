@@ -14,7 +14,9 @@ impl Node {
         let is_paused = self.is_paused_for_expiry() && !self.repl.needs_confirmation(&self.log);
         if self.is_replica() || !(is_paused || self.is_log_frozen() || self.scripting.is_suspended()) {
             let (memory, mut remover) = self.remover(outs);
-            std::mem::take(&mut memory.reported).into_iter().for_each(|one| remover.expire_reported(one, now.wall()));
+            std::mem::take(&mut memory.reported)
+                .into_iter()
+                .for_each(|one| remover.expire_reported(one, now.wall()));
         }
     }
 

@@ -243,9 +243,12 @@ impl Log {
     /// Appends the collected effects as one entry.
     #[inline]
     pub(crate) fn commit_effects(&mut self) {
-        if self.effects.is_empty() {
-            return;
+        if !self.effects.is_empty() {
+            self.append_effects();
         }
+    }
+
+    fn append_effects(&mut self) {
         self.backlog.add_checkpoint(self.selected_db());
         let mut effects = std::mem::take(&mut self.effects);
         self.selected = effects.take_entry(self.selected, |piece| self.append_piece(piece));

@@ -101,7 +101,9 @@ impl Remover<'_> {
         if self.data.db(db).is_expired(&key, hash, now) {
             self.expire(db, &key, hash);
             self.log.commit_effects();
-        } else if let Some(ValueRef::Hash(value)) = self.data.db(db).find(&key, hash).map(|entry| entry.value()) {
+        } else if let Some(ValueRef::Hash(value)) =
+            self.data.db(db).find(&key, hash).map(|entry| entry.value())
+        {
             fields.retain(|field| value.get(field, IGNORE_EXPIRY).is_some_and(|pair| !pair.is_live(now)));
             fields.sort_unstable();
             fields.dedup();

@@ -4,7 +4,7 @@ mod name;
 
 use name::{Name, first_word, slot_of};
 
-use crate::command::{Command, Flags, KeyBegin, KeyFind, KeySpec, OrderPrefetch};
+use crate::command::{Command, Family, Flags, KeyBegin, KeyFind, KeySpec, OrderPrefetch, Subcommands};
 use tanist_config::Rename;
 use tanist_resp::Args;
 
@@ -65,6 +65,8 @@ struct Row {
     order_prefetch: OrderPrefetch,
     /// Not O(1), so its time is measured per call.
     timed: bool,
+    /// It reads or changes keys, and has no checks or observers of its own.
+    is_plain: bool,
     routing: Routing,
 }
 
@@ -133,6 +135,13 @@ impl CommandTable {
         table
     }
 
+    /// Returns a command that can run without most checks.
+    #[inline]
+    pub(crate) fn plain(&self, index: CommandIndex) -> Option<&'static Command> {
+        let row = &self.rows[index.slot()];
+        row.is_plain.then_some(row.command)
+    }
+
     #[inline]
     pub(crate) fn routing(&self, index: CommandIndex) -> Routing {
         self.rows[index.slot()].routing
@@ -158,6 +167,10 @@ impl CommandTable {
             element,
             order_prefetch: places,
             timed,
+            is_plain: command.flags.has(Flags::READONLY.and(Flags::WRITE))
+                && !command.flags.has(Flags::of(&[Flags::ADMIN, Flags::PROTECTED, Flags::BLOCKING]))
+                && !matches!(command.family, Family::Scripting | Family::Stream)
+                && command.subcommands == Subcommands::None,
             routing: Routing::of(command),
         });
         index
@@ -189,7 +202,7 @@ impl CommandTable {
     }
 
     /// [`CommandTable::find`], but tries `previous` first: commands in a pipeline often repeat.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn find_with_hint(&self, previous: Option<CommandIndex>, name: &[u8]) -> Option<CommandIndex> {
         match previous {
             Some(previous) if self.rows[previous.slot()].name.is(name) => Some(previous),

@@ -4,7 +4,9 @@ use super::Outcome;
 use crate::buffer::Buffer;
 use crate::outbox::Outbox;
 use std::cell::{Cell, RefCell};
+use std::rc::{Rc, Weak};
 use std::task::{Context, Poll, Waker};
+use tanist_link::Transport;
 use tanist_node::MIN_SHARED;
 use tanist_resp::Inserts;
 
@@ -20,9 +22,22 @@ pub(crate) struct Handle {
     pub(super) closing: Cell<Closing>,
     /// The TLS handshake has not ended.
     pub(super) in_handshake: Cell<bool>,
+    /// The connection has sent all of its output, and its task waits.
+    pub(super) is_idle: Cell<bool>,
+    /// Its thread will call [`Handle::write_inbox`].
+    is_listed: Cell<bool>,
+    stream: RefCell<Weak<RefCell<Transport>>>,
     /// Whether something above has changed since the last poll.
     notified: Cell<bool>,
     pub(super) waker: RefCell<Option<Waker>>,
+}
+
+/// What a connection that moves to another thread has not handled yet.
+pub(super) struct Requests {
+    inbox: Outbox,
+    resumed: bool,
+    notify_when_drained: bool,
+    closing: Closing,
 }
 
 /// The state of a batch that has joined a turn.
@@ -49,12 +64,51 @@ pub(super) enum Closing {
 }
 
 impl Handle {
-    /// Appends to the connection's output.
-    pub(crate) fn send(&self, bytes: bytes::Bytes) {
-        if !self.is_aborted() {
-            self.inbox.borrow_mut().push(bytes);
-            self.wake();
+    /// Keeps a reference to the stream of its connection, which owns the result.
+    pub(super) fn share(&self, stream: Transport) -> Rc<RefCell<Transport>> {
+        let stream = Rc::new(RefCell::new(stream));
+        self.stream.replace(Rc::downgrade(&stream));
+        stream
+    }
+
+    /// Appends to the connection's output. Returns whether the caller must have [`Handle::write_inbox`] called.
+    pub(crate) fn send(&self, bytes: bytes::Bytes) -> bool {
+        if self.is_aborted() {
+            return false;
         }
+        self.inbox.borrow_mut().push(bytes);
+        self.request_write()
+    }
+
+    /// The same for what is in the inbox already.
+    #[inline]
+    pub(crate) fn request_write(&self) -> bool {
+        if !self.is_idle.get() {
+            self.wake();
+            return false;
+        }
+        !self.is_listed.replace(true)
+    }
+
+    /// Writes the inbox of an idle connection, which saves a run of its task. That takes over if anything remains to be done.
+    #[inline]
+    pub(crate) fn write_inbox(&self) {
+        self.is_listed.set(false);
+        let mut inbox = self.inbox.borrow_mut();
+        if inbox.is_empty() {
+            return;
+        }
+        let stream = self.stream.borrow().upgrade().filter(|_| self.is_idle.get() && !self.notified.get());
+        if let (Some(stream), Some(bytes), Some(waker)) = (stream, inbox.as_small(), &*self.waker.borrow()) {
+            let mut stream = stream.borrow_mut();
+            if let Poll::Ready(Ok(count)) = stream.poll_write(&mut Context::from_waker(waker), bytes) {
+                inbox.advance(count);
+                if inbox.is_empty() && !stream.has_unsent() {
+                    return;
+                }
+            }
+        }
+        self.wake();
     }
 
     /// Whether the node has closed the connection without its output. It may have dropped replies, so the client would
@@ -85,16 +139,22 @@ impl Handle {
         self.wake();
     }
 
-    /// Takes the replies of a batch that has run in a turn, and its buffer. Returns that if it has no more input.
+    /// Takes the replies of a batch that has run in a turn, and its buffer. Returns that if it has no more input. The caller
+    /// then [requests a write](Handle::request_write).
+    #[inline]
     pub(crate) fn end_turn(
         &self,
         (replies, inserts): (&mut Vec<u8>, &Inserts),
         buffer: Box<Buffer>,
         outcome: Outcome,
     ) -> Option<Box<Buffer>> {
-        match inserts.is_empty() && replies.len() >= MIN_SHARED {
-            true => self.inbox.borrow_mut().push(std::mem::take(replies).into()),
-            false => self.inbox.borrow_mut().take_replies(replies, inserts),
+        if !inserts.is_empty() {
+            self.inbox.borrow_mut().take_replies(replies, inserts);
+        } else if replies.len() >= MIN_SHARED {
+            self.inbox.borrow_mut().push(std::mem::take(replies).into());
+        } else {
+            self.inbox.borrow_mut().extend(replies);
+            replies.clear();
         }
         if !outcome.has_ended() || !buffer.is_empty() {
             self.turn.set(TurnState::Returned(buffer, outcome));
@@ -102,10 +162,15 @@ impl Handle {
             return None;
         }
         let before = self.turn.replace(TurnState::Done(outcome));
-        if matches!(before, TurnState::Awaited) || !self.inbox.borrow().is_empty() {
+        if matches!(before, TurnState::Awaited) {
             self.wake();
         }
         Some(buffer)
+    }
+
+    #[inline]
+    pub(crate) fn has_output(&self) -> bool {
+        !self.inbox.borrow().is_empty()
     }
 
     /// Whether the TLS handshake has not ended.
@@ -119,13 +184,22 @@ impl Handle {
         self.wake();
     }
 
-    /// Moves its state into a handle for another thread.
-    pub(super) fn take(&self) -> Handle {
+    /// Removes what a handle on another thread needs.
+    pub(super) fn take(&self) -> Requests {
+        Requests {
+            inbox: self.inbox.take(),
+            resumed: self.resumed.get(),
+            notify_when_drained: self.notify_when_drained.get(),
+            closing: self.closing.get(),
+        }
+    }
+
+    pub(super) fn with(Requests { inbox, resumed, notify_when_drained, closing }: Requests) -> Handle {
         Handle {
-            inbox: RefCell::new(self.inbox.take()),
-            resumed: self.resumed.clone(),
-            notify_when_drained: self.notify_when_drained.clone(),
-            closing: self.closing.clone(),
+            inbox: inbox.into(),
+            resumed: resumed.into(),
+            notify_when_drained: notify_when_drained.into(),
+            closing: closing.into(),
             ..Handle::default()
         }
     }

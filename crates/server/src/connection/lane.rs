@@ -7,6 +7,7 @@
 //! The link of a replica waits among its clients. So does an order that ends this link, or it would discard unread writes.
 //! The connection then takes a detour, and returns when the order has run.
 
+use super::handle::Requests;
 use super::{BufferUsage, Connection, Handle, Input, MAX_BATCH, MAX_STASHED, Successor};
 use crate::buffer::Buffer;
 use crate::io::IoThread;
@@ -51,7 +52,7 @@ impl Lane {
 /// A connection on its way to another thread.
 pub(crate) struct Moving {
     pub(crate) session: SessionId,
-    handle: Handle,
+    handle: Requests,
     stream: Stream,
     must_authenticate: bool,
     input: Input,
@@ -133,13 +134,15 @@ impl Connection {
     pub(crate) fn unpack(io: Rc<IoThread>, moving: Moving) -> (Connection, Rc<Handle>) {
         let Moving { session, handle, stream, must_authenticate, input, output, reported, among_clients } =
             moving;
-        let (handle, lane) =
-            (Rc::new(handle), if io.serves_sentinels() { Lane::Sentinels } else { among_clients });
+        let (handle, lane) = (
+            Rc::new(Handle::with(handle)),
+            if io.serves_sentinels() { Lane::Sentinels } else { among_clients },
+        );
         let connection = Connection {
             io,
+            stream: handle.share(Transport::Socket(stream)),
             handle: handle.clone(),
             session,
-            stream: Transport::Socket(stream),
             must_authenticate,
             input,
             output,
@@ -153,6 +156,6 @@ impl Connection {
 
     /// Registers the socket of an unpacked connection with this thread.
     pub(crate) fn register(&mut self) -> std::io::Result<()> {
-        self.stream.socket().map_or(Ok(()), Stream::move_to_this_thread)
+        self.stream().socket().map_or(Ok(()), Stream::move_to_this_thread)
     }
 }

@@ -17,6 +17,7 @@ use crate::stream::yield_to_io;
 use crate::turn::Waiting;
 use handle::{Closing, TurnState};
 use lane::Lane;
+use std::cell::{RefCell, RefMut};
 use std::io::{self, IoSlice};
 use std::pin::{Pin, pin};
 use std::rc::Rc;
@@ -53,7 +54,8 @@ pub(crate) struct Connection {
     io: Rc<IoThread>,
     handle: Rc<Handle>,
     session: SessionId,
-    stream: Transport,
+    /// Its handle refers to it too.
+    stream: Rc<RefCell<Transport>>,
     must_authenticate: bool,
     input: Input,
     /// Output that the socket has not accepted yet.
@@ -124,13 +126,14 @@ impl Future for Connection {
                 Poll::Ready(self.successor)
             }
             Ok(()) => {
+                self.handle.is_idle.set(self.is_idle());
                 self.handle.register_waker(cx);
                 Poll::Pending
             }
             Err(Closed) => {
                 if self.successor != Some(Successor::Debugger) {
                     // The client may have disconnected.
-                    let _ = self.stream.poll_shutdown(cx);
+                    let _ = self.stream().poll_shutdown(cx);
                 }
                 Poll::Ready(None)
             }
@@ -149,9 +152,9 @@ impl Connection {
         Connection {
             lane: if stream.socket().is_some() { Lane::of_new(&io) } else { Lane::Clients },
             io,
+            stream: handle.share(stream),
             handle,
             session: new_session.session,
-            stream,
             must_authenticate: new_session.must_authenticate,
             input: Input::Nothing,
             output: Outbox::default(),
@@ -164,13 +167,17 @@ impl Connection {
     /// Does all work that needs no waiting. Afterwards the socket or the handle wakes the task.
     fn advance(&mut self, cx: &mut Context<'_>) -> Result<(), Closed> {
         self.handle.clear_notified();
-        self.take_inbox();
-        self.flush(cx)?;
-        if self.output.is_empty() {
-            // An idle connection needs no buffer.
-            self.output = Outbox::default();
+        if !self.handle.is_idle.take() || !self.handle.inbox.borrow().is_empty() || self.stream().has_unsent()
+        {
+            self.take_inbox();
+            self.flush(cx)?;
+            if self.output.is_empty() {
+                // An idle connection needs no buffer.
+                self.output = Outbox::default();
+            }
         }
-        if self.is_sent() && self.handle.notify_when_drained.take() {
+        if self.handle.notify_when_drained.get() && self.is_sent() {
+            self.handle.notify_when_drained.set(false);
             // Request only one snapshot piece per poll, since a fast replica would keep the thread busy. The node's
             // reply is handled here without the waker: otherwise the task would run again before the sockets are
             // polled, which `yield_to_io` must prevent.
@@ -190,6 +197,17 @@ impl Connection {
             Closing::Flush => self.close_if_done(cx),
             Closing::Now => Err(Closed),
         }
+    }
+
+    #[inline]
+    fn stream(&self) -> RefMut<'_, Transport> {
+        self.stream.borrow_mut()
+    }
+
+    /// Whether new output can be written without this task.
+    #[inline]
+    fn is_idle(&self) -> bool {
+        self.is_sent() && self.successor.is_none() && !self.handle.in_handshake.get()
     }
 
     /// Returns the socket of a connection that has a successor.
@@ -212,7 +230,7 @@ impl Connection {
 
     /// Whether the socket has accepted all output.
     fn is_sent(&self) -> bool {
-        self.output.is_empty() && !self.stream.has_unsent()
+        self.output.is_empty() && !self.stream().has_unsent()
     }
 
     /// Reads and runs commands until the socket is empty or the limits of a poll are reached.
@@ -233,9 +251,6 @@ impl Connection {
                 }
                 TurnState::Done(outcome) => {
                     self.follow(outcome);
-                    if self.stream.awaits_input(cx) {
-                        return Ok(());
-                    }
                     (self.io.borrow_buffer(), None)
                 }
                 TurnState::Returned(buffer, outcome) => {
@@ -272,7 +287,7 @@ impl Connection {
                 self.limit_input(buffer.beyond_batch())?;
             }
             if matches!(self.input, Input::InTurn) {
-                if self.stream.awaits_input(cx) {
+                if self.stream().awaits_input(cx) {
                     self.handle.turn.set(TurnState::Unattended);
                 }
                 self.io.join_turn(Waiting { session: self.session, handle: self.handle.clone(), buffer });
@@ -286,12 +301,15 @@ impl Connection {
                 yield_to_io(cx);
                 break;
             }
+            if reads > 0 && self.stream().awaits_input(cx) {
+                break;
+            }
             let mut space = if halted.is_some() {
                 buffer.space_beyond_batch(MAX_READ)
             } else {
                 buffer.read_space(MAX_READ)
             };
-            let read = pin!(self.stream.read_buf(&mut space)).poll(cx);
+            let read = pin!(self.stream.borrow_mut().read_buf(&mut space)).poll(cx);
             if self.handle.in_handshake.get() {
                 self.follow_handshake(&read);
             }
@@ -345,15 +363,18 @@ impl Connection {
     /// Closes the connection if this much input, which cannot run yet, exceeds `client-query-buffer-limit`.
     #[inline]
     fn limit_input(&self, bytes: usize) -> Result<(), Closed> {
-        if bytes <= self.io.shared.settings().query_buffer() {
-            return Ok(());
-        }
+        if bytes <= self.io.shared.settings().query_buffer() { Ok(()) } else { self.report_exceeded() }
+    }
+
+    #[cold]
+    fn report_exceeded(&self) -> Result<(), Closed> {
         let exceeded = tanist_node::Input::QueryBufferExceeded(self.session);
         self.io.shared.with_node(|node, now, outs| node.step(now, exceeded, outs));
         Err(Closed)
     }
 
     /// Returns the position of a suspended command.
+    #[inline]
     fn follow(&mut self, Outcome { result, unread }: Outcome) -> Option<usize> {
         self.reported.unread = unread;
         if result.next == Next::Continue || result.done > 1 {
@@ -371,7 +392,7 @@ impl Connection {
             self.discard_input(cx);
         }
         let is_done = self.handle.closing.get() != Closing::No && self.is_sent();
-        if is_done && (self.handle.is_aborted() || self.stream.poll_flush(cx).is_ready()) {
+        if is_done && (self.handle.is_aborted() || self.stream().poll_flush(cx).is_ready()) {
             Err(Closed)
         } else {
             Ok(())
@@ -384,7 +405,7 @@ impl Connection {
         let has_more = (0..MAX_READ / INITIAL_CAPACITY).all(|_| {
             buffer.clear();
             matches!(
-                pin!(self.stream.read_buf(&mut buffer.read_space(MAX_READ))).poll(cx),
+                pin!(self.stream().read_buf(&mut buffer.read_space(MAX_READ))).poll(cx),
                 Poll::Ready(Ok(1..))
             )
         });
@@ -407,7 +428,8 @@ impl Connection {
         if let Poll::Ready(Err(error)) = read {
             tracing::debug!("Can't set up a client's connection: {}", describe(error));
         }
-        let Some(socket) = self.stream.socket().filter(|socket| !socket.is_in_handshake()) else { return };
+        let mut stream = self.stream.borrow_mut();
+        let Some(socket) = stream.socket().filter(|socket| !socket.is_in_handshake()) else { return };
         self.handle.in_handshake.set(false);
         self.must_authenticate = self.io.shared.with_node(|node, _, _| {
             let names = socket.certified_users(node.config().tls_auth_clients_user);
@@ -502,6 +524,7 @@ impl Connection {
     /// Runs a batch in the node.
     fn run_batch(&mut self, commands: Commands<'_>, from: usize, out: &mut Vec<u8>) -> Outcome {
         let Connection { io, handle, session, stream, must_authenticate, successor, output, lane, .. } = self;
+        let mut stream = stream.borrow_mut();
         let link = Link::new(&io.shared, stream.socket());
         let mut begin = 0;
         let (outcome, inserts) = io.shared.run_batch(|node, now, outs| {
@@ -566,7 +589,8 @@ impl Connection {
     fn write(&mut self, cx: &mut Context<'_>, mut out: &[u8]) -> Result<(), Closed> {
         if self.output.is_empty() {
             while !out.is_empty() {
-                match self.stream.poll_write(cx, out) {
+                let written = self.stream().poll_write(cx, out);
+                match written {
                     Poll::Ready(Ok(n)) => out = &out[n..],
                     Poll::Ready(Err(_)) => return Err(Closed),
                     Poll::Pending => break,
@@ -586,9 +610,9 @@ impl Connection {
     fn flush(&mut self, cx: &mut Context<'_>) -> Result<(), Closed> {
         while !self.output.is_empty() {
             let written = match self.output.as_small() {
-                Some(bytes) => self.stream.poll_write(cx, bytes),
+                Some(bytes) => self.stream().poll_write(cx, bytes),
                 None => self
-                    .stream
+                    .stream()
                     .poll_write_pieces(cx, self.output.slices(&mut [IoSlice::new(&[]); MAX_SLICES])),
             };
             match written {
@@ -597,9 +621,8 @@ impl Connection {
                 Poll::Pending => break,
             }
         }
-        if self.stream.has_unsent()
-            && let Poll::Ready(Err(_)) = self.stream.poll_flush(cx)
-        {
+        let mut stream = self.stream();
+        if stream.has_unsent() && matches!(stream.poll_flush(cx), Poll::Ready(Err(_))) {
             return Err(Closed);
         }
         Ok(())
@@ -607,11 +630,14 @@ impl Connection {
 
     /// Appends the inbox to the output.
     fn take_inbox(&mut self) {
-        self.output.append(self.handle.inbox.take());
+        if !self.handle.inbox.borrow().is_empty() {
+            self.output.append(self.handle.inbox.take());
+        }
     }
 
     /// Reports the buffer usage to the node if it has changed. The node may close the connection because of it
     /// (`client-output-buffer-limit`).
+    #[inline]
     fn report_buffered(&mut self, usage: BufferUsage) {
         if self.reported != (BufferUsage { unsent: self.output.len(), ..usage }) {
             self.report(usage);
@@ -627,10 +653,12 @@ impl Connection {
     }
 }
 
-fn own_socket(stream: Transport) -> Stream {
-    match stream {
-        Transport::Socket(socket) => socket,
-        Transport::Channel(_) => unreachable!("a channel stays on the thread of its link"),
+fn own_socket(stream: Rc<RefCell<Transport>>) -> Stream {
+    match Rc::into_inner(stream).map(RefCell::into_inner) {
+        Some(Transport::Socket(socket)) => socket,
+        _ => {
+            unreachable!("only its connection keeps a socket, and a channel stays on the thread of its link")
+        }
     }
 }
 

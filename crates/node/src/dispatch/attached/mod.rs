@@ -30,6 +30,7 @@ impl Node {
         (gap, args): (&[u8], Args<'_, '_>),
         prepared: Prepared,
     ) -> bool {
+        run.has_checked = true;
         self.collect_relayed(Some(session), run.outs);
         let inherited = session.is_routed().then(|| Inherit::parse(args)).flatten();
         let (args, prepared) =
