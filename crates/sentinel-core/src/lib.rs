@@ -52,7 +52,7 @@ use clients::{Sessions, acl::Acl};
 use conf::{Disk, Globals};
 use events::Subject;
 use group::{Group, GroupIx};
-use links::{Hosts, LinkRole};
+use links::{Ends, Hosts, LinkRole, SharedLinks};
 use scripts::Scripts;
 pub use scripts::unusable_script;
 use std::collections::BTreeMap;
@@ -109,6 +109,7 @@ pub struct Sentinel {
     /// By the name under which the nodes know their group.
     witnesses: BTreeMap<String, Witness>,
     links: BTreeMap<LinkId, (GroupIx, LinkRole)>,
+    shared_links: SharedLinks,
     next_link: u64,
     sessions: Sessions,
     acl: Acl,
@@ -154,6 +155,7 @@ impl Sentinel {
             next_group: 0,
             witnesses: BTreeMap::new(),
             links: BTreeMap::new(),
+            shared_links: SharedLinks::default(),
             next_link: 1,
             sessions: Sessions::default(),
             acl: Acl::new(loaded.users),
@@ -192,8 +194,8 @@ impl Sentinel {
         self.sessions.counts.stepped(now.mono);
         match input {
             Input::Tick => {}
-            Input::LinkUp { link, remote, local } => self.link_up(link, remote, local),
-            Input::LinkDown { link, why } => self.link_down(link, why),
+            Input::LinkUp { link, remote, local } => self.connection_up(link, Ends { remote, local }),
+            Input::LinkDown { link, why } => self.connection_down(link, why),
             Input::LinkReply { link, value } => self.link_reply(link, value),
             Input::SessionOpened { session, remote, local } => self.session_opened(session, remote, local),
             Input::Certified { session, users } => self.log_in_certified(session, &users),
@@ -214,6 +216,7 @@ impl Sentinel {
             Input::TakeOver(urgency) => self.take_over(urgency),
         }
         self.run_due();
+        self.shared_links.take_joined().into_iter().for_each(|(link, ends)| self.link_up(link, ends));
         self.flush();
         out.append(&mut self.out);
         self.schedule();

@@ -42,7 +42,7 @@ impl Sentinel {
     fn common(&self, g: &Group, fields: &mut Fields, link: &Link, d: &Detector, is_primary: bool) {
         let asked = d.unanswered_since().map_or_else(|| "0".to_owned(), |at| self.since(at));
         fields.push(("link-pending-commands", link.pending().to_string()));
-        fields.push(("link-refcount", "1".to_owned()));
+        fields.push(("link-refcount", link.id().map_or(1, |id| self.shared_links.count(id)).to_string()));
         if let (Some(f), true) = (&g.failover, is_primary) {
             fields.push(("failover-state", f.phase.names().1.to_owned()));
         }

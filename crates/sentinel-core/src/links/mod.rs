@@ -4,16 +4,18 @@ mod access;
 mod addr;
 mod hosts;
 mod link;
+mod shared;
 
 pub(crate) use addr::Addr;
 pub(crate) use hosts::Hosts;
 pub(crate) use link::{Access, Awaiting, Link};
+pub(crate) use shared::{Ends, SharedLinks};
 
 use crate::group::{DataNode, Group, NodeIx, PeerIx};
 use crate::peers::Responder;
 use crate::removals::NoticeIx;
 use crate::{Level, LinkId, LinkLoss, Output, Sentinel, Subject, timing};
-use std::net::IpAddr;
+use shared::Target;
 use std::time::Duration;
 use tanist_protocol::{HELLO_CHANNEL, Request, STATE_CHANNEL, connection_name};
 use tanist_resp::{Value, encode_command};
@@ -82,7 +84,7 @@ impl Sentinel {
         let Some(id) = link.ready_id() else { return false };
         let mut bytes = Vec::with_capacity(64);
         encode_command(&mut bytes, &args.iter().map(AsRef::as_ref).collect::<Vec<_>>());
-        self.out.push(Output::Send { link: id, bytes });
+        self.out.push(Output::Send { link: self.shared_links.ask(id), bytes });
         link.push(what);
         true
     }
@@ -110,21 +112,35 @@ impl Sentinel {
         self.next_link += 1;
         link.opening(id, now);
         self.links.insert(id, (g.id, role));
-        self.out.push(Output::Connect { link: id, host, port: addr.port() });
+        let port = addr.port();
+        let sentinel = match role {
+            LinkRole::Peer(ix) if self.embedded.is_none() => g.peers.get(&ix).map(|p| p.run_id),
+            _ => None,
+        };
+        if sentinel
+            .is_none_or(|sentinel| self.shared_links.join(id, Target { host: host.clone(), port, sentinel }))
+        {
+            self.out.push(Output::Connect { link: id, host, port });
+        }
     }
 
     /// Closes a link or cancels an attempt, and schedules the next one.
     pub(crate) fn drop_link(&mut self, g: &mut Group, role: LinkRole) {
-        let Some(id) = link_of(g, role).and_then(Link::id) else { return };
-        self.links.remove(&id);
-        self.out.push(Output::Disconnect { link: id });
+        let Some(link) = link_of(g, role).filter(|link| link.id().is_some()) else { return };
+        self.abandon_link(link);
         self.lost(g, role, LinkLoss::TimedOut);
     }
 
     /// Closes a link and opens it again at once, because its address or its password has changed.
     pub(crate) fn reopen_link(&mut self, link: &mut Link) {
-        self.close_link(link);
+        self.abandon_link(link);
         link.retry(self.now.mono);
+    }
+
+    /// Closes a link, so that its next attempt gets another connection.
+    fn abandon_link(&mut self, link: &Link) {
+        link.id().into_iter().for_each(|id| self.shared_links.withdraw(id));
+        self.close_link(link);
     }
 
     /// Removes a node from its group, and closes its links. An assigned node stays.
@@ -144,12 +160,17 @@ impl Sentinel {
     pub(crate) fn close_link(&mut self, link: &Link) {
         if let Some(id) = link.id() {
             self.links.remove(&id);
-            self.out.push(Output::Disconnect { link: id });
+            self.out.extend(self.shared_links.leave(id).map(|link| Output::Disconnect { link }));
         }
     }
 
-    /// Handles a new connection: sends the handshake and the first requests.
-    pub(crate) fn link_up(&mut self, id: LinkId, remote: IpAddr, local: IpAddr) {
+    /// Handles a new connection.
+    pub(crate) fn connection_up(&mut self, id: LinkId, ends: Ends) {
+        self.shared_links.open(id, ends).into_iter().for_each(|link| self.link_up(link, ends));
+    }
+
+    /// Sends the handshake and the first requests of a link.
+    pub(crate) fn link_up(&mut self, id: LinkId, Ends { remote, local }: Ends) {
         let Some(&(group, role)) = self.links.get(&id) else { return };
         let now = self.now.mono;
         self.sessions.connected_from(local);
@@ -237,10 +258,13 @@ impl Sentinel {
         }
     }
 
-    /// Handles the end of a link.
-    pub(crate) fn link_down(&mut self, id: LinkId, why: LinkLoss) {
-        let Some((group, role)) = self.links.remove(&id) else { return };
-        self.with_group(group, |s, g| s.lost(g, role, why));
+    /// Handles the end of a connection.
+    pub(crate) fn connection_down(&mut self, id: LinkId, why: LinkLoss) {
+        for link in self.shared_links.end(id) {
+            if let Some((group, role)) = self.links.remove(&link) {
+                self.with_group(group, |s, g| s.lost(g, role, why));
+            }
+        }
     }
 
     fn lost(&mut self, g: &mut Group, role: LinkRole, why: LinkLoss) {
@@ -290,7 +314,11 @@ impl Sentinel {
     }
 
     /// Passes a reply to the handler of its command.
-    pub(crate) fn link_reply(&mut self, id: LinkId, value: Value) {
+    pub(crate) fn link_reply(&mut self, connection: LinkId, value: Value) {
+        let Some(id) = self.shared_links.next_asker(connection) else {
+            self.out.push(Output::Disconnect { link: connection });
+            return self.connection_down(connection, LinkLoss::Garbled);
+        };
         let Some(&(group, role)) = self.links.get(&id) else { return };
         self.with_group(group, |s, g| match (role, link_of_mut(g, role)) {
             (LinkRole::Channel(ix), _) => s.channel_message(g, ix, &value),

@@ -5,5 +5,6 @@ mod configuration;
 mod hostile;
 mod scripts;
 mod sessions;
+mod shared_links;
 mod traces;
 mod world;
