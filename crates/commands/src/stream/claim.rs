@@ -5,7 +5,7 @@ use super::effects::{ClaimedEntry, log_claims, log_consumer, log_group};
 use super::id::{parse_end, parse_strict};
 use super::{CONSUMER, GROUP, group_missing_at, millis, reply_entry, reply_id};
 use crate::prelude::*;
-use tanist_keyspace::collections::{Delivery, Group, GroupMut, Stream, StreamId, StreamMeta, StreamView};
+use tanist_keyspace::collections::{Delivery, Group, GroupMut, Stream, StreamEntry, StreamId, StreamMeta};
 
 pub(super) const COMMANDS: &[TableEntry] = &[
     TableEntry::new("xclaim", -6, Family::Stream, xclaim, &[WRITE, FAST])
@@ -74,14 +74,8 @@ struct ClaimRule {
 
 impl ClaimRule {
     /// Claims an entry if allowed and writes it to the reply. Returns its delivery; `None` if it was skipped.
-    fn claim(
-        &self,
-        stream: StreamView<'_>,
-        group: &mut Group,
-        id: StreamId,
-        reply: &mut Reply<'_>,
-    ) -> Option<Delivery> {
-        let entry = stream.range(id, id).next()?;
+    fn claim(&self, entry: &StreamEntry<'_>, group: &mut Group, reply: &mut Reply<'_>) -> Option<Delivery> {
+        let id = entry.id;
         let before = match group.delivery(id) {
             Some(delivery) if self.idle(delivery) < self.min_idle => return None,
             Some(delivery) => delivery.count,
@@ -94,7 +88,7 @@ impl ClaimRule {
         if self.just_id {
             reply_id(reply, id);
         } else {
-            reply_entry(reply, &entry);
+            reply_entry(reply, entry);
         }
         group.delivery(id)
     }
@@ -220,9 +214,11 @@ fn xclaim(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
         let mut claimed = 0;
         for at in 5..o.end {
             let id = parse_strict(args.at(at), 0)?;
-            if !stream.contains(id) {
+            let Some(entry) = stream.range(id, id).next() else {
                 remove_deleted(group, id, &mut changes);
-            } else if let Some(delivery) = claim_options.claim(stream, group, id, reply) {
+                continue;
+            };
+            if let Some(delivery) = claim_options.claim(&entry, group, reply) {
                 changes.claims.push(logged_claim(group, id, delivery));
                 claimed += 1;
             }
@@ -277,10 +273,12 @@ fn xautoclaim(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
             let Some(id) = next_pending(group, next) else { break };
             scans_left -= 1;
             next = id.next();
-            if !stream.contains(id) {
+            let Some(entry) = stream.range(id, id).next() else {
                 remove_deleted(group, id, &mut changes);
                 dropped.push(id);
-            } else if let Some(delivery) = claim_options.claim(stream, group, id, &mut rest) {
+                continue;
+            };
+            if let Some(delivery) = claim_options.claim(&entry, group, &mut rest) {
                 changes.claims.push(logged_claim(group, id, delivery));
                 claimed += 1;
             }
