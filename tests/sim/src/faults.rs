@@ -30,6 +30,11 @@ pub(crate) enum ActiveFault {
     Slow,
 }
 
+/// Both directions of each link between two sets of hosts.
+fn links_between(left: &[HostId], right: &[HostId]) -> Vec<(HostId, HostId)> {
+    left.iter().flat_map(|a| right.iter().flat_map(|b| [(*a, *b), (*b, *a)])).collect()
+}
+
 impl World {
     pub(crate) fn schedule_first_fault(&mut self) {
         if !self.plan.faults.kinds.is_empty() {
@@ -173,6 +178,13 @@ impl World {
                     self.elect(Reach::NotPrimary);
                 }
                 self.cut_off_primary()
+            }
+            FaultKind::Secession => {
+                let (primary, follower) = (self.latest_primary().or(self.primary())?, self.any_node());
+                self.elect(Reach::NotPrimaryOr(follower));
+                let (few, rest): (Vec<_>, Vec<_>) =
+                    self.nodes().partition(|id| [primary, follower].contains(id));
+                self.cut(links_between(&few, &rest))
             }
             FaultKind::Impostor => {
                 let node = self.any_node();
@@ -322,8 +334,7 @@ impl World {
         for id in hosts {
             if self.fault_rng.chance(1, 2) { left.push(id) } else { right.push(id) }
         }
-        let links = left.iter().flat_map(|a| right.iter().flat_map(|b| [(*a, *b), (*b, *a)]));
-        self.cut(links.collect())
+        self.cut(links_between(&left, &right))
     }
 
     /// Separates the primary and most clients from all other hosts.
@@ -334,8 +345,7 @@ impl World {
         for id in others {
             if id.is_client() && self.fault_rng.chance(3, 4) { left.push(id) } else { right.push(id) }
         }
-        let links = left.iter().flat_map(|a| right.iter().flat_map(|b| [(*a, *b), (*b, *a)]));
-        match self.cut(links.collect())? {
+        match self.cut(links_between(&left, &right))? {
             ActiveFault::Cut(links) => Some(ActiveFault::Relapse(primary, links)),
             other => Some(other),
         }

@@ -41,6 +41,8 @@ pub(crate) enum Reach {
     Some,
     /// All except the primary.
     NotPrimary,
+    /// All except the primary and this node.
+    NotPrimaryOr(HostId),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -73,11 +75,11 @@ impl World {
         });
         let number = self.leaders.all.len();
         self.leaders.all.push(leader);
-        let misses_primary =
-            reaches == Reach::NotPrimary || reaches == Reach::Some && self.fault_rng.chance(1, 2);
+        let misses_primary = !reaches_all && (reaches != Reach::Some || self.fault_rng.chance(1, 2));
         let missed = self.latest_primary().filter(|_| misses_primary);
         for node in self.nodes() {
-            if missed == Some(node) || reaches == Reach::Some && self.fault_rng.chance(1, 8) {
+            let is_missed = missed == Some(node) || reaches == Reach::NotPrimaryOr(node);
+            if is_missed || reaches == Reach::Some && self.fault_rng.chance(1, 8) {
                 continue;
             }
             self.leaders.all[number].nodes.push(node);

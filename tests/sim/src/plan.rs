@@ -170,6 +170,8 @@ pub enum FaultKind {
     Impostor,
     /// The primary is isolated with most clients; when it returns, the new primary crashes.
     Relapse,
+    /// The primary and one replica lose the other nodes, which elect a primary. Clients reach all nodes.
+    Secession,
     /// The primary's process is killed and restarted.
     Restart,
     /// A leader begins an election.

@@ -137,7 +137,13 @@ impl Stage {
             }
             Stage::ReplicaReadsShort => {
                 let base = if seed % 16 == 15 { Stage::MovesShort } else { Stage::QuorumShort };
-                return read_from_members(base.plan(seed), seed);
+                let mut plan = read_from_members(base.plan(seed), seed);
+                match seed % 4 {
+                    0 | 2 => secede(&mut plan),
+                    1 => delay_answers(&mut plan),
+                    _ => {}
+                }
+                return plan;
             }
             Stage::Storm
             | Stage::Shards
@@ -366,6 +372,20 @@ fn read_from_members(mut plan: Plan, seed: u64) -> Plan {
     (plan.seed, plan.work.first_member_reader) = (seed, plan.clients);
     plan.clients += crate::client::MEMBER_READERS + 1;
     plan
+}
+
+/// Lets a replica follow a primary that the other three nodes replace. Clients are closer to the nodes than these to each other.
+fn secede(plan: &mut Plan) {
+    (plan.nodes, plan.schedules, plan.trouble) = (5, 30, ms(15));
+    (plan.net.apart, plan.work.think, plan.work.timeout) = (ms(1), Duration::from_micros(500), ms(4));
+    (plan.faults.kinds, plan.faults.lasts, plan.faults.at_once) = (vec![FaultKind::Secession], ms(30), 1);
+}
+
+/// Lets writes commit through one replica while the response to a request of the other one is on its way.
+fn delay_answers(plan: &mut Plan) {
+    (plan.nodes, plan.schedules, plan.trouble) = (3, 20, ms(50));
+    (plan.net.apart, plan.net.split_ppm, plan.net.loss_ppm) = (ms(1), 500_000, 30_000);
+    (plan.work.think, plan.work.timeout) = (Duration::from_micros(300), ms(20));
 }
 
 /// Lets primaries acknowledge writes that no replica has, with each kind of persistence and of loading a snapshot.
