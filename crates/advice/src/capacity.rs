@@ -14,7 +14,7 @@ const KEY_OVERHEAD: (f64, f64) = (20.0, 0.21);
 /// from the rows for 50 clients: 11.8 µs for a single command, and 1.47 µs in pipelines of 16.
 const COMMAND_TIME: f64 = 0.78e-6;
 const PIPELINE_TIME: f64 = 11.0e-6;
-/// A node starts one I/O thread for every two cores, and uses at most this many cores.
+/// The estimate counts on one I/O thread for every two cores, and on at most this many cores. A node may start more threads.
 pub(crate) const MAX_CORES: u64 = 8;
 /// Processor time with several I/O threads, relative to that with one.
 const THREAD_COST: f64 = 1.2;

@@ -127,15 +127,12 @@ impl Ctx<'_> {
 
     #[inline]
     fn caller(&self) -> Caller {
-        let is_importing = self.session.import_source && is_importing(&self.node.config, &self.node.repl);
-        let follows_log = self.node.repl.guards_reads() && !self.node.clients.expiry_check.is_on();
         Caller {
             db: self.session.db,
             proto: self.session.proto,
             no_touch: self.session.no_touch,
             is_primary: self.session.is_primary(),
-            is_importing,
-            ignores_expiry: self.session.is_primary() || is_importing || follows_log,
+            is_importing: self.session.import_source && is_importing(&self.node.config, &self.node.repl),
             in_transaction: self.in_transaction,
         }
     }

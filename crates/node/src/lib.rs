@@ -64,7 +64,7 @@ use tanist_commands::{command, error, keys, values};
 pub use clients::session::SessionKind;
 pub use cluster::VOTES_SUFFIX;
 pub use commands::all::check_renames;
-pub use dispatch::{Preparation, Preparer, SentinelUse, StepEnd, find_command};
+pub use dispatch::{Preparation, Preparer, SentinelUse, StepEnd, TurnCost, find_command};
 pub use error::Error;
 pub use host::{Allocator, CertificateInfo, CpuTimes, HostInfo};
 pub use input::{

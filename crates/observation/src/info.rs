@@ -44,6 +44,8 @@ record! {
         replica_reads: String = "tanist_replica_reads",
         /// counts the reads of keys that a replica has served with `replica-reads local`.
         local_reads: u64 = "tanist_local_reads",
+        /// is 1 if a replica follows a node that cannot confirm reads.
+        reads_unconfirmed: u8 = "tanist_reads_unconfirmed",
         loaded_bytes: u64 = "loading_loaded_bytes",
         loaded_percent: f64 = "loading_loaded_perc",
         saves: u64 = "rdb_saves",

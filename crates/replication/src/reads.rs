@@ -6,7 +6,7 @@
 //! Rules (`docs/internals/invariants.md`): RR2, RR3.
 
 use tanist_resp::{Args, encode_command};
-use tanist_types::LogPos;
+use tanist_types::{LogPos, UnixMs};
 
 /// The number of a request. A replica counts from one, and issues the next request when the last one is answered.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
@@ -26,6 +26,8 @@ pub struct ReadRequest {
 pub struct ReadNotice {
     /// The entries before the notice include all that was committed when this request was sent.
     pub answered: ReadNumber,
+    /// The primary's clock at that answer. The entries after the notice are not older.
+    pub clock: UnixMs,
     /// The log is committed up to here.
     pub committed: LogPos,
 }
@@ -34,17 +36,23 @@ impl ReadNotice {
     const OPTION: &'static [u8] = b"tanist-reads";
 
     fn put(self, out: &mut Vec<u8>) {
-        let (mut answered, mut committed) = (itoa::Buffer::new(), itoa::Buffer::new());
-        let (answered, committed) = (answered.format(self.answered.0), committed.format(self.committed.0));
-        encode_command(out, &[b"REPLCONF", ReadNotice::OPTION, answered.as_bytes(), committed.as_bytes()]);
+        let [mut a, mut b, mut c] = [itoa::Buffer::new(); 3];
+        let [answered, committed, clock] =
+            [a.format(self.answered.0), b.format(self.committed.0), c.format(self.clock.0)]
+                .map(str::as_bytes);
+        encode_command(out, &[b"REPLCONF", ReadNotice::OPTION, answered, committed, clock]);
     }
 
     /// Parses a `REPLCONF` command in the primary's stream; `None` if it is an entry of the log.
     #[must_use]
     pub fn parse(args: Args<'_, '_>) -> Option<ReadNotice> {
-        let number = |index| std::str::from_utf8(args.get(index)?).ok()?.parse().ok();
+        let text = |index| std::str::from_utf8(args.get(index)?).ok();
         args.get(1).filter(|option| *option == ReadNotice::OPTION)?;
-        Some(ReadNotice { answered: ReadNumber(number(2)?), committed: LogPos(number(3)?) })
+        Some(ReadNotice {
+            answered: ReadNumber(text(2)?.parse().ok()?),
+            committed: LogPos(text(3)?.parse().ok()?),
+            clock: UnixMs(text(4)?.parse().ok()?),
+        })
     }
 }
 
@@ -93,8 +101,9 @@ impl Reader {
     }
 
     /// RR2: answers the last request after the entries before `end`.
-    pub fn confirm(&mut self, end: LogPos) {
-        (self.unconfirmed, self.known.answered, self.due_at) = (None, self.request.number, Some(end));
+    pub fn confirm(&mut self, end: LogPos, clock: UnixMs) {
+        (self.known.answered, self.known.clock) = (self.request.number, clock);
+        (self.unconfirmed, self.due_at) = (None, Some(end));
     }
 
     /// Records how far the log, which ends at `end`, is committed. Unless clients wait for it, the replica learns that with the
@@ -152,7 +161,7 @@ mod tests {
         let mut reader = Reader::default();
         reader.note_request(request(1, 0), LogPos(100));
         assert_eq!((reader.unconfirmed(), notice(&mut reader, 100, 100)), (Some(LogPos(100)), None));
-        reader.confirm(LogPos(100));
+        reader.confirm(LogPos(100), UnixMs(5));
         reader.note_committed(LogPos(300), LogPos(400));
         assert_eq!(notice(&mut reader, 70, 400), None);
         assert_eq!(notice(&mut reader, 100, 400), Some((1, 100)));

@@ -23,7 +23,8 @@ const SHARED: [&str; 12] = [
 ];
 
 /// Those that not all servers have.
-const SHARED_BY_ONE_SERVER: [&str; 5] = [
+const SHARED_BY_ONE_SERVER: [&str; 6] = [
+    "replica-reads",
     "repl-redis-version",
     "stream-idmp-duration",
     "stream-idmp-maxsize",

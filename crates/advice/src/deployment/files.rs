@@ -140,7 +140,7 @@ impl MemberFile {
     /// Whether it has a line that Redis and Valkey would refuse.
     #[must_use]
     pub fn is_only_for_tanist(&self) -> bool {
-        const OWN: [&str; 20] = [
+        const OWN: [&str; 22] = [
             "compatible-info",
             "lua-memory-limit",
             "metrics-port",
@@ -151,6 +151,8 @@ impl MemberFile {
             "quorum-commit-witnesses",
             "repl-redis-version",
             "quorum-commit",
+            "replica-reads",
+            "replica-read-timeout",
             "replicate-users",
             "set-aside",
             "set-aside-max-days",

@@ -7,7 +7,7 @@ use tanist_config::choice::ReplicaReads;
 use super::Severity::{Critical, Warning};
 use super::{Fix, Found, Rule, Source};
 use crate::case::Case;
-use crate::deployment::MAX_SKEW;
+use crate::deployment::{MAX_SKEW, Node};
 use crate::requirements::Input;
 use crate::units::{Bytes, time};
 
@@ -117,23 +117,40 @@ fn outdated_reads(case: &Case<'_>, found: &mut Found) {
     if is_required && case.shards.iter().any(|shard| shard.len() < 2) {
         found.add(Critical, "a primary has no replica", "Add a replica.").requirement = requirement();
     }
-    for node in case.replicated().filter(|node| node.config.replica_reads == ReplicaReads::Local) {
-        let reads = node.state.as_ref().and_then(|state| state.info.local_reads).filter(|_| !node.is_primary);
-        let (severity, evidence) = match reads {
-            _ if is_required => (Critical, "reads on a replica can return old values"),
-            Some(MIN_READS..) => (Warning, "clients have read from this replica, and can get old values"),
-            _ => continue,
-        };
-        // Any node can become a replica.
-        let fix = match (case.is_only_tanist(), case.deployment.is_running) {
-            (false, _) => Fix::text("Read from the primary, or replace all nodes by Tanist first."),
-            (true, false) => Fix::set("replica-reads", "linearizable"),
-            (true, true) => Fix::everywhere(
-                "Send every node of the group or shard `CONFIG SET replica-reads linearizable` and `CONFIG REWRITE`.",
-                &[("replica-reads", "linearizable")],
-            ),
-        };
-        found.at(node, severity, evidence, fix).requirement = requirement();
+    for shard in case.shards.iter().filter(|shard| shard.len() > 1) {
+        let is_unconfirmed = |node: &Node| node.info().is_some_and(|info| info.reads_unconfirmed.is_some());
+        let can_confirm = shard.iter().all(|node| node.member.is_tanist() && !is_unconfirmed(node));
+        for node in shard {
+            let reads = node.info().and_then(|info| info.local_reads).filter(|_| !node.is_primary);
+            let (severity, evidence) = match (node.config.replica_reads, reads) {
+                (ReplicaReads::Local, _) if is_required => {
+                    (Critical, "reads on a replica can return old values")
+                }
+                (ReplicaReads::Local, Some(MIN_READS..)) => {
+                    (Warning, "clients have read from this replica, and can get old values")
+                }
+                (ReplicaReads::Local, _) => continue,
+                _ if is_unconfirmed(node) => {
+                    (Critical, "its reads fail, because the node that it follows cannot confirm them")
+                }
+                (ReplicaReads::Committed, _) if is_required => {
+                    (Critical, "reads on a replica can return old values")
+                }
+                _ => continue,
+            };
+            // Any node can become a replica.
+            let fix = match (can_confirm, case.deployment.is_running) {
+                (false, _) => Fix::text(
+                    "Read from the primary, and keep `replica-reads local` until all nodes run this version of Tanist and follow the primary directly.",
+                ),
+                (true, false) => Fix::set("replica-reads", "linearizable"),
+                (true, true) => Fix::everywhere(
+                    "Send every node of the group or shard `CONFIG SET replica-reads linearizable` and `CONFIG REWRITE`.",
+                    &[("replica-reads", "linearizable")],
+                ),
+            };
+            found.at(node, severity, evidence, fix).requirement = requirement();
+        }
     }
 }
 

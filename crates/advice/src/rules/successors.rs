@@ -330,7 +330,8 @@ fn joined_save_points(one: &Node, other: &Node) -> String {
 fn safety(node: &Node, name: &str) -> u64 {
     let value = node.setting(name);
     match (name, value.as_str()) {
-        (_, "no" | "") => 0,
+        (_, "no" | "") | ("replica-reads", "local") => 0,
+        ("replica-reads", "linearizable") => u64::MAX,
         ("appendfsync" | "maxmemory-policy", "always" | "noeviction") | ("maxmemory", "0") => u64::MAX,
         ("maxmemory-policy", policy) => u64::from(policy.starts_with("volatile")),
         ("min-replicas-max-lag", "0") => 0,

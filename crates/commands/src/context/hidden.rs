@@ -6,7 +6,7 @@
 //!
 //! Without quorum commit, this is done only before a write to a hash that has expired as a whole.
 //!
-//! A replica that reveals only committed data reports the same keys and fields to its primary.
+//! A replica with linearizable reads reports the same keys and fields to its primary.
 //!
 //! Rules (`docs/internals/invariants.md`): Q3, RR4.
 
@@ -76,9 +76,7 @@ impl Ctx<'_> {
 
     /// Removes all expired fields of a hash. Only for commands that visit all fields anyway.
     pub(crate) fn remove_all_hidden_fields(&mut self, key: &[u8]) {
-        let Some(hash) = self.hash_with_expiring_fields(key) else {
-            return;
-        };
+        let Some(hash) = self.hash_with_expiring_fields(key) else { return };
         self.remove_fields(key, &expired_fields(hash, self.wall()));
     }
 

@@ -68,8 +68,6 @@ pub struct Caller {
     pub is_primary: bool,
     /// `CLIENT IMPORT-SOURCE`, on a primary in `import-mode`.
     pub is_importing: bool,
-    /// Nothing has expired for the command: another server decides that, and sends the removals.
-    pub ignores_expiry: bool,
     /// The command runs inside `EXEC` or a script and must not block.
     pub in_transaction: bool,
 }
@@ -88,10 +86,11 @@ pub struct KeyStats {
 }
 
 impl Caller {
-    /// The time against which expiry is checked.
+    /// The time against which expiry is checked. Nothing has expired for the commands of a log, or for the import source:
+    /// the server that ran them first has decided that, and sends the removals.
     #[inline]
     pub fn expiry_now(self, now: Now) -> UnixMs {
-        if self.ignores_expiry { IGNORE_EXPIRY } else { now.wall() }
+        if self.replays() { IGNORE_EXPIRY } else { now.wall() }
     }
 
     /// Whether another server has run the command first. Its log can have forms that clients may not send.

@@ -1,11 +1,14 @@
-//! RR4: the expired keys that a read finds on a replica which reveals only committed data.
+//! RR4: the expired keys that a linearizable read finds on a replica.
 //!
-//! Such a replica must not hide a key by its own clock, because the primary may keep it. So a read first runs tentatively. If it
-//! finds an expired key or field, its reply is dropped, and the primary is asked to remove these. The read then runs again, and
-//! sees all that the log has not removed.
+//! Such a read runs with the clock that the primary has reported in its answer. Hiding a key by that clock is not enough, because
+//! the next primary may have a slower one. So the read runs tentatively. If it finds an expired key or field, its reply is dropped,
+//! the primary is asked to remove these, and the read runs again. A run that cannot be repeated only hides them.
 
 use tanist_replication::put_expired;
 use tanist_types::DbIndex;
+
+/// A run names no further keys beyond this many bytes.
+const MAX_REPORT: usize = 64 << 10;
 
 /// The state of the running command.
 #[derive(Debug, Default)]
@@ -35,7 +38,9 @@ impl ExpiryCheck {
         if matches!(self, ExpiryCheck::Tentative) {
             *self = ExpiryCheck::Void(Vec::new());
         }
-        if let ExpiryCheck::Void(commands) = self {
+        if let ExpiryCheck::Void(commands) = self
+            && commands.len() < MAX_REPORT
+        {
             put_expired(commands, db.0, key, fields);
         }
     }

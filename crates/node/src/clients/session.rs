@@ -96,8 +96,8 @@ pub(crate) enum Waiting {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReadTicket {
     pub(crate) request: ReadNumber,
-    /// The next command has run already, and has found expired keys.
-    pub(crate) is_repeat: bool,
+    /// How often the next command has run already, and has found expired keys.
+    pub(crate) attempts: u8,
 }
 
 #[derive(Debug)]

@@ -97,8 +97,13 @@ fn watch(ctx: &mut Ctx<'_>, args: Args<'_, '_>) -> Outcome {
     if ctx.session.multi.is_some() {
         return Err(Error::WATCH_IN_MULTI);
     }
-    // A watched key has changed already, so `EXEC` returns null whatever else is watched.
-    if !ctx.session.watched_key_changed {
+    // RR4: the removal of an expired key must arrive before the watch begins.
+    if ctx.node.clients.expiry_check.is_on() {
+        let db = ctx.session.db;
+        ctx.with_data(|data| args.skip(1).iter().for_each(|key| data.remove_hidden_key(db, key)));
+    }
+    // If a watched key has changed already, `EXEC` returns null whatever else is watched.
+    if !ctx.session.watched_key_changed && !ctx.node.clients.expiry_check.is_void() {
         for i in 1..args.len() {
             watch_key(ctx, args, i);
         }

@@ -48,6 +48,7 @@ impl Node {
         let monitored = !PLAIN
             && !self.clients.monitors.is_empty()
             && !run.is_retry
+            && session.read.is_none_or(|read| read.attempts == 0)
             && !command.flags.has(Flags::SKIP_MONITOR.and(Flags::ADMIN));
         // `MONITOR` shows the commands of a transaction before its `EXEC`, and does not show a `RESET` to the
         // client that leaves `MONITOR` with it.

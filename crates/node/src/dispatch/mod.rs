@@ -66,7 +66,7 @@ pub use preparation::{Preparation, Preparer};
 pub use priority::SentinelUse;
 pub(crate) use queue::QueueRun;
 pub(crate) use routing::common_slot;
-pub use turn::StepEnd;
+pub use turn::{StepEnd, TurnCost};
 pub(crate) use window::WINDOW;
 
 /// A session with so many bytes of replies that wait for a commit or the disk continues when they have left, so that
@@ -202,6 +202,7 @@ impl Node {
             return result;
         }
         if has_checked || step_end == StepEnd::WithTurn {
+            self.repl.reads.is_in_turn = step_end == StepEnd::WithTurn;
             self.end_step(now, sent, outs);
         } else {
             self.end_plain_step(now, sent, log_end, outs);
@@ -367,7 +368,7 @@ impl Node {
                     } else {
                         self.call(run, session, args, index, command, prepared.hash, false);
                         self.log_effects(session, command);
-                        if self.clients.expiry_check.is_on() {
+                        if session.read.is_some() {
                             verdict = self.end_expiry_check(run, session, start).unwrap_or(Verdict::Pass);
                         }
                     }

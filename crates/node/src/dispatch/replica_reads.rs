@@ -1,8 +1,8 @@
 //! Reads on a replica with `replica-reads committed` or `linearizable`.
 //!
 //! A linearizable read waits for the primary's answer to a later request ([`crate::replication::Reads`]), which follows all
-//! entries that were committed by then. With both settings the reply gate holds what reveals entries that are not committed, and
-//! only the primary decides what has expired ([`ExpiryCheck`]).
+//! entries that were committed by then. Only the primary decides what has expired for it ([`ExpiryCheck`]). With both settings
+//! the reply gate holds what reveals entries that are not committed.
 //!
 //! Rules (`docs/internals/invariants.md`): RR1, RR3, RR4, RR5.
 
@@ -30,22 +30,33 @@ const UNSUPPORTED: Error = Error::fixed(
      directive.",
 );
 
+/// After so many runs that have found expired keys, the next one counts: keys may expire faster than a round trip.
+const MAX_ATTEMPTS: u8 = 4;
+
 impl Node {
     /// Decides about a command that has passed all other checks on such a replica.
     #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
     pub(super) fn admit_on_replica(
         &mut self,
-        run: &Run<'_>,
+        run: &mut Run<'_>,
         session: &mut Session,
         (index, command): (CommandIndex, &Command),
         traits: CallTraits,
         args: Args<'_, '_>,
     ) -> Verdict {
         // Operators must be able to inspect a replica that has lost its primary.
+        let reveals = |index, args| {
+            !self.table.get(index).flags.has(Flags::ADMIN) && self.table.reveals_data(index, args)
+        };
         let is_read = traits.uses_data()
-            || !command.flags.has(Flags::ADMIN)
-                && command.name != "exec"
-                && self.table.reveals_data(index, args);
+            || match (command.full_name, &session.multi) {
+                ("exec", multi) => {
+                    multi.iter().flat_map(|multi| &multi.queue).any(|q| reveals(q.index, q.args.as_args()))
+                }
+                // Otherwise an earlier write would count as a change.
+                ("watch", _) => true,
+                _ => reveals(index, args),
+            };
         // A blocked command was confirmed when it arrived, and its reply passes the gate like a message.
         if !is_read || run.is_retry || session.multi.is_some() && is_queued(command) {
             return Verdict::Pass;
@@ -56,17 +67,19 @@ impl Node {
         let is_linked =
             || self.repl.role.upstream().is_some_and(|up| up.link.is_streaming() && up.answers_reads());
         // A reply that waits for a commit cannot be replaced by an error any more.
-        let must_ask = self.config.replica_reads == ReplicaReads::Linearizable
-            || change > reads.committed() && (!is_linked() || reads.is_overdue());
+        let is_linearizable = self.config.replica_reads == ReplicaReads::Linearizable;
+        let must_ask = is_linearizable || change > reads.committed() && (!is_linked() || reads.is_overdue());
         if must_ask {
-            session.read.get_or_insert(ReadTicket { request: reads.next_number(), is_repeat: false });
+            session.read.get_or_insert(ReadTicket { request: reads.next_number(), attempts: 0 });
         }
         if let Some(verdict) = self.await_answer(session, &[]) {
             return verdict;
         }
-        let is_repeat = session.read.as_mut().is_some_and(|read| std::mem::take(&mut read.is_repeat));
-        if !is_repeat && !traits.writes() && self.data.has_expiries() {
-            self.clients.expiry_check = ExpiryCheck::Tentative;
+        if let Some(read) = session.read.filter(|_| is_linearizable) {
+            run.now.wall_us = self.repl.reads.clock().0.saturating_mul(1000);
+            if read.attempts < MAX_ATTEMPTS && !traits.writes() && self.data.has_expiries() {
+                self.clients.expiry_check = ExpiryCheck::Tentative;
+            }
         }
         self.commit.observe(change);
         Verdict::Pass
@@ -89,21 +102,25 @@ impl Node {
         Some(Verdict::Refuse(error))
     }
 
-    /// Ends the tentative run of a command, whose reply begins at `start`. Returns what happens to it if that does not count.
-    #[cfg_attr(debug_assertions, tanist_sabotage::switch)]
+    /// Ends the run of a confirmed command, whose reply begins at `start`. Returns what happens to it if that does not count.
     pub(super) fn end_expiry_check(
         &mut self,
         run: &mut Run<'_>,
         session: &mut Session,
         start: usize,
     ) -> Option<Verdict> {
-        let ExpiryCheck::Void(expired) = std::mem::take(&mut self.clients.expiry_check) else { return None };
+        let attempts = session.read.as_mut().map_or(0, |read| std::mem::take(&mut read.attempts)) + 1;
+        let ExpiryCheck::Void(expired) = std::mem::take(&mut self.clients.expiry_check) else {
+            // The primary's clock will be outdated for the commands after one that waits.
+            session.read.take_if(|_| session.waiting.is_some());
+            return None;
+        };
         run.out.truncate(start);
         self.clients.shared_replies.inserts.truncate(start);
         if session.waiting.take().is_some() {
             self.clients.blocking.forget(session.id);
         }
-        session.read = Some(ReadTicket { request: self.repl.reads.next_number(), is_repeat: true });
+        session.read = Some(ReadTicket { request: self.repl.reads.next_number(), attempts });
         self.await_answer(session, &expired)
     }
 
@@ -130,9 +147,7 @@ impl Node {
 
     /// RR5: ends the waits for a primary that does not answer.
     pub(crate) fn time_out_reads(&mut self, now: Now, outs: &mut Outputs) {
-        if self.scripting.is_suspended() {
-            return self.repl.reads.excuse(now.mono);
-        }
+        self.repl.reads.tick(self.scripting.is_suspended(), now.mono);
         let timeout = Duration::from_millis(self.config.replica_read_timeout.into());
         // Clients that read from their caches would not notice that no invalidation arrives any more.
         let guards_caches =
@@ -146,7 +161,7 @@ impl Node {
                 self.clients.invalidate_all(outs);
             }
         }
-        if self.commit.held_since().is_some_and(|since| now.mono.since(since) >= timeout) {
+        if self.commit.held_since().is_some_and(|since| self.repl.reads.waited(since, now.mono) >= timeout) {
             self.commit.close_held_sessions();
         }
     }

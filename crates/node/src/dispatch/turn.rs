@@ -23,6 +23,15 @@ pub enum StepEnd {
     WithTurn,
 }
 
+/// The work that each turn causes on a primary, whatever its size.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum TurnCost {
+    /// A message to the replicas, and their acknowledgements.
+    RoundTrip,
+    /// A sync of the append-only file, and maybe that round trip.
+    Sync,
+}
+
 impl Node {
     /// Prefetches the first key of each batch of a turn, so that their cache misses overlap.
     pub fn prefetch_turn<'a>(&self, batches: impl Iterator<Item = (SessionId, &'a Preparation)> + Clone) {
@@ -37,7 +46,19 @@ impl Node {
 
     /// Ends the step of the batches that have run with [`StepEnd::WithTurn`].
     pub fn end_turn(&mut self, now: Now, outs: &mut Outputs) {
+        self.repl.reads.is_in_turn = false;
         self.end_step(now, outs.len(), outs);
+    }
+
+    /// What the replies of the last turn wait for, if anything. Those of a larger turn would share that.
+    #[must_use]
+    pub fn turn_cost(&self) -> Option<TurnCost> {
+        let cost = if self.log.syncs_always(&self.config) {
+            Some(TurnCost::Sync)
+        } else {
+            self.commit.rule_of_majority().map(|_| TurnCost::RoundTrip)
+        };
+        cost.filter(|_| self.commit.holds_output() && !self.is_replica())
     }
 
     /// Like [`Node::positions`], after a batch that has run under these conditions. No acknowledgement arrives within a turn, so

@@ -8,15 +8,16 @@ use tanist_replication::LinkId;
 use tanist_types::{LogPos, Now};
 
 impl Node {
-    /// RR4: removes the keys and fields that these replicas have found expired, as soon as a read on this node would.
+    /// RR4: removes the keys and fields that these replicas have found expired, when and if a read on this node would.
     #[cold]
     pub(crate) fn remove_reported(&mut self, now: Now, outs: &mut Outputs) {
-        let is_paused = self.is_paused_for_expiry() && !self.repl.needs_confirmation(&self.log);
-        if self.is_replica() || !(is_paused || self.is_log_frozen() || self.scripting.is_suspended()) {
-            let (memory, mut remover) = self.remover(outs);
-            std::mem::take(&mut memory.reported)
-                .into_iter()
-                .for_each(|one| remover.expire_reported(one, now.wall()));
+        if !self.is_replica() && (self.is_log_frozen() || self.scripting.is_suspended()) {
+            return;
+        }
+        let reported = std::mem::take(&mut self.memory.reported);
+        if !self.is_paused_for_expiry() || self.repl.needs_confirmation(&self.log) {
+            let (_, mut remover) = self.remover(outs);
+            reported.into_iter().for_each(|one| remover.expire_reported(one, now.wall()));
         }
     }
 
@@ -41,7 +42,7 @@ impl Node {
             let end = self.log.end();
             let Some(reader) = self.repl.replicas.links.reader_mut(link) else { continue };
             if is_confirmed {
-                reader.confirm(end);
+                reader.confirm(end, now.wall());
             }
             reader.note_committed(committed, end);
             if reader.due_at().is_some() {

@@ -9,22 +9,32 @@ use crate::clients::session::SessionId;
 use std::time::Duration;
 use tanist_config::choice::ReplicaReads;
 use tanist_replication::{ReadNotice, ReadNumber, ReadRequest, Sender};
-use tanist_types::{LogPos, Mono};
+use tanist_types::{LogPos, Mono, UnixMs};
+
+/// After a longer time between two ticks, this node has been busy, and an answer may be unread.
+const MAX_TICK_GAP: Duration = Duration::from_millis(500);
 
 /// The reads of this replica that depend on its primary.
 #[derive(Debug, Default)]
 pub(crate) struct Reads {
     /// The own log is committed up to here.
     committed: LogPos,
+    /// The primary's clock at its last answer.
+    clock: UnixMs,
     last: ReadRequest,
     /// When the number of that request was issued.
     issued_at: Mono,
+    /// The last tick, and since when this node has read its link without a long interruption.
+    ticked_at: Mono,
+    listens_since: Mono,
     state: State,
     /// What waits for the last request, and for the next one.
     current: Batch,
     next: Option<Batch>,
     /// The connection on which the expired keys of `current` were named.
     named_on: Option<u64>,
+    /// More reads may follow at once, so the next request waits for the end of the turn.
+    pub(crate) is_in_turn: bool,
     /// Number of the reads of keys that this node has served as a replica with `replica-reads local`.
     pub(crate) local: u64,
 }
@@ -51,6 +61,10 @@ impl Reads {
     #[inline]
     pub(crate) fn committed(&self) -> LogPos {
         self.committed
+    }
+
+    pub(crate) fn clock(&self) -> UnixMs {
+        self.clock
     }
 
     /// RR1: the request that serves a read which arrives now.
@@ -88,7 +102,7 @@ impl Reads {
     pub(crate) fn advance(&mut self, awaited: Option<LogPos>, now: Mono) -> bool {
         let before = self.last;
         self.last.awaited = self.last.awaited.max(awaited.unwrap_or_default());
-        if let Some(next) = self.next.take_if(|_| self.state == State::Answered) {
+        if let Some(next) = self.next.take_if(|_| self.state == State::Answered && !self.is_in_turn) {
             self.last.number.0 += 1;
             (self.current, self.named_on, self.state, self.issued_at) = (next, None, State::Open, now);
         }
@@ -109,22 +123,29 @@ impl Reads {
         if notice.answered != self.last.number {
             return Vec::new();
         }
-        self.state = State::Answered;
+        (self.state, self.clock) = (State::Answered, notice.clock);
         std::mem::take(&mut self.current).sessions
     }
 
     /// RR5: returns all waiting sessions when the last request has become overdue.
     pub(crate) fn time_out(&mut self, timeout: Duration, now: Mono) -> Option<Vec<SessionId>> {
-        (self.state == State::Open && now.since(self.issued_at) >= timeout).then(|| {
+        (self.state == State::Open && self.waited(self.issued_at, now) >= timeout).then(|| {
             self.state = State::Overdue;
             let next = self.next.take().unwrap_or_default();
             std::mem::take(&mut self.current.sessions).into_iter().chain(next.sessions).collect()
         })
     }
 
-    /// Begins the timeout again, because this node could not read the answer.
-    pub(crate) fn excuse(&mut self, now: Mono) {
-        self.issued_at = now;
+    /// Records a tick. While a script `is_suspended`, this node does not read its link either.
+    pub(crate) fn tick(&mut self, is_suspended: bool, now: Mono) {
+        if now.since(std::mem::replace(&mut self.ticked_at, now)) > MAX_TICK_GAP || is_suspended {
+            self.listens_since = now;
+        }
+    }
+
+    /// The part of a wait that counts against the primary.
+    pub(crate) fn waited(&self, since: Mono, now: Mono) -> Duration {
+        now.since(since.max(self.listens_since))
     }
 
     /// Drops the requests of a node that needs none any more. The caller resumes their sessions.

@@ -149,6 +149,9 @@ impl Repl {
         } else if self.reads.local > 0 {
             line("tanist_local_reads", &self.reads.local);
         }
+        if self.role.upstream().is_some_and(|up| up.link.is_streaming() && !up.answers_reads()) {
+            line("tanist_reads_unconfirmed", &1);
+        }
         let retry_at = self.role.upstream().map_or(now.mono, |up| up.retry.not_before.max(now.mono));
         self.copy.stalls.info(retry_at.since(now.mono), &mut line);
         self.disk.info(&mut line);

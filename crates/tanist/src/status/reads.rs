@@ -8,6 +8,8 @@ use tanist_config::choice::ReplicaReads;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 enum Promise {
+    /// An error, because the replica follows a node that cannot confirm reads.
+    Refused,
     /// Old data, or writes that a failover then removes.
     Local,
     /// All that its primary has acknowledged, which a failover can still remove.
@@ -30,17 +32,22 @@ impl Reads {
         let running = || deployment.nodes.iter().filter_map(|node| Some((node, &node.state.as_ref()?.info)));
         let commits = running().map(|(_, info)| info.quorum_size > Some(0)).min()?;
         let primary = if commits { Promise::Linearizable } else { Promise::Acknowledged };
-        let replicas =
-            running().filter(|(node, _)| !node.is_primary).map(|(node, _)| match node.config.replica_reads {
+        let replicas = running().filter(|(node, _)| !node.is_primary).map(|(node, info)| {
+            match node.config.replica_reads {
+                ReplicaReads::Linearizable | ReplicaReads::Committed if info.reads_unconfirmed.is_some() => {
+                    Promise::Refused
+                }
                 ReplicaReads::Linearizable => primary,
                 ReplicaReads::Committed if commits => Promise::Committed,
                 ReplicaReads::Committed | ReplicaReads::Local => Promise::Local,
-            });
+            }
+        });
         Some(Reads { primary, replicas: replicas.min() })
     }
 
     pub(super) fn text(&self) -> String {
         let words = |promise| match promise {
+            Promise::Refused => "refused, because their primary cannot confirm them",
             Promise::Local => "can be old, or lost later",
             Promise::Acknowledged => "current except in a failover",
             Promise::Committed => "committed, but can be old",

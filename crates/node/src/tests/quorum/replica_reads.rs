@@ -208,27 +208,101 @@ const READS_OF_EXPIRING: [(&[&str], &str, &str); 12] = [
     (&["XREAD BLOCK 1 STREAMS s 0"], "[[s [[1-1 [f v]]]]]", "(nil)"),
 ];
 
+/// A group in which the data of those commands expires in 50 s, and is only removed when it is read.
+fn group_with_expiries() -> Group {
+    let mut c = group_with(3, "linearizable");
+    let data = ["SET x 1 EX 50", "SET y 2", "HSET h g 2", "HSETEX h EX 50 FIELDS 1 f 1", "RPUSH names h"];
+    data.iter().chain(&["XADD s 1-1 f v", "EXPIRE s 50"]).for_each(|line| drop(c.run(0, line)));
+    c.members[0].world.node.debug.active_expire = false;
+    c
+}
+
 #[test]
 fn only_the_clock_of_the_primary_decides_what_has_expired() {
-    let data = ["SET x 1 EX 50", "SET y 2", "HSET h g 2", "HSETEX h EX 50 FIELDS 1 f 1", "RPUSH names h"];
-    for setting in ["linearizable", "committed"] {
-        for ((lines, alive, gone), clocks) in
-            READS_OF_EXPIRING.into_iter().flat_map(|read| [(read, 1..2), (read, 0..2)])
-        {
-            let mut c = group_with(3, setting);
-            data.iter().chain(&["XADD s 1-1 f v", "EXPIRE s 50"]).for_each(|line| drop(c.run(0, line)));
-            c.members[0].world.node.debug.active_expire = false;
-            let is_expired = clocks.contains(&0);
-            clocks.for_each(|i| c.members[i].world.now.wall_us += 60_000_000);
+    for ((lines, alive, gone), ahead) in READS_OF_EXPIRING.into_iter().flat_map(|read| [(read, 1), (read, 0)])
+    {
+        let mut c = group_with_expiries();
+        c.members[ahead].world.now.wall_us += 60_000_000;
+        let (last, earlier) = lines.split_last().unwrap();
+        let (end, mut reader) = (c.end(0), Reader::new(&mut c, earlier));
+        let mut replies = reader.send(&mut c, last);
+        c.advance_ms(2);
+        replies.extend(reader.received(&mut c));
+        assert_eq!(replies, [if ahead == 0 { gone } else { alive }], "{last}");
+        assert_eq!(c.end(0) > end, ahead == 0, "{last}");
+    }
+}
+
+#[test]
+fn run_that_cannot_be_repeated_hides_what_has_expired_on_the_primary() {
+    let script = "EVAL_RO \"for i=1,3000 do redis.call('ping') end return redis.call('exists','x')\" 0";
+    for (lines, alive, gone) in [
+        (&[script][..], ":1", ":0"),
+        (&["MULTI", "CLIENT SETNAME a", "EXISTS x", "EXEC"], "[OK :1]", "[OK :0]"),
+    ] {
+        for ahead in [0, 1] {
+            let mut c = group_with_expiries();
+            c.members[ahead].world.now.wall_us += 60_000_000;
             let (last, earlier) = lines.split_last().unwrap();
-            let (mut reader, end) = (Reader::new(&mut c, earlier), c.end(0));
+            let mut reader = Reader::new(&mut c, earlier);
             let mut replies = reader.send(&mut c, last);
-            c.advance_ms(2);
+            c.advance_times(5, 1);
             replies.extend(reader.received(&mut c));
-            assert_eq!(replies, [if is_expired { gone } else { alive }], "{setting} {last}");
-            assert_eq!(c.end(0) > end, is_expired, "{setting} {last}");
+            assert_eq!(replies, [if ahead == 0 { gone } else { alive }], "{last}");
         }
     }
+}
+
+#[test]
+fn key_that_a_paused_primary_only_hides_is_hidden_and_delays_no_read() {
+    let mut c = Group::replicated(2);
+    c.run(1, "CONFIG SET replica-reads linearizable");
+    for line in ["SET x 1 EX 50", "SET y 2", "CLIENT PAUSE 100000 WRITE"] {
+        c.run(0, line);
+    }
+    c.members[0].world.now.wall_us += 60_000_000;
+    let end = c.end(0);
+    assert_eq!(Reader::new(&mut c, &[]).send(&mut c, "MGET x y"), ["[(nil) 2]"]);
+    assert_eq!(c.end(0), end);
+}
+
+#[test]
+fn earlier_write_or_expiry_does_not_fail_a_watch() {
+    let mut c = group_with_expiries();
+    c.members[0].world.now.wall_us += 60_000_000;
+    let mut reader = Reader::new(&mut c, &[]);
+    c.members[1].held = true;
+    assert_eq!(c.run(0, "SET y 3"), "OK");
+    assert_eq!(reader.send(&mut c, "WATCH x y"), NOTHING);
+    c.members[1].held = false;
+    assert_eq!(reader.received(&mut c), ["OK"]);
+    ["MULTI", "MGET x y"].iter().for_each(|line| drop(reader.send(&mut c, line)));
+    assert_eq!(reader.send(&mut c, "EXEC"), ["[[(nil) 3]]"]);
+}
+
+#[test]
+fn transaction_without_keys_reveals_no_uncommitted_library() {
+    let mut c = group_with(5, "committed");
+    freeze(&mut c, &[2, 3, 4], true);
+    let writer = c.members[0].world.connect();
+    c.members[0]
+        .world
+        .raw(writer, b"FUNCTION LOAD \"#!lua name=l\\nredis.register_function('f', function() end)\"\r\n");
+    let mut reader = Reader::new(&mut c, &["MULTI", "FUNCTION LIST"]);
+    assert_eq!(reader.send(&mut c, "EXEC"), NOTHING);
+    freeze(&mut c, &[2], false);
+    assert!(reader.received(&mut c)[0].contains("library_name l"));
+}
+
+#[test]
+fn time_in_which_the_replica_was_busy_does_not_count_against_its_primary() {
+    let mut c = group_with(3, "linearizable");
+    c.members[1].held = true;
+    let mut reader = Reader::new(&mut c, &["GET a"]);
+    c.advance_ms(2_200);
+    c.members[1].held = false;
+    assert!(reader.is_delayed(&c));
+    assert_eq!(reader.received(&mut c), ["(nil)"]);
 }
 
 #[test]
