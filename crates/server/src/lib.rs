@@ -2,7 +2,7 @@
 //!
 //! Each I/O thread reads and parses the data of its own connections, runs complete commands as one batch in the node,
 //! and writes the replies. The node, `tanist_node::Node`, is behind one lock, held for one batch at a time, or
-//! for all batches of a thread that are ready at the same time (`turn`).
+//! for all batches of a thread that are ready at the same time (`turn`, `pacer`).
 //!
 //! Modules:
 //! - `start`: startup and shutdown; `options`: command line and configuration file; `check`: the startup checks for
@@ -44,6 +44,7 @@ mod options;
 mod outbox;
 mod output_channels;
 mod overload;
+mod pacer;
 mod primary;
 mod primary_wire;
 mod priority_lock;

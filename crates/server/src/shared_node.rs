@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicI32, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tanist_config::ServerConfig;
-use tanist_node::{Node, Output, Outputs, Peer, Preparer, SessionId, Stopwatch};
+use tanist_node::{Node, Output, Outputs, Peer, Preparer, SessionId, Stopwatch, TurnCost};
 use tanist_protocol::session::ClientId;
 use tanist_runtime::{Clock, Wall, tls};
 use tanist_text::lossless;
@@ -160,12 +160,12 @@ impl SharedNode {
     }
 
     /// Like [`SharedNode::run_batch`] for each batch of a turn, but takes the lock only once. It ends the turn before it
-    /// releases the lock.
+    /// releases the lock, and returns what its replies wait for.
     pub(crate) fn run_turn(
         &self,
         batches: &mut Vec<Waiting>,
         mut run: impl FnMut(Waiting, &mut Node, Now, &mut Outputs),
-    ) {
+    ) -> Option<TurnCost> {
         let (mut inner, mut after_unlock) = (self.lock(), None);
         inner.node.prefetch_turn(batches.iter().map(|batch| (batch.session, batch.buffer.preparation())));
         for batch in batches.drain(..) {
@@ -175,7 +175,9 @@ impl SharedNode {
             self.run_locked(&mut inner, &mut after_unlock, |node, now, outs| run(batch, node, now, outs));
         }
         self.run_locked(&mut inner, &mut after_unlock, Node::end_turn);
+        let cost = inner.node.turn_cost();
         self.unlock(inner, after_unlock);
+        cost
     }
 
     /// Ends the step of a turn early, so that the orders of sentinels run before its other batches.

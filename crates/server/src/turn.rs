@@ -1,11 +1,12 @@
 //! The batches that an I/O thread runs together.
 //!
 //! The thread first reads and parses the input of all connections that are ready. It then takes the lock once, and the node
-//! ends one step for all of them. A turn never waits for input.
+//! ends one step for all of them. Only under heavy load does a turn wait for more input ([`Pacer`]).
 
 use crate::buffer::Buffer;
 use crate::connection::{Handle, Outcome, run_in_node};
 use crate::io::IoThread;
+use crate::pacer::Pacer;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use tanist_node::{MIN_SHARED, SessionId, StepEnd};
@@ -39,6 +40,7 @@ pub(crate) struct Turn {
     /// The session of the last batch that was suitable for a turn.
     last_session: Cell<Option<SessionId>>,
     has_begun: Notify,
+    pacer: RefCell<Pacer>,
 }
 
 impl IoThread {
@@ -65,6 +67,7 @@ impl IoThread {
     /// Adds a batch to the turn. Its handle gets the replies and the buffer.
     pub(crate) fn join_turn(self: &Rc<Self>, batch: Waiting) {
         self.turn.bytes.update(|bytes| bytes + batch.buffer.batch.consumed());
+        self.turn.pacer.borrow_mut().count(batch.session);
         self.turn.batches.borrow_mut().push(batch);
         let count = self.turn.batches.borrow().len();
         if count == MAX_BATCHES || self.turn.bytes.get() >= MAX_BYTES {
@@ -87,6 +90,17 @@ impl IoThread {
                 }
                 tokio::task::yield_now().await;
             }
+            let before = size();
+            let pause = self.turn.pacer.borrow_mut().pause(before);
+            if let Some(pause) = pause {
+                // The runtime would wake this thread for each command that arrives.
+                std::thread::sleep(pause);
+                // The first poll finds the sockets, and their tasks run before the second one ends.
+                tokio::task::yield_now().await;
+                tokio::task::yield_now().await;
+                // A turn that has become full has run already.
+                self.turn.pacer.borrow_mut().paused(size().checked_sub(before).unwrap_or(MAX_BATCHES));
+            }
             if size() > 0 {
                 last_size = size();
                 self.take_turn();
@@ -97,29 +111,31 @@ impl IoThread {
     fn take_turn(self: &Rc<Self>) {
         let (mut batches, mut out) = (self.turn.batches.borrow_mut(), self.reply_buffer.take());
         self.turn.bytes.set(0);
-        self.shared.run_turn(&mut batches, |Waiting { session, handle, mut buffer }, node, now, outs| {
-            // Output that was sent to this connection earlier must precede the replies of this batch.
-            self.deliver();
-            let (mut outcome, mut inserts) = (Outcome::closed(0), Inserts::default());
-            if !handle.is_aborted() {
-                buffer.lend(|commands| {
-                    (outcome, inserts) = run_in_node(
-                        (node, now, outs),
-                        (session, commands, 0),
-                        StepEnd::WithTurn,
-                        &mut out,
-                        &*self.shared,
-                    );
-                    outcome.has_ended()
-                });
-            }
-            if let Some(buffer) = handle.end_turn((&mut out, &inserts), buffer, outcome) {
-                self.return_buffer(buffer);
-                if handle.has_output() && handle.request_write() {
-                    self.write_soon(handle);
+        let cost =
+            self.shared.run_turn(&mut batches, |Waiting { session, handle, mut buffer }, node, now, outs| {
+                // Output that was sent to this connection earlier must precede the replies of this batch.
+                self.deliver();
+                let (mut outcome, mut inserts) = (Outcome::closed(0), Inserts::default());
+                if !handle.is_aborted() {
+                    buffer.lend(|commands| {
+                        (outcome, inserts) = run_in_node(
+                            (node, now, outs),
+                            (session, commands, 0),
+                            StepEnd::WithTurn,
+                            &mut out,
+                            &*self.shared,
+                        );
+                        outcome.has_ended()
+                    });
                 }
-            }
-        });
+                if let Some(buffer) = handle.end_turn((&mut out, &inserts), buffer, outcome) {
+                    self.return_buffer(buffer);
+                    if handle.has_output() && handle.request_write() {
+                        self.write_soon(handle);
+                    }
+                }
+            });
+        self.turn.pacer.borrow_mut().cost = cost;
         self.reply_buffer.put_back(out);
         self.deliver();
         self.write_log_soon();
