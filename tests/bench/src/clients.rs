@@ -10,12 +10,14 @@ use tanist_local::Server;
 use super::load::{self, Form, Load, Runner};
 use super::measurements::Columns;
 use super::turns::{self, Cost, Work};
-use super::{Contender, Sample, Setting, fixed_rate, quorum};
+use super::{Contender, Sample, Setting, fixed_rate, quorum, stock};
 
 const CLIENTS: usize = 50;
 const KEYS: u64 = 100_000;
 const VALUE_BYTES: usize = 64;
 const TURN: Duration = Duration::from_millis(100);
+/// The commands in one turn of `valkey-benchmark`: so many that its start hardly counts.
+const STOCK_REQUESTS: u64 = 15_000;
 /// The time between two commands in the rows for latency.
 const INTERVAL: Duration = Duration::from_micros(100);
 const SYNCED: [&str; 6] =
@@ -48,12 +50,13 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Adds the rows `NAME-cpu` and `NAME-time`.
+    /// Adds the rows `NAME-cpu`, `NAME-time` and `NAME-wakeups`.
     fn add_costs(&mut self, name: &str, work: impl Fn(SocketAddr) -> Result<Work<'a>>) -> Result<()> {
         let all = self.servers.iter().map(|server| Ok((*server, work(server.addr)?)));
         let costs: Vec<Cost> = turns::costs(all.collect::<Result<_>>()?, self.turns, TURN)?;
         self.add(&format!("{name}-cpu"), costs.iter().map(|cost| cost.cpu));
         self.add(&format!("{name}-time"), costs.iter().map(|cost| cost.elapsed));
+        self.add(&format!("{name}-wakeups"), costs.iter().map(|cost| cost.wakeups));
         Ok(())
     }
 
@@ -61,6 +64,14 @@ impl<'a> Comparison<'a> {
         self.add_costs(name, |addr| {
             let mut runner = Runner::connect(addr, load)?;
             Ok(Box::new(move || runner.run(TURN / 2)))
+        })
+    }
+
+    /// Adds the same rows for this command of `valkey-benchmark`.
+    fn add_stock(&mut self, name: &str, command: &'a str) -> Result<()> {
+        self.add_costs(&format!("stock-{name}-{command}"), |addr| {
+            let options = format!("-t {command} -c {CLIENTS} -r {KEYS} -d {VALUE_BYTES}");
+            Ok(Box::new(move || stock::run(addr, STOCK_REQUESTS, &options)))
         })
     }
 
@@ -111,6 +122,32 @@ pub(super) fn synced_group(setting: &Setting, contenders: &[Contender]) -> Resul
     let mut comparison = Comparison::new(setting, groups.iter().map(|nodes| &nodes[0]));
     comparison.add_load("synced-set", load(&load::SET, KEYS))?;
     Ok(comparison.columns)
+}
+
+/// The same work with `valkey-benchmark`. Our own load reads beside it, which shows how the two differ.
+pub(super) fn stock(setting: &Setting, contenders: &[Contender]) -> Result<Columns> {
+    let mut columns = {
+        let servers = turns::start(setting, contenders, &[])?;
+        servers.iter().try_for_each(|server| Runner::fill(server.addr, &load::SET, KEYS, VALUE_BYTES))?;
+        let mut comparison = Comparison::new(setting, &servers);
+        comparison.add_stock("node", "get")?;
+        comparison.add_load("own-node-get", load(&load::GET, KEYS))?;
+        let options = "-t ping_mbulk -c 4 -k 0";
+        comparison.add_costs("stock-connect", |addr| Ok(Box::new(move || stock::run(addr, 500, options))))?;
+        comparison.columns
+    };
+    for (name, options) in [("group", &[][..]), ("synced", &SYNCED)] {
+        let groups = groups(setting, contenders, options)?;
+        let mut comparison =
+            Comparison { columns, ..Comparison::new(setting, groups.iter().map(|nodes| &nodes[0])) };
+        comparison.add_stock(name, "set")?;
+        if options.is_empty() {
+            comparison.add_stock(name, "get")?;
+            comparison.add_load("own-group-get", load(&load::GET, KEYS))?;
+        }
+        columns = comparison.columns;
+    }
+    Ok(columns)
 }
 
 /// Starts three nodes of each contender. Those of Tanist commit by quorum.

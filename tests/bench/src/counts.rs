@@ -101,5 +101,7 @@ fn rows(
         quorum::commit_by_quorum(server)?;
     }
     add("group-set", clients::load(&load::SET, KEYS))?;
+    Runner::fill(server.addr, &load::SET, KEYS, clients::load(&load::GET, KEYS).value)?;
+    add("group-get", clients::load(&load::GET, KEYS))?;
     Ok(samples)
 }

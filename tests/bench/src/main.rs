@@ -4,6 +4,7 @@
 //! makes the measurements of `docs/internals/benchmarks.md` and rewrites its table and charts. The other measurements
 //! are only printed.
 
+mod budgets;
 mod bullmq;
 mod chart;
 mod clients;
@@ -29,12 +30,14 @@ mod proxy;
 mod quorum;
 mod rejoin;
 mod replica;
+mod replica_reads;
 mod results;
 mod server;
 mod slow_replica;
 mod snapshot;
 mod stalls;
 mod steal_time;
+mod stock;
 mod sweep;
 mod tls;
 mod turns;
@@ -106,6 +109,8 @@ struct Bench {
 enum Check {
     /// Check that a replica with half the primary's speed needs no full resync under full write load
     SlowReplica(slow_replica::SlowReplica),
+    /// Check the instructions per command against tests/bench/src/budgets.txt; needs Valgrind
+    Budgets,
 }
 
 /// A measured server.
@@ -167,10 +172,13 @@ impl Bench {
         }
         let scratch = target_dir().join("bench");
         std::fs::create_dir_all(&scratch)?;
-        if let Some(Check::SlowReplica(check)) = &self.check {
+        if let Some(check) = &self.check {
             let (setting, contenders) = self.prepare(scratch)?;
-            return check
-                .run(&setting, contenders.iter().find(|c| c.own()).context("this check needs Tanist")?);
+            let tanist = contenders.iter().find(|c| c.own()).context("this check needs Tanist")?;
+            return match check {
+                Check::SlowReplica(check) => check.run(&setting, tanist),
+                Check::Budgets => budgets::check(&setting, tanist),
+            };
         }
         let file = scratch.join(if self.quick { "quick.json" } else { "results.json" });
         let results = if self.render { Results::load(&file)? } else { self.measure(scratch, &file)? };

@@ -96,7 +96,7 @@ pub(super) static MEASUREMENTS: &[Measurement] = &[
     },
     Measurement {
         name: "clients-node",
-        about: "50 clients without pipelining: CPU time and time per command, and latency at 10,000 per second, in µs",
+        about: "50 clients without pipelining: CPU time, time and wake-ups per command, and latency at 10,000 per second, in µs",
         rounds: 3,
         measure: InTurns(clients::node),
     },
@@ -117,6 +117,12 @@ pub(super) static MEASUREMENTS: &[Measurement] = &[
         about: "CPU time and time for a connection that sends one PING, in µs",
         rounds: 3,
         measure: InTurns(clients::connections),
+    },
+    Measurement {
+        name: "stock",
+        about: "The same work with valkey-benchmark: CPU time and time per command in µs, and wake-ups per command",
+        rounds: 3,
+        measure: InTurns(clients::stock),
     },
     Measurement {
         name: "evict",
@@ -219,6 +225,12 @@ pub(super) static MEASUREMENTS: &[Measurement] = &[
         about: "Throughput that quorum commit costs in percent, a round trip in µs, and added latency in round trips",
         rounds: 1,
         measure: Alone(quorum::quorum),
+    },
+    Measurement {
+        name: "reads",
+        about: "replica-reads local and linearizable: CPU time per GET on a replica and per SET, and one client's latency, in µs",
+        rounds: 3,
+        measure: Alone(super::replica_reads::costs),
     },
     Measurement {
         name: "proxy-costs",

@@ -10,10 +10,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use tanist_local::{Directory, Server};
-use xtask::shell::output;
 
 use super::load::{self, Load, Runner};
-use super::{Contender, Sample, Setting, quorum};
+use super::{Contender, Sample, Setting, quorum, stock};
 
 const KEYS: u64 = 10_000;
 const VALUE_BYTES: usize = 64;
@@ -83,11 +82,8 @@ pub(super) fn costs(setting: &Setting, contender: &Contender) -> Result<Vec<Samp
                     proxy.map_or(Ok(Duration::ZERO), |it| it.process.cpu())?,
                 ])
             };
-            let load =
-                format!("-p {} -t {command} -c 50 -n {requests} -r {KEYS} -d {VALUE_BYTES} -q", addr.port());
             let before = times()?;
-            output(Command::new("valkey-benchmark").args(load.split(' ')))
-                .context("this measurement needs valkey-benchmark")?;
+            stock::run(addr, requests as u64, &format!("-t {command} -c 50 -r {KEYS} -d {VALUE_BYTES}"))?;
             let after = times()?;
             *sum = [0, 1].map(|at| sum[at] + after[at].saturating_sub(before[at]));
         }

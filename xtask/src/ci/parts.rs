@@ -226,6 +226,9 @@ pub(super) const PARTS: &[Part] = &[
     with_assertions(full("assertions", &[
         REGISTERS, ALL_PLANS, POWER_LOSS, FAILING_DISKS, RANDOM_CALLS, TCL, OPERATORS, HANGING_DISKS, REPLICATION, COMPARISON, MIGRATION,
     ])),
+    full("budgets", &[
+        listens("instructions", "$BUILT/debug/bench --no-redis --tanist $TESTED/tanist budgets"),
+    ]),
     full("workflows", &[
         isolated("actionlint", "actionlint"),
         isolated("shellcheck", "shellcheck .ci/* .cargo/rustc"),
@@ -242,6 +245,8 @@ pub(super) const PARTS: &[Part] = &[
     full("seeds", &[
         computes("mixed faults", "$BUILT/debug/tanist-sim --seeds 2000"),
         computes("quorum commit", "$BUILT/debug/tanist-sim --seeds 2000 --stage quorum-short"),
+        computes("replica reads", "$BUILT/debug/tanist-sim --seeds 100 --stage replica-reads"),
+        computes("replica reads, short", "$BUILT/debug/tanist-sim --seeds 200 --stage replica-reads-short"),
         computes("files", "$BUILT/debug/tanist-sim --seeds 300 --stage files"),
         computes("starts", "$BUILT/debug/tanist-sim --seeds 300 --stage starts"),
         computes("disk faults", "$BUILT/debug/tanist-sim --seeds 200 --stage append-only"),

@@ -64,6 +64,12 @@ impl Size {
                 word.replace("{e}", &format!("e{middle:05}")).replace("{n}", &middle.to_string()).into_bytes()
             }
         };
-        line.split("; ").map(|command| command.split(' ').map(word).collect()).collect()
+        let words = |text: &str| match text {
+            "{pairs}" => {
+                (0..self.elements).flat_map(|n| [format!("key:{n}").into_bytes(), vec![b'v']]).collect()
+            }
+            _ => vec![word(text)],
+        };
+        line.split("; ").map(|command| command.split(' ').flat_map(words).collect()).collect()
     }
 }
