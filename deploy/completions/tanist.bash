@@ -693,7 +693,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__design)
-            opts="-h --choose --out --measure --verify --server --shards --name --prove --serve --json --data --value-size --ops --writes --pipeline --use --max-loss --max-downtime --survive --hosts --zones --host-memory --host-cores --help"
+            opts="-h --choose --out --measure --verify --server --shards --name --prove --serve --json --data --value-size --ops --writes --pipeline --use --max-loss --max-downtime --survive --hosts --zones --host-memory --host-cores --reads --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -779,6 +779,10 @@ _tanist() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --reads)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -787,7 +791,7 @@ _tanist() {
             return 0
             ;;
         tanist__subcmd__doctor)
-            opts="-u -h --json --fail-on --url --node --sentinel --cluster --dir --name --user --sentinel-user --tls --cacert --cert --key --any-host --data --value-size --ops --writes --pipeline --use --max-loss --max-downtime --survive --hosts --zones --host-memory --host-cores --help"
+            opts="-u -h --json --fail-on --url --node --sentinel --cluster --dir --name --user --sentinel-user --tls --cacert --cert --key --any-host --data --value-size --ops --writes --pipeline --use --max-loss --max-downtime --survive --hosts --zones --host-memory --host-cores --reads --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -894,6 +898,10 @@ _tanist() {
                     return 0
                     ;;
                 --host-cores)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --reads)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

@@ -351,6 +351,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand design" -l hosts -d 'Numbe
 complete -c tanist -n "__fish_tanist_using_subcommand design" -l zones -d 'Number of available zones, or their names [default: 3]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand design" -l host-memory -d 'Memory of a host [default: 16gb]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand design" -l host-cores -d 'Processor cores of a host [default: 8]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand design" -l reads -d 'Where clients read: primary or replicas [default: primary]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand design" -l measure -d 'Measure the capacity of a node on this machine, instead of estimating it from the benchmarks'
 complete -c tanist -n "__fish_tanist_using_subcommand design" -l prove -d 'Start the deployment on this machine with at most three shards, cause each fault, and measure what it does'
 complete -c tanist -n "__fish_tanist_using_subcommand design" -l json -d 'Print the result as JSON'
@@ -381,6 +382,7 @@ complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l hosts -d 'Numbe
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l zones -d 'Number of available zones, or their names [default: 3]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l host-memory -d 'Memory of a host [default: 16gb]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l host-cores -d 'Processor cores of a host [default: 8]' -r
+complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l reads -d 'Where clients read: primary or replicas [default: primary]' -r
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l json -d 'Print the report as JSON'
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l tls -d 'Connect with TLS, as rediss:// and the following options also do'
 complete -c tanist -n "__fish_tanist_using_subcommand doctor" -l any-host -d 'Accept certificates of the authorities for any host'

@@ -457,6 +457,7 @@ _arguments "${_arguments_options[@]}" : \
 '*--zones=[Number of available zones, or their names \[default\: 3\]]:NUMBER|NAMES:_default' \
 '--host-memory=[Memory of a host \[default\: 16gb\]]:SIZE:_default' \
 '--host-cores=[Processor cores of a host \[default\: 8\]]:NUMBER:_default' \
+'--reads=[Where clients read\: primary or replicas \[default\: primary\]]:NODES:_default' \
 '--measure[Measure the capacity of a node on this machine, instead of estimating it from the benchmarks]' \
 '--prove[Start the deployment on this machine with at most three shards, cause each fault, and measure what it does]' \
 '--json[Print the result as JSON]' \
@@ -492,6 +493,7 @@ _arguments "${_arguments_options[@]}" : \
 '*--zones=[Number of available zones, or their names \[default\: 3\]]:NUMBER|NAMES:_default' \
 '--host-memory=[Memory of a host \[default\: 16gb\]]:SIZE:_default' \
 '--host-cores=[Processor cores of a host \[default\: 8\]]:NUMBER:_default' \
+'--reads=[Where clients read\: primary or replicas \[default\: primary\]]:NODES:_default' \
 '--json[Print the report as JSON]' \
 '--tls[Connect with TLS, as rediss\:// and the following options also do]' \
 '--any-host[Accept certificates of the authorities for any host]' \
